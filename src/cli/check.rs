@@ -3,11 +3,12 @@
 use clap::Args;
 use clustersim_base::text::printable;
 use clustersim_base::words::count;
-use clustersim_containers::docker::up::Moment;
+use clustersim_containers::compose::run::own_failures;
 use clustersim_scenario::InputError;
-use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action};
+use clustersim_simulator::docker::{self, DockerPlan};
+use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action, Plan};
 
-use super::compose::{ComposeOptions, Selection};
+use super::compose::{ComposeOptions, Selection, shell_variable};
 use super::{Outcome, print_errors, print_out};
 
 /// Check scenarios for errors without running them.
@@ -42,20 +43,17 @@ impl Check {
     pub fn run(self) -> Outcome {
         let mut outcome = Outcome::Held;
         let compose = ComposeOptions::from(self.compose);
-        if let Some(project) = compose.find(None).filter(|_| self.scenarios.is_empty()) {
-            return project.check(project.main_file());
-        }
-        for name in &self.scenarios {
-            if let Some(project) = compose.find(Some(name)) {
-                let own = project.check(name);
-                if own != Outcome::Held && outcome != Outcome::BadInput {
-                    outcome = own;
-                }
-                continue;
-            }
-            match self.plain.load(name, &self.set) {
+        // `--file` alone names a project.
+        let unnamed = self.scenarios.is_empty().then_some(None);
+        for named in self.scenarios.iter().map(|name| Some(name.as_str())).chain(unnamed) {
+            let project = compose.find(named);
+            let name = named.or(project.as_ref().map(|it| it.request.files[0].as_str())).unwrap_or_default();
+            match project
+                .as_ref()
+                .map_or_else(|| self.plain.load(name, &self.set), |it| it.load(&self.set, &shell_variable))
+            {
                 Ok(loaded) => {
-                    if let Err(error) = compose.unused() {
+                    if let (None, Err(error)) = (&project, compose.unused()) {
                         eprintln!("error: {name}: {error}");
                         outcome = Outcome::BadInput;
                         continue;
@@ -82,23 +80,8 @@ impl Check {
                         continue;
                     }
                     if let Some(docker) = &plan.docker {
-                        let mut failures = docker.host.services.iter().flat_map(|service| &service.failures);
-                        if let Some((_, message)) = failures.find(|(moment, _)| *moment <= Moment::Create) {
-                            print_out(&format!("{name}: a valid scenario, but up fails: {}\n", printable(message)));
-                            outcome = if outcome == Outcome::Held { Outcome::Failed } else { outcome };
-                            continue;
-                        }
-                        print_out(&format!(
-                            "{name}: {}, {}, {}, {} s of virtual time: ok\n",
-                            if docker.other_hosts.is_empty() {
-                                "a Docker host".to_owned()
-                            } else {
-                                count(docker.hosts().count(), "Docker host")
-                            },
-                            count(docker.commands.len(), "command"),
-                            count(plan.expectations.len(), "expectation"),
-                            plan.duration.as_secs()
-                        ));
+                        let own = check_hosts(name, plan, docker, project.is_some());
+                        outcome = if own == Outcome::Held || outcome == Outcome::BadInput { outcome } else { own };
                         continue;
                     }
                     let steps = plan.steps.iter().filter(|step| *step.description != *APPLY_WORKLOAD);
@@ -117,4 +100,39 @@ impl Check {
         }
         outcome
     }
+}
+
+/// Prints what Docker hosts would run, or why their Compose project fails by itself. `is_plain`:
+/// the user gave only the project.
+fn check_hosts(name: &str, plan: &Plan, hosts: &DockerPlan, is_plain: bool) -> Outcome {
+    let project = hosts.host.project.as_deref();
+    match project.map_or(Ok(Vec::new()), |project| own_failures(project, &hosts.host)) {
+        Err(overrun) if is_plain => return print_errors(&[InputError::new(name, None, "", overrun)]),
+        // A scenario may mend the project, or end before it fails.
+        Ok(failures) if !failures.is_empty() && (is_plain || !docker::simulate(plan, hosts).held()) => {
+            let lines: String = failures.iter().map(|failure| format!("  ✗ {}\n", printable(failure))).collect();
+            print_out(&format!("{name}: a valid Compose project, but it fails:\n{lines}"));
+            return Outcome::Failed;
+        }
+        Ok(_) | Err(_) => {}
+    }
+    let contents = match project.filter(|_| is_plain) {
+        Some(project) => {
+            let steps: Vec<String> = project.start_order().iter().map(|step| step.join(", ")).collect();
+            format!("a Compose project that starts {}", steps.join(", then "))
+        }
+        None => format!(
+            "{}, {}, {}, {} s of virtual time",
+            if hosts.other_hosts.is_empty() {
+                "a Docker host".to_owned()
+            } else {
+                count(hosts.hosts().count(), "Docker host")
+            },
+            count(hosts.commands.len(), "command"),
+            count(plan.expectations.len(), "expectation"),
+            plan.duration.as_secs()
+        ),
+    };
+    print_out(&format!("{name}: {contents}: ok\n"));
+    Outcome::Held
 }

@@ -7,6 +7,7 @@ use clustersim_tools::regress::compare::{Comparison, Run};
 use clustersim_tools::sweep;
 use clustersim_tools::sweep::slide::{self, Wanted};
 
+use super::compose::{ComposeOptions, shell_variable};
 use super::{Outcome, print_errors, print_out, saved};
 
 /// Compare the results of two runs, and find where they diverge.
@@ -86,7 +87,8 @@ impl Compare {
     fn read(&self, name: &str) -> Result<Run, Outcome> {
         let path = Path::new(name);
         let label = name.trim_end_matches('/').to_owned();
-        if path.is_dir() {
+        let project = ComposeOptions::default().find(Some(name));
+        if path.is_dir() && project.is_none() {
             if let Some(warning) = clustersim_report::folder::warning(path) {
                 eprintln!("warning: {warning}");
             }
@@ -99,8 +101,13 @@ impl Compare {
             return Ok(Run { label, scenario, record });
         }
         let sets: Vec<String> = self.seed.map(|seed| format!("seed={seed}")).into_iter().collect();
-        let source = clustersim_scenario::find(name).map_err(|error| print_errors(&[error]))?;
-        let loaded = clustersim_scenario::load(&source, &sets).map_err(|errors| print_errors(&errors))?;
+        let loaded = match project {
+            Some(project) => project.load(&sets, &shell_variable),
+            None => clustersim_scenario::find(name)
+                .map_err(|error| vec![error])
+                .and_then(|it| clustersim_scenario::load(&it, &sets)),
+        };
+        let loaded = loaded.map_err(|errors| print_errors(&errors))?;
         let (seed, scenario) =
             (loaded.plan.seed, clustersim_scenario::secrets::without_values(&loaded.resolved).into_owned());
         match sweep::simulate(loaded.plan) {

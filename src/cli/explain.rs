@@ -13,7 +13,7 @@ use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
 
-use super::compose::ComposeOptions;
+use super::compose::{ComposeOptions, shell_variable};
 use super::{Outcome, print_errors, print_out};
 
 /// Show what happened to one pod, node, workload, service or Lease, to etcd's leader, or because of
@@ -81,14 +81,9 @@ impl Explain {
     fn record(&self) -> Result<Record, Outcome> {
         let path = Path::new(&self.scenario);
         let wrong = |message: &str| print_errors(&[InputError::new(&self.scenario, None, "", message.to_owned())]);
-        if let Some(project) = self.compose.find(Some(&self.scenario)) {
-            if !self.set.is_empty() {
-                return Err(wrong("--set is for scenarios, and this is a Compose file"));
-            }
-            return project.record(self.seed);
-        }
+        let project = self.compose.find(Some(&self.scenario));
         let refuse_compose_options = || self.compose.unused().map_err(|message| wrong(&message));
-        if path.is_dir() {
+        if path.is_dir() && project.is_none() {
             refuse_compose_options()?;
             if self.seed.is_some() || !self.set.is_empty() {
                 return Err(wrong("--seed and --set do not apply to a run's folder (expected a scenario)"));
@@ -105,9 +100,15 @@ impl Explain {
         }
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let source = clustersim_scenario::find(&self.scenario).map_err(|error| print_errors(&[error]))?;
-        refuse_compose_options()?;
-        let loaded = clustersim_scenario::load(&source, &sets).map_err(|errors| print_errors(&errors))?;
+        let loaded = match project {
+            Some(project) => project.load(&sets, &shell_variable),
+            None => {
+                let source = clustersim_scenario::find(&self.scenario).map_err(|error| print_errors(&[error]))?;
+                refuse_compose_options()?;
+                clustersim_scenario::load(&source, &sets)
+            }
+        };
+        let loaded = loaded.map_err(|errors| print_errors(&errors))?;
         if loaded.plan.docker.is_none() {
             loaded.needs_cluster("explain").map_err(|error| print_errors(&[error]))?;
         }
@@ -159,6 +160,10 @@ impl Explain {
             Ok(record) => record,
             Err(outcome) => return outcome,
         };
+        if let Some(reason) = record.docker.as_ref().and_then(|docker| docker.record.overrun()) {
+            eprintln!("error: {reason}");
+            return Outcome::BadInput;
+        }
         let length = record.scenario.end.since(record.scenario.start);
         if at.is_some_and(|at| at > length) {
             eprintln!("error: --at: the run ends at {} s", length.as_secs());

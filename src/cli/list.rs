@@ -1,8 +1,9 @@
 //! `sim list`: lists the shipped scenarios.
 
 use clap::Args;
+use clustersim_scenario::Shipped;
+use clustersim_scenario::compose::EXAMPLE;
 
-use super::compose::EXAMPLE;
 use super::{Outcome, print_out};
 
 /// List the shipped scenarios, one per line.
@@ -13,12 +14,7 @@ pub struct List {}
 impl List {
     pub fn run(self) -> Outcome {
         let width = clustersim_scenario::shipped().iter().map(|scenario| scenario.name.len()).max().unwrap_or(0);
-        let (project, about, _) = EXAMPLE;
-        let all = clustersim_scenario::shipped()
-            .iter()
-            .map(|scenario| (scenario.name, scenario.about))
-            .chain([(project, about)]);
-        for (name, about) in all {
+        for Shipped { name, about, .. } in clustersim_scenario::shipped().iter().chain([&EXAMPLE]) {
             print_out(&format!("{name:width$}  {about}\n"));
         }
         Outcome::Held

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clustersim_report::folder::Reserved;
+use clustersim_scenario::Loaded;
+use clustersim_scenario::compose::ComposeFiles;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::record::audit::Audit;
 use clustersim_simulator::engine::{self, Options};
@@ -13,7 +15,7 @@ use clustersim_simulator::host::sim;
 use clustersim_tools::sweep;
 use clustersim_tools::sweep::slide::{self, Wanted};
 
-use super::compose::{Common, ComposeOptions};
+use super::compose::{ComposeOptions, shell_variable};
 use super::files::FileOptions;
 use super::plain::PlainOptions;
 use super::run_progress::{RunProgress, Shown};
@@ -45,7 +47,8 @@ pub struct Run {
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
     /// Stop after this much virtual time: 90s, 5m30s. Expectations about a later time are not
-    /// checked. Default and maximum: the duration of the scenario.
+    /// checked. Default and maximum: the duration of the scenario. For a Compose file, it sets the
+    /// duration.
     #[arg(long, value_name = "T", allow_hyphen_values = true)]
     until: Option<String>,
     /// Print the contents of summary.json instead of the summary.
@@ -55,7 +58,7 @@ pub struct Run {
     #[arg(long, short)]
     quiet: bool,
     /// Print every warning about the scenario. By default, similar ones share a line. For a
-    /// Compose file, show every container and event.
+    /// Docker host, show every container and event.
     #[arg(long, short, conflicts_with = "quiet")]
     verbose: bool,
     #[command(flatten)]
@@ -102,33 +105,12 @@ impl Run {
             Ok(figure) => figure,
             Err(error) => return print_errors(&[error]),
         };
-        if let Some(project) = self.compose.find(self.scenario.as_deref()) {
-            let of_scenarios = [
-                ("--set", !self.set.is_empty()),
-                ("--out", self.out.is_some()),
-                ("--figure", self.figure.is_some()),
-                ("--check", self.check == "full"),
-                ("--codec", self.codec),
-                ("--audit-log", self.audit_log.is_some()),
-                ("--exact", self.exact),
-            ];
-            let given = of_scenarios.into_iter().filter_map(|(option, is_given)| is_given.then_some(option));
-            if let Some(option) = given.chain(self.plain.given()).next() {
-                eprintln!("error: {option} is for scenarios, and this is a Compose file");
-                return Outcome::BadInput;
-            }
-            return project.run(&self.common());
-        }
-        let mut sets = self.set.clone();
-        sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let loaded = match self.plain.load(self.scenario.as_deref().unwrap_or_default(), &sets) {
+        let project = self.compose.find(self.scenario.as_deref());
+        let is_compose = project.is_some();
+        let loaded = match self.load(project) {
             Ok(loaded) => loaded,
-            Err(errors) => return print_errors(&errors),
+            Err(outcome) => return outcome,
         };
-        if let Err(error) = self.compose.unused() {
-            eprintln!("error: {error}");
-            return Outcome::BadInput;
-        }
         if let (Some(_), Err(error)) = (&self.audit_log, loaded.needs_cluster("audit")) {
             return print_errors(&[error]);
         }
@@ -143,7 +125,7 @@ impl Run {
             && self.scenario.as_deref().is_some_and(clustersim_scenario::plain::names_manifests);
         let mut plan = loaded.plan;
         clustersim_whatif::judge::autoscaled::name_assumptions(&mut plan);
-        if let Some(until) = &self.until {
+        if let Some(until) = self.until.as_ref().filter(|_| !is_compose) {
             match clustersim_scenario::units::parse_duration(until) {
                 Some(span) => plan.stop_after = Some(span),
                 None => {
@@ -246,16 +228,26 @@ impl Run {
         }
     }
 
-    /// The options that also apply to a Compose file.
-    fn common(&self) -> Common {
-        Common {
-            seed: self.seed,
-            until: self.until.clone(),
-            json: self.json,
-            quiet: self.quiet,
-            verbose: self.verbose,
-            colours: colour(),
+    /// Loads the Compose project, or else the scenario or the manifests. Errors have been printed.
+    fn load(&self, project: Option<ComposeFiles>) -> Result<Loaded, Outcome> {
+        let mut sets = self.set.clone();
+        sets.extend(self.seed.map(|seed| format!("seed={seed}")));
+        let refuse = |message: String| {
+            eprintln!("error: {message}");
+            Outcome::BadInput
+        };
+        let Some(project) = project else {
+            let loaded = self.plain.load(self.scenario.as_deref().unwrap_or_default(), &sets);
+            return loaded
+                .map_err(|errors| print_errors(&errors))
+                .and_then(|it| self.compose.unused().map(|()| it).map_err(refuse));
+        };
+        if let Some(option) = self.plain.given().next() {
+            return Err(refuse(format!("{option} is for manifests, and this is a Compose file")));
         }
+        ComposeFiles { until: self.until.clone(), ..project }
+            .load(&sets, &shell_variable)
+            .map_err(|errors| print_errors(&errors))
     }
 
     /// The output folder; `None` if nothing is to be written.
@@ -270,7 +262,7 @@ impl Run {
         if self.json {
             print_out(&clustersim_report::summary::json::json(report));
         } else {
-            let mut text = clustersim_report::text::summary(report, colour());
+            let mut text = clustersim_report::summary::text(report, colour(), self.verbose);
             if let Some(folder) = folder
                 && let Some(place) = text.rfind("digest ")
             {

@@ -13,6 +13,8 @@
 //! command line checks whether a plan fits into the machine's memory.
 
 #[doc(hidden)]
+pub mod compose;
+#[doc(hidden)]
 pub mod file;
 mod gzip;
 #[doc(hidden)]
@@ -119,6 +121,9 @@ pub fn find(name: &str) -> Result<Source, InputError> {
             Some(scenario) => {
                 Ok(Source { file: format!("{name}.json"), text: scenario.text.as_bytes().to_vec(), folder: None })
             }
+            None if name == compose::EXAMPLE.name => {
+                Ok(Source { file: format!("{name}.yaml"), text: compose::EXAMPLE.text.into(), folder: None })
+            }
             None if path.is_dir() => {
                 Err(InputError::new(name, None, "", "this is a folder".to_owned()).expecting("a scenario file"))
             }
@@ -197,7 +202,7 @@ fn similar_file(shown: &str, path: &FilePath) -> Option<String> {
 }
 
 /// Reads, checks and lowers a scenario. `sets` are changes as `PATH=VALUE`, which are made in this
-/// order before anything is checked.
+/// order before anything is checked. A Compose file is wrapped in a scenario first.
 pub fn load(source: &Source, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
     load_with(source, sets, &[])
 }
@@ -209,17 +214,20 @@ pub fn load_with(source: &Source, sets: &[String], given: &[ManifestFile]) -> Re
     let one = |error: InputError| vec![error];
     let mut errors = Errors::default();
     let syntax = Syntax::of(&source.file, &source.text);
-    let mut documents = clustersim_manifest::parse_on(&source.file, &source.text, syntax, &mut errors).map_err(one)?;
+    let parsed = clustersim_manifest::parse_on(&source.file, &source.text, syntax, &mut errors);
+    // A Compose file may have tags and merge keys, which a scenario doesn't.
+    let has_services = |root: &Node| root.get("services").or(root.get("include")).is_some();
+    if parsed.as_ref().map_or(true, |documents| documents.iter().any(has_services))
+        && let Some(files) = compose::ComposeFiles::of_source(source)
+    {
+        return files.load(sets, &|_| None);
+    }
+    let mut documents = parsed.map_err(one)?;
     if let Some(manifest) = documents.first().filter(|root| is_manifest(root)) {
         let message = "this is a Kubernetes manifest, not a scenario".to_owned();
         return Err(one(InputError::new(&source.file, manifest.place, "", message).expecting(
             "a scenario: sim run simulates manifests from a file, a folder or -, and saves their scenario.json",
         )));
-    }
-    if let Some(compose) = documents.first().filter(|root| is_compose(root)) {
-        let message = "this is a Compose file, which only sim run and sim check read".to_owned();
-        return Err(one(InputError::new(&source.file, compose.place, "", message)
-            .expecting("a scenario with Kubernetes manifests; sim new writes one to start from")));
     }
     if documents.len() != 1 {
         let message = match documents.get(1) {
@@ -274,12 +282,6 @@ pub fn may_be_scenario(path: &FilePath) -> bool {
 
 fn is_manifest(root: &Node) -> bool {
     root.get("apiVersion").and(root.get("kind")).is_some()
-}
-
-/// Whether a file describes services for `docker compose`.
-fn is_compose(root: &Node) -> bool {
-    let has_services = matches!(root.get("services"), Some(Node { value: Value::Map(_), .. }));
-    has_services && root.get("cluster").is_none() && root.get("duration").is_none()
 }
 
 /// Reads the tree into the types of the file format.

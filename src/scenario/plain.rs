@@ -210,7 +210,7 @@ pub fn load_losing(source: &Source, sets: &[String], losses: &[Loss]) -> Result<
 }
 
 /// The file name of the scenario, which no user sees.
-const GENERATED: &str = "\0generated.json";
+pub(crate) const GENERATED: &str = "\0generated.json";
 
 /// Points a message about the generated scenario to the option that caused it, or else to `shown`.
 fn attribute(shown: &str, file: &mut String, place: &mut Option<clustersim_manifest::Place>, path: &mut String) {

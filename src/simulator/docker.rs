@@ -8,6 +8,7 @@ use std::sync::Arc;
 use clustersim_base::digest::Digester;
 use clustersim_base::random::Seed;
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
+use clustersim_containers::compose::results::{Implied, ProjectResults};
 use clustersim_containers::docker::host::{HostPlan, UpResult, What};
 use clustersim_containers::docker::hosts::on_host;
 use clustersim_containers::docker::results::{HostResults, Requests};
@@ -29,6 +30,8 @@ pub struct DockerPlan {
     pub requests: Vec<Requests>,
     /// Commands and faults in words, in order of time.
     pub acts: Vec<(Time, String)>,
+    /// Whether the health checks of the Compose project rest while their result cannot change.
+    pub skips_probes: bool,
 }
 
 impl DockerPlan {
@@ -66,6 +69,8 @@ pub struct Command {
     pub line: String,
     /// Whether the run succeeds although the command fails.
     pub may_fail: bool,
+    /// Whether the run succeeds although the command has not returned at its end.
+    pub may_wait: bool,
     /// Whether it is a command of docker, which returns an exit code.
     pub answers: bool,
 }
@@ -74,7 +79,7 @@ pub struct Command {
 pub fn simulate(plan: &Plan, docker: &DockerPlan) -> Record {
     let until = Time::ZERO + plan.length();
     let seed = Seed(plan.seed);
-    let HostsRecord { record, images, assumptions } = docker_hosts::run(docker, seed, plan.start, until);
+    let HostsRecord { record, mut compose, images, assumptions } = docker_hosts::run(docker, seed, plan.start, until);
     let acts = docker.acts.iter().filter(|(at, _)| *at <= until).cloned().collect();
     // A run that is stopped early sends no later requests.
     let sent = |all: &Requests| Requests { start: all.start.min(until), end: all.end.min(until), ..all.clone() };
@@ -84,8 +89,24 @@ pub fn simulate(plan: &Plan, docker: &DockerPlan) -> Record {
     let (failed_steps, unfinished) = steps(plan, docker, &results, until);
     let mut digester = Digester::default();
     let story = std::mem::take(&mut results.record.story);
-    digester.bytes(&postcard::to_stdvec(&results).expect("encoding a record cannot fail"));
+    // Released versions hash this encoding for a plain Compose file, and users hold those digests.
+    let encoded = match docker.skips_probes && results.requests.is_empty() {
+        true => serde_json::to_vec(&results.record).ok(),
+        false => postcard::to_stdvec(&results).ok(),
+    };
+    digester.bytes(&encoded.expect("encoding a record cannot fail"));
     results.record.story = story;
+    let reached = plan.length() == plan.duration;
+    compose.iter_mut().filter(|_| !reached).for_each(ProjectResults::leave_unjudged);
+    let implied = compose.iter().flat_map(|compose| &compose.implied).map(|Implied { description, wrong }| Verdict {
+        description: Name::new(description),
+        held: wrong.is_none(),
+        reached,
+        seen: Name::new(if reached { wrong.as_deref().unwrap_or_default() } else { "the run ended earlier" }),
+        formerly: Name::default(),
+    });
+    let expectations = plan.expectations.iter().map(|it| judge(it, plan, &results)).chain(implied).collect();
+    results.compose = compose;
     Record {
         scenario: ScenarioInfo {
             name: plan.name.clone(),
@@ -95,7 +116,7 @@ pub fn simulate(plan: &Plan, docker: &DockerPlan) -> Record {
             end: plan.start + plan.length(),
             ..ScenarioInfo::default()
         },
-        expectations: plan.expectations.iter().map(|expectation| judge(expectation, plan, &results)).collect(),
+        expectations,
         counts: Counts { events: results.record.facts.len() as u64, ..Counts::default() },
         digest: digester.digest(),
         trace_digest: digester.digest(),
@@ -146,7 +167,8 @@ fn steps(
         };
         let subject = on_host(&command.host, "");
         match answers.get_mut(&(subject.to_string(), command.line.clone())).and_then(VecDeque::pop_front) {
-            None => unfinished.push(step("it was still waiting".to_owned())),
+            None => unfinished
+                .push(UnfinishedStep { may_fail: command.may_wait, ..step("it was still waiting".to_owned()) }),
             Some((_, 0)) => {}
             Some((at, code)) => {
                 let mut failures = results.record.story.failures.iter();

@@ -120,7 +120,8 @@ fn a_memory_limit_can_be_updated_and_zero_is_no_limit() {
                 {at: 10s, run: docker update -m 200m --memory-swap 400m db}, {at: 20s, run: docker start db}]}";
     let source = Source { file: "host.yaml".to_owned(), text: text.into(), folder: None };
     let record = simulate_plan(runs::load_source(&source, &[]).plan);
-    let lives: Vec<_> = record.docker.unwrap().lives().into_iter().map(|life| (life.starts, life.exits)).collect();
+    let lives: Vec<_> =
+        record.docker.unwrap().lives().into_iter().map(|life| (life.starts.len(), life.exit_codes())).collect();
     assert_eq!(lives, [(2, vec![137]), (1, vec![])]);
 }
 
@@ -143,4 +144,26 @@ fn a_container_joins_an_existing_network_once() {
 fn a_fault_for_an_unknown_container_gives_a_warning() {
     let loaded = load(&format!(r#"{WEB}, "faults": [{{ "at": "5s", "containerCrash": {{ "workload": "webb" }} }}]"#));
     assert_eq!(loaded.unwrap().warnings[0].message, "no container is named webb (did you mean web?)");
+}
+
+#[test]
+fn long_lists_are_refused_with_their_limit() {
+    let steps = vec![r#"{ "at": "0s", "run": "docker ps" }"#; 5001].join(", ");
+    let errors = load(&format!(r#""steps": [{steps}]"#)).expect_err("too many steps");
+    assert_eq!(errors[0].message, "5001 entries are more than the limit of 5000 for a Docker host");
+
+    let folder = tempfile::tempdir().unwrap();
+    let rows: String = (0..50_001).map(|number| format!("type-{number},1\n")).collect();
+    std::fs::write(folder.path().join("prices.csv"), format!("name,price\n{rows}")).unwrap();
+    let text = "{version: 1, name: a, duration: 1m, cluster: {nodes: []}, cloud: {provider: eks, prices: prices.csv}}";
+    let source = Source { file: "a.yaml".to_owned(), text: text.into(), folder: Some(folder.path().to_owned()) };
+    let errors = clustersim_scenario::load(&source, &[]).expect_err("too many rows");
+    assert!(errors.iter().any(|error| error.message == "50001 rows are more than the limit of 50000"), "{errors:?}");
+}
+
+#[test]
+fn the_progress_of_a_pull_is_not_the_reason_of_a_failure() {
+    let steps =
+        r#""steps": [{ "at": "0s", "run": "docker pull alpine" }, { "at": "1s", "run": "docker run busybox false" }]"#;
+    assert_eq!(run(steps).failed_steps[0].reason, *"exit code 1");
 }

@@ -56,7 +56,7 @@ impl Contents for OnDisk {
 impl OnDisk {
     /// The same folder with other rules. Only files that were left out are read.
     pub fn with_rules(&self, ignore: Ignore) -> Result<OnDisk, Vec<InputError>> {
-        walk(&self.root, ignore, &self.known)
+        walk(&self.root, ignore, Some(&self.known))
     }
 }
 
@@ -120,17 +120,13 @@ pub fn read_for(
     if !fs::metadata(root).map_err(|error| fail(root, error))?.is_dir() {
         return Err(fail(root, "is not a folder"));
     }
-    let mut ignore = Ignore::default().of(dialect);
-    if let Some(path) = ignore_files(root, dockerfile, dialect.0).iter().find(|path| path.is_file()) {
-        let bytes = read_up_to(path, MAX_TEXT).map_err(|error| fail(path, error))?;
-        ignore = rules(&path.display().to_string(), &bytes, dialect)?;
-    }
+    let ignore = rules_for(root, dockerfile, dialect)?;
     let absolute = fs::canonicalize(root).map_err(|error| fail(root, error))?;
     let cache = cache.map(|folder| {
         folder.join(format!("{}.context", super::files::digest_texts([absolute.to_string_lossy().as_ref()])))
     });
     let known = cache.as_deref().and_then(load).unwrap_or_default();
-    let read = walk(root, ignore, &known)?;
+    let read = walk(root, ignore, Some(&known))?;
     if let Some(path) = cache.filter(|_| read.known != known) {
         // The digests only save time: without them, the next run reads the files again.
         let _ = save(&path, &read.known);
@@ -138,7 +134,19 @@ pub fn read_for(
     Ok(read)
 }
 
-fn walk(root: &Path, ignore: Ignore, known: &Known) -> Result<OnDisk, Vec<InputError>> {
+/// Like [`read`], but opens no file: the digest of its path stands for its content.
+pub fn list(root: &Path, dockerfile: &Path) -> Result<OnDisk, Vec<InputError>> {
+    walk(root, rules_for(root, dockerfile, Dialect::default())?, None)
+}
+
+fn rules_for(root: &Path, dockerfile: &Path, dialect: Dialect) -> Result<Ignore, Vec<InputError>> {
+    let Some(path) = ignore_files(root, dockerfile, dialect.0).into_iter().find(|path| path.is_file()) else {
+        return Ok(Ignore::default().of(dialect));
+    };
+    rules(&path.display().to_string(), &read_up_to(&path, MAX_TEXT).map_err(|error| fail(&path, error))?, dialect)
+}
+
+fn walk(root: &Path, ignore: Ignore, known: Option<&Known>) -> Result<OnDisk, Vec<InputError>> {
     let (files, paths) = Default::default();
     let mut reader = Reader { ignore: &ignore, known, found: Known::new(), files, paths };
     reader.folder(root, "", &Verdict::default()).map_err(|(path, error)| fail(&path, error))?;
@@ -180,7 +188,8 @@ fn save(path: &Path, found: &Known) -> std::io::Result<()> {
 
 struct Reader<'a> {
     ignore: &'a Ignore,
-    known: &'a Known,
+    /// `None` if files are only listed.
+    known: Option<&'a Known>,
     found: Known,
     /// The files that are sent, and all folders that are entered.
     files: SortedMap<String, (Entry, Sum)>,
@@ -237,10 +246,10 @@ impl Reader<'_> {
         let stamp = Stamp::of(file);
         let mut entry = Entry::file(stamp.size, Digest::default());
         entry.mode = stamp.mode & 0o7777;
-        let known = self.known.get(&path).filter(|(known, ..)| *known == stamp);
-        let (content, sum) = match known {
-            Some((_, content, sum)) => (*content, *sum),
-            None => digests(&mut fs::File::open(place)?, &path, &entry)?,
+        let (content, sum) = match self.known.map(|known| known.get(&path).filter(|(known, ..)| *known == stamp)) {
+            None => (super::files::digest_of(path.as_bytes()), Sum::default()),
+            Some(Some((_, content, sum))) => (*content, *sum),
+            Some(None) => digests(&mut fs::File::open(place)?, &path, &entry)?,
         };
         entry.node = Node::File { size: stamp.size, content };
         self.files.insert(path.clone(), (entry, sum));

@@ -19,11 +19,13 @@ use super::image_file::{self, Images, Loaded};
 use super::inputs::{AllContents, Inputs, Named, Names};
 use super::limits::{MAX_TEXT, check_text};
 use super::notes::Notes;
+use super::outcome::Image;
 use super::platform::Platform;
 use super::report::Report;
+use super::runner::{Bases, Runner};
 use super::stages::Plan;
 use super::times::Times;
-use super::{Builder, Options, edits, since};
+use super::{Builder, Options, buildkit, edits, since};
 
 /// The maximum size of the log for `--times`.
 const MAX_LOG: usize = 64 << 20;
@@ -153,13 +155,8 @@ impl Question {
     }
 
     fn parse(&self, bytes: &[u8]) -> Result<Dockerfile, Fault> {
-        check_text(bytes.len()).map_err(|message| Fault::new(0, message))?;
         let name = self.dockerfile.strip_prefix(&self.context).unwrap_or(&self.dockerfile);
-        // Docker accepts any bytes, for example in comments. Zeros indicate UTF-16.
-        if bytes.contains(&0) && std::str::from_utf8(bytes).is_err() {
-            return Err(Fault::new(0, "is not UTF-8 text"));
-        }
-        parse_named(&String::from_utf8_lossy(bytes), &name.to_string_lossy(), self.dialect())
+        parse_bytes(bytes, &name.to_string_lossy(), self.dialect())
     }
 
     /// The Dockerfile whose own `.dockerignore` applies to the context with this index.
@@ -341,6 +338,34 @@ impl Question {
         }
         size(&after)
     }
+}
+
+fn parse_bytes(bytes: &[u8], name: &str, dialect: Dialect) -> Result<Dockerfile, Fault> {
+    check_text(bytes.len()).map_err(|message| Fault::new(0, message))?;
+    // Docker accepts any bytes, for example in comments. Zeros indicate UTF-16.
+    if bytes.contains(&0) && std::str::from_utf8(bytes).is_err() {
+        return Err(Fault::new(0, "is not UTF-8 text"));
+    }
+    parse_named(&String::from_utf8_lossy(bytes), name, dialect)
+}
+
+/// The image that BuildKit makes of a Dockerfile. Without `disk`, the files of the context are
+/// unknown, as are those of the `named` contexts and of base images.
+pub fn image(
+    dockerfile: &[u8],
+    options: Options,
+    disk: Option<&OnDisk>,
+    named: &[(String, String)],
+    runner: &mut dyn Runner,
+) -> Result<Option<Image>, Fault> {
+    let names = Names(named.iter().map(|(name, place)| (normal(name), Named::Image(place.clone()))).collect());
+    let file = names.replace_stages(parse_bytes(dockerfile, "Dockerfile", Dialect::default())?);
+    let (images, nothing) = (Images::default(), OnDisk::default());
+    let unknown = || Context { files: images.image("context").files, ..Context::default() };
+    let contexts = vec![disk.map_or_else(unknown, |disk| disk.context.clone())];
+    let (inputs, disk) = (Inputs { file, options, contexts, names: &names, images: &images }, disk.unwrap_or(&nothing));
+    let built = buildkit::build(&inputs.sources(disk), &mut buildkit::Cache::default(), runner);
+    built.map(|built| built.image).map_err(|failure| explain(failure.fault, disk))
 }
 
 fn not_a_folder(path: &Path) -> Errors {

@@ -1,20 +1,40 @@
 //! The assumptions of a run in words, and the results that they decided.
 
-use clustersim_base::words::listed;
+use clustersim_base::words::at_most;
 use clustersim_base::{SortedMap, SortedSet};
 
-use super::play::Played;
+use serde::{Deserialize, Serialize};
+
 use super::project::{Health, Project};
+use super::results::ServiceResult;
 use super::software::{self, Assumed, Software};
-use super::story::ServiceStory;
 use crate::docker::host::{Act, Condition};
 
-/// Names in a sentence: all of them, or the first `most` and the number of the others.
-pub fn some(names: &[&str], most: usize) -> String {
-    match names.len().saturating_sub(most) {
-        0 | 1 => listed(names),
-        others => format!("{} and {others} more", names[..most].join(", ")),
+/// A sentence whose lists of names a report may shorten.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Sentence {
+    /// It has `{}` in the place of each list.
+    pattern: String,
+    lists: Vec<Vec<String>>,
+}
+
+impl Sentence {
+    fn new(pattern: &str, lists: &[&[&str]]) -> Sentence {
+        let lists = lists.iter().map(|names| names.iter().map(|name| (*name).to_owned()).collect());
+        Sentence { pattern: pattern.to_owned(), lists: lists.collect() }
     }
+
+    /// The sentence with at most `most` names of each list.
+    pub fn text(&self, most: usize) -> String {
+        let lists = self.lists.iter().map(|names| some(names, most)).chain([String::new()]);
+        self.pattern.split("{}").zip(lists).map(|(words, names)| format!("{words}{names}")).collect()
+    }
+}
+
+/// Names in a sentence: all of them, or the first `most` and the number of the others.
+pub fn some(names: &[impl std::borrow::Borrow<str>], most: usize) -> String {
+    // "and 1 more" is no shorter than the name.
+    at_most(names, if names.len() - most.min(names.len()) > 1 { most } else { usize::MAX }, "and")
 }
 
 /// The form of a sentence for one name or for several.
@@ -22,8 +42,8 @@ pub fn agreeing<'a>(names: &[&str], one: &'a str, several: &'a str) -> &'a str {
     if names.len() == 1 { one } else { several }
 }
 
-/// One sentence for each kind of assumption, with at most `most` names.
-pub fn sentences(project: &Project, software: &[Software], most: usize) -> Vec<String> {
+/// One sentence for each kind of assumption. `manages_images`: the host pulls what it lacks.
+pub(super) fn sentences(project: &Project, software: &[Software], manages_images: bool) -> Vec<Sentence> {
     let mut by_kind: SortedMap<Assumed, Vec<&str>> = SortedMap::new();
     for (service, software) in project.services.iter().zip(software).filter(|(service, _)| service.replicas > 0) {
         software.assumed.iter().for_each(|kind| by_kind.entry(*kind).or_default().push(&service.name));
@@ -51,29 +71,34 @@ pub fn sentences(project: &Project, software: &[Software], most: usize) -> Vec<S
                 (text, text)
             }
         };
-        agreeing(names, one, several).replace("{}", &some(names, most))
+        Sentence::new(agreeing(names, one, several), &[names])
     };
-    let mut sentences: Vec<String> = by_kind.iter().map(sentence).collect();
+    let mut sentences: Vec<Sentence> = by_kind.iter().map(sentence).collect();
     let external = project.networks.iter().chain(&project.volumes).filter(|resource| resource.external);
     let external: Vec<&str> = external.map(|resource| resource.name.as_str()).collect();
     if !external.is_empty() {
-        sentences.push(format!("the external {} {}", some(&external, most), agreeing(&external, "exists", "exist")));
+        sentences
+            .push(Sentence::new(agreeing(&external, "the external {} exists", "the external {} exist"), &[&external]));
     }
     let selects = |(_, act): &(_, Act)| matches!(act, Act::Compose(command) if !command.project.is_empty());
     if project.settings.steps.iter().any(selects) {
-        sentences.push("the steps with -f, -p or --profile act on the services of this run".to_owned());
+        sentences.push(Sentence::new("the steps with -f, -p or --profile act on the services of this run", &[]));
     }
-    sentences.push(super::play::HAS_ALL_IMAGES.to_owned());
+    let built: Vec<&str> = project.services.iter().filter(|it| it.build.is_some()).map(|it| it.name.as_str()).collect();
+    sentences.extend(
+        (!built.is_empty()).then(|| Sentence::new("the build of {} succeeds unless it is known to fail", &[&built])),
+    );
+    sentences.extend((!manages_images).then(|| Sentence::new("all images are on the host already", &[])));
     sentences
 }
 
 /// The results that would be different if an assumption were wrong, each with the key of `x-sim`
 /// that replaces it.
-pub fn decided(played: &Played, stories: &[ServiceStory], most: usize) -> Vec<String> {
-    let services = &played.project.services;
+pub(super) fn decided(project: &Project, software: &[Software], results: &[ServiceResult]) -> Vec<Sentence> {
+    let services = &project.services;
     let index: SortedMap<&str, usize> = services.iter().map(|service| service.name.as_str()).zip(0..).collect();
-    let is_assumed = |at: usize, kind| played.software[at].assumed.contains(&kind);
-    let has_started = |at: usize| stories[at].containers.iter().any(|container| container.started.is_some());
+    let is_assumed = |at: usize, kind| software[at].assumed.contains(&kind);
+    let has_started = |at: usize| results[at].containers.iter().any(|container| container.started().is_some());
     let mut by_kind: SortedMap<Decision, [Vec<usize>; 2]> = SortedMap::new();
     for (at, service) in services.iter().enumerate() {
         for dependency in &service.depends_on {
@@ -83,15 +108,15 @@ pub fn decided(played: &Played, stories: &[ServiceStory], most: usize) -> Vec<St
                 users.push(at);
                 used.push(other);
             };
-            let own = &stories[at].containers;
-            let since = own.iter().filter(|it| it.exits.is_empty()).find_map(|it| it.started);
-            let mut exits = stories[other].containers.iter().filter_map(|it| it.exits.last());
-            let outlived = since.is_some_and(|since| stories[other].wrong.is_some() || exits.any(|it| it.at > since));
-            if outlived && is_assumed(at, Assumed::Server) && !stories[other].completes {
+            let own = &results[at].containers;
+            let since = own.iter().filter(|it| it.exits.is_empty()).find_map(|it| it.started());
+            let mut exits = results[other].containers.iter().filter_map(|it| it.exits.last());
+            let outlived = since.is_some_and(|since| results[other].wrong.is_some() || exits.any(|it| it.at > since));
+            if outlived && is_assumed(at, Assumed::Server) && !results[other].completes {
                 note(Decision::RanOn);
             }
             let lacks_check = matches!(services[other].health, Health::OfImage(_))
-                && played.software[other].health.is_none()
+                && software[other].health.is_none()
                 && software::has_official_image(&services[other])
                 && services[other].conduct.as_ref().is_none_or(|conduct| conduct.image_health_check.is_none());
             match (dependency.condition, has_started(at)) {
@@ -110,15 +135,16 @@ pub fn decided(played: &Played, stories: &[ServiceStory], most: usize) -> Vec<St
     };
     let sentence = |(decision, [users, used]): (&Decision, &[Vec<usize>; 2])| {
         let (users, used) = (names(users), names(used));
-        let (who, whom, was) = (some(&users, most), some(&used, most), agreeing(&used, "was", "were"));
-        match decision {
-            Decision::RanOn => format!("{who} kept running while {whom} {was} down (see x-sim.needs)"),
-            Decision::NoCheck => format!(
-                "{who} did not start: the official image of {whom} has no health check (see x-sim.imageHealthCheck)"
-            ),
-            Decision::Healthy => format!("{who} started because {whom} became healthy (see x-sim.readyAfter)"),
-            Decision::Completed => format!("{who} started because {whom} completed (see x-sim.exitCode)"),
-        }
+        let pattern = match decision {
+            Decision::RanOn if used.len() == 1 => "{} kept running while {} was down (see x-sim.needs)",
+            Decision::RanOn => "{} kept running while {} were down (see x-sim.needs)",
+            Decision::NoCheck => {
+                "{} did not start: the official image of {} has no health check (see x-sim.imageHealthCheck)"
+            }
+            Decision::Healthy => "{} started because {} became healthy (see x-sim.readyAfter)",
+            Decision::Completed => "{} started because {} completed (see x-sim.exitCode)",
+        };
+        Sentence::new(pattern, &[&users, &used])
     };
     by_kind.iter().map(sentence).collect()
 }

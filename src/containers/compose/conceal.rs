@@ -58,22 +58,22 @@ fn role_in_service(path: &[&str]) -> Role {
         | ["healthcheck", "test"]
         | ["pre_start" | "post_start" | "pre_stop", _, "command"] => Role::Command,
         ["build"] | ["build", "context"] => Role::Context,
-        ["hostname"] | ["build", "dockerfile_inline"] | ["provider", "type"] => Role::Required,
+        ["hostname"] | ["provider", "type"] => Role::Required,
         ["volumes", _] => Role::Mount,
         ["x-sim", ..] | ["depends_on" | "networks", _] => Role::Needed,
         [.., last] if last.starts_with("x-") => Role::Unneeded,
         []
         | ["image" | "container_name" | "scale" | "restart" | "stop_signal" | "stop_grace_period" | "pull_policy"]
         | ["cpus" | "cpu_shares" | "mem_limit" | "mem_reservation" | "pids_limit" | "init" | "tty" | "stdin_open"]
+        | ["cpuset" | "cpu_period" | "cpu_quota" | "memswap_limit"]
         | ["network_mode" | "ipc" | "pid" | "uts" | "cgroup" | "networks" | "volumes" | "provider" | "deploy"]
-        | ["read_only"]
+        | ["read_only" | "environment"]
         | ["depends_on" | "links" | "volumes_from" | "healthcheck", ..]
         | ["ports" | "pre_start" | "post_start" | "pre_stop"]
         | ["ports" | "pre_start" | "post_start" | "pre_stop", _]
         | ["ports", _, "host_ip" | "published" | "target" | "protocol"]
         | ["pre_start", _, "image" | "per_replica"]
         | ["networks", _, "priority" | "ipv4_address" | "ipv6_address"]
-        | ["build", "dockerfile" | "target"]
         | ["deploy", "replicas" | "resources"]
         | ["deploy", "restart_policy", ..]
         | ["deploy", "resources", "limits", ..]
@@ -105,6 +105,13 @@ impl Origins {
         self.at(node.place).is_some()
             || items(node).iter().any(|item| self.has_value(item))
             || entries(node).iter().any(|entry| self.has_value(&entry.node))
+    }
+
+    /// All texts with values of variables in a setting.
+    pub fn all(&self, node: &Node) -> Vec<Filled> {
+        let inner = items(node).iter().chain(entries(node).iter().map(|entry| &entry.node));
+        let own = self.at(node.place).into_iter().flat_map(|known| known.values().cloned());
+        own.chain(inner.flat_map(|node| self.all(node))).collect()
     }
 
     /// A text with the places of its values. If the loader has changed it, as it does with paths,
@@ -158,10 +165,7 @@ impl Origins {
     /// Replaces the values that an error quotes from its own place, also those that a run needs.
     pub fn conceal_error(&self, mut error: InputError) -> InputError {
         let Some(known) = self.at(error.place).filter(|_| error.file.is_empty()) else { return error };
-        let mut message = error.message.clone();
-        for filled in known.values() {
-            message = stand_ins::message(&message, filled);
-        }
+        let mut message = stand_ins::messages(error.message.clone(), known.values());
         let mut uses = known.values().flat_map(|filled| &filled.uses).map(|used| stand_in(&used.name));
         if let Some(shown) = uses.find(|shown| message.contains(shown)) {
             message += &format!(" ({shown} stands for the value of that variable)");

@@ -1,82 +1,223 @@
-//! The health check that a Dockerfile gives the image of a service.
+//! Builds the images of services as `sim build` does, and writes the outcome into the services:
+//! the error of the build, or the settings that containers inherit from the image. A saved scenario
+//! then needs neither the Dockerfile nor the context.
 
-use clustersim_base::Duration;
-use clustersim_manifest::Node;
-use clustersim_objects::image_reference::is_official;
+use std::path::{Path as FilePath, PathBuf};
 
-use super::project::Health;
-use super::service::probe;
-use super::sources::{Sources, join};
-use super::tree::scalar;
-use crate::build::dockerfile::{Dockerfile, Instruction, parse};
-use crate::build::stages::find;
-use crate::build::{Builder, Release};
-use crate::docker::spec::HealthCheck;
+use clustersim_base::SortedMap;
+use clustersim_manifest::{Entry, Node, Path, Value};
+use clustersim_objects::image_reference::{is_official, repository};
+use serde_json::json;
 
-/// Finds the health check of a service that has none in the Compose file, but whose image is built
-/// here. `timings` are those of the Compose file, if it has some.
-pub fn health(sources: &Sources, build: &Node, timings: Option<&HealthCheck>) -> Option<Health> {
-    let text = match build.get("dockerfile_inline") {
-        Some(text) => scalar(text),
-        None => {
-            let context = build.get("context").map_or_else(|| scalar(build), scalar);
-            let name = build.get("dockerfile").map_or_else(|| "Dockerfile".to_owned(), scalar);
-            String::from_utf8(sources.read(&join(&context, &name)).ok()?).ok()?
+use super::load::Loader;
+use super::merge::{as_map, build_as_map};
+use super::paths::is_remote;
+use super::sources::join;
+use super::stand_ins;
+use super::template::Filled;
+use super::tree::{entries, entries_at, entries_mut, get_mut, items, put, put_below, remove, scalar, text};
+use super::variables::Scope;
+use crate::build::config::{Config, HealthConfig};
+use crate::build::dockerfile::Fault;
+use crate::build::outcome::Image;
+use crate::build::stages::SCRATCH;
+use crate::build::{Builder, DEFAULT_PLATFORM, Options, disk, question};
+use crate::docker::images::runner::HostRunner;
+use crate::docker::signal::Signal;
+
+/// The contexts that were listed, by their folder and their file of ignore rules. `None` if a
+/// context cannot be read.
+type Contexts = SortedMap<(String, Option<PathBuf>), Option<disk::OnDisk>>;
+
+/// Builds the image of each service that has `build`. See [`super::Request::no_build`].
+pub fn build_all(model: &mut Node, loader: &mut Loader, scope: &Scope, no_build: Option<bool>) {
+    let mut contexts = Contexts::new();
+    for Entry { key: name, node: service, .. } in entries_mut(model, "services") {
+        let Some(written) = get_mut(service, "build") else { continue };
+        build_as_map(written);
+        let mut build = written.clone();
+        for key in ["additional_contexts", "args", "dockerfile", "dockerfile_inline", "target"] {
+            remove(written, key);
         }
+        if no_build == Some(true) || service.at("x-sim.buildError").is_some() {
+            continue;
+        }
+        let (path, values) = (Path::new("services").key(name).key("build"), complete(&mut build, loader, scope));
+        let platform = service.get("platform").map_or_else(|| DEFAULT_PLATFORM.to_owned(), scalar);
+        // An image with a name of its own is pulled first.
+        let policy = service.get("pull_policy").and_then(Node::as_str);
+        let must_build = service.get("image").is_none() || matches!(policy, Some("build" | "never"));
+        match image(&build, &path, platform, loader, &mut contexts) {
+            Ok(None) => {}
+            Ok(Some(image)) => inherit(service, &image, &values),
+            Err(error) if must_build => {
+                let way_on = if no_build.is_some() { " (--no-build assumes the images)" } else { "" };
+                put_below(service, "x-sim", "buildError", text(&(stand_ins::messages(error, &values) + way_on)));
+            }
+            Err(error) => {
+                let error = stand_ins::messages(error, &values);
+                loader.warn(
+                    build.place,
+                    path.as_str(),
+                    error + "; up fails unless the image is on the host or is pulled",
+                );
+            }
+        }
+    }
+}
+
+/// Turns the lists of a build into maps, and gives arguments without a value that of the variable.
+/// Returns the texts with values of variables that can get into the image or into an error.
+fn complete(build: &mut Node, loader: &mut Loader, scope: &Scope) -> Vec<Filled> {
+    let keys = ["args", "dockerfile_inline", "additional_contexts"];
+    let mut values: Vec<Filled> =
+        keys.iter().flat_map(|key| build.get(key)).flat_map(|it| loader.origins.all(it)).collect();
+    for key in ["args", "additional_contexts"] {
+        get_mut(build, key).into_iter().for_each(|pairs| as_map(pairs, &['=']));
+    }
+    for Entry { key, node, .. } in entries_mut(build, "args").iter_mut().filter(|it| it.node.value == Value::Null) {
+        if let Some(value) = loader.environments.take(key, scope) {
+            values.extend((!value.is_empty()).then(|| Filled::of_variable(key, &value)));
+            *node = text(&value);
+        }
+    }
+    values
+}
+
+/// The image of a build, or its error in the words of Docker Compose. `None` if the Dockerfile is
+/// out of reach.
+fn image(
+    build: &Node,
+    path: &Path,
+    platform: String,
+    loader: &mut Loader,
+    contexts: &mut Contexts,
+) -> Result<Option<Image>, String> {
+    let given = |key: &str| build.get(key).map(scalar).filter(|text| !text.is_empty());
+    let folder = given("context").unwrap_or_else(|| ".".to_owned());
+    let is_local = !is_remote(&folder) && !folder.starts_with('~') && loader.sources.has_disk();
+    if is_local && (loader.sources.is_missing(&folder) || loader.sources.read(&folder).is_ok()) {
+        return Err(format!("unable to prepare context: path \"{folder}\" not found"));
+    }
+    let mut name = join(&folder, &given("dockerfile").unwrap_or_else(|| "Dockerfile".to_owned()));
+    // BuildKit also accepts the usual name in lower case.
+    if let Some(lower) = name.strip_suffix("Dockerfile").map(|folder| format!("{folder}dockerfile"))
+        && is_local
+        && loader.sources.is_missing(&name)
+        && !loader.sources.is_missing(&lower)
+    {
+        name = lower;
+    }
+    let (shown, bytes) = match given("dockerfile_inline") {
+        // A saved scenario may have stand-ins for the values of variables.
+        Some(inline) if !loader.sources.has_disk() && inline.contains('%') => return Ok(None),
+        Some(inline) => ("dockerfile_inline", inline.into_bytes()),
+        None if !is_local => return Ok(None),
+        None => match loader.sources.read(&name) {
+            Ok(bytes) => (name.as_str(), bytes),
+            Err(error) => {
+                return Err(format!(
+                    "failed to solve: failed to read dockerfile: open {name}: {}",
+                    super::io_message(&error)
+                ));
+            }
+        },
     };
-    // `sim build` reports what is wrong in a Dockerfile.
-    let file = parse(&text, (Builder::BuildKit, Release::Current)).ok()?;
-    of_target(&file, &build.get("target").map(scalar).unwrap_or_default(), timings)
+    let (root, dockerfile) = (FilePath::new(&folder), FilePath::new(&name));
+    let key =
+        (folder.clone(), disk::ignore_files(root, dockerfile, Builder::BuildKit).into_iter().find(|it| it.exists()));
+    if is_local && !contexts.contains_key(&key) {
+        let listed = disk::list(root, dockerfile);
+        match listed.as_ref().err().and_then(|errors| errors.first()) {
+            Some(rule) if rule.place.is_some() => return Err(format!("failed to solve: {rule}")),
+            Some(error) => {
+                loader.warn(build.place, path.as_str(), format!("{error}; the context is assumed to have all files"))
+            }
+            None => {}
+        }
+        contexts.insert(key.clone(), listed.ok());
+    }
+    let pairs = |key: &str| {
+        let set = entries_at(build, key).iter().filter(|entry| entry.node.value != Value::Null);
+        set.map(|entry| (entry.key.clone(), scalar(&entry.node))).collect::<Vec<_>>()
+    };
+    let options = Options {
+        target: given("target").unwrap_or_default(),
+        arguments: pairs("args"),
+        platform,
+        ..Options::default()
+    };
+    let context = contexts.get(&key).and_then(Option::as_ref);
+    let built = question::image(&bytes, options, context, &pairs("additional_contexts"), &mut HostRunner::default());
+    built.map_err(|fault: Fault| format!("failed to solve: {}", fault.at(shown)))
 }
 
-/// Follows the stages from the target to its base image.
-fn of_target(file: &Dockerfile, target: &str, timings: Option<&HealthCheck>) -> Option<Health> {
-    let mut at = if target.is_empty() { file.stages.len() - 1 } else { find(&file.stages, target)? };
-    loop {
-        let stage = &file.stages[at];
-        let last = stage.steps.iter().rev().find_map(|step| match &step.instruction {
-            Instruction::Healthcheck(check) => Some(check),
-            _ => None,
-        });
-        if let Some(check) = last {
-            let usual = HealthCheck::new(Vec::new());
-            let or = |given: Duration, usual| if given == Duration::ZERO { usual } else { given };
-            let own = HealthCheck {
-                interval: or(check.interval, usual.interval),
-                timeout: or(check.timeout, usual.timeout),
-                start_period: check.start_period,
-                start_interval: or(check.start_interval, usual.start_interval),
-                retries: if check.retries == 0 { usual.retries } else { check.retries },
-                test: Vec::new(),
-            };
-            let test = probe(&check.test).ok()??;
-            return Some(Health::Check(HealthCheck { test, ..timings.cloned().unwrap_or(own) }));
-        }
-        match file.stages[..at].iter().rposition(|earlier| earlier.name == stage.base.to_lowercase()) {
-            Some(earlier) => at = earlier,
-            // Official images have no health check. Those of others are unknown.
-            None if is_official(&stage.base) && !stage.base.contains(['$', '%']) => return Some(Health::Off),
-            None => return None,
+/// Gives a service the settings of its image that it lacks (moby `daemon/commit.go`, `merge`).
+fn inherit(service: &mut Node, image: &Image, values: &[Filled]) {
+    let Config { entrypoint, cmd, env, working_dir, stop_signal, healthcheck, .. } = &image.config;
+    let words = |words: &[String]| {
+        let filled: Vec<Filled> = words.iter().map(|word| Filled::traced(word, values)).collect();
+        json!(stand_ins::command("", &filled))
+    };
+    let is_known =
+        |text: &&String| !text.is_empty() && !text.contains('$') && Filled::traced(text, values).uses.is_empty();
+    let has_words =
+        |key: &str| service.get(key).is_some_and(|node| !items(node).is_empty() || !scalar(node).is_empty());
+    let (has_entrypoint, has_command) = (has_words("entrypoint"), has_words("command"));
+    if !has_entrypoint && !has_command && !cmd.is_empty() {
+        put(service, "command", Node::from_json(&words(cmd)));
+    } else if !has_entrypoint && !has_command && entrypoint.is_empty() && image.unknown_base.is_none() {
+        put_below(service, "x-sim", "createError", text("Error response from daemon: no command specified"));
+    }
+    let inherited = [
+        ("entrypoint", (!entrypoint.is_empty()).then(|| words(entrypoint))),
+        ("working_dir", Some(working_dir).filter(|folder| is_known(folder) && *folder != "/").map(|it| json!(it))),
+        (
+            "stop_signal",
+            Some(stop_signal).filter(|name| is_known(name) && Signal::parse(name).is_some()).map(|it| json!(it)),
+        ),
+    ];
+    for (key, value) in inherited {
+        if let Some(value) = value.filter(|_| service.get(key).is_none_or(|own| own.value == Value::Null)) {
+            put(service, key, Node::from_json(&value));
         }
     }
+    // The variables of `env_file` have precedence, and are not kept.
+    let has_files = service.get("env_file").is_some();
+    for (name, value) in env.iter().filter(|pair| !has_files && is_known(pair)).filter_map(|pair| pair.split_once('='))
+    {
+        get_mut(service, "environment").into_iter().for_each(|own| as_map(own, &['=']));
+        if name != "PATH" && entries_at(service, "environment").iter().all(|own| own.key != name) {
+            put_below(service, "environment", name, text(value));
+        }
+    }
+    // The command and the health check of other images are unknown.
+    let base =
+        image.unknown_base.as_deref().map_or(Some(SCRATCH.to_owned()), |it| is_official(it).then(|| repository(it)));
+    let none = base.as_ref().map(|_| HealthConfig { test: vec!["NONE".to_owned()], ..HealthConfig::default() });
+    if let Some(check) = healthcheck.as_ref().or(none.as_ref()) {
+        inherit_health(service, check, words(&check.test));
+    }
+    base.into_iter().for_each(|base| put_below(service, "build", "dockerfile_inline", text(&format!("FROM {base}"))));
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn of(text: &str, target: &str) -> Option<Health> {
-        of_target(&parse(text, (Builder::BuildKit, Release::Current)).unwrap(), target, None)
-    }
-
-    #[test]
-    fn the_last_health_check_of_the_target_and_its_bases_counts() {
-        let text = "FROM node:24 AS base\nHEALTHCHECK --interval=5s CMD curl localhost\nFROM base AS app\nRUN make\n\
-                    FROM ghcr.io/x/y AS other\nFROM alpine\n";
-        let Some(Health::Check(check)) = of(text, "app") else { panic!("the stage base has a health check") };
-        assert_eq!((check.interval, check.retries), (Duration::from_secs(5), 3));
-        assert_eq!(check.test, ["/bin/sh", "-c", "curl localhost"]);
-        assert_eq!(of(text, "other"), None);
-        assert_eq!(of(text, ""), Some(Health::Off));
+/// Each field of a health check that a service leaves out is that of its image.
+fn inherit_health(service: &mut Node, check: &HealthConfig, test: serde_json::Value) {
+    let nanos = |nanos: u64| (nanos > 0).then(|| json!(format!("{nanos}ns")));
+    let fields = [
+        ("test", Some(test)),
+        ("interval", nanos(check.interval)),
+        ("timeout", nanos(check.timeout)),
+        ("start_period", nanos(check.start_period)),
+        ("start_interval", nanos(check.start_interval)),
+        ("retries", (check.retries > 0).then(|| json!(check.retries))),
+    ];
+    for (key, value) in fields {
+        let mut own = service.get("healthcheck").map(entries).unwrap_or_default().iter();
+        let is_set = own.any(|entry| entry.key == key && entry.node.value != Value::List(Vec::new()));
+        value
+            .filter(|_| !is_set)
+            .into_iter()
+            .for_each(|value| put_below(service, "healthcheck", key, Node::from_json(&value)));
     }
 }

@@ -211,7 +211,8 @@ pub fn names_as_map(node: &mut Node, are_dependencies: bool) {
     node.value = Value::Map(last_of_each(map.collect(), |entry| entry.key.clone()));
 }
 
-fn build_as_map(node: &mut Node) {
+/// Turns `build: FOLDER` into `build: {context: FOLDER}`.
+pub fn build_as_map(node: &mut Node) {
     if let Value::String(_) = node.value {
         let place = node.place;
         let context = std::mem::replace(node, Node { value: Value::Map(Vec::new()), place });

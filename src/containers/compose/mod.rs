@@ -1,20 +1,24 @@
 //! Compose files: reads them as Docker Compose 5.5 does, and simulates them on one Docker host.
 //!
-//! [`load`] turns files into a [`Project`]: `sources` parses them, `load` fills in variables and
-//! resolves `include` and `extends`, `merge` lays files over each other, `shape` checks names and
-//! types against `keys`, `conceal` takes out the values of variables that a run doesn't need,
-//! `service` reads each service, and `check` looks at the whole. `startup` and `addresses` find
-//! what makes `up` fail.
+//! [`load`] turns files into a [`Project`], in these steps:
 //!
-//! [`play`] simulates a project: `software` decides what its processes do, `story` and `verdicts`
-//! say what became of each service, and `text` prints the [`Summary`].
+//! 1. `sources` parses them, `load` fills in variables and resolves `include` and `extends`, and
+//!    `merge` lays the files over each other. `shape` checks names and types against `keys`.
+//! 2. `dockerfile` builds the images, and `startup` gives the `options` of each service to the
+//!    checks of `docker run`. Both write their results into the services.
+//! 3. `conceal` takes out the values of variables that a run doesn't need.
+//! 4. `service` reads each service, `check` looks at the whole, and `resolved` writes it as one
+//!    file, which gives the same project without any other file.
 //!
-//! Everything here is pure: other files and the variables of the shell come from functions that the
-//! caller passes. An error has the words of Docker Compose where it has some, and the file, line
-//! and column.
+//! [`run`] plans the containers of a project, and `software` decides what their processes do. After
+//! the run, `verdicts` judges each container, and [`results`] holds what reports need.
+//!
+//! Files and the variables of the shell come from functions that the caller passes; only build
+//! contexts and the paths of mounts are looked up on the disk. An error has the words of Docker
+//! Compose where it has some, and the file, line and column.
 
 mod addresses;
-mod assumptions;
+pub mod assumptions;
 mod check;
 mod conceal;
 mod dockerfile;
@@ -28,14 +32,16 @@ mod keys;
 mod limits;
 mod load;
 mod merge;
+mod options;
 mod paths;
-pub mod play;
 pub mod ports;
 mod project;
 mod published;
 #[cfg(test)]
 mod reading_tests;
 mod resolved;
+pub mod results;
+pub mod run;
 #[cfg(test)]
 mod run_tests;
 mod service;
@@ -45,12 +51,10 @@ mod software;
 mod sources;
 mod stand_ins;
 mod startup;
-mod story;
 mod syntax;
 mod template;
 #[cfg(test)]
 mod tests;
-mod text;
 mod tree;
 mod units;
 mod values;
@@ -68,7 +72,6 @@ pub use self::project::{Dependency, Disabled, Health, Project, Resource, Service
 pub use self::settings::Settings;
 use self::sources::folder_of;
 pub use self::sources::{ReadFile, read_disk};
-pub use self::text::Summary;
 use self::tree::{entries, entries_at, get_mut, items_at, scalar};
 pub use self::units::duration;
 use self::variables::{EnvFiles, Environment, Scope};
@@ -88,6 +91,8 @@ pub struct Request {
     pub env_files: Vec<String>,
     /// Profiles to activate, instead of those of `COMPOSE_PROFILES`.
     pub profiles: Vec<String>,
+    /// Whether images are assumed instead of built. `None` if the user has no option for that.
+    pub no_build: Option<bool>,
 }
 
 /// Whether a file is a Compose file: its top level has `services` or `include`, and nothing of a
@@ -96,10 +101,11 @@ pub fn is_project(file: &str, bytes: &[u8]) -> bool {
     const SECTIONS: [&str; 2] = ["services", "include"];
     const OF_SCENARIOS: [&str; 3] = ["cluster", "workload", "docker"];
     let text = clustersim_manifest::text(file, bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes));
+    let lines = || text.split(['\n', '\r']);
     let is_content = |line: &&str| !line.trim_start().is_empty() && !line.trim_start().starts_with(['#', '-', '%']);
-    let margin = text.lines().find(is_content).map_or("", |line| &line[..line.len() - line.trim_start().len()]);
+    let margin = lines().find(is_content).map_or("", |line| &line[..line.len() - line.trim_start().len()]);
     let has_line = |key: &&str| {
-        let after_key = text.lines().filter_map(|line| {
+        let after_key = lines().filter_map(|line| {
             line.strip_prefix(margin).unwrap_or(line).trim_start_matches(['"', '\'']).strip_prefix(*key)
         });
         after_key.into_iter().any(|rest| rest.trim_start_matches(['"', '\'', ' ']).starts_with(':'))
@@ -168,6 +174,9 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
         loader.environments.check_files(&loader.sources, entry, &scope, &mut errors);
         warn_of_operators(loader, entry);
     }
+    startup::warn_of_missing(&model, loader, &scope);
+    dockerfile::build_all(&mut model, loader, &scope, request.no_build);
+    startup::check_options(&mut model, loader);
     loader.origins.conceal(&mut model, &name);
     let mut kept_variables = SortedSet::new();
     loader.origins.kept(&model, &mut kept_variables);
@@ -175,21 +184,14 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
     let mut services = Vec::new();
     let mut volumes_used = SortedSet::new();
     for entry in entries_at(&model, "services") {
-        let mut service = service::read(entry, &network_names, &mut errors);
-        if let (Health::OfImage(timings), Some(build)) = (&service.health, entry.node.get("build")) {
-            let given = entry.node.get("healthcheck").map(|_| timings);
-            if let Some(health) = dockerfile::health(&loader.sources, build, given) {
-                service.health = health;
-            }
-        }
-        services.push(service);
+        services.push(service::read(entry, &network_names, &mut errors));
         for volume in items_at(&entry.node, "volumes") {
             if let Ok(volumes::Source::Named(name)) = volumes::source(volume) {
                 volumes_used.insert(name);
             }
         }
     }
-    // A Dockerfile that exceeded the limits was skipped.
+    // A Dockerfile may have exceeded the limits.
     loader.sources.budget.spend(0, 0).map_err(|message| one(InputError::new(main, None, "", message)))?;
     check::services(&services, &disabled, &mut errors);
     for clash in published::check(&model, &services, &loader.sources) {

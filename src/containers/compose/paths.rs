@@ -4,15 +4,15 @@
 use clustersim_manifest::{Node, Value};
 
 use super::sources::join;
-use super::tree::{get_mut, put, text};
+use super::tree::{entries_mut, get_mut, put, text};
 
 /// Whether a path is a Git repository, an OCI artifact or an address, and not a local file.
 pub fn is_remote(path: &str) -> bool {
     path.contains("://") || path.starts_with("git@") || path.starts_with("github.com/")
 }
 
-/// Makes the paths relative to where the program runs: files of variables, contexts of builds, and
-/// the files of secrets and configs.
+/// Makes the paths relative to where the program runs: files of variables, contexts of builds, the
+/// sources of bind mounts in the long form, and the files of secrets and configs.
 pub fn rebase(root: &mut Node, folder: &str) {
     for section in ["secrets", "configs"] {
         for_each(root, section, |node| at_key(node, "file", folder));
@@ -20,6 +20,12 @@ pub fn rebase(root: &mut Node, folder: &str) {
     for_each(root, "services", |service| {
         at_key(service, "env_file", folder);
         at_key(service, "label_file", folder);
+        if let Some(Value::List(mounts)) = get_mut(service, "volumes").map(|node| &mut node.value) {
+            let binds = mounts.iter_mut().filter(|mount| mount.get("type").and_then(Node::as_str) == Some("bind"));
+            binds
+                .filter(|bind| bind.get("source").is_some_and(|it| it.as_str() != Some("")))
+                .for_each(|bind| at_key(bind, "source", folder));
+        }
         if let Some(build) = get_mut(service, "build") {
             match build.value {
                 Value::Map(_) => at_key(build, "context", folder),
@@ -39,9 +45,7 @@ pub fn default_contexts(root: &mut Node, folder: &str) {
 }
 
 fn for_each(root: &mut Node, section: &str, mut change: impl FnMut(&mut Node)) {
-    if let Some(Value::Map(entries)) = get_mut(root, section).map(|node| &mut node.value) {
-        entries.iter_mut().for_each(|entry| change(&mut entry.node));
-    }
+    entries_mut(root, section).iter_mut().for_each(|entry| change(&mut entry.node));
 }
 
 /// Changes a path, a list of paths, or a list of objects with paths.

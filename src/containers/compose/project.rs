@@ -13,7 +13,7 @@ use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Limits, RestartPolicy};
 
 /// A project: the services of one or several Compose files.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Project {
     /// The first part of the names of containers, networks and volumes.
     pub name: String,
@@ -50,13 +50,13 @@ pub struct Resource {
 }
 
 /// A service that `up` leaves out.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub struct Disabled {
     pub name: String,
     pub profiles: Vec<String>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Service {
     pub name: String,
     pub place: Option<Place>,
@@ -64,6 +64,8 @@ pub struct Service {
     pub image: Option<String>,
     /// The folder with the Dockerfile.
     pub build: Option<String>,
+    /// The official image that the Dockerfile begins with, if it does.
+    pub base_image: Option<String>,
     pub container_name: Option<String>,
     /// The number of containers, from `scale` or `deploy.replicas`.
     pub replicas: u32,
@@ -80,6 +82,9 @@ pub struct Service {
     pub networks: Vec<String>,
     /// The words of `entrypoint` and `command`. `None` if both are those of the image.
     pub command: Option<Vec<String>>,
+    /// The variables without which its command or health check cannot be simulated: `NAME=VALUE`.
+    pub environment: Vec<String>,
+    pub working_dir: String,
     pub mounts: Mounts,
     /// What its containers do, if the file says so.
     pub conduct: Option<Conduct>,
@@ -90,6 +95,11 @@ impl Service {
     /// The name of its image in the project with this name.
     pub fn image_in(&self, project: &str) -> String {
         self.image.clone().unwrap_or_else(|| format!("{project}-{}", self.name))
+    }
+
+    /// The image whose command and entrypoint apply unless the service has its own.
+    pub fn inherited_image(&self) -> Option<&str> {
+        if self.build.is_some() { self.base_image.as_deref() } else { self.image.as_deref() }
     }
 
     /// The service in `network_mode: service:NAME`.
@@ -142,17 +152,6 @@ impl Project {
             Some(name) => vec![name.clone()],
             None => (1..=service.replicas).map(|number| format!("{}-{}-{number}", self.name, service.name)).collect(),
         }
-    }
-
-    /// The services that depend on one, directly or through others, in the order of starting.
-    pub fn dependents(&self, name: &str) -> Vec<&str> {
-        let dependents = self.direct_dependents();
-        let mut is_found = vec![false; self.services.len()];
-        let mut left: Vec<usize> = self.services.iter().position(|service| service.name == name).into_iter().collect();
-        while let Some(needed) = left.pop() {
-            left.extend(dependents[needed].iter().filter(|at| !std::mem::replace(&mut is_found[**at], true)));
-        }
-        self.services.iter().zip(is_found).filter(|(_, is_found)| *is_found).map(|(it, _)| it.name.as_str()).collect()
     }
 
     /// The services in the order in which `up` starts them if nothing fails. Those of one step have

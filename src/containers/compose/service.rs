@@ -5,13 +5,15 @@ use clustersim_manifest::{Entry, Errors, Node, Path, Value};
 
 use super::check::undefined;
 use super::fields::Fields;
-use super::merge::names_as_map;
+use super::merge::{as_map, names_as_map};
 use super::ports::{self, Port};
 use super::project::{Dependency, Health, Service};
 use super::settings;
 use super::tree::{entries, items, scalar, wrong};
 use super::{volumes, words};
 use crate::docker::host::Condition;
+use crate::docker::launch::Context;
+use crate::docker::shell::survey::Survey;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Limits, RestartPolicy};
 
@@ -34,16 +36,22 @@ pub fn read(entry: &Entry, network_names: &SortedMap<String, String>, errors: &m
         let message = format!("service \"{}\" has neither an image nor a build context specified", entry.key);
         errors.push(wrong(place, &path, message));
     }
+    let (health, command) = (health(node, &path, errors), command(node, &path, errors));
     Service {
+        environment: environment(node, command.as_deref(), &health),
+        working_dir: node.get("working_dir").map(scalar).unwrap_or_default(),
         name: entry.key.clone(),
         place,
         image,
         build,
+        base_image: node
+            .at("build.dockerfile_inline")
+            .and_then(|it| Some(it.as_str()?.strip_prefix("FROM ")?.to_owned())),
         container_name,
         // A provider is a program on the host, and not a container.
         replicas: if node.get("provider").is_some() { 0 } else { replicas(node, &path, errors) },
         depends_on: dependencies(node),
-        health: health(node, &path, errors),
+        health,
         restart: restart(node, &path, errors),
         stop_signal,
         stop_grace_period,
@@ -51,7 +59,7 @@ pub fn read(entry: &Entry, network_names: &SortedMap<String, String>, errors: &m
         limits: limits(node, &path, errors),
         ports: published(node, &path, errors),
         networks: networks(entry, &path, network_names, errors),
-        command: command(node, &path, errors),
+        command,
         mounts: volumes::mounts(node),
         startup: Default::default(),
         conduct: node.get("x-sim").map(|given| settings::conduct(given, &path.key("x-sim"), errors)),
@@ -74,6 +82,26 @@ fn command(node: &Node, path: &Path, errors: &mut Errors) -> Option<Vec<String>>
         found.get_or_insert_with(Vec::new).extend(words);
     }
     found.filter(|words| !words.is_empty())
+}
+
+/// The variables that make a command or a health check predictable. Others may be passwords, and
+/// stay out of the run.
+fn environment(node: &Node, command: Option<&[String]>, health: &Health) -> Vec<String> {
+    let Some(mut given) = node.get("environment").cloned() else { return Vec::new() };
+    as_map(&mut given, &['=']);
+    let set = || entries(&given).iter().filter(|entry| entry.node.value != Value::Null);
+    let environment = set().map(|entry| (entry.key.clone(), String::new())).collect();
+    let context = Context { environment, ..Context::default() };
+    let test = if let Health::Check(check) = health { Some(check.test.as_slice()) } else { None };
+    let needs_them =
+        |words: &&[String]| !Survey::of(words).is_predictable() && Survey::within(words, &context).is_predictable();
+    let words = command.into_iter().chain(test).filter(needs_them).flatten();
+    let names: SortedSet<&str> =
+        words.flat_map(|word| word.split(|it: char| !it.is_alphanumeric() && it != '_')).collect();
+    set()
+        .filter(|entry| names.contains(entry.key.as_str()))
+        .map(|entry| format!("{}={}", entry.key, scalar(&entry.node)))
+        .collect()
 }
 
 /// With a negative period the engine never sends KILL. A year stands for that.

@@ -4,8 +4,8 @@ use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_manifest::{Errors, Node, Path, Value};
 
 use super::fields::Fields;
-use super::play::{self, kill};
 use super::project::Project;
+use super::run::{self, kill};
 use super::shape::Shape::{self, *};
 use super::shape::{check, key, required};
 use super::tree::{entries, items, scalar, wrong};
@@ -18,7 +18,7 @@ use crate::docker::up::Stack;
 const MAX_STEPS: usize = 1000;
 
 /// The section `x-sim` of a file.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Settings {
     /// How much time to simulate.
     pub duration: Option<Duration>,
@@ -45,6 +45,7 @@ const SETTINGS: Shape = Map(&[
 const CONDUCT: Shape = Map(&[
     key("buildError", Text),
     key("completesAfter", Text),
+    key("createError", Text),
     key("exitCode", Whole),
     key("exitsAfter", Text),
     key("failingRuns", Whole),
@@ -70,7 +71,7 @@ pub fn settings(node: Option<&Node>, project: &Project, errors: &mut Errors) -> 
     }
     let mut fields = Fields { node, path: &path, errors };
     let mut found = Settings {
-        duration: fields.parsed("duration", play::span),
+        duration: fields.parsed("duration", run::span),
         seed: fields.whole("seed"),
         docker_version: fields.text("dockerVersion").and_then(|name| DockerVersion::named(&name)).unwrap_or_default(),
         cpus: fields.whole("cpus"),
@@ -83,19 +84,19 @@ pub fn settings(node: Option<&Node>, project: &Project, errors: &mut Errors) -> 
         errors.push(wrong(step.place, &path.key("steps"), message));
         return found;
     }
-    let services = if steps.is_empty() { Vec::new() } else { play::services(project) };
+    let services = if steps.is_empty() { Vec::new() } else { run::services(project, false) };
     let stack = Stack::new(&services);
     for (index, step) in steps.iter().enumerate() {
         let path = path.key("steps").index(index);
         let mut fields = Fields { node: step, path: &path, errors };
-        let Some(at) = fields.parsed("at", play::span) else { continue };
+        let Some(at) = fields.parsed("at", run::span) else { continue };
         let acts = match (fields.text("kill"), fields.text("run")) {
             (Some(service), None) => kill(project, &service),
             (None, Some(line)) => {
                 found.may_fail.extend(fields.flag("mayFail").filter(|may| *may).map(|_| line.clone()));
                 Act::parse(&line, found.docker_version).map_err(|refusal| refusal.to_string()).and_then(|act| {
                     if let Act::Compose(command) = &act {
-                        play::check_command(project, &stack, command)?;
+                        run::check_command(project, &stack, command)?;
                     }
                     Ok(vec![act])
                 })

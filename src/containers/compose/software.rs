@@ -5,6 +5,7 @@ use clustersim_base::{Duration, SortedMap, SortedSet};
 use clustersim_objects::image_reference::{is_bare, is_official, repository};
 
 use super::project::{Health, Project, Service};
+use crate::build::stages::SCRATCH;
 use crate::docker::host::Condition;
 use crate::docker::launch::Context;
 use crate::docker::program::{Conduct, Exit, Program, READY};
@@ -22,7 +23,9 @@ pub struct Software {
     pub probe_can_rest: bool,
     /// `None` if the service should keep running.
     pub job: Option<Job>,
-    /// How each run ends if it is left alone. `None` if that is unknown, or differs between runs.
+    /// Its restart policy, its ports or another service show that it is a server.
+    pub must_last: bool,
+    /// How each run but the first ends if it is left alone. `None` if that is unknown.
     pub end: Option<Exit>,
     /// Why the engine cannot start the process.
     pub start_error: Option<String>,
@@ -121,7 +124,7 @@ struct Course {
 }
 
 fn has_bare_image(service: &Service) -> bool {
-    service.build.is_none() && service.image.as_deref().is_some_and(is_bare)
+    service.inherited_image().is_some_and(|image| is_bare(image) || image == SCRATCH)
 }
 
 fn runs_command_as_it_is(service: &Service) -> bool {
@@ -130,7 +133,7 @@ fn runs_command_as_it_is(service: &Service) -> bool {
 
 /// What the commands of a service know about their surroundings.
 fn context(service: &Service) -> Context {
-    Context::new("", &service.mounts, [])
+    Context::new(&service.working_dir, &service.mounts, &service.environment)
 }
 
 fn course(service: &Service, is_awaited: bool) -> Course {
@@ -139,8 +142,7 @@ fn course(service: &Service, is_awaited: bool) -> Course {
     let is_shell_by_default =
         has_bare_image(service) && !service.conduct.as_ref().is_some_and(Conduct::describes_anything);
     let Some(words) = service.command.clone().or(is_shell_by_default.then(|| vec!["sh".to_owned()])) else {
-        let greets =
-            service.build.is_none() && service.image.as_deref().is_some_and(|it| repository(it) == "hello-world");
+        let greets = service.inherited_image().is_some_and(|image| repository(image) == "hello-world");
         return if is_awaited || greets { unknown(0, READY) } else { Course::default() };
     };
     let is_shell =
@@ -190,6 +192,7 @@ fn software(service: &Service, demands: &Demands) -> Software {
         Some(words) => Program::Command(words),
         None => Program::Behaviour(behaviour),
     };
+    let end = if let Program::Command(words) = &program { second_end(words, &context(service)) } else { end };
     let (health, probe) = health(service, &conduct, &program, demands);
     if health.is_some() && matches!(service.health, Health::OfImage(_)) && conduct.image_health_check.is_none() {
         assumed.push(Assumed::ImageCheck);
@@ -206,10 +209,18 @@ fn software(service: &Service, demands: &Demands) -> Software {
         health,
         probe,
         job: is_job.then_some(Job { is_awaited, takes: succeeds }),
+        must_last: restarts || is_used,
         end,
         start_error: start_error(service),
         assumed,
     }
+}
+
+/// How a command ends after a restart. It then finds the files of its first run.
+fn second_end(words: &[String], context: &Context) -> Option<Exit> {
+    let mut first = Rehearsal::start(words, context, Default::default(), false);
+    first.run(Duration::MAX)?;
+    Rehearsal::start(words, context, first.files().clone(), false).run(Duration::MAX)
 }
 
 /// The error of a command line that has no program, such as `["npm start"]`.

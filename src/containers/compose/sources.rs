@@ -55,6 +55,15 @@ impl<'a> Sources<'a> {
         }
     }
 
+    pub fn is_missing(&self, path: &str) -> bool {
+        self.read(path).is_err_and(|error| super::variables::is_missing(&error))
+    }
+
+    /// False for a project inside a scenario, which has no other files.
+    pub fn has_disk(&self) -> bool {
+        !self.is_missing(".")
+    }
+
     /// The names of all Compose files that were read, in the order of reading.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.files.iter().map(|(_, name)| name.as_str())

@@ -157,8 +157,13 @@ pub fn step(filled: &Filled, names: &[String]) -> String {
     concealed(uses.map(|(_, used)| used.clone()).collect())
 }
 
+/// Conceals the values of several texts in a message.
+pub fn messages<'a>(text: String, all: impl IntoIterator<Item = &'a Filled>) -> String {
+    all.into_iter().fold(text, |text, filled| message(&text, filled))
+}
+
 /// Conceals the values of a text in a message that may quote it, or parts of it in any case.
-pub fn message(message: &str, filled: &Filled) -> String {
+fn message(message: &str, filled: &Filled) -> String {
     const LONGEST: usize = 400;
     let is_part = |letter: char| letter.is_alphanumeric() || matches!(letter, '%' | '_');
     let value = |used: &Use| &filled.text[used.range.clone()];

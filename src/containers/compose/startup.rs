@@ -1,36 +1,32 @@
 //! Finds the errors that `docker compose config` accepts and `docker compose up` then meets: names
-//! of images, contexts of builds, options that the engine refuses, and hooks that fail. Each is
-//! kept with the moment at which it ends the command, in Docker's words.
-
-use std::io::ErrorKind;
+//! of images, options that the engine refuses, and hooks that fail. Each is kept with the moment at
+//! which it ends the command, in Docker's words.
 
 use clustersim_base::SortedMap;
 use clustersim_manifest::{Node, Path, Value};
 use clustersim_objects::image_reference;
 
-use super::addresses;
 use super::load::Loader;
-use super::paths::is_remote;
-use super::project::{Health, Project, Service};
+use super::options::{self, options};
+use super::project::Project;
 use super::software::certain_failure;
-use super::sources::{Sources, join};
-use super::tree::{entries_at, items, items_at, scalar};
-use super::{units, words};
-use crate::build::dockerfile::parse;
-use crate::build::stages::find;
-use crate::build::{Builder, Release};
+use super::tree::{entries_at, entries_mut, items, items_at, put_below, scalar, text};
+use super::variables::Scope;
+use super::{addresses, stand_ins, units, words};
 use crate::docker::endpoints::Endpoint;
+use crate::docker::options::refusal_of_service;
+use crate::docker::resources::Resources;
 use crate::docker::up::Moment;
 
 /// The beginning of an error that Docker Compose got from the engine.
 pub const DAEMON: &str = "Error response from daemon";
 
 /// The settings of a service that decide whether its containers can start.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Startup {
     pub failures: Vec<(Moment, String)>,
-    /// The failure that depends on files on the disk, which a saved scenario doesn't have.
-    pub build_error: Option<String>,
+    /// The limits that the engine checks, besides those of memory and CPUs.
+    pub resources: Resources,
     pub endpoints: Vec<Endpoint>,
     /// The file replaces the entrypoint of the image.
     pub has_entrypoint: bool,
@@ -39,7 +35,60 @@ pub struct Startup {
     pub has_hooks: bool,
 }
 
-/// Fills in [`Service::startup`].
+/// Writes into each service why the engine refuses its containers. This needs all values, so it
+/// comes before they are concealed.
+pub fn check_options(model: &mut Node, loader: &Loader) {
+    for service in entries_mut(model, "services").iter_mut().map(|entry| &mut entry.node) {
+        if let Some(error) = refusal_of_service(&options(service)).filter(|_| service.at("x-sim.createError").is_none())
+        {
+            let values: Vec<_> = options::quoted(service).flat_map(|node| loader.origins.all(node)).collect();
+            put_below(service, "x-sim", "createError", text(&stand_ins::messages(error, &values)));
+        }
+    }
+}
+
+/// Warns of files and variables that `up` needs and that are missing. A host that runs the project
+/// often has them, although its repository doesn't.
+pub fn warn_of_missing(model: &Node, loader: &mut Loader, scope: &Scope) {
+    let mut files: SortedMap<String, &Node> = SortedMap::new();
+    let mut variables: SortedMap<String, (&str, &Node)> = SortedMap::new();
+    for service in entries_at(model, "services").iter().filter(|_| loader.sources.has_disk()) {
+        for (section, kind) in [("secrets", "secret"), ("configs", "config")] {
+            for name in items_at(&service.node, section).iter().map(|item| scalar(item.get("source").unwrap_or(item))) {
+                let Some(source) = model.get(section).and_then(|all| all.get(&name)) else { continue };
+                let path = || Path::new(section).key(&name).as_str().to_owned();
+                files.extend(source.get("file").map(|file| (path(), file)));
+                variables.extend(source.get("environment").map(|variable| (path(), (kind, variable))));
+            }
+        }
+        for (index, mount) in items_at(&service.node, "volumes").iter().enumerate() {
+            // The engine creates the folder of the short form.
+            let is_created = mount
+                .get("bind")
+                .is_some_and(|bind| bind.get("create_host_path").map(scalar).as_deref() != Some("false"));
+            let is_bind = mount.get("type").and_then(Node::as_str) == Some("bind");
+            let source =
+                mount.get("source").filter(|source| is_bind && !is_created && !scalar(source).starts_with('/'));
+            files.extend(source.map(|it| {
+                (Path::new("services").key(&service.key).key("volumes").index(index).as_str().to_owned(), it)
+            }));
+        }
+    }
+    let is_missing = |file: &Node| !scalar(file).starts_with('~') && !std::path::Path::new(&scalar(file)).exists();
+    for (path, file) in files.into_iter().filter(|(_, file)| is_missing(file)) {
+        let name = loader.origins.concealed(file);
+        loader.warn(file.place, &path, format!("bind source path does not exist: {name}; up fails without it"));
+    }
+    for (path, (kind, variable)) in variables {
+        if loader.environments.get(&scalar(variable), scope.environment).is_none() {
+            let name = loader.origins.concealed(variable);
+            let message = format!("environment variable \"{name}\" required by {kind} is not set; up fails without it");
+            loader.warn(variable.place, &path, message);
+        }
+    }
+}
+
+/// Fills in [`super::Service::startup`].
 pub fn read(model: &Node, project: &mut Project, loader: &mut Loader) {
     let networks = addresses::Networks::read(model, &project.networks);
     let nodes: SortedMap<&str, &Node> =
@@ -53,14 +102,14 @@ pub fn read(model: &Node, project: &mut Project, loader: &mut Loader) {
         let mut startup = Startup {
             has_entrypoint: node.get("entrypoint").is_some_and(|it| it.value != Value::Null),
             has_input: is_set("tty") || is_set("stdin_open"),
-            build_error: build_error(service, node, loader),
+            resources: Resources::of_options(&options(node)),
             ..Startup::default()
         };
-        let prepared = invalid_image(&service.image_in(&project.name), node).or(startup.build_error.clone());
+        let noted = |key: &str| node.get("x-sim")?.get(key).map(scalar);
+        let prepared = invalid_image(&service.image_in(&project.name), node).or(noted("buildError"));
         startup.failures.extend(prepared.map(|message| (Moment::Prepare, message)));
         networks.place(service, node, &mut startup, loader);
-        let refused = conflict(service, node).or_else(|| short_timing(service));
-        startup.failures.extend(refused.map(|text| (Moment::Create, format!("{DAEMON}: {text}"))));
+        startup.failures.extend(noted("createError").map(|message| (Moment::Create, message)));
         hooks(&service.name, node, &mut startup);
         service.startup = startup;
     }
@@ -84,87 +133,6 @@ fn invalid_image(own: &str, node: &Node) -> Option<String> {
     }
     let (tag, why) = node.at("build.tags").map(items)?.iter().map(scalar).find_map(wrong)?;
     Some(format!("invalid tag \"{tag}\": {why}"))
-}
-
-/// Why the image of a service cannot be built, if `up` must build it. An image with a name of its
-/// own is pulled first, so a fault of its build is only a warning.
-fn build_error(service: &Service, node: &Node, loader: &mut Loader) -> Option<String> {
-    if let Some(given) = node.at("x-sim.buildError") {
-        return Some(scalar(given));
-    }
-    let build = node.get("build")?;
-    let message = unbuildable(&loader.sources, service.build.as_deref()?, build)?;
-    if service.image.is_none() || node.get("pull_policy").and_then(Node::as_str) == Some("build") {
-        return Some(message);
-    }
-    let path = Path::new("services").key(&service.name).key("build");
-    loader.warn(
-        build.place,
-        path.as_str(),
-        format!("{message}; up fails unless the image is on the host or is pulled"),
-    );
-    None
-}
-
-fn unbuildable(sources: &Sources, context: &str, build: &Node) -> Option<String> {
-    let is_missing = |path: &str| sources.read(path).is_err_and(|error| error.kind() == ErrorKind::NotFound);
-    // A project inside a scenario has no files at all.
-    if is_remote(context) || context.starts_with('~') || is_missing(".") {
-        return None;
-    }
-    if is_missing(context) || sources.read(context).is_ok() {
-        return Some(format!("unable to prepare context: path \"{context}\" not found"));
-    }
-    let given = |key: &str| build.get(key).map(scalar).filter(|text| !text.is_empty());
-    if given("dockerfile_inline").is_some() {
-        return None;
-    }
-    let name = given("dockerfile").unwrap_or_else(|| "Dockerfile".to_owned());
-    let path = join(context, &name);
-    // BuildKit also accepts the usual name in lower case.
-    let other = path.strip_suffix("Dockerfile").map(|folder| format!("{folder}dockerfile"));
-    if is_missing(&path) && other.is_none_or(|other| is_missing(&other)) {
-        return Some(format!("failed to solve: failed to read dockerfile: open {path}: no such file or directory"));
-    }
-    let target = given("target")?;
-    let text = String::from_utf8(sources.read(&path).ok()?).ok()?;
-    let file = parse(&text, (Builder::BuildKit, Release::Current)).ok()?;
-    find(&file.stages, &target)
-        .is_none()
-        .then(|| format!("failed to solve: target stage \"{target}\" could not be found"))
-}
-
-/// A container that uses the network of another has no settings of its own for it (moby
-/// `runconfig/hostconfig.go`).
-fn conflict(service: &Service, node: &Node) -> Option<String> {
-    let mode = service.networks.first()?;
-    if !mode.starts_with("service:") && !mode.starts_with("container:") {
-        return None;
-    }
-    let is_given = |key: &str| {
-        node.get(key).is_some_and(|it| !scalar(it).is_empty() || items(it).len() + entries_at(node, key).len() > 0)
-    };
-    let conflicts = [
-        ("hostname", "hostname and the network mode"),
-        ("dns", "dns and the network mode"),
-        ("extra_hosts", "custom host-to-IP mapping and the network mode"),
-        ("ports", "port publishing and the container type network mode"),
-        ("expose", "port exposing and the container type network mode"),
-    ];
-    conflicts.iter().find(|(key, _)| is_given(key)).map(|(_, text)| format!("conflicting options: {text}"))
-}
-
-/// The engine refuses timings of health checks below a millisecond (moby `daemon/container.go`).
-fn short_timing(service: &Service) -> Option<String> {
-    let (Health::Check(check) | Health::OfImage(check)) = &service.health else { return None };
-    let timings = [
-        ("Interval", check.interval),
-        ("Timeout", check.timeout),
-        ("StartPeriod", check.start_period),
-        ("StartInterval", check.start_interval),
-    ];
-    let (name, _) = timings.into_iter().find(|(_, span)| span.nanos() > 0 && span.as_millis() == 0)?;
-    Some(format!("{name} in Healthcheck cannot be less than 1ms"))
 }
 
 /// Notes the hooks that cannot succeed. Others are assumed to succeed at once.

@@ -3,6 +3,8 @@
 
 use std::ops::Range;
 
+use clustersim_base::Order;
+
 use super::limits::{Budget, MAX_FILLED_BYTES, MAX_NESTING};
 
 /// Why a text with variables is wrong.
@@ -39,6 +41,31 @@ pub fn stand_in(name: &str) -> String {
 }
 
 impl Filled {
+    /// A text that is the value of a variable.
+    pub fn of_variable(name: &str, value: &str) -> Filled {
+        Filled { text: value.to_owned(), uses: vec![Use { name: name.to_owned(), range: 0..value.len() }] }
+    }
+
+    /// A text that was made from others, with the places at which their values occur in it.
+    pub fn traced(text: &str, sources: &[Filled]) -> Filled {
+        let values =
+            sources.iter().flat_map(|it| it.uses.iter().map(|used| (&used.name, &it.text[used.range.clone()])));
+        let mut uses: Vec<Use> = Vec::new();
+        for (name, value) in values {
+            // A value with blanks may have become several words.
+            let parts = value.split(|letter: char| letter.is_whitespace() || "\"',".contains(letter));
+            let found = parts.filter(|part| !part.is_empty()).flat_map(|part| text.match_indices(part));
+            uses.extend(found.map(|(at, part)| Use { name: name.clone(), range: at..at + part.len() }));
+        }
+        uses.order_by_key(|used| used.range.start);
+        uses.dedup_by(|next, last| {
+            let overlaps = next.range.start < last.range.end;
+            last.range.end = if overlaps { last.range.end.max(next.range.end) } else { last.range.end };
+            overlaps
+        });
+        Filled { text: text.to_owned(), uses }
+    }
+
     /// The text with a stand-in for each value.
     pub fn concealed(&self) -> String {
         let (mut result, mut at) = (String::new(), 0);

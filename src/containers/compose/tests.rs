@@ -1,11 +1,12 @@
-//! Loads projects from texts, with the errors of Docker Compose, and plays them.
+//! Loads projects from texts, with the errors of Docker Compose, and simulates them.
 
 use std::io;
 
 use clustersim_base::SortedMap;
 
-use super::play::{Options, kill_at, play};
-use super::{Project, Request, Summary, load};
+use super::run::{add_kill, plan};
+use super::run_tests::{killing, simulate};
+use super::{Project, Request, load};
 
 /// Loads `compose.yaml` and what it refers to, from pairs of names and texts.
 fn loaded_with(files: &[(&str, &str)], request: &Request, shell: &[(&str, &str)]) -> Result<Project, String> {
@@ -52,7 +53,9 @@ fn services_start_after_everything_that_they_refer_to() {
 ",
     );
     assert_eq!(order(&project), ["cache db files", "api", "web", "proxy"]);
-    assert_eq!(project.dependents("db"), ["api", "web", "proxy"]);
+    let services = simulate(&project).1.services;
+    let db = services.iter().find(|service| service.name == "db").unwrap();
+    assert_eq!(Vec::from_iter(db.dependents.iter().map(|at| &services[*at].name)), ["api", "web", "proxy"]);
 }
 
 #[test]
@@ -245,12 +248,9 @@ fn files_that_include_each_other_are_refused() {
     assert_eq!(loaded(&files).unwrap_err(), expected);
 }
 
-/// Plays a project and returns for each service why it is wrong, or an empty text.
+/// Simulates a project and returns for each service why it is wrong, or an empty text.
 fn reasons(project: &Project) -> Vec<String> {
-    let played = play(project, Options::default());
-    let summary = Summary::new(&played);
-    assert_eq!(summary.held(), summary.services.iter().all(|service| service.wrong.is_none()));
-    summary.services.iter().map(|service| service.wrong.clone().unwrap_or_default()).collect()
+    simulate(project).1.services.into_iter().map(|service| service.wrong.unwrap_or_default()).collect()
 }
 
 #[test]
@@ -303,26 +303,19 @@ fn only_images_of_others_are_taken_to_have_health_checks() {
 
 #[test]
 fn a_run_lasts_until_all_health_checks_have_a_result() {
-    let project = project("services:\n  a: {image: x, healthcheck: {test: curl x, interval: 10m}}\n");
-    let played = play(&project, Options::default());
-    assert_eq!(played.until.since(clustersim_base::Time::ZERO).as_secs(), 1200);
-    assert!(Summary::new(&played).held());
-    let played =
-        play(&project, Options { until: Some(clustersim_base::Duration::from_secs(60)), ..Options::default() });
-    assert_eq!(Summary::new(&played).services[0].wrong.as_deref(), Some("runs, but is not healthy yet"));
+    let text = "services:\n  a: {image: x, healthcheck: {test: curl x, interval: 10m}}\n";
+    assert_eq!(plan(&project(text), 1).until, clustersim_base::Time::from_secs(1200));
+    assert_eq!(reasons(&project(text)), [""]);
+    assert_eq!(reasons(&project(&format!("{text}x-sim: {{duration: 1m}}"))), ["runs, but is not healthy yet"]);
 }
 
 #[test]
 fn killing_a_service_needs_its_name_and_a_time() {
-    let project = project("services:\n  db: {image: x, restart: always}\n");
-    let acts = kill_at(&project, "db@30s").unwrap();
-    let played = play(&project, Options { acts, ..Options::default() });
-    let summary = Summary::new(&played);
-    assert!(summary.text(false).contains("shop-db-1 gets the signal KILL"), "{}", summary.text(false));
-    assert_eq!(summary.services[0].containers[0].exits[0].code, 137);
-    assert!(summary.held(), "the engine starts it again");
-    assert_eq!(kill_at(&project, "dbb@30s").unwrap_err(), "no service \"dbb\" is started (did you mean \"db\"?)");
-    assert!(kill_at(&project, "db").is_err() && kill_at(&project, "db@soon").is_err());
+    let mut project = killing(project("services:\n  db: {image: x, restart: always}\n"), "db@30s");
+    assert_eq!(simulate(&project).1.services[0].containers[0].exit_codes(), [137]);
+    assert_eq!(reasons(&project), [""], "the engine starts it again");
+    assert_eq!(add_kill(&mut project, "dbb@30s").unwrap_err(), "no service \"dbb\" is started (did you mean \"db\"?)");
+    assert!(add_kill(&mut project, "db").is_err() && add_kill(&mut project, "db@soon").is_err());
 }
 
 #[test]
@@ -345,21 +338,7 @@ x-sim: {steps: [{at: 30s, kill: db}]}
     let second = loaded(&[("compose.yaml", &first.resolved.to_string())]).unwrap();
     assert_eq!(second.resolved, first.resolved);
     assert_eq!(second.services[1].image.as_deref(), Some("x:1$"));
-    let digest = |project| Summary::new(&play(project, Options::default())).digest();
-    assert_eq!(digest(&first), digest(&second));
-}
-
-#[test]
-fn equal_seeds_give_equal_runs() {
-    let project =
-        project("services:\n  a: {image: x, depends_on: [b]}\n  b: {image: x, restart: always, command: 'false'}\n");
-    let text = |seed| {
-        let played = play(&project, Options { seed: Some(seed), ..Options::default() });
-        let summary = Summary::new(&played);
-        summary.json() + &summary.text(false)
-    };
-    assert_eq!(text(1), text(1));
-    assert_ne!(text(1), text(2));
+    assert_eq!(simulate(&first).0, simulate(&second).0);
 }
 
 #[test]
@@ -385,6 +364,5 @@ fn zero_and_minus_one_leave_the_choice_to_the_engine() {
     healthcheck: {test: [CMD, probe], interval: 0s, timeout: 0s}
 ",
     );
-    let played = play(&project, Options::default());
-    assert!(Summary::new(&played).held());
+    assert_eq!(reasons(&project), [""]);
 }

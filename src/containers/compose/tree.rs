@@ -51,6 +51,14 @@ pub fn put(node: &mut Node, key: &str, value: Node) {
     }
 }
 
+/// Sets a key of the map at `outer`, which is made if it is missing.
+pub fn put_below(node: &mut Node, outer: &str, key: &str, value: Node) {
+    if node.get(outer).is_none_or(|map| map.value == Value::Null) {
+        put(node, outer, empty_map());
+    }
+    get_mut(node, outer).into_iter().for_each(|map| put(map, key, value.clone()));
+}
+
 /// Removes the values whose paths are in a set. `path` is that of the node itself.
 pub fn remove_all(node: &mut Node, path: &Path, paths: &SortedSet<&str>) {
     if paths.range::<&str>(path.as_str()..).next().is_none_or(|next| !next.starts_with(path.as_str())) {
@@ -78,6 +86,11 @@ pub fn index_of(entries: &[Entry]) -> SortedMap<String, usize> {
 /// The entries of the map at a key; none if there is no such map.
 pub fn entries_at<'a>(node: &'a Node, key: &str) -> &'a [Entry] {
     node.get(key).map(entries).unwrap_or_default()
+}
+
+/// Like [`entries_at`], for changes.
+pub fn entries_mut<'a>(node: &'a mut Node, key: &str) -> &'a mut [Entry] {
+    if let Some(Node { value: Value::Map(entries), .. }) = get_mut(node, key) { entries } else { &mut [] }
 }
 
 /// The items of the list at a key, or the single value that stands for such a list.

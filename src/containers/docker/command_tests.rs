@@ -3,7 +3,7 @@
 use clustersim_base::Time;
 
 use super::flags;
-use super::host::{Act, HostPlan, What, play};
+use super::host::{Act, HostPlan, What, simulate};
 use super::spec::DockerVersion;
 
 /// Types a command every 3 s, and returns what each printed. Two runs must be equal.
@@ -11,8 +11,8 @@ fn printed(lines: &[&str]) -> Vec<String> {
     let act = |line: &str| Act::parse(line, DockerVersion::Current).unwrap_or_else(|why| panic!("{line}: {why}"));
     let acts = lines.iter().zip(0..).map(|(line, place)| (Time::from_secs(3 * place), act(line)));
     let plan = HostPlan { acts: acts.collect(), ..HostPlan::default() };
-    let record = play(&plan);
-    assert_eq!(record.facts, play(&plan).facts);
+    let record = simulate(&plan);
+    assert_eq!(record.facts, simulate(&plan).facts);
     let answer = |what: What| match what {
         What::Answer { stdout, stderr, .. } => Some(stdout + &stderr),
         _ => None,
@@ -140,7 +140,7 @@ fn no_value_of_an_option_panics_or_hangs() {
                 refused += 1;
                 continue;
             };
-            let record = play(&HostPlan { acts, until: Time::from_secs(12), ..HostPlan::default() });
+            let record = simulate(&HostPlan { acts, until: Time::from_secs(12), ..HostPlan::default() });
             assert_eq!(record.overrun(), None, "{line}");
             simulated += 1;
         }

@@ -25,8 +25,9 @@ use super::story::{NoteId, Story};
 use super::timing::{Calibration, Phase};
 use super::up::{ComposeCommand, Up};
 pub use super::up::{Dependency, Service};
+use crate::compose::Project;
 
-/// What to play.
+/// What to simulate.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HostPlan {
     /// Empty if it is the only host.
@@ -34,6 +35,8 @@ pub struct HostPlan {
     pub version: DockerVersion,
     pub seed: Seed,
     pub machine: Machine,
+    /// The Compose project with whose `up` the run begins.
+    pub project: Option<Arc<Project>>,
     /// The services that `up` creates and starts, in the order of the file.
     pub services: Vec<Service>,
     /// Commands and acts from outside the engine, in order of time.
@@ -61,6 +64,7 @@ impl Default for HostPlan {
             version: DockerVersion::default(),
             seed: Seed(1),
             machine: Machine::default(),
+            project: None,
             services: Vec::new(),
             acts: Vec::new(),
             images: SortedMap::new(),
@@ -245,7 +249,7 @@ enum Next {
 }
 
 /// Simulates a host from `Time::ZERO` to the end of the plan. It has no registry.
-pub fn play(plan: &HostPlan) -> HostRecord {
+pub fn simulate(plan: &HostPlan) -> HostRecord {
     let mut host = Host::new(plan, &[]);
     while host.deadline() <= plan.until && host.deadline() < Time::NEVER {
         host.wake(host.deadline());
@@ -273,7 +277,7 @@ impl<'a> Host<'a> {
         let mut engine = Engine::new(plan);
         preloaded.iter().for_each(|(name, image)| engine.shelf.add_pulled(name, image));
         engine.shelf.record_tags(Time::ZERO);
-        let (up, client, next) = (Up::new(&plan.services, &mut engine), Client::default(), SortedMap::new());
+        let (up, client, next) = (Up::new(plan, &mut engine), Client::default(), SortedMap::new());
         let mut host =
             Host { engine, client, up, next, count: 0, now: Time::ZERO, until: plan.until, is_overrun: false };
         plan.acts.iter().for_each(|(at, act)| host.add(*at, act.clone()));

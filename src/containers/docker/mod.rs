@@ -1,7 +1,7 @@
 //! Docker hosts without Kubernetes: an engine, the containers on it, and the people who type
 //! `docker` commands.
 //!
-//! [`host::play`] simulates a whole host and is the way in. It connects the [`engine`], a state
+//! [`host::simulate`] simulates a whole host and is the way in. It connects the [`engine`], a state
 //! machine without I/O, with the command line ([`client`]) and with `docker compose up` ([`up`]).
 //! What a container's processes do is in [`sandbox`]: a command that a small [`shell`] simulates,
 //! or a described behaviour ([`program`]). A [`rehearsal`] runs a command without a host. A host
@@ -31,6 +31,7 @@ pub mod hosts;
 pub mod images;
 mod inspect;
 pub mod launch;
+pub mod life;
 pub mod listing;
 pub mod logs;
 mod memory;

@@ -9,6 +9,7 @@ use super::client::status_word;
 use super::host::{HostFact, HostRecord, What};
 use super::images::ImageClaim;
 use super::state::{ContainerState, Health, Status};
+use crate::compose::results::ProjectResults;
 
 /// Requests that clients send to a container at random times, whether or not others were answered.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,6 +32,9 @@ pub struct HostResults {
     /// The names of the hosts. Empty if there is one without a name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<Name>,
+    /// The results of the Compose project. Records of earlier versions lack them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compose: Option<ProjectResults>,
 }
 
 /// How the requests to a container went. A request fails if the container does not serve at the
@@ -114,7 +118,7 @@ impl HostResults {
     /// Draws the requests of a run. They change nothing on the host.
     pub fn new(record: HostRecord, requests: &[Requests], acts: Vec<(Time, String)>, seed: Seed) -> HostResults {
         let served = requests.iter().enumerate().map(|(number, requests)| served(&record, requests, number, seed));
-        HostResults { requests: served.collect(), record, acts, hosts: Vec::new() }
+        HostResults { requests: served.collect(), record, acts, hosts: Vec::new(), compose: None }
     }
 
     /// The times at which claims can become true or false.
@@ -173,61 +177,6 @@ impl HostResults {
             }
         }
     }
-}
-
-/// What became of a container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Life {
-    pub name: Name,
-    pub starts: usize,
-    /// The exit codes of its runs, in order.
-    pub exits: Vec<i32>,
-    /// `None` if it was removed.
-    pub state: Option<ContainerState>,
-}
-
-impl HostResults {
-    /// The lives of all containers, in the order in which they were created.
-    pub fn lives(&self) -> Vec<Life> {
-        let mut lives: Vec<Life> = Vec::new();
-        for HostFact { subject, what, .. } in &self.record.facts {
-            let life = lives.iter_mut().rev().find(|life| life.name == *subject);
-            match (what, life) {
-                (What::Event(event), _) if event.action == "create" => {
-                    lives.push(Life { name: subject.clone(), starts: 0, exits: Vec::new(), state: None });
-                }
-                (What::Event(event), _) if event.action == "rename" => {
-                    let old = event.attribute("oldName").map_or("", |old| old.trim_start_matches('/'));
-                    if let Some(life) = lives.iter_mut().rev().find(|life| life.name == *old) {
-                        life.name = subject.clone();
-                    }
-                }
-                (What::Event(event), Some(life)) if event.action == "start" => life.starts += 1,
-                (What::Event(event), Some(life)) if event.action == "die" => {
-                    life.exits.extend(event.attribute("exitCode").and_then(|code| code.parse::<i32>().ok()));
-                }
-                (What::State(state), Some(life)) => life.state = state.clone(),
-                _ => {}
-            }
-        }
-        lives
-    }
-}
-
-/// Exit codes with how often they came: `1 (9 times), 137`.
-pub fn exits(codes: &[i32]) -> String {
-    let mut counts: Vec<(i32, usize)> = Vec::new();
-    for code in codes {
-        match counts.iter_mut().find(|(known, _)| known == code) {
-            Some((_, count)) => *count += 1,
-            None => counts.push((*code, 1)),
-        }
-    }
-    let text = |(code, count): (i32, usize)| match count {
-        1 => code.to_string(),
-        count => format!("{code} ({count} times)"),
-    };
-    counts.into_iter().map(text).collect::<Vec<_>>().join(", ")
 }
 
 /// `exited (137), restarted 3 times`.

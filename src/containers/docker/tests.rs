@@ -3,9 +3,9 @@
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, Time};
 
-use super::host::{Act, Condition, Dependency, HostFact, HostPlan, HostRecord, Service, UpResult, What, play};
+use super::host::{Act, Condition, Dependency, HostFact, HostPlan, HostRecord, Service, UpResult, What, simulate};
 use super::program::{Behaviour, Exit, Need, OnStop, Program, Without};
-use super::results::{Claim, Condition as ContainerIs, HostResults, Requests, describe, exits as exit_codes};
+use super::results::{Claim, Condition as ContainerIs, HostResults, Requests, describe};
 use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, HealthCheck, Image, RestartPolicy};
 use super::state::{Health, Status};
@@ -56,7 +56,7 @@ fn up_starts_services_when_their_dependencies_meet_the_conditions() {
     ];
     let web = service("web", server("web-1", Behaviour::default()), needs);
     let cache = service("cache", server("cache-1", Behaviour::default()), Vec::new());
-    let record = play(&HostPlan { services: vec![web, migrate, db, cache], ..HostPlan::default() });
+    let record = simulate(&HostPlan { services: vec![web, migrate, db, cache], ..HostPlan::default() });
 
     let start = |name: &str| times(&record, name, "start")[0];
     let healthy = times(&record, "db-1", "health_status: healthy")[0];
@@ -85,19 +85,19 @@ fn up_fails_with_the_words_of_docker_compose() {
         let mut dependency = Dependency::new("db", condition);
         let web = |dependency| service("web", server("web-1", Behaviour::default()), vec![dependency]);
         let plan = |web| HostPlan { services: vec![db.clone(), web], ..HostPlan::default() };
-        let record = play(&plan(web(dependency.clone())));
+        let record = simulate(&plan(web(dependency.clone())));
         let UpResult::Failed { message, .. } = &record.up else { panic!("{:?}", record.up) };
         assert_eq!(message, expected);
         assert_eq!(status(&record, "web-1"), Some(Status::Created));
 
         dependency.required = false;
-        let record = play(&plan(web(dependency)));
+        let record = simulate(&plan(web(dependency)));
         assert_eq!(status(&record, "web-1"), Some(Status::Running), "a dependency that is not required is skipped");
     }
     let mut db = server("db-1", Behaviour::default());
     db.health = None;
     let web = service("web", server("web-1", Behaviour::default()), vec![Dependency::new("db", Condition::Healthy)]);
-    let record = play(&HostPlan { services: vec![service("db", db, Vec::new()), web], ..HostPlan::default() });
+    let record = simulate(&HostPlan { services: vec![service("db", db, Vec::new()), web], ..HostPlan::default() });
     let UpResult::Failed { message, .. } = &record.up else { panic!("{:?}", record.up) };
     assert_eq!(message, "dependency failed to start: container db-1 has no healthcheck configured");
 }
@@ -111,7 +111,7 @@ fn a_program_ends_without_the_container_that_it_needs() {
     );
     web.restart = RestartPolicy::Always;
     let version = DockerVersion::default();
-    let record = play(&HostPlan {
+    let record = simulate(&HostPlan {
         services: vec![
             service("db", server("db-1", Behaviour::default()), Vec::new()),
             service("web", web, Vec::new()),
@@ -135,7 +135,7 @@ fn a_program_ends_without_the_container_that_it_needs() {
 #[test]
 fn a_program_that_ignores_the_stop_signal_is_killed_after_the_grace_period() {
     let stubborn = Behaviour { on_stop: OnStop::Ignores, ..Behaviour::default() };
-    let record = play(&HostPlan {
+    let record = simulate(&HostPlan {
         services: vec![service("db", server("db-1", stubborn), Vec::new())],
         acts: typed(&[(5_000, "docker stop db-1")], DockerVersion::default()),
         ..HostPlan::default()
@@ -149,7 +149,7 @@ fn a_program_that_ignores_the_stop_signal_is_killed_after_the_grace_period() {
 fn a_program_that_needs_more_memory_than_its_limit_is_killed_when_it_is_ready() {
     let mut spec = server("db-1", Behaviour { memory: 200 << 20, ..Behaviour::default() });
     spec.limits.memory = Some(100 << 20);
-    let record = play(&HostPlan { services: vec![service("db", spec, Vec::new())], ..HostPlan::default() });
+    let record = simulate(&HostPlan { services: vec![service("db", spec, Vec::new())], ..HostPlan::default() });
     let state = &record.containers[0].1;
     assert_eq!((state.status, state.exit_code), (Status::Exited, 137));
     assert!(state.finished_at.unwrap() - state.started_at.unwrap() == Duration::from_secs(2));
@@ -164,7 +164,7 @@ fn releases_differ_in_what_starts_with_the_engine() {
         );
         acts.push((Time::from_secs(3), Act::EndEngine(Signal::TERM)));
         acts.push((Time::from_secs(20), Act::StartEngine));
-        let record = play(&HostPlan { version, acts, ..HostPlan::default() });
+        let record = simulate(&HostPlan { version, acts, ..HostPlan::default() });
         assert_eq!(status(&record, "job"), Some(expected), "{version:?}");
     }
 }
@@ -174,7 +174,7 @@ fn newer_releases_probe_more_often_in_the_start_period() {
     let line =
         "docker run -d --name db --health-cmd true --health-interval 20s --health-start-period 30s busybox sleep 99";
     for (version, expected) in [(DockerVersion::V20_10, 20.0), (DockerVersion::Current, 5.0)] {
-        let record = play(&HostPlan { version, acts: typed(&[(0, line)], version), ..HostPlan::default() });
+        let record = simulate(&HostPlan { version, acts: typed(&[(0, line)], version), ..HostPlan::default() });
         let after = times(&record, "db", "health_status: healthy")[0] - times(&record, "db", "start")[0];
         assert!((after - expected).abs() < 0.2, "{version:?}: healthy after {after} s");
     }
@@ -184,13 +184,13 @@ fn newer_releases_probe_more_often_in_the_start_period() {
 fn software_of_an_unknown_image_is_assumed_to_run_on() {
     let version = DockerVersion::default();
     let acts = typed(&[(0, "docker run -d --name web nginx"), (9, "docker run -d --name api node server.js")], version);
-    let record = play(&HostPlan { acts: acts.clone(), ..HostPlan::default() });
+    let record = simulate(&HostPlan { acts: acts.clone(), ..HostPlan::default() });
     assert_eq!(status(&record, "web"), Some(Status::Running));
     assert_eq!(status(&record, "api"), Some(Status::Running));
 
     let images = [("nginx", Image::default()), ("node", Image::default())];
     let images = images.map(|(name, image)| (name.to_owned(), image)).into();
-    let record = play(&HostPlan { acts, images, ..HostPlan::default() });
+    let record = simulate(&HostPlan { acts, images, ..HostPlan::default() });
     let answers: Vec<(i32, &str)> = record
         .facts
         .iter()
@@ -219,7 +219,7 @@ fn equal_plans_give_equal_records() {
         let needs = vec![Dependency::new("db", Condition::Healthy)];
         let services = vec![db, service("worker", worker, needs)];
         let plan = HostPlan { services, acts, seed: Seed(seed), ..HostPlan::default() };
-        serde_json::to_string(&play(&plan)).expect("a record can be written as JSON")
+        serde_json::to_string(&simulate(&plan)).expect("a record can be written as JSON")
     };
     assert_eq!(plan(1), plan(1));
     assert_ne!(plan(1), plan(2));
@@ -253,7 +253,7 @@ fn after_a_loss_of_power_policies_decide_what_runs() {
     commands.push((3_000, "docker stop stopped"));
     let mut acts = typed(&commands, version);
     acts.extend([(Time::from_secs(10), Act::LosePower), (Time::from_secs(20), Act::StartEngine)]);
-    let record = play(&HostPlan { acts, ..HostPlan::default() });
+    let record = simulate(&HostPlan { acts, ..HostPlan::default() });
     let state =
         |name: &str| record.containers.iter().find(|(known, _)| *known == *name).map(|(_, state)| state).unwrap();
     assert_eq!(state("on").status, Status::Running);
@@ -277,7 +277,7 @@ fn after_a_loss_of_power_policies_decide_what_runs() {
 fn systemd_restarts_the_engine() {
     let version = DockerVersion::default();
     let commands = [(0, "docker run -d --name web --restart always nginx"), (5_000, "systemctl restart docker")];
-    let record = play(&HostPlan { acts: typed(&commands, version), ..HostPlan::default() });
+    let record = simulate(&HostPlan { acts: typed(&commands, version), ..HostPlan::default() });
     assert_eq!(times(&record, "web", "start").len(), 2);
     assert!(record.facts.iter().any(|fact| fact.what == What::EngineReady));
     assert!(Act::parse("systemctl reload docker", version).is_err());
@@ -291,7 +291,8 @@ fn requests_fail_while_their_container_does_not_serve() {
         (20_000, "docker pause web"),
         (30_000, "docker unpause web"),
     ];
-    let record = play(&HostPlan { acts: typed(&commands, version), until: Time::from_secs(60), ..HostPlan::default() });
+    let record =
+        simulate(&HostPlan { acts: typed(&commands, version), until: Time::from_secs(60), ..HostPlan::default() });
     let web = Name::new("web");
     let (start, end) = (Time::from_secs(10), Time::from_secs(60));
     let requests = [Requests { container: web.clone(), rate_milli: 100_000, start, end }];
@@ -324,14 +325,11 @@ fn the_life_of_a_container_has_its_exits_and_its_last_name() {
         (500, "docker rename job work"),
         (9_000, "docker run --rm --name once busybox false"),
     ];
-    let record = play(&HostPlan { acts: typed(&commands, version), ..HostPlan::default() });
+    let record = simulate(&HostPlan { acts: typed(&commands, version), ..HostPlan::default() });
     let lives = HostResults::new(record, &[], Vec::new(), Seed(1)).lives();
-    assert_eq!(
-        (lives[0].name.as_str(), lives[0].starts, exit_codes(&lives[0].exits)),
-        ("work", 3, "4 (3 times)".to_owned())
-    );
+    assert_eq!((lives[0].name.as_str(), lives[0].starts.len(), lives[0].exit_codes()), ("work", 3, vec![4; 3]));
     assert_eq!(lives[0].state.as_ref().map(describe).unwrap(), "exited (4), restarted twice");
-    assert_eq!((lives[1].name.as_str(), lives[1].exits.as_slice(), &lives[1].state), ("once", &[1][..], &None));
+    assert_eq!((lives[1].name.as_str(), lives[1].exit_codes(), &lives[1].state), ("once", vec![1], &None));
 }
 
 /// A start and an end of each run, and flags that fit the status, whatever people type.
@@ -363,7 +361,7 @@ fn random_commands_leave_a_consistent_host() {
             (0..25).map(|_| (stream.below(20_000), commands[stream.index(commands.len())])).collect();
         acts.sort_unstable();
         let plan = HostPlan { seed: Seed(seed), acts: typed(&acts, version), ..HostPlan::default() };
-        let record = play(&plan);
+        let record = simulate(&plan);
         let mut runs: clustersim_base::SortedMap<&Name, i32> = Default::default();
         for HostFact { at, subject, what } in &record.facts {
             let place = || format!("seed {seed}, {subject} at {at}: {acts:?}");
@@ -399,7 +397,7 @@ fn an_attached_command_prints_what_the_container_does_and_has_its_exit_code() {
         (5_000, "docker start -a job"),
         (9_000, "docker start job"),
     ];
-    let record = play(&HostPlan { acts: typed(&commands, version), ..HostPlan::default() });
+    let record = simulate(&HostPlan { acts: typed(&commands, version), ..HostPlan::default() });
     let answers: Vec<(i32, &str)> = record
         .facts
         .iter()

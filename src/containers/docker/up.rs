@@ -16,7 +16,7 @@ use self::operation::{End, Operation, Project};
 pub use self::stack::{Dependency, Moment, Service, Stack, Towards};
 use super::client::Printed;
 use super::engine::{Answer, Engine, Failure};
-use super::host::UpResult;
+use super::host::{HostPlan, UpResult};
 use super::timing::Phase;
 
 /// The commands of Docker Compose that run.
@@ -36,7 +36,8 @@ struct Step {
 }
 
 impl<'a> Up<'a> {
-    pub fn new(services: &'a [Service], engine: &mut Engine) -> Up<'a> {
+    pub fn new(plan: &'a HostPlan, engine: &mut Engine) -> Up<'a> {
+        let services = &plan.services;
         for service in services {
             let containers = service.containers.iter().map(|spec| (spec.name.clone(), service.name.clone()));
             engine.story.services.extend(containers);
@@ -46,12 +47,18 @@ impl<'a> Up<'a> {
             engine.note_act(Time::ZERO, format!("a command: {}", command.line));
         }
         let project = Project { stack: Stack::new(services), containers: vec![Vec::new(); services.len()] };
-        Up { first: Operation::new(command, &project, engine.cause), project, later: Vec::new() }
+        let mut first = Operation::new(command, &project, engine.cause);
+        if plan.project.is_some() && services.is_empty() {
+            first.fail(Time::ZERO, "no service selected".to_owned());
+        }
+        Up { first, project, later: Vec::new() }
     }
 
     /// Begins the first `up`.
     pub fn go_on(&mut self, engine: &mut Engine, now: Time) {
-        self.first.begin(&self.project, engine, now);
+        if self.first.end.is_none() {
+            self.first.begin(&self.project, engine, now);
+        }
     }
 
     /// A person types a command.

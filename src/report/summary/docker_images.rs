@@ -62,5 +62,5 @@ pub fn text(report: &Report, results: &HostResults) -> String {
         let left = some_of(tags(results).iter().map(|tag| format!("{} ({})", tag.name, bytes(tag.bytes))));
         text.push_str(&format!("  images at the end: {}\n", printable(if left.is_empty() { "none" } else { &left })));
     }
-    if text.is_empty() { text } else { format!("\n{text}") }
+    text
 }

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::json_workloads::{self, Workloads};
-use super::{docker, study};
+use super::{json_docker, study};
 use crate::fleet::Fleet;
 use crate::model::path_name;
 use crate::{Exporter, Report};
@@ -58,7 +58,10 @@ struct Summary<'r> {
     study: Option<study::Figures<'r>>,
     /// Only for runs of a Docker host without Kubernetes.
     #[serde(skip_serializing_if = "Option::is_none")]
-    docker: Option<docker::Figures>,
+    docker: Option<Value>,
+    /// Only for runs of a Compose project.
+    #[serde(flatten)]
+    project: Option<Value>,
     /// Only for runs with a cloud.
     #[serde(skip_serializing_if = "Option::is_none")]
     cost: Option<serde_json::Value>,
@@ -241,7 +244,8 @@ pub fn json(report: &Report) -> String {
         clients: report.has_clients().then(|| client_figures(report)),
         workloads: json_workloads::workloads(report, &instant),
         study: report.study().map(study::figures),
-        docker: report.docker().map(docker::figures),
+        docker: report.docker().map(json_docker::hosts),
+        project: json_docker::project(record),
         cost: report.fleet.as_ref().map(cost),
     };
     let mut text = serde_json::to_string_pretty(&summary).expect("numbers and text can be written");

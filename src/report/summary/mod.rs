@@ -10,11 +10,13 @@
 mod autoscalers;
 mod completeness;
 mod docker;
+mod docker_events;
 mod docker_images;
 mod fleet;
 mod images;
 mod jobs;
 pub mod json;
+mod json_docker;
 mod json_workloads;
 pub(crate) mod line;
 mod lost_pods;
@@ -38,7 +40,7 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::ending::NOT_CREATED;
-use clustersim_simulator::engine::record::{Entry, UnfinishedStep};
+use clustersim_simulator::engine::record::{Entry, UnfinishedStep, Verdict};
 
 use self::line::{BOLD, FAINT, GREEN, Line, Paint, RED, YELLOW};
 use super::model::{Model, path_name};
@@ -50,6 +52,11 @@ const STORY: usize = 12;
 
 /// The whole summary. It ends in `digest <32 hex digits>` and a newline.
 pub fn summary(report: &Report, colours: bool) -> String {
+    text(report, colours, false)
+}
+
+/// The same. With `verbose`, the summary of Docker hosts shows every container and event.
+pub fn text(report: &Report, colours: bool, verbose: bool) -> String {
     let paint = Paint(colours);
     let model = &report.model;
     let record = model.record;
@@ -58,14 +65,7 @@ pub fn summary(report: &Report, colours: bool) -> String {
     let mut text = match (report.study(), report.docker()) {
         (Some(results), _) => format!("{name}  seed {}\n{}", scenario.seed, study::text(results)),
         (None, Some(results)) => {
-            let length = span(report.duration());
-            format!(
-                "{name}  seed {}, {}, {length} of virtual time\n{}{}",
-                scenario.seed,
-                crate::docker_hosts(results, "a"),
-                docker::text(results),
-                docker_images::text(report, results)
-            )
+            return format!("{}digest {}\n", docker::text(report, results, &paint, verbose), record.digest);
         }
         (None, None) => cluster(report, &paint),
     };
@@ -74,17 +74,7 @@ pub fn summary(report: &Report, colours: bool) -> String {
     text.push_str(&fleet::table(report, &paint));
     if !record.expectations.is_empty() {
         text.push('\n');
-        for verdict in &record.expectations {
-            let (description, seen) = (printable(&verdict.description), printable(&verdict.seen));
-            let line = if !verdict.reached {
-                format!("  - {description}: {seen}\n")
-            } else if verdict.held {
-                format!("  {} {description}\n", paint.with(GREEN, "✓"))
-            } else {
-                format!("  {} {description}: {seen}\n", paint.with(RED, "✗"))
-            };
-            text.push_str(&line);
-        }
+        text.push_str(&expectations(&record.expectations, &paint));
     }
     if !(record.unfinished.is_empty() && record.failed_steps.is_empty()) {
         text.push_str(if record.expectations.is_empty() { "\n" } else { "" });
@@ -111,6 +101,18 @@ pub fn summary(report: &Report, colours: bool) -> String {
     }
     text.push_str(&format!("digest {}\n", record.digest));
     text
+}
+
+fn expectations(verdicts: &[Verdict], paint: &Paint) -> String {
+    let line = |verdict: &Verdict| {
+        let (description, seen) = (printable(&verdict.description), printable(&verdict.seen));
+        match (verdict.reached, verdict.held) {
+            (false, _) => format!("  - {description}: {seen}\n"),
+            (true, true) => format!("  {} {description}\n", paint.with(GREEN, "✓")),
+            (true, false) => format!("  {} {description}: {seen}\n", paint.with(RED, "✗")),
+        }
+    };
+    verdicts.iter().map(line).collect()
 }
 
 /// The steps that failed, or had not ended when the run ended. `happened` says which.

@@ -71,11 +71,11 @@ fn events(results: &HostResults) -> Vec<Vec<String>> {
 fn containers(results: &HostResults) -> Vec<Vec<String>> {
     let mut rows = vec![["container", "starts", "exit_codes", "state", "restart_count"].map(str::to_owned).to_vec()];
     for life in results.lives() {
-        let codes: Vec<String> = life.exits.iter().map(ToString::to_string).collect();
+        let codes: Vec<String> = life.exit_codes().iter().map(ToString::to_string).collect();
         let state = life.state.as_ref();
         rows.push(vec![
             life.name.to_string(),
-            life.starts.to_string(),
+            life.starts.len().to_string(),
             codes.join(" "),
             state.map_or("removed", |state| status_word(state.status)).to_owned(),
             state.map_or_else(String::new, |state| state.restart_count.to_string()),

@@ -30,6 +30,9 @@ pub struct DockerHost {
     /// relative to the scenario's file, or its contents. Every service must run at the end, or
     /// have completed if another one waits for that.
     pub compose: Option<ComposeFile>,
+    /// Whether the health checks of the Compose file rest while their result cannot change. This
+    /// makes long runs cheap; the probes that are left out have no events. Default false.
+    pub skip_probes: bool,
     /// How containers behave, by name. Without an entry, a simple command such as `sleep 5` or `sh
     /// -c '...'` is simulated, and other software runs on and is ready after 2 s.
     pub containers: SortedMap<String, DockerContainer>,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use clustersim_base::random::Seed;
 use clustersim_base::text::per_mille_range;
 use clustersim_base::{Duration, Name, Order, SortedSet, Time};
-use clustersim_containers::compose::play;
+use clustersim_containers::compose::run;
 use clustersim_containers::docker::command::Verb;
 use clustersim_containers::docker::host::{Act, HostPlan, Machine, describe};
 use clustersim_containers::docker::hosts::on_host;
@@ -19,7 +19,7 @@ use clustersim_manifest::{Concern, short, suggestion};
 use clustersim_simulator::docker::{Command, DockerPlan, typed_on};
 use clustersim_simulator::engine::plan::{Expectation, Plan, Predicate, When};
 
-use super::docker_hosts::{Typed, on_first_host, split_host};
+use super::docker_hosts::{Typed, split_host};
 use super::faults::reboot;
 use super::{Lowering, at, compose};
 use crate::file::{self, DockerContainer, DockerHost, DockerState, Scenario};
@@ -53,14 +53,14 @@ impl Lowering<'_> {
             words.push((at, describe(&edit)));
             acts.iter_mut().for_each(|acts| acts.insert(0, (at, edit.clone())));
         }
-        let project = self.compose(scenario, written, managed.is_some());
+        let project = self.compose(scenario, written).map(Arc::new);
         if let Some(plan) = &managed {
             let of_compose = project.iter().flat_map(|it| it.services.iter().map(|service| service.image_in(&it.name)));
             self.unknown_images(scenario, written, plan, &Vec::from_iter(of_compose), &hosts);
         }
         if let Some(project) = &project {
             acts[0].extend(project.settings.steps.iter().cloned());
-            words.extend(compose::steps(project));
+            words.extend(project.settings.steps.iter().map(|(at, act)| (*at, describe(act))));
             commands.extend(compose::commands(project, &hosts[0]));
         }
         for (index, fault) in scenario.faults.iter().enumerate() {
@@ -99,18 +99,27 @@ impl Lowering<'_> {
         };
         let plan = |(name, acts): (&Name, _)| HostPlan { name: name.clone(), acts, ..common.clone() };
         let mut other_hosts: Vec<HostPlan> = hosts.iter().zip(acts).map(plan).collect();
-        other_hosts[0].services = project.as_ref().map_or_else(Vec::new, play::services);
+        other_hosts[0].services =
+            project.iter().flat_map(|project| run::services(project, written.skip_probes)).collect();
+        other_hosts[0].project.clone_from(&project);
         self.unknown_containers(scenario, written, &other_hosts);
         let host = other_hosts.remove(0);
         let requests = self.docker_requests(scenario);
-        let mut expectations = self.docker_expectations(scenario, &requests, (&hosts, host.managed.is_some()));
-        let implied = project.iter().flat_map(|project| compose::implied(project, &host, self.start));
-        expectations.extend(implied.map(|implied| on_first_host(implied, &host.name)));
-        self.compose_commands(scenario, project.as_ref(), &host);
+        let expectations = self.docker_expectations(scenario, &requests, (&hosts, host.managed.is_some()));
+        self.compose_commands(scenario, project.as_deref(), &host);
+        let skips_probes = written.skip_probes;
         Plan {
             duration: self.duration,
             expectations,
-            docker: Some(Arc::new(DockerPlan { host, other_hosts, shared, commands, requests, acts: words })),
+            docker: Some(Arc::new(DockerPlan {
+                host,
+                other_hosts,
+                shared,
+                commands,
+                requests,
+                acts: words,
+                skips_probes,
+            })),
             ..nothing
         }
     }
@@ -215,6 +224,7 @@ impl Lowering<'_> {
                         host: hosts[host].clone(),
                         line: line.clone(),
                         may_fail: step.may_fail,
+                        may_wait: step.may_fail,
                         answers,
                     });
                     acts.push(Typed { at: when, host, act, path: at(&path, "run") });

@@ -9,12 +9,11 @@ use clustersim_containers::docker::hosts::on_host;
 use clustersim_containers::docker::images::command::ImageCommand;
 use clustersim_containers::docker::images::workdir::{Cost, WorkFile};
 use clustersim_containers::docker::images::{ImageClaim, ImagePlan};
-use clustersim_containers::docker::results::Claim;
 use clustersim_manifest::short;
 use clustersim_objects::image_reference::{DEFAULT_HOST, canonical, host, is_official, repository};
 use clustersim_protocol::wire::MachineId;
 use clustersim_simulator::docker::{RegistryFault, SharedImages};
-use clustersim_simulator::engine::plan::{self, Expectation, Predicate};
+use clustersim_simulator::engine::plan;
 use clustersim_simulator::models::registry::Trouble;
 
 use super::docker_files::MAX_SIZE;
@@ -52,14 +51,6 @@ impl Typed {
 /// The index of the host in `HOST/NAME`, and the name. A single host may have no name.
 pub fn split_host<'a>(name: &'a str, hosts: &[Name]) -> Option<(usize, &'a str)> {
     hosts.iter().enumerate().find_map(|(at, host)| Some((at, name.strip_prefix(on_host(host, "").as_str())?)))
-}
-
-/// An expectation about a container of the Compose file, which runs on this host.
-pub fn on_first_host(mut expectation: Expectation, host: &str) -> Expectation {
-    if let Predicate::Docker(Claim::Container { container, .. }) = &mut expectation.predicate {
-        *container = on_host(host, container);
-    }
-    expectation
 }
 
 /// The tags that commands create, and the repositories that they build for or push to. A repository

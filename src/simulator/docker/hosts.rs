@@ -7,6 +7,7 @@ use clustersim_base::{Cause, Digest, Name, SortedMap, SortedSet, Time};
 use clustersim_containers::build::DEFAULT_PLATFORM;
 use clustersim_containers::build::files::{Layer, Snapshot};
 use clustersim_containers::build::report::bytes;
+use clustersim_containers::compose::results::ProjectResults;
 use clustersim_containers::docker::host::{Host, HostPlan, HostRecord};
 use clustersim_containers::docker::hosts::{HostNote, join, on_host};
 use clustersim_containers::docker::images::transfers::{Direction, Message, Shipped, TransferError, Transferred};
@@ -23,6 +24,7 @@ use crate::models::registry::{JobId, PullResult, Registry};
 /// What the hosts did. Times count from `Time::ZERO`, except in `images`.
 pub struct HostsRecord {
     pub record: HostRecord,
+    pub compose: Option<ProjectResults>,
     pub images: ImageLog,
     pub assumptions: Vec<Name>,
 }
@@ -287,7 +289,12 @@ impl Site<'_> {
             *at = start + at.since(Time::ZERO);
         }
         let records = self.plans.iter().zip(self.hosts).map(|(plan, host)| (plan.name.clone(), host.finish()));
-        let assumptions = self.assumptions.into_iter().map(Name::from).collect();
-        HostsRecord { record: join(records.collect(), &self.causes), images, assumptions }
+        let records: Vec<(Name, HostRecord)> = records.collect();
+        let mut compose = ProjectResults::new(&self.plans[0], &records[0].1);
+        let lives = compose.iter_mut().flat_map(|results| &mut results.services).flat_map(|it| &mut it.containers);
+        lives.for_each(|life| life.name = on_host(&records[0].0, &life.name));
+        let of_project = compose.iter().flat_map(|results| &results.assumptions).map(|it| it.text(usize::MAX));
+        let assumptions = of_project.chain(self.assumptions).map(Name::from).collect();
+        HostsRecord { record: join(records, &self.causes), compose, images, assumptions }
     }
 }

@@ -83,7 +83,7 @@ pub fn others(record: &Record) -> Vec<Figure> {
             count(
                 &format!("docker.{}.starts", life.name),
                 &format!("{} started", life.name),
-                life.starts as u64,
+                life.starts.len() as u64,
                 "starts",
             );
         }

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::recording::{act_time, end, engine_end, image, list, text, time};
 use crate::docker::client::status_word;
-use crate::docker::host::{Act, HostPlan, HostRecord, What, play};
+use crate::docker::host::{Act, HostPlan, HostRecord, What, simulate};
 use crate::docker::results::HostResults;
 use crate::docker::spec::DockerVersion;
 use crate::docker::state::{ContainerState, EventKind};
@@ -340,7 +340,7 @@ pub fn out_of_memory(case: &Value) -> Vec<String> {
                 acts: vec![(Time::ZERO, act)],
                 ..HostPlan::default()
             };
-            let state = &play(&plan).containers[0].1;
+            let state = &simulate(&plan).containers[0].1;
             codes.insert(i64::from(state.exit_code));
             flags.insert(state.oom_killed);
         }

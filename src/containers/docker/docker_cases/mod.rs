@@ -16,7 +16,7 @@ use recording::{list, text};
 use serde_json::Value;
 
 use super::container::RestartManager;
-use super::host::play;
+use super::host::simulate;
 use super::spec::RestartPolicy;
 
 #[test]
@@ -81,7 +81,7 @@ fn check(case: &Value) -> Vec<String> {
     let mut differing = Vec::new();
     for share in latencies::ATTEMPTS {
         (plan.seed, plan.measured) = (Seed(share), latencies::measured(case, share));
-        let found = compare::compare(case, &refused, &play(&plan));
+        let found = compare::compare(case, &refused, &simulate(&plan));
         if found.is_empty() {
             return Vec::new();
         }

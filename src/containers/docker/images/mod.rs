@@ -15,7 +15,7 @@ mod docker_cases;
 mod inspect;
 mod listing;
 mod removing;
-mod runner;
+pub(crate) mod runner;
 mod space;
 pub mod transfers;
 pub mod usage;

@@ -22,7 +22,8 @@ const READERS: [&str; 3] = ["[", "rm", "test"];
 /// A script that runs more commands than this is not simulated.
 const MOST_COMMANDS: u64 = 1_100_000;
 
-pub(super) struct HostRunner {
+#[derive(Default)]
+pub(crate) struct HostRunner {
     /// Files have the time of their build, so two hosts never write the same layer.
     pub host: Digest,
     /// The contents of files, by digest.

@@ -1,18 +1,19 @@
-//! Simulates a project on one Docker host: what `docker compose up` creates and starts, and the
-//! commands that follow.
+//! Plans the run of a project on a Docker host: what `docker compose up` creates and starts, the
+//! commands that follow, and the host and the time that the project needs.
+
+use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_manifest::{nearest, short};
 
-use super::assumptions;
-use super::intent::{Intent, intents};
 use super::project::{Project, Service};
+use super::results::ProjectResults;
 use super::software::{self, Software};
 use super::startup::DAEMON;
 use super::units::duration;
 use crate::docker::endpoints::Binding;
-use crate::docker::host::{self, Act, Dependency, HostPlan, HostRecord, Machine, UpResult, describe};
+use crate::docker::host::{self, Act, Dependency, HostPlan, HostRecord, Machine, UpResult};
 use crate::docker::images::usage::ImageUse;
 use crate::docker::options::Config;
 use crate::docker::pace::LONGEST_RUN;
@@ -23,22 +24,10 @@ use crate::docker::spec::{ContainerSpec, Grace};
 use crate::docker::state::{self, Status};
 use crate::docker::up::{ComposeCommand, Moment, Stack};
 
-/// The assumption about a host that does not manage its images.
-pub const HAS_ALL_IMAGES: &str = "all images are on the host already";
-
 /// The time that a run has by default, and that is left after the last command. If `up` still waits
 /// then, or a health check has no result, the run takes longer, up to some [`LONGEST`].
 const DURATION: Duration = Duration::from_secs(300);
 const LONGEST: Duration = Duration::from_secs(5 * 3600);
-
-/// What the command line adds to the settings of the file.
-#[derive(Clone, Debug, Default)]
-pub struct Options {
-    pub seed: Option<u64>,
-    pub until: Option<Duration>,
-    /// Commands, in addition to those of the file.
-    pub acts: Vec<(Time, Act)>,
-}
 
 /// Reads the length of a run, or a time in it.
 pub fn span(text: &str) -> Result<Duration, String> {
@@ -49,11 +38,15 @@ pub fn span(text: &str) -> Result<Duration, String> {
     Ok(span)
 }
 
-/// Reads `SERVICE@TIME`, as in `db@30s`, and kills the service's containers then.
-pub fn kill_at(project: &Project, text: &str) -> Result<Vec<(Time, Act)>, String> {
-    let (name, at) = text.rsplit_once('@').ok_or_else(|| format!("\"{text}\" has no time (expected \"db@30s\")"))?;
-    let at = Time::ZERO + span(at)?;
-    Ok(kill(project, name)?.into_iter().map(|act| (at, act)).collect())
+/// Reads `SERVICE@TIME`, as in `db@30s`, and adds a step that kills the service then.
+pub fn add_kill(project: &mut Project, text: &str) -> Result<(), String> {
+    let (name, time) = text.rsplit_once('@').ok_or_else(|| format!("\"{text}\" has no time (expected \"db@30s\")"))?;
+    let (at, acts) = (Time::ZERO + span(time)?, kill(project, name)?);
+    project.settings.steps.extend(acts.into_iter().map(|act| (at, act)));
+    let steps = &mut project.resolved["x-sim"]["steps"];
+    let earlier = steps.as_array().into_iter().flatten().cloned();
+    *steps = earlier.chain([serde_json::json!({ "at": time, "kill": name })]).collect();
+    Ok(())
 }
 
 /// Kills the containers of a service, or the container with this name. As in a crash, the signal
@@ -92,70 +85,63 @@ pub fn check_command(project: &Project, stack: &Stack, command: &ComposeCommand)
     command.check(stack)
 }
 
-/// A run of a project.
-pub struct Played<'a> {
-    pub project: &'a Project,
-    pub seed: u64,
-    pub until: Time,
-    /// The commands and signals of the run.
-    pub commands: Vec<(Time, String)>,
-    /// It ends early if the run would take too many steps: see [`HostRecord::overrun`].
-    pub record: HostRecord,
-    /// For each service.
-    pub(super) software: Vec<Software>,
-    pub(super) planned: Vec<host::Service>,
-    pub(super) intents: Vec<Intent>,
-}
-
-/// Simulates a project. Equal projects and options give equal runs.
-pub fn play(project: &Project, options: Options) -> Played<'_> {
+/// The host on which a project runs by itself. Unless `x-sim` gives the duration, trial runs find
+/// the time after which nothing new happens.
+pub fn plan(project: &Project, seed: u64) -> HostPlan {
     let settings = &project.settings;
-    let seed = options.seed.or(settings.seed).unwrap_or(1);
     let mut acts = settings.steps.clone();
-    acts.extend(options.acts);
     acts.order_by_key(|(at, _)| *at);
-    let given = options.until.or(settings.duration);
     let last = acts.last().map_or(Time::ZERO, |(at, _)| *at);
     let usual = Machine::default();
     // A service can ask for more cores than the usual host has.
-    let most = project.services.iter().filter_map(|service| service.limits.milli_cpus).max().unwrap_or(0);
-    let cpus = usual.cpus.max(most.div_ceil(1000) as u32);
-    let software = software::of_all(project);
+    let asked = project.services.iter().flat_map(|service| {
+        let numbers =
+            service.startup.resources.cpuset.split([',', '-']).filter_map(|number| number.parse::<u16>().ok());
+        numbers.map(|number| u64::from(number) + 1).chain(service.limits.milli_cpus.map(|milli| milli.div_ceil(1000)))
+    });
+    let cpus = settings.cpus.map_or_else(|| asked.fold(usual.cpus.into(), u64::max), u64::from).clamp(1, 1024) as u32;
     let mut plan = HostPlan {
         version: settings.docker_version,
         seed: Seed(seed),
-        machine: Machine {
-            cpus: settings.cpus.unwrap_or(cpus),
-            memory: settings.memory.unwrap_or(usual.memory),
-            ..usual
-        },
-        // The summary has no events of probes.
-        services: planned(project, &software, true),
+        machine: Machine { cpus, memory: settings.memory.unwrap_or(usual.memory), ..usual },
+        project: Some(Arc::new(project.clone())),
+        services: services(project, true),
         acts,
-        until: given.map_or(last + DURATION, |span| Time::ZERO + span),
+        until: settings.duration.map_or(last + DURATION, |span| Time::ZERO + span),
         ..HostPlan::default()
     };
-    let mut record = host::play(&plan);
-    while given.is_none() && plan.until < last + LONGEST && !has_settled(&plan, &software, &record) {
-        let until = plan.until;
-        plan.until += until.since(last) * 3;
-        let longer = host::play(&plan);
-        if longer.overrun().is_some() {
-            plan.until = until;
+    let software = software::of_all(project);
+    let mut until = plan.until;
+    while settings.duration.is_none() {
+        let record = host::simulate(&plan);
+        if record.overrun().is_some() {
             break;
         }
-        record = longer;
+        until = plan.until;
+        if until >= last + LONGEST || has_settled(&plan, &software, &record) {
+            break;
+        }
+        plan.until += until.since(last) * 3;
     }
-    let until = plan.until;
-    let commands = plan.acts.iter().filter(|(at, _)| *at <= until);
-    let commands = commands.map(|(at, act)| (*at, describe(act))).collect();
-    let intents = intents(&plan.services, &plan.acts, until);
-    Played { project, seed, until, commands, record, software, planned: plan.services, intents }
+    HostPlan { until, ..plan }
+}
+
+/// Why the project of a host fails if nothing disturbs it. The error is that of a run that would
+/// take too many steps.
+pub fn own_failures(project: &Project, host: &HostPlan) -> Result<Vec<String>, String> {
+    let mut project = undisturbed(project);
+    let settings = &mut project.settings;
+    (settings.docker_version, settings.cpus, settings.memory) =
+        (host.version, Some(host.machine.cpus), Some(host.machine.memory));
+    let plan = plan(&project, host.seed.0);
+    let record = host::simulate(&plan);
+    let failures = ProjectResults::new(&plan, &record).unwrap_or_default().failures(&record.up, true, 2);
+    record.overrun().map_or(Ok(failures), |reason| Err(reason.to_owned()))
 }
 
 /// The project without the events and behaviour that `x-sim` describes, and without races for
 /// addresses. If its run fails, the file itself is at fault.
-pub fn undisturbed(project: &Project) -> Project {
+fn undisturbed(project: &Project) -> Project {
     let mut project = project.clone();
     (project.settings.steps, project.settings.duration) = (Vec::new(), None);
     for service in &mut project.services {
@@ -188,15 +174,11 @@ fn has_settled(plan: &HostPlan, software: &[Software], record: &HostRecord) -> b
                 is_looping && matches!(&record.up, UpResult::Waiting { dependency, .. } if *dependency == service.name);
         }
     }
-    record.overrun().is_some() || !is_open && (is_stuck || !matches!(record.up, UpResult::Waiting { .. }))
+    !is_open && (is_stuck || !matches!(record.up, UpResult::Waiting { .. }))
 }
 
-/// What `up` creates and starts.
-pub fn services(project: &Project) -> Vec<host::Service> {
-    planned(project, &software::of_all(project), false)
-}
-
-fn planned(project: &Project, software: &[Software], probes_rest: bool) -> Vec<host::Service> {
+/// What `up` creates and starts. See [`ContainerSpec::probe_rests`].
+pub fn services(project: &Project, probes_rest: bool) -> Vec<host::Service> {
     let one = |(service, software): (&Service, &Software)| {
         let pattern = ContainerSpec {
             restart: service.restart,
@@ -214,6 +196,9 @@ fn planned(project: &Project, software: &[Software], probes_rest: bool) -> Vec<h
             config: Config {
                 ports: PortConfig::of(&service.ports),
                 mounts: service.mounts.clone(),
+                environment: service.environment.clone(),
+                workdir: service.working_dir.clone(),
+                resources: service.startup.resources.clone(),
                 ..Config::default()
             },
             image_use: ImageUse::of_service(service.build.is_some()),
@@ -239,7 +224,7 @@ fn planned(project: &Project, software: &[Software], probes_rest: bool) -> Vec<h
             replica: service.container_name.is_none().then_some(pattern),
         }
     };
-    project.services.iter().zip(software).map(one).collect()
+    project.services.iter().zip(&software::of_all(project)).map(one).collect()
 }
 
 /// The engine knows the mode `service:NAME` as `container:NAME`.
@@ -261,42 +246,4 @@ fn bindings(service: &Service) -> Vec<Binding> {
         seen.insert((address, port.published, port.target, &port.protocol))
     });
     ports.filter(|_| has_ports).filter_map(binding).collect()
-}
-
-/// The state that a Compose file implies for a container.
-pub struct Implied {
-    pub container: Name,
-    /// It has exited with code 0. Otherwise it runs.
-    pub completes: bool,
-    /// Its health check must not have failed.
-    pub has_check: bool,
-    /// More restarts than these are a loop. `None` if its software is not known to end.
-    pub tolerated_restarts: Option<u32>,
-    /// The command before which this holds, with its time. `None`: it holds at the end.
-    pub halted: Option<(Time, String)>,
-}
-
-/// What a project implies for a run with these commands.
-pub fn implied(project: &Project, acts: &[(Time, Act)], until: Time) -> Vec<Implied> {
-    let software = software::of_all(project);
-    let intents = intents(&planned(project, &software, false), acts, until);
-    let mut implied = Vec::new();
-    for ((service, software), Intent { containers, halted }) in project.services.iter().zip(&software).zip(intents) {
-        let length = halted.as_ref().map_or(until, |(at, _)| *at).since(Time::ZERO);
-        let completes = software.job.is_some_and(|job| job.is_awaited || job.takes.is_some_and(|takes| takes < length));
-        let has_check = software.health.is_some() && !completes;
-        implied.extend(containers.into_iter().map(|container| Implied {
-            container,
-            completes,
-            has_check,
-            tolerated_restarts: software.tolerated_restarts(service.restart, length).filter(|_| !completes),
-            halted: halted.clone(),
-        }));
-    }
-    implied
-}
-
-/// What a run takes for granted, one sentence for each kind of assumption.
-pub fn assumptions(project: &Project) -> Vec<String> {
-    assumptions::sentences(project, &software::of_all(project), usize::MAX)
 }

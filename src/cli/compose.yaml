@@ -1,1 +1,0 @@
-../../scenarios/compose-app/compose.yaml

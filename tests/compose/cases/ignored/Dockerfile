@@ -1,0 +1,3 @@
+FROM busybox
+COPY notes.txt /
+CMD ["sleep", "9999"]

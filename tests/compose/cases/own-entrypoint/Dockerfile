@@ -1,0 +1,3 @@
+FROM busybox
+ENTRYPOINT ["false"]
+CMD ["1"]

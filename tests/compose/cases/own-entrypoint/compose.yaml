@@ -1,0 +1,4 @@
+services:
+  app:
+    build: .
+    entrypoint: [sleep, "9999"]

@@ -1,0 +1,3 @@
+FROM busybox
+RUN exit 3
+CMD ["sleep", "9999"]

@@ -1,0 +1,11 @@
+ARG BASE=nginx
+FROM ${BASE} AS broken
+COPY gone /
+FROM ${BASE} AS base
+ENV CODE=1
+STOPSIGNAL SIGINT
+CMD exit $CODE
+FROM base AS app
+ARG CODE
+ENV CODE=$CODE
+FROM broken

@@ -1,0 +1,3 @@
+services:
+  app:
+    build: {context: ., target: app, args: {BASE: busybox, CODE: 7}}

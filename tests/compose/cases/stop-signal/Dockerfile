@@ -1,0 +1,3 @@
+FROM busybox
+STOPSIGNAL SIGKILL
+CMD ["sleep", "9999"]

@@ -1,0 +1,5 @@
+services:
+  app:
+    build: .
+x-sim:
+  steps: [{at: 9s, run: docker compose stop}]

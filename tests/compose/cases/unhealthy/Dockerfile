@@ -1,0 +1,3 @@
+FROM busybox
+HEALTHCHECK --interval=1h --retries=1 CMD exit 1
+CMD ["sleep", "9999"]

@@ -1,0 +1,4 @@
+services:
+  app:
+    build: .
+    healthcheck: {interval: 5s}
