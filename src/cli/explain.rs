@@ -10,7 +10,7 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_report::story::ContainerStories;
 use clustersim_scheduler::Explained;
 use clustersim_simulator::engine::Options;
-use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::record::{Record, RecordKind};
 use clustersim_simulator::host::sim;
 
 use super::compose::{ComposeOptions, shell_variable};
@@ -92,10 +92,10 @@ impl Explain {
                 eprintln!("error: {error}");
                 Outcome::BadInput
             })?;
-            return match (&record.study, &record.docker) {
-                (Some(_), _) => Err(wrong("a run of the scheduler alone has no objects to explain")),
-                (_, Some(_)) => Ok(record),
-                (None, None) => Ok(self.completed(record, path)),
+            return match record.kind() {
+                RecordKind::Study(_) => Err(wrong("a run of the scheduler alone has no objects to explain")),
+                RecordKind::Docker(_) => Ok(record),
+                RecordKind::Cluster => Ok(self.completed(record, path)),
             };
         }
         let mut sets = self.set.clone();

@@ -91,7 +91,7 @@ use std::path::Path;
 pub use clients::Clients;
 use clustersim_base::words::count;
 use clustersim_base::{Duration, Order};
-use clustersim_simulator::engine::record::{HostResults, Record, Results, Sample};
+use clustersim_simulator::engine::record::{HostResults, Record, RecordKind, Results, Sample};
 pub use files::ReportError;
 pub use model::Model;
 pub use recovery::Recovery;
@@ -164,7 +164,7 @@ impl<'r> Report<'r> {
     /// Whether the run had processes of a cluster: Kubernetes, or etcd alone. False if only the
     /// scheduler or a Docker host was simulated.
     pub fn has_cluster(&self) -> bool {
-        self.study().is_none() && self.docker().is_none()
+        matches!(self.model.record.kind(), RecordKind::Cluster)
     }
 
     /// The results of a run of a Docker host without Kubernetes.

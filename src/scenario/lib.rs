@@ -49,7 +49,7 @@ use std::sync::LazyLock;
 use clustersim_base::Order;
 use clustersim_manifest::{Errors, Node, Place, Syntax, Value};
 pub use clustersim_manifest::{InputError, Warning};
-use clustersim_simulator::engine::plan::Plan;
+use clustersim_simulator::engine::plan::{Plan, PlanKind};
 pub use gzip::unpacked;
 use manifest_files::ManifestFile;
 use settings::ChangedFiles;
@@ -98,15 +98,14 @@ impl Source {
 impl Loaded {
     /// An error if the scenario has no cluster, but a Docker host or the scheduler alone.
     pub fn needs_cluster(&self, verb: &str) -> Result<(), InputError> {
-        let instead = if self.plan.docker.is_some() { "has a Docker host" } else { "tests the scheduler alone" };
+        let (instead, expected) = match self.plan.kind() {
+            PlanKind::Cluster => return Ok(()),
+            PlanKind::SchedulerAlone(_) => ("tests the scheduler alone", "--set trace.schedulerAlone=null"),
+            PlanKind::Study(_) => ("tests the scheduler alone", "a scenario with a \"cluster\""),
+            PlanKind::Docker(_) => ("has a Docker host", "a scenario with a \"cluster\""),
+        };
         let message = format!("\"{}\" {instead}: there is nothing to {verb}", self.plan.name);
-        if self.plan.study.is_none() && self.plan.scheduler_alone.is_none() && self.plan.docker.is_none() {
-            Ok(())
-        } else if self.plan.scheduler_alone.is_some() {
-            Err(InputError::new("scenario", None, "", message).expecting("--set trace.schedulerAlone=null"))
-        } else {
-            Err(InputError::new("scenario", None, "", message).expecting("a scenario with a \"cluster\""))
-        }
+        Err(InputError::new("scenario", None, "", message).expecting(expected))
     }
 }
 

@@ -71,7 +71,9 @@ pub fn options(service: &Node) -> Vec<(&'static str, String)> {
             values(key).iter().filter_map(|size| Some((option, units::bytes(size).ok()?.min(1 << 60).to_string()))),
         );
     }
-    for (key, option) in TIMINGS.into_iter().filter(|_| service.at("healthcheck.disable").is_none()) {
+    for (key, option) in
+        TIMINGS.into_iter().filter(|_| values("healthcheck.disable").iter().all(|off| units::flag(off) != Ok(true)))
+    {
         let nanos = |span: &String| Some(units::duration(span).ok()?.nanos().min(1 << 60));
         options.extend(values(key).iter().filter_map(nanos).map(|nanos| (option, format!("{nanos}ns"))));
     }

@@ -2,7 +2,7 @@
 
 use clustersim_base::words::{count, grouped, span};
 use clustersim_base::{Name, Time};
-use clustersim_simulator::engine::record::{Record, UnfinishedStep, Verdict};
+use clustersim_simulator::engine::record::{Record, RecordKind, UnfinishedStep, Verdict};
 
 use super::harm::{self, Class, Harm};
 use super::{Answer, Figure, Interest, Line, Millis, Page, Section, Tone};
@@ -153,13 +153,13 @@ pub fn assumed(all: &[impl std::fmt::Display]) -> Option<String> {
 }
 
 fn without_harm(report: &Report) -> &'static str {
-    match (report.study(), report.docker()) {
-        (Some(_), _) => "Only the scheduler was simulated, so this run has results but no timeline",
-        (None, Some(_)) => "No container exited with an error, and no request failed",
-        (None, None) if !report.has_nodes() => "No member of etcd stopped, and no operation failed",
-        (None, None) if report.model.pods.is_empty() => "The cluster has no pods",
-        (None, None) if report.model.workloads.is_empty() => "No pod failed or was stuck",
-        (None, None) => "Each workload got its pods, and kept them available",
+    match report.model.record.kind() {
+        RecordKind::Study(_) => "Only the scheduler was simulated, so this run has results but no timeline",
+        RecordKind::Docker(_) => "No container exited with an error, and no request failed",
+        RecordKind::Cluster if !report.has_nodes() => "No member of etcd stopped, and no operation failed",
+        RecordKind::Cluster if report.model.pods.is_empty() => "The cluster has no pods",
+        RecordKind::Cluster if report.model.workloads.is_empty() => "No pod failed or was stuck",
+        RecordKind::Cluster => "Each workload got its pods, and kept them available",
     }
 }
 

@@ -40,7 +40,7 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::ending::NOT_CREATED;
-use clustersim_simulator::engine::record::{Entry, UnfinishedStep, Verdict};
+use clustersim_simulator::engine::record::{Entry, RecordKind, UnfinishedStep, Verdict};
 
 use self::line::{BOLD, FAINT, GREEN, Line, Paint, RED, YELLOW};
 use super::model::{Model, path_name};
@@ -62,12 +62,12 @@ pub fn text(report: &Report, colours: bool, verbose: bool) -> String {
     let record = model.record;
     let scenario = &record.scenario;
     let name = paint.with(BOLD, &printable(&scenario.name));
-    let mut text = match (report.study(), report.docker()) {
-        (Some(results), _) => format!("{name}  seed {}\n{}", scenario.seed, study::text(results)),
-        (None, Some(results)) => {
+    let mut text = match record.kind() {
+        RecordKind::Study(results) => format!("{name}  seed {}\n{}", scenario.seed, study::text(results)),
+        RecordKind::Docker(results) => {
             return format!("{}digest {}\n", docker::text(report, results, &paint, verbose), record.digest);
         }
-        (None, None) => cluster(report, &paint),
+        RecordKind::Cluster => cluster(report, &paint),
     };
     text.push_str(&trace::text(model));
     text.push_str(&recovery_table::text(report, &paint));

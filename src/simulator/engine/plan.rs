@@ -161,7 +161,22 @@ impl Starts {
     pub const APART: Duration = Duration::from_secs(1);
 }
 
+/// What a plan simulates: a view of its optional fields, of which at most one is set.
+pub enum PlanKind<'p> {
+    Cluster,
+    /// The scheduler of a cluster in time, without the other components.
+    SchedulerAlone(clustersim_scheduler::study::timed::FixedDelays),
+    /// The decisions of the scheduler, without time.
+    Study(&'p Study),
+    Docker(&'p DockerPlan),
+}
+
 impl Plan {
+    pub fn kind(&self) -> PlanKind<'_> {
+        let other = self.study.as_deref().map(PlanKind::Study).or(self.docker.as_deref().map(PlanKind::Docker));
+        other.or(self.scheduler_alone.map(PlanKind::SchedulerAlone)).unwrap_or(PlanKind::Cluster)
+    }
+
     /// When a process starts for the first time. Clients start at the beginning of the run, and so
     /// do all processes of a cluster that is initially running.
     pub fn begins(&self, process: Address) -> Time {

@@ -337,7 +337,21 @@ pub struct Counts {
     pub counted_renewals: u64,
 }
 
+/// What a run simulated: a view of the optional results of its record.
+#[doc(hidden)]
+pub enum RecordKind<'r> {
+    Cluster,
+    Study(&'r Results),
+    Docker(&'r HostResults),
+}
+
 impl Record {
+    #[doc(hidden)]
+    pub fn kind(&self) -> RecordKind<'_> {
+        let other = self.study.as_ref().map(RecordKind::Study).or(self.docker.as_ref().map(RecordKind::Docker));
+        other.unwrap_or(RecordKind::Cluster)
+    }
+
     /// Returns the fact with this id.
     pub fn fact(&self, id: FactId) -> Option<&Entry> {
         self.facts.binary_search_by_key(&id, |entry| entry.id).ok().map(|at| &self.facts[at])

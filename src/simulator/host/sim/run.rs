@@ -5,7 +5,7 @@ use std::sync::Arc;
 use clustersim_base::{Duration, Time};
 
 use super::SimHost;
-use crate::engine::plan::{FaultPlan, Initial, NodePlan, Plan};
+use crate::engine::plan::{FaultPlan, Initial, NodePlan, Plan, PlanKind};
 use crate::engine::record::audit::Audit;
 use crate::engine::record::{Counts, ImageLog, Inventory, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
 use crate::engine::record::{ending, steps};
@@ -27,14 +27,11 @@ pub struct Progress {
 ///
 /// If an invariant is violated, the run stops, and [`Record::violations`] describes the violation.
 pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> Record {
-    if let Some(study) = &plan.study {
-        return crate::study::simulate(&plan, study);
-    }
-    if let Some(docker) = &plan.docker {
-        return crate::docker::simulate(&plan, docker);
-    }
-    if let Some(delays) = plan.scheduler_alone {
-        return super::scheduler_alone::simulate(plan, delays, progress);
+    match plan.kind() {
+        PlanKind::Study(study) => return crate::study::simulate(&plan, study),
+        PlanKind::Docker(docker) => return crate::docker::simulate(&plan, docker),
+        PlanKind::SchedulerAlone(delays) => return super::scheduler_alone::simulate(plan, delays, progress),
+        PlanKind::Cluster => {}
     }
     if !(options.exact
         || plan.served.is_some()
