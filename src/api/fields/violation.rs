@@ -98,6 +98,12 @@ pub trait Violations: Extend<Violation> {
         self.add(Flaw::Required, path, why);
     }
 
+    fn require_if(&mut self, is_missing: bool, path: impl Into<String>, why: &str) {
+        if is_missing {
+            self.required(path, why);
+        }
+    }
+
     fn forbidden(&mut self, path: impl Into<String>, why: impl AsRef<str>) {
         self.add(Flaw::Forbidden, path, why);
     }

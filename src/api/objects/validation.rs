@@ -64,9 +64,7 @@ fn metadata(kind: Kind, meta: &Meta, found: &mut Vec<Violation>) {
             found.check_text(field, name, check);
         }
     }
-    if kind.namespaced() && meta.namespace.is_empty() {
-        found.required("metadata.namespace", "");
-    }
+    found.require_if(kind.namespaced() && meta.namespace.is_empty(), "metadata.namespace", "");
     labels(&meta.labels, "metadata.labels", found);
     let size: usize = meta.annotations.iter().map(|(key, value)| key.len() + value.len()).sum();
     for key in meta.annotations.keys() {
@@ -94,9 +92,7 @@ pub fn labels(labels: &Labels, at: &str, found: &mut Vec<Violation>) {
 fn selector(object: &Object, found: &mut Vec<Violation>) {
     let Some(Workload { selector: Some(selector), template, .. }) = object.workload() else { return };
     let path = object.kind().template_path().expect("a workload has a pod template");
-    if selector.is_empty() {
-        found.required("spec.selector", "");
-    }
+    found.require_if(selector.is_empty(), "spec.selector", "");
     if selector.is_empty() || !selector.matches(&template.meta.labels) {
         let why = "`selector` does not match template `labels`";
         found.invalid(format!("{path}.metadata.labels"), json!(&*template.meta.labels), why);

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use clustersim_objects::{Kind, PodSpec};
 use clustersim_scenario::plain::{Plain, Target};
 use clustersim_simulator::engine::plan::Action;
 use serde_json::{Value, json};
@@ -170,5 +171,15 @@ fn the_server_checks_node_pools() {
         assert_eq!(status["details"]["causes"][0]["field"].as_str(), field, "{status}");
         assert_eq!(status["kind"], if field.is_some() { "Status" } else { "NodePool" });
         assert_eq!(refusal(&[manifest]).is_some(), field.is_some());
+    }
+}
+
+#[test]
+fn bad_pod_specs_get_the_words_of_a_real_server() {
+    for line in include_str!("../../api/pod-violations.jsonl").lines() {
+        let case: Value = line.parse().unwrap();
+        let spec: PodSpec = serde_json::from_value(case["spec"].clone()).unwrap();
+        let found = spec.validate("spec", Kind::from_name(case["kind"].as_str().unwrap()).unwrap());
+        assert_eq!(Value::from_iter(found.iter().map(ToString::to_string)), case["violations"], "{line}");
     }
 }

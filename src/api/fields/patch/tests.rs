@@ -32,11 +32,7 @@ fn check(examples: &str, apply: fn(&mut Value, &Value) -> Result<(), Error>) {
 
 #[test]
 fn merge_patches() {
-    let examples = "
-        {'a':'b','c':{'d':'e','f':'g'}} | {'a':'z','c':{'f':null}} | {'a':'z','c':{'d':'e'}}
-        {'a':[1,2]} | {'a':[3]} | {'a':[3]}
-        {'a':'b'} | {'a':{'b':{'c':null}}} | {'a':{'b':{}}}";
-    check(examples, |target, patch| {
+    check(include_str!("../../../../tests/api/patches/merge.txt"), |target, patch| {
         merge(target, patch);
         Ok(())
     });
@@ -44,20 +40,7 @@ fn merge_patches() {
 
 #[test]
 fn json_patches() {
-    let examples = "
-        {'a':[1,3]} | [{'op':'add','path':'/a/1','value':2},{'op':'add','path':'/a/-','value':4}] | {'a':[1,2,3,4]}
-        {'a':[1,2]} | [{'op':'remove','path':'/a/-1'}] | {'a':[1]}
-        {'a':[]} | [{'op':'add','path':'/a/1','value':1}] | 422
-        {'a':{'x/y':1}} | [{'op':'remove','path':'/a/x~1y'}] | {'a':{}}
-        {'a':{}} | [{'op':'remove','path':'/a/b'}] | 422
-        {'a':1} | [{'op':'move','from':'/a','path':'/b'},{'op':'copy','from':'/b','path':'/c'}] | {'b':1,'c':1}
-        {'a':{}} | [{'op':'move','from':'/a','path':'/a/b'}] | 422
-        {} | [{'op':'replace','path':'/a','value':1}] | {'a':1}
-        {} | [{'op':'replace','path':'/a/b','value':1}] | 422
-        {'a':1} | [{'op':'test','path':'/a','value':2}] | 422
-        {'a':1} | [{'op':'test','path':'/b','value':null}] | {'a':1}
-        {} | {'op':'add'} | 400";
-    check(examples, json);
+    check(include_str!("../../../../tests/api/patches/json.txt"), json);
 }
 
 #[test]
@@ -74,24 +57,9 @@ fn a_json_patch_cannot_grow_without_bound() {
 
 #[test]
 fn strategic_merge_patches() {
-    let examples = "
-        {'volumes':[{'name':'a','nfs':{'path':'p'}}]} | {'volumes':[{'name':'a','nfs':{'server':'s'}}]} | {'volumes':[{'name':'a','nfs':{'path':'p','server':'s'}}]}
-        {'volumes':[{'name':'a'},{'name':'b'}]} | {'volumes':[{'name':'c'}]} | {'volumes':[{'name':'c'},{'name':'a'},{'name':'b'}]}
-        {'volumes':[{'name':'a'},{'name':'b'}]} | {'volumes':[{'name':'b'},{'name':'c'}]} | {'volumes':[{'name':'a'},{'name':'b'},{'name':'c'}]}
-        {'volumes':[{'name':'a'},{'name':'b'}]} | {'volumes':[{'name':'a','$patch':'delete'}]} | {'volumes':[{'name':'b'}]}
-        {'volumes':[{'name':'a'}]} | {'volumes':[{'name':'b'},{'$patch':'replace'}]} | {'volumes':[{'name':'b'}]}
-        {'volumes':[{'name':'a'}]} | {'volumes':[]} | {'volumes':[{'name':'a'}]}
-        {'volumes':[{'name':'a'}]} | {'volumes':[{'nfs':{}}]} | 500
-        {'volumes':[{'name':'a'},{'name':'b'}]} | {'$setElementOrder/volumes':[{'name':'b'},{'name':'a'}]} | {'volumes':[{'name':'b'},{'name':'a'}]}
-        {'volumes':[]} | {'$setElementOrder/volumes':[{'name':'b'}],'volumes':[{'name':'a'}]} | 500
-        {'volumes':[{'name':'a','nfs':{}}]} | {'volumes':[{'name':'a','csi':{},'$retainKeys':['name','csi']}]} | {'volumes':[{'name':'a','csi':{}}]}
-        {'os':{}} | {'os':{'name':'a','$retainKeys':[]}} | 400
-        {'tolerations':[{'key':'a'}]} | {'tolerations':[{'key':'b'}]} | {'tolerations':[{'key':'b'}]}
-        {'nodeSelector':{'a':'1'}} | {'nodeSelector':{'$patch':'replace','b':'2'}} | {'nodeSelector':{'b':'2'}}
-        {'nodeSelector':{'a':'1'}} | {'nodeSelector':{'$patch':'other'}} | 500
-        {'hostname':'a'} | {'hostname':null,'os':{'name':null}} | {'os':{}}
-        {'list':['a','b']} | {'$deleteFromPrimitiveList/list':['a']} | {'list':['b']}";
-    check(examples, |target, patch| strategic(pod_spec(), target, patch));
+    check(include_str!("../../../../tests/api/patches/strategic.txt"), |target, patch| {
+        strategic(pod_spec(), target, patch)
+    });
 }
 
 /// Any JSON value, with the words of `names` as its keys and strings.

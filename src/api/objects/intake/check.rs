@@ -58,9 +58,7 @@ impl Check<'_> {
     }
 
     pub fn require_if(&mut self, is_missing: bool, field: &str, why: &str) {
-        if is_missing {
-            self.found.required(self.path_of(field), why);
-        }
+        self.found.require_if(is_missing, self.path_of(field), why);
     }
 
     pub fn forbid_if(&mut self, is_wrong: bool, field: &str, why: &str) {

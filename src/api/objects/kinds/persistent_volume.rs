@@ -181,9 +181,7 @@ impl Resource for PersistentVolume {
 
     fn validate(&self, found: &mut Vec<Violation>) {
         let spec = &self.spec;
-        if spec.access_modes.is_empty() {
-            found.required("spec.accessModes", "");
-        }
+        found.require_if(spec.access_modes.is_empty(), "spec.accessModes", "");
         check_access_modes(&spec.access_modes, "spec", found);
         if spec.capacity.is_empty() {
             found.required("spec.capacity", "");
@@ -199,12 +197,8 @@ impl Resource for PersistentVolume {
             _ => found.forbidden("spec", "may not specify more than 1 volume type"),
         }
         if let Some(csi) = &spec.csi {
-            if csi.driver.is_empty() {
-                found.required("spec.csi.driver", "");
-            }
-            if csi.volume_handle.is_empty() {
-                found.required("spec.csi.volumeHandle", "");
-            }
+            found.require_if(csi.driver.is_empty(), "spec.csi.driver", "");
+            found.require_if(csi.volume_handle.is_empty(), "spec.csi.volumeHandle", "");
         }
         let affinity = spec.node_affinity.as_ref().and_then(|affinity| affinity.required.as_ref());
         if spec.node_affinity.is_some() && affinity.is_none() {

@@ -204,9 +204,7 @@ impl PersistentVolumeClaim {
 
 /// Checks the spec of a claim, or of a claim template in a pod. `at` is the path of the spec.
 pub(crate) fn validate_spec(spec: &PersistentVolumeClaimSpec, at: &str, found: &mut Vec<Violation>) {
-    if spec.access_modes.is_empty() {
-        found.required(format!("{at}.accessModes"), "at least 1 access mode is required");
-    }
+    found.require_if(spec.access_modes.is_empty(), format!("{at}.accessModes"), "at least 1 access mode is required");
     check_access_modes(&spec.access_modes, at, found);
     let at = format!("{at}.resources.requests.storage");
     match spec.resources.requests.get("storage") {

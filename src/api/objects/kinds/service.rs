@@ -108,9 +108,7 @@ impl Resource for Service {
     fn validate(&self, found: &mut Vec<Violation>) {
         let spec = &self.spec;
         let headless = spec.cluster_ip == "None";
-        if spec.ports.is_empty() && !headless && spec.kind != "ExternalName" {
-            found.required("spec.ports", "");
-        }
+        found.require_if(spec.ports.is_empty() && !headless && spec.kind != "ExternalName", "spec.ports", "");
         let kinds = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
         if !spec.kind.is_empty() && !kinds.contains(&&*spec.kind) {
             found.unsupported("spec.type", &*spec.kind, &kinds);

@@ -89,9 +89,7 @@ impl Resource for StorageClass {
     }
 
     fn validate(&self, found: &mut Vec<Violation>) {
-        if self.provisioner.is_empty() {
-            found.required("provisioner", "");
-        }
+        found.require_if(self.provisioner.is_empty(), "provisioner", "");
         for (number, term) in self.allowed_topologies.iter().enumerate() {
             for (index, requirement) in term.match_label_expressions.iter().enumerate() {
                 if requirement.values.is_empty() {

@@ -20,9 +20,7 @@ pub fn spec(spec: &AutoscalerSpec, found: &mut Vec<Violation>) {
         found.invalid("spec.maxReplicas", spec.max_replicas, why);
     }
     for (field, value) in [("kind", &spec.scale_target_ref.kind), ("name", &spec.scale_target_ref.name)] {
-        if value.is_empty() {
-            found.required(format!("spec.scaleTargetRef.{field}"), "");
-        }
+        found.require_if(value.is_empty(), format!("spec.scaleTargetRef.{field}"), "");
     }
     for (index, metric) in spec.metrics.iter().enumerate() {
         self::metric(metric, &format!("spec.metrics[{index}]"), found);
@@ -66,9 +64,7 @@ fn metric(metric: &Metric, at: &str, found: &mut Vec<Violation>) {
         let why = "must populate information for the given metric source";
         return found.required(format!("{at}.{field}"), why);
     };
-    if name.is_empty() {
-        found.required(format!("{at}.{field}.{name_field}"), "");
-    }
+    found.require_if(name.is_empty(), format!("{at}.{field}.{name_field}"), "");
     let at = format!("{at}.{field}.target");
     let Some(target) = target else { return found.required(at, "") };
     amounts(metric.kind, target, &at, found);
@@ -112,9 +108,7 @@ fn rules(rules: &ScalingRules, at: &str, found: &mut Vec<Violation>) {
         found.invalid(format!("{at}.tolerance"), tolerance.to_string(), why);
     }
     let Some(policies) = &rules.policies else { return };
-    if policies.is_empty() {
-        found.required(format!("{at}.policies"), "must specify at least one Policy");
-    }
+    found.require_if(policies.is_empty(), format!("{at}.policies"), "must specify at least one Policy");
     for (index, policy) in policies.iter().enumerate() {
         let at = format!("{at}.policies[{index}]");
         for (field, value) in [("value", policy.value), ("periodSeconds", policy.period_seconds)] {

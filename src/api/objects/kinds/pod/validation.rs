@@ -13,9 +13,7 @@ impl PodSpec {
     /// object. `kind` is the kind of the object: a pod, or a workload with its own rules.
     pub fn validate(&self, at: &str, kind: Kind) -> Vec<Violation> {
         let mut found = Vec::new();
-        if self.containers.is_empty() {
-            found.required(format!("{at}.containers"), "");
-        }
+        found.require_if(self.containers.is_empty(), format!("{at}.containers"), "");
         containers::check(self, at, !kind.adds_volumes(), &mut found);
         if kind.always_restarts() && self.restart_policy() != RestartPolicy::Always {
             let policy = if self.restart_policy() == RestartPolicy::Never { "Never" } else { "OnFailure" };
@@ -42,9 +40,7 @@ impl PodSpec {
             if constraint.max_skew <= 0 {
                 found.invalid(format!("{at}.maxSkew"), constraint.max_skew, "must be greater than zero");
             }
-            if constraint.topology_key.is_empty() {
-                found.required(format!("{at}.topologyKey"), "can not be empty");
-            }
+            found.require_if(constraint.topology_key.is_empty(), format!("{at}.topologyKey"), "can not be empty");
         }
         if let Some(affinity) = &self.affinity {
             check_affinity(affinity, &format!("{at}.affinity"), &mut found);
@@ -64,9 +60,7 @@ fn check_affinity(affinity: &Affinity, at: &str, found: &mut Vec<Violation>) {
         }
     };
     let check_term = |term: &PodAffinityTerm, at: &str, found: &mut Vec<Violation>| {
-        if term.topology_key.is_empty() {
-            found.required(format!("{at}.topologyKey"), "can not be empty");
-        }
+        found.require_if(term.topology_key.is_empty(), format!("{at}.topologyKey"), "can not be empty");
     };
     if let Some(nodes) = &affinity.node_affinity {
         for (number, term) in nodes.preferred.iter().enumerate() {

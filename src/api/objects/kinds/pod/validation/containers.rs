@@ -40,9 +40,7 @@ pub(super) fn check(spec: &PodSpec, at: &str, has_all_volumes: bool, found: &mut
 }
 
 fn check_container(container: &Container, spec: &PodSpec, at: &str, found: &mut Vec<Violation>) {
-    if container.image.is_empty() {
-        found.required(format!("{at}.image"), "");
-    }
+    found.require_if(container.image.is_empty(), format!("{at}.image"), "");
     if container.name.is_empty() {
         found.required(format!("{at}.name"), "");
     } else {
@@ -51,9 +49,7 @@ fn check_container(container: &Container, spec: &PodSpec, at: &str, found: &mut 
     let mut names: Vec<&str> = Vec::new();
     for (number, port) in container.ports.iter().enumerate() {
         let at = format!("{at}.ports[{number}]");
-        if port.container_port == 0 {
-            found.required(format!("{at}.containerPort"), "");
-        }
+        found.require_if(port.container_port == 0, format!("{at}.containerPort"), "");
         if port.host_port == Some(0) {
             found.invalid(format!("{at}.hostPort"), 0, PORT_RANGE);
         }
@@ -227,116 +223,5 @@ fn check_mounts(spec: &PodSpec, container: &Container, at: &str, has_all_volumes
                 found.invalid(format!("{at}.{target}"), path, "must be unique");
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::{Value, json};
-
-    use crate::{Kind, Object, validation};
-
-    /// The violations of a pod, or of a workload, whose spec has these fields.
-    fn violations(kind: Kind, fields: Value) -> String {
-        let mut spec = json!({"containers": [{"name": "a", "image": "x:1"}]});
-        for (name, value) in fields.as_object().expect("fields") {
-            match name.strip_prefix("containers[0].") {
-                Some(field) => spec["containers"][0][field] = value.clone(),
-                None => spec[name] = value.clone(),
-            }
-        }
-        let labels = json!({"app": "e"});
-        let json = match kind.template_path() {
-            None => json!({"metadata": {"name": "e", "namespace": "demo"}, "spec": spec}),
-            Some(_) => json!({"metadata": {"name": "e", "namespace": "demo"}, "spec": {
-                "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": spec}}}),
-        };
-        let object = Object::from_json_as(kind, json).expect("the fields have the right types");
-        let texts: Vec<String> = validation::validate(&object).iter().map(ToString::to_string).collect();
-        texts.join("; ").replace("spec.containers[0]", "C")
-    }
-
-    #[test]
-    fn bad_containers_get_the_errors_of_a_real_server() {
-        let resources = |requests: Value, limits: Value| json!({"containers[0].resources": {"requests": requests, "limits": limits}});
-        let cases = [
-            (
-                resources(json!({"memroy": "1Gi"}), json!({})),
-                "C.resources.requests[memroy]: Invalid value: \"memroy\": must be a standard resource type or fully \
-                 qualified; C.resources.requests[memroy]: Invalid value: \"memroy\": must be a standard resource for \
-                 containers",
-            ),
-            (
-                resources(json!({"nvidia.com/gpu": "1"}), json!({})),
-                "C.resources.limits: Required value: Limit must be set for non overcommitable resources",
-            ),
-            (
-                resources(json!({"nvidia.com/gpu": "1"}), json!({"nvidia.com/gpu": "2"})),
-                "C.resources.requests: Invalid value: \"1\": must be equal to nvidia.com/gpu limit of 2",
-            ),
-            (
-                resources(json!({}), json!({"nvidia.com/gpu": "500m"})),
-                "C.resources.limits[nvidia.com/gpu]: Invalid value: \"500m\": must be an integer",
-            ),
-            (
-                json!({"containers[0].ports": [{"containerPort": 80, "name": "a-very-long-port"}]}),
-                "C.ports[0].name: Invalid value: \"a-very-long-port\": must be no more than 15 bytes",
-            ),
-            (
-                json!({"containers[0].ports": [{"containerPort": 80, "hostPort": 80}, {"containerPort": 81, "hostPort": 80}]}),
-                "C.ports[1].hostPort: Duplicate value: \"TCP//80\"",
-            ),
-            (
-                json!({"containers[0].lifecycle": {"preStop": {"sleep": {"seconds": 31}}}}),
-                "C.lifecycle.preStop.sleep: Invalid value: 31: must be non-negative and less than \
-                 terminationGracePeriodSeconds (30)",
-            ),
-            (
-                json!({"containers[0].env": [{"name": "A=B"}, {"name": "my.var"}]}),
-                "C.env[0].name: Invalid value: \"A=B\": a valid environment variable name must consist only of \
-                 printable ASCII characters other than '='",
-            ),
-            (
-                json!({"containers[0].readinessProbe": {"httpGet": {"port": 70000}}}),
-                "C.readinessProbe.httpGet.port: Invalid value: 70000: must be between 1 and 65535, inclusive",
-            ),
-            (
-                json!({"volumes": [{"name": "v", "emptyDir": {}}], "containers[0].volumeMounts": [
-                    {"name": "v", "mountPath": "/v"}, {"name": "v", "mountPath": "/v"}, {"name": "v"}]}),
-                "C.volumeMounts[1].mountPath: Invalid value: \"/v\": must be unique; C.volumeMounts[2].mountPath: \
-                 Required value",
-            ),
-            (
-                json!({"initContainers": [{"name": "i", "image": "x:1", "livenessProbe": {"exec": {}}}]}),
-                "spec.initContainers[0].livenessProbe: Forbidden: may not be set for init containers without \
-                 restartPolicy=Always",
-            ),
-            (
-                json!({"initContainers": [
-                    {"name": "i", "image": "x:1", "restartPolicy": "Always", "livenessProbe": {"exec": {}}}]}),
-                "",
-            ),
-        ];
-        for (fields, want) in cases {
-            assert_eq!(violations(Kind::Pod, fields.clone()), want, "{fields}");
-        }
-    }
-
-    #[test]
-    fn pods_of_a_workload_have_no_deadline_and_affinity_has_a_topology() {
-        assert_eq!(
-            violations(Kind::Deployment, json!({"activeDeadlineSeconds": 30})),
-            "spec.template.spec.activeDeadlineSeconds: Forbidden: activeDeadlineSeconds in ReplicaSet is not Supported"
-        );
-        let term = json!({"topologyKey": ""});
-        let affinity = json!({"podAntiAffinity": {
-            "requiredDuringSchedulingIgnoredDuringExecution": [term],
-            "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 0, "podAffinityTerm": {"topologyKey": "zone"}}]}});
-        assert_eq!(
-            violations(Kind::Pod, json!({"affinity": affinity})),
-            "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey: Required value: \
-             can not be empty; spec.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight: \
-             Invalid value: 0: must be in the range 1-100"
-        );
     }
 }
