@@ -7,7 +7,18 @@
 - { container: {}, verdict: noHarmFound, also: ["nothing changes"] }
 - { container: { terminationMessagePolicy: FallbackToLogsOnError }, verdict: noHarmFound, also: ["3 pods replaced"] }
 - { container: { env: [{ name: A, value: b }] }, verdict: noHarmFound, also: ["work with their changed settings"] }
-- { container: { command: [/bin/false] }, verdict: unsure, says: ["containers[web].command"] }
+- { container: { command: [/bin/false] }, until: 2m, verdict: blocked }
+- { container: { command: [/bin/web] }, verdict: unsure, says: ["containers[web].command"] }
+- { container: { command: [sh, -c, "sleep 500; exit 1"] }, verdict: harm, says: [with code 1] }
+- { container: { command: [sleep, infinity] }, verdict: unsure, says: ["containers[web].command"] }
+- { container: { livenessProbe: { exec: { command: ["false"] }, initialDelaySeconds: 900 } }, verdict: harm, says: [fails its liveness probe] }
+- { pod: { initContainers: [{ name: wait, image: busybox, command: [sleep, "5"] }] }, verdict: noHarmFound }
+- { pod: { initContainers: [{ name: wait, image: busybox, command: ["false"] }] }, until: 2m, verdict: blocked }
+- objects: [{ apiVersion: batch/v1, kind: CronJob, metadata: { name: report }, spec: { schedule: "0 0 1 1 *", jobTemplate: { spec: { template: { spec: { restartPolicy: Never, containers: [{ name: a, image: a, command: [sh, -c, "sleep 900; exit 2"] }] } } } } } }]
+  verdict: harm
+  says: [with code 2]
+- objects: [{ apiVersion: batch/v1, kind: Job, metadata: { name: greet }, spec: { template: { spec: { restartPolicy: Never, containers: [{ name: a, image: a, command: [echo, hi] }] } } } }]
+  verdict: noHarmFound
 - { container: { command: [/bin/web] }, ask: --accept command, verdict: noHarmFound, also: ["from command (--accept)"] }
 - { container: { command: [/bin/web], args: [x] }, ask: --accept command, verdict: unsure, says: [args] }
 - { container: { readinessProbe: { httpGet: { path: /redy, port: http } } }, verdict: unsure, says: [readinessProbe.httpGet] }

@@ -19,6 +19,7 @@ pub mod autoscaled;
 mod bad_image;
 mod blocked;
 mod causes;
+mod commands;
 mod control_plane;
 pub(crate) mod effects;
 mod failures;
@@ -52,6 +53,7 @@ pub(crate) fn findings(run: &ObservedRun, without: &Measured, alone: Option<&Alo
     found.extend(unknown::judge(run, alone));
     found.extend(autoscaled::pools::judge(run, alone));
     bad_image::replace_findings(run, without, &mut found);
+    found.extend(commands::judge(run, &found));
     // These judges simulate trials, which are not worth their cost if there is harm already.
     if !run.experiment.is_trial && found.iter().all(|finding| finding.class.verdict() > Verdict::Harm) {
         found.extend(later::without_next_pod(run));

@@ -124,7 +124,14 @@ pub fn is_idle(run: &ObservedRun) -> bool {
     let evicts = |(_, node): (&Key, &Object)| {
         node.as_node().is_some_and(|node| node.spec.taints.iter().any(|it| it.effect == TaintEffect::NoExecute))
     };
-    let stays = |pod: &Pod| pod.is_active() && pod.is_ready() && pod.spec.active_deadline_seconds.is_none();
+    // A plain command may end, or change a probe. That of an imported pod does neither.
+    let has_script = |pod: &Pod| {
+        let mut containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
+        (plan.imported.is_none() || pod.meta.creation_timestamp >= Some(plan.start))
+            && containers.any(|it| pod.spec.commands(it, Some(pod)).is_some())
+    };
+    let stays =
+        |pod: &Pod| pod.is_active() && pod.is_ready() && pod.spec.active_deadline_seconds.is_none() && !has_script(pod);
     is_quiet
         && !is_scaled
         && state::all(observer, Kind::CronJob).next().is_none()

@@ -121,8 +121,9 @@ fn changed(old: Option<&Object>, new: &Object) -> impl Iterator<Item = Changed> 
     let has_user = |context: Option<&serde_json::Value>| context.is_some_and(|it| it.int("runAsUser") > 0);
     let names_users = new.pod_spec().is_some_and(|spec| has_user(spec.rest.get("securityContext")))
         || containers(new).all(|it| has_user(it.rest.get("securityContext")));
-    let all = difference::between(old, new).into_iter().flatten();
-    all.filter(move |it| !(names_users && it.name == "securityContext.runAsNonRoot"))
+    let mut all = difference::between(old, new).unwrap_or_default();
+    all.retain(|field| !super::commands::is_understood(new, &field.path));
+    all.into_iter().filter(move |it| !(names_users && it.name == "securityContext.runAsNonRoot"))
 }
 
 /// Two containers of a pod that begin to list the same port. They share one address.
