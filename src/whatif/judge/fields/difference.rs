@@ -42,7 +42,9 @@ impl Walk {
                 continue;
             }
             let path = if at.is_empty() { field.to_owned() } else { format!("{at}.{field}") };
-            let class = classes::of_field(of.name(), field).filter(|_| !is_exception(&path, new));
+            // Pods with a finalizer never end, unless a controller removes it.
+            let holds_pods = path.ends_with("template.metadata.finalizers") && !new.is_null();
+            let class = classes::of_field(of.name(), field).filter(|_| !holds_pods);
             match (class.unwrap_or(FieldClass::Unknown), inner) {
                 (FieldClass::Optional, _) if new.is_null() => {}
                 (FieldClass::Within | FieldClass::Optional, Some(inner)) => self.values(inner, &path, old, new),
@@ -105,30 +107,6 @@ impl Walk {
         };
         self.found.push(Changed { path, name, is_assumed, is_annotation });
     }
-}
-
-/// Whether a new value is unknown, although its field has another class.
-fn is_exception(path: &str, new: &Value) -> bool {
-    const OF_PODS: [&str; 9] = [
-        "metadata.name",
-        "metadata.namespace",
-        "metadata.uid",
-        "spec.nodeName",
-        "spec.serviceAccountName",
-        "status.hostIP",
-        "status.hostIPs",
-        "status.podIP",
-        "status.podIPs",
-    ];
-    // The API server refuses a variable from any other field.
-    let is_valid = |field: &str| {
-        OF_PODS.contains(&field)
-            || field.starts_with("metadata.labels['")
-            || field.starts_with("metadata.annotations['")
-    };
-    // Pods with a finalizer never end, unless a controller removes it.
-    (path.ends_with("template.metadata.finalizers") && !new.is_null())
-        || (path.ends_with("valueFrom.fieldRef") && new["fieldPath"].as_str().is_some_and(|it| !is_valid(it)))
 }
 
 /// The elements of a list, each with its name, or else its position.
