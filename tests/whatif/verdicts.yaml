@@ -118,6 +118,9 @@
   verdict: harm
   says: [the next Job of shop/report does not run]
 
+# Growth is no loss, also after a scale-down.
+- { ask: --scale shop/deploy/web=2 --scale shop/deploy/web=3, verdict: noHarmFound, never: [2 of 3 pods ready] }
+
 # Advice.
 - { in: one-volume, ask: --restart shop/deploy/web, verdict: blocked, says: [Recreate, verdictWithAdvice], never: [--until] }
 - { ask: --apply cases/unknown-class.yaml, verdict: blocked, says: [create the StorageClass], never: [maxUnavailable] }

@@ -177,7 +177,9 @@ impl<'n> Nodes<'n> {
             return Some(too_large(spec, &small, small.len() == all));
         }
         let Some(node) = tainted.first() else {
-            return Some(format!("no node matches {}", wanted(spec, &self.shapes)));
+            let is_own = !self.shapes.iter().any(|node| spec.selects_node(&node.name, &node.labels));
+            let added = "the addedAffinity of its scheduler profile".to_owned();
+            return Some(format!("no node matches {}", if is_own { wanted(spec, &self.shapes) } else { added }));
         };
         let repels = |taint: &&Taint| taint.effect != TaintEffect::PreferNoSchedule && !spec.tolerates(taint);
         let Taint { key, value, effect, .. } = node.taints.iter().find(repels)?;
