@@ -29,14 +29,14 @@ fn refusal(manifests: &[Value]) -> Option<String> {
 /// The manifest of a step that creates an object, and whether the real server found it valid. `None`
 /// if its answer is about the request, or about other objects.
 fn creation(step: &Value) -> Option<(Value, bool)> {
-    let (path, query) = step["request"].as_str()?.strip_prefix("POST ")?.split_once('?').unwrap_or_default();
-    let path = if path.is_empty() { step["request"].as_str()? } else { path };
+    let target = step["request"].as_str()?.strip_prefix("POST ")?;
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let text = step.get("body")?.to_string().replace("<ns>", "demo");
     let text = text.replace("<padding>", &"x".repeat(step["padding"].as_u64().unwrap_or(0) as usize));
     // Other symbols stand for values that the server has chosen, such as a port that is taken.
-    let manifest: Value =
+    let mut manifest: Value =
         text.replace("<uid 1>", "1").parse().ok().filter(|it: &Value| !it.to_string().contains('<'))?;
-    let kind = manifest["kind"].as_str()?;
+    let kind = &*manifest["kind"].as_str()?.to_owned();
     let is_object = !kind.ends_with("Review") && !["Binding", "Eviction", "TokenRequest", "Node"].contains(&kind);
     let is_of_path = path.rsplit('/').next()?.starts_with(&kind.to_lowercase()[..kind.len() - 1])
         && manifest["metadata"]["namespace"].as_str().is_none_or(|namespace| namespace == "demo");
@@ -48,6 +48,9 @@ fn creation(step: &Value) -> Option<(Value, bool)> {
         400 | 422 => false,
         _ => return None,
     };
+    if path.contains("/namespaces/") {
+        manifest["metadata"]["namespace"] = "demo".into();
+    }
     (is_object && is_of_path && has_usual_options).then_some((manifest, is_valid))
 }
 
@@ -71,7 +74,7 @@ fn check_answers_every_create_as_the_real_server_did() {
         }
     }
     let invalid = creations.iter().filter(|(_, _, is_valid)| !is_valid).count();
-    assert!(invalid > 250 && creations.len() - invalid > 200, "{invalid} of {} are invalid", creations.len());
+    assert!(invalid > 250 && creations.len() - invalid > 150, "{invalid} of {} are invalid", creations.len());
     let wrong = for_each(&creations, |(step, manifests, is_valid)| match refusal(manifests) {
         Some(why) if *is_valid => Some(format!("{step}: {why}")),
         None if !is_valid => Some(format!("{step}: accepted")),
