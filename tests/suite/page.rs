@@ -243,10 +243,10 @@ fn a_refused_template_is_not_quoted() {
     let job = format!(
         r#"workload[0]={{"manifest":{{"apiVersion":"batch/v1","kind":"Job","metadata":{{"name":"j"}},"spec":{spec}}}}}"#
     );
-    let step = r#"steps=[{"at":"5s","setImage":{"workload":"j","image":"x:2"}}]"#;
+    let step = r#"steps=[{"at":"40s","setImage":{"workload":"j","image":"x:2"}}]"#;
     let json = changed(
         "node-failure",
-        &[&job, step, "faults=[]", "expectations=[]", "traffic=[]", "behaviours=[]", "duration=10s"],
+        &[&job, step, "faults=[]", "expectations=[]", "traffic=[]", "behaviours={}", "duration=50s"],
     )
     .json();
     assert!(json.contains("spec.template: Invalid value: <redacted>: field is immutable") && !json.contains("hunter2"));

@@ -134,7 +134,7 @@ fn the_result_of_a_step_is_checked() {
     let warnings: Vec<&str> = text.lines().filter(|line| line.contains("would refuse")).collect();
     assert_eq!((status, warnings.len()), (0, 2), "{text}");
     assert!(
-        warnings[0].contains("8:74: steps[0].patch.fields.subjects[0].kind") && warnings[0].ends_with("\"User\"?)"),
+        warnings[0].contains("8:75: steps[0].patch.fields.subjects[0].kind") && warnings[0].ends_with("\"User\"?)"),
         "{text}"
     );
     assert!(
