@@ -10,12 +10,15 @@
 //! requests of REST clients. A valid manifest stays as it is written: it gets its defaults and
 //! passes admission in `apiserver`.
 //!
+//! [`go_template`] reads and fills the templates that kubectl and docker take for their output.
+//!
 //! Invariant: no input causes a panic (`tests/suite/inputs.rs`).
 
 mod block;
 mod check;
 mod entries;
 mod error;
+pub mod go_template;
 mod json;
 mod kinds;
 pub mod kubectl_yaml;

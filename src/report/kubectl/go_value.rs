@@ -2,36 +2,12 @@
 //! JSON and YAML output.
 
 use clustersim_base::Order;
+use clustersim_manifest::go_template::Data;
 use serde_json::Value;
 
 /// `%v`: text as it is, `map[app:web tier:x]`, `[a b]`.
 pub fn shown(value: &Value) -> String {
-    match value {
-        Value::Null => "<nil>".to_owned(),
-        Value::Bool(flag) => flag.to_string(),
-        Value::Number(number) => number.as_i64().map_or_else(|| float(number.as_f64()), |whole| whole.to_string()),
-        Value::String(text) => text.clone(),
-        Value::Array(items) => format!("[{}]", items.iter().map(shown).collect::<Vec<_>>().join(" ")),
-        Value::Object(fields) => {
-            let mut fields: Vec<String> = fields.iter().map(|(key, value)| format!("{key}:{}", shown(value))).collect();
-            fields.order();
-            format!("map[{}]", fields.join(" "))
-        }
-    }
-}
-
-/// `%g` with the shortest text that gives the same number: `0.5`, `3`, `1e+06`.
-fn float(number: Option<f64>) -> String {
-    // This is never `None`, because serde_json can convert every JSON number to f64.
-    let number = number.unwrap_or_default();
-    let scientific = format!("{number:e}");
-    let (digits, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
-    let exponent: i32 = exponent.parse().unwrap_or(0);
-    if (-4..6).contains(&exponent) {
-        return number.to_string();
-    }
-    let sign = if exponent < 0 { '-' } else { '+' };
-    format!("{digits}e{sign}{:02}", exponent.abs())
+    Data::from(value).to_string()
 }
 
 /// `%#v`, which is Go syntax. kubectl uses it in error messages.
@@ -83,7 +59,7 @@ mod tests {
         for (number, text) in
             [(3.0, "3"), (0.5, "0.5"), (1_000_000.0, "1e+06"), (1_234_567.0, "1.234567e+06"), (123_456.0, "123456")]
         {
-            assert_eq!(float(Some(number)), text);
+            assert_eq!(shown(&json!(number)), text);
         }
     }
 }

@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 
+use clustersim_manifest::go_template::{self, Data};
 use serde_json::Value;
 
 use super::go_value::{shown, syntax, type_name};
@@ -185,7 +186,10 @@ fn holds(item: &Value, left: &Path, test: Option<&(String, Path)>) -> Result<boo
         ([left], [right]) => (left, right),
         _ => return Err("can only compare one element at a time".to_owned()),
     };
-    let order = super::go_functions::order(left, right)?;
+    let order = match (left.as_bool(), right.as_bool()) {
+        (Some(left), Some(right)) => left.cmp(&right),
+        _ => go_template::order(&Data::from(&**left), &Data::from(&**right))?,
+    };
     match operator.as_str() {
         "==" => Ok(order.is_eq()),
         "!=" => Ok(order.is_ne()),

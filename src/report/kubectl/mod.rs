@@ -11,7 +11,6 @@
 
 pub mod describe;
 pub mod get;
-mod go_functions;
 pub mod go_template;
 pub mod go_value;
 pub mod jsonpath;

@@ -1,41 +1,68 @@
-//! Go templates (`text/template`) as the `docker` client uses them for `--format`.
-//!
-//! Fields, variables, pipelines, `if`, `with` and `range` are supported, with Go's functions and
-//! those of docker/cli `templates/templates.go`. `define`, `template` and `block` are not. Errors
-//! have Go's words.
+//! The `--format` of the `docker` client: Go templates with the functions of docker/cli
+//! `templates/templates.go`.
 
-mod data;
-mod functions;
-mod run;
-mod syntax;
 #[cfg(test)]
 mod tests;
 
-pub use data::Data;
-use syntax::Node;
+pub use clustersim_manifest::go_template::Data;
+use clustersim_manifest::go_template::{self, Dialect, LONGEST, Types};
 
-/// A parsed template.
-#[derive(Debug)]
-pub struct Template {
-    source: String,
-    nodes: Vec<Node>,
+static DOCKER: Dialect = Dialect {
+    name: "",
+    functions: &["join", "json", "lower", "pad", "split", "title", "truncate", "upper"],
+    call,
+    most_steps: 10_000,
+    most_mebibytes: 1,
+};
+
+fn call(name: &str, arguments: &[&Data]) -> Option<Result<Data, String>> {
+    use Data::{Int, List, NoList, Text};
+    // One byte above the limit is enough to be refused.
+    let size = |number: &i64| usize::try_from(*number).unwrap_or(0).min(LONGEST + 1);
+    Some(Ok(match (name, arguments) {
+        ("json", [value]) => value.json().into(),
+        ("join", [NoList, Text(_)]) => "".into(),
+        ("join", [List(list), Text(between)]) if list.len().saturating_mul(between.len()) <= LONGEST => {
+            list.iter().map(Data::to_string).collect::<Vec<_>>().join(between).into()
+        }
+        ("split", [Text(text), Text(between)]) if between.is_empty() => Data::texts(text.chars().map(String::from)),
+        ("split", [Text(text), Text(between)]) => Data::texts(text.split(between.as_str())),
+        ("lower", [Text(text)]) => text.to_lowercase().into(),
+        ("upper", [Text(text)]) => text.to_uppercase().into(),
+        ("title", [Text(text)]) => text.split_inclusive(is_separator).map(capital).collect::<String>().into(),
+        ("truncate", [Text(text), Int(length)]) => text.chars().take(size(length)).collect::<String>().into(),
+        ("pad", [Text(text), Int(_), Int(_)]) if text.is_empty() => "".into(),
+        ("pad", [Text(text), Int(before), Int(after)]) => {
+            format!("{}{text}{}", " ".repeat(size(before)), " ".repeat(size(after))).into()
+        }
+        _ => return None,
+    }))
 }
+
+fn is_separator(letter: char) -> bool {
+    !letter.is_alphanumeric() && letter != '_'
+}
+
+fn capital(word: &str) -> String {
+    word.chars().take(1).flat_map(char::to_uppercase).chain(word.chars().skip(1)).collect()
+}
+
+/// A parsed `--format`.
+pub struct Template(go_template::Template);
 
 impl Template {
     pub fn parse(source: &str) -> Result<Template, String> {
-        let nodes = syntax::parse(source).map_err(|text| format!("template: :1: {text}"))?;
-        Ok(Template { source: source.to_owned(), nodes })
+        go_template::Template::parse(source, &DOCKER).map(Template)
     }
 
-    /// Fills the template in. A key that a map lacks prints `<no value>`.
-    pub fn render(&self, data: &Data) -> Result<String, String> {
-        run::render(self, data, false)
+    fn render(&self, data: &Data) -> Result<String, String> {
+        self.0.render(data, Types::Declared)
     }
 
     /// Fills the template in as `docker inspect` does: with Go's names of fields, or if that fails,
     /// with the engine's JSON, in which every key must exist.
     pub fn inspect(&self, data: &Data) -> Result<String, String> {
-        self.render(data).or_else(|_| run::render(self, &data.as_maps(), true))
+        self.render(data).or_else(|_| self.0.render(&data.as_maps(), Types::StrictJson))
     }
 }
 

@@ -27,6 +27,14 @@ fn variables_are_assigned_in_their_scope() {
 }
 
 #[test]
+fn fractions_chained_blocks_and_trimming_over_lines_are_read() {
+    let source =
+        "{{with .State.Health}}a{{else with .ID}}{{.}}{{end}} {{-\n printf \"|%.2f|%v\" 0.5 +2}} {{lt 0.5 1e3}}";
+    assert_eq!(inspect(source).as_deref(), Ok("abc|0.50|2 true"));
+    assert!(inspect(r#"{{printf "%o" 8}}"#).is_err_and(|text| text.ends_with("%o of this int is not simulated")));
+}
+
+#[test]
 fn a_table_is_aligned_below_its_titles() {
     let row = |name: &str| Data::fields("Row", [("Name", name.into())]);
     let lines = list(r"table {{.Name}}\t|", &row("NAME"), &[row("a-long-name")]);

@@ -14,6 +14,7 @@ pub enum Data {
     Missing,
     Bool(bool),
     Int(i64),
+    Float(f64),
     Text(String),
     /// A `time.Duration`: `1m0s` as text, nanoseconds in JSON.
     Span(Duration),
@@ -61,6 +62,7 @@ impl Data {
             Data::Nil | Data::Missing | Data::NoList | Data::NoMap => false,
             Data::Bool(value) => *value,
             Data::Int(number) => *number != 0,
+            Data::Float(number) => *number != 0.0,
             Data::Text(text) => !text.is_empty(),
             Data::Span(span) => *span != Duration::ZERO,
             Data::List(list) => !list.is_empty(),
@@ -75,6 +77,7 @@ impl Data {
             Data::Nil | Data::Missing => "interface {}",
             Data::Bool(_) => "bool",
             Data::Int(_) => "int",
+            Data::Float(_) => "float64",
             Data::Text(_) => "string",
             Data::Span(_) => "time.Duration",
             Data::List(_) | Data::NoList => "[]interface {}",
@@ -84,7 +87,7 @@ impl Data {
     }
 
     /// The value as Go reads it from JSON without types: structs are maps.
-    pub(super) fn as_maps(&self) -> Data {
+    pub fn as_maps(&self) -> Data {
         match self {
             Data::NoList | Data::NoMap | Data::Lookup(_) => Data::Nil,
             Data::Span(span) => Data::from(span.nanos()),
@@ -93,8 +96,13 @@ impl Data {
             Data::Struct(_, fields) => {
                 Data::Map(in_json(fields).map(|(name, value)| (name.to_owned(), value.as_maps())).collect())
             }
-            Data::Nil | Data::Missing | Data::Bool(_) | Data::Int(_) | Data::Text(_) => self.clone(),
+            Data::Nil | Data::Missing | Data::Bool(_) | Data::Int(_) | Data::Float(_) | Data::Text(_) => self.clone(),
         }
+    }
+
+    /// The value as a function prints it. A missing value arrives there as nil.
+    pub(super) fn argument(&self) -> String {
+        if matches!(self, Data::Missing) { Data::Nil.to_string() } else { self.to_string() }
     }
 
     /// JSON in one line.
@@ -120,6 +128,7 @@ impl Data {
         match self {
             Data::Nil | Data::Missing | Data::NoList | Data::NoMap | Data::Lookup(_) => "null".to_owned(),
             Data::Bool(_) | Data::Int(_) => self.to_string(),
+            Data::Float(number) => number.to_string(),
             Data::Text(text) => Value::from(text.as_str()).to_string(),
             Data::Span(span) => span.nanos().to_string(),
             Data::List(list) => group('[', list.iter().map(|item| item.indented_json(inner)).collect(), ']'),
@@ -144,6 +153,7 @@ impl fmt::Display for Data {
             Data::Missing => f.write_str("<no value>"),
             Data::Bool(value) => write!(f, "{value}"),
             Data::Int(number) => write!(f, "{number}"),
+            Data::Float(number) => f.write_str(&shortest(*number)),
             Data::Text(text) => f.write_str(text),
             Data::Span(span) => f.write_str(&span.to_go()),
             Data::List(list) => write!(f, "[{}]", spaced(&mut list.iter().map(Data::to_string))),
@@ -155,6 +165,14 @@ impl fmt::Display for Data {
             Data::Struct(_, fields) => write!(f, "{{{}}}", spaced(&mut fields.iter().map(|it| it.value.to_string()))),
         }
     }
+}
+
+/// `%g` with the shortest text that gives the same number: `0.5`, `3`, `1e+06`.
+fn shortest(number: f64) -> String {
+    let scientific = format!("{number:e}");
+    let (digits, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
+    let exponent: i32 = exponent.parse().unwrap_or(0);
+    if (-4..6).contains(&exponent) { number.to_string() } else { format!("{digits}e{exponent:+03}") }
 }
 
 impl From<&str> for Data {
@@ -181,13 +199,15 @@ impl From<u64> for Data {
     }
 }
 
-/// Objects become maps. Numbers with a fraction become texts.
+/// Objects become maps.
 impl From<&Value> for Data {
     fn from(value: &Value) -> Data {
         match value {
             Value::Null => Data::Nil,
             Value::Bool(value) => Data::Bool(*value),
-            Value::Number(number) => number.as_i64().map_or_else(|| number.to_string().into(), Data::Int),
+            Value::Number(number) => {
+                number.as_i64().map_or_else(|| Data::Float(number.as_f64().unwrap_or_default()), Data::Int)
+            }
             Value::String(text) => text.as_str().into(),
             Value::Array(list) => Data::List(list.iter().map(Data::from).collect()),
             Value::Object(map) => Data::Map(map.iter().map(|(key, value)| (key.clone(), value.into())).collect()),

@@ -3,12 +3,11 @@
 use std::ops::Range;
 
 use super::data::Data;
-use super::functions;
+use super::{Dialect, functions, place};
 
 /// The deepest nesting of blocks and parentheses.
 const DEEPEST: usize = 100;
 
-#[derive(Debug)]
 pub enum Node {
     Text(String),
     Action(Pipeline),
@@ -23,7 +22,6 @@ pub enum Block {
 }
 
 /// `$a, $b := COMMAND | COMMAND`. A command is a list of operands, and is never empty.
-#[derive(Debug)]
 pub struct Pipeline {
     pub variables: Vec<String>,
     /// `:=`, not `=`.
@@ -32,7 +30,6 @@ pub struct Pipeline {
 }
 
 /// A term and the fields that follow it.
-#[derive(Debug)]
 pub struct Operand {
     pub term: Term,
     pub fields: Vec<String>,
@@ -40,7 +37,6 @@ pub struct Operand {
     pub place: Range<usize>,
 }
 
-#[derive(Debug)]
 pub enum Term {
     Dot,
     Variable(String),
@@ -59,16 +55,20 @@ enum Close {
 
 struct Parser<'a> {
     source: &'a str,
+    dialect: &'a Dialect,
     at: usize,
     depth: usize,
 }
 
-pub fn parse(source: &str) -> Result<Vec<Node>, String> {
-    match (Parser { source, at: 0, depth: 0 }).nodes()? {
-        (nodes, Close::Template) => Ok(nodes),
-        (_, Close::End) => Err("unexpected {{end}}".to_owned()),
-        (_, Close::Else) => Err("unexpected {{else}}".to_owned()),
-    }
+pub fn parse(source: &str, dialect: &Dialect) -> Result<Vec<Node>, String> {
+    let mut parser = Parser { source, dialect, at: 0, depth: 0 };
+    let error = match parser.nodes() {
+        Ok((nodes, Close::Template)) => return Ok(nodes),
+        Ok((_, Close::End)) => "unexpected {{end}}".to_owned(),
+        Ok((_, Close::Else)) => "unexpected {{else}}".to_owned(),
+        Err(error) => error,
+    };
+    Err(format!("template: {}:{}: {error}", dialect.name, place(source, parser.at).0))
 }
 
 fn is_letter(letter: char) -> bool {
@@ -134,7 +134,7 @@ impl<'a> Parser<'a> {
         loop {
             let text = self.rest().split("{{").next().unwrap_or_default();
             self.at += text.len();
-            let trims = self.take("{{- ");
+            let trims = ["{{- ", "{{-\t", "{{-\r", "{{-\n"].iter().any(|open| self.take(open));
             nodes.push(Node::Text(if trims { text.trim_end() } else { text }.to_owned()));
             if !trims && !self.take("{{") {
                 return Ok((nodes, Close::Template));
@@ -171,8 +171,10 @@ impl<'a> Parser<'a> {
         self.close()?;
         let (then, mut close) = self.nodes()?;
         let mut otherwise = Vec::new();
-        if close == Close::Else && self.keyword("if") {
-            (otherwise, close) = (vec![self.nested(|parser| parser.block(Block::If))?], Close::End);
+        let chained = if kind == Block::With { "with" } else { "if" };
+        if close == Close::Else && kind != Block::Range && self.keyword(chained) {
+            // A single `{{end}}` closes both blocks.
+            (otherwise, close) = (vec![self.nested(|parser| parser.block(kind))?], Close::End);
         } else if close == Close::Else {
             self.close()?;
             (otherwise, close) = self.nodes()?;
@@ -233,6 +235,17 @@ impl<'a> Parser<'a> {
     }
 
     fn term(&mut self) -> Result<Term, String> {
+        if self.rest().trim_start_matches(['-', '+', '.']).starts_with(|letter: char| letter.is_ascii_digit()) {
+            let text = self.take_while(|letter| is_letter(letter) || matches!(letter, '-' | '+' | '.'));
+            // Go reads an integer that begins with 0 as octal.
+            let is_octal = |number: &i64| *number != 0 && text.trim_start_matches(['-', '+']).starts_with('0');
+            let number = match text.parse() {
+                Ok(number) => Some(number).filter(|number| !is_octal(number)).map(Data::Int),
+                Err(_) => text.parse().ok().map(Data::Float),
+            };
+            let unknown = || format!("the number {text} is not simulated: expected a decimal one");
+            return number.map(Term::Constant).ok_or_else(unknown);
+        }
         if self.is_field() || self.take(".") {
             return Ok(Term::Dot);
         }
@@ -254,17 +267,13 @@ impl<'a> Parser<'a> {
             self.at += texts.byte_offset();
             return Ok(Term::Constant(text.into()));
         }
-        if self.rest().starts_with(|letter: char| letter.is_ascii_digit() || letter == '-') {
-            let text = self.take_while(|letter| is_letter(letter) || matches!(letter, '-' | '.'));
-            let number =
-                text.parse().map_err(|_| format!("the number {text} is not simulated: expected an integer"))?;
-            return Ok(Term::Constant(Data::Int(number)));
-        }
         match self.take_while(is_letter) {
             "" => Err(self.unexpected()),
             "nil" => Ok(Term::Constant(Data::Nil)),
             word @ ("true" | "false") => Ok(Term::Constant(Data::Bool(word == "true"))),
-            name if functions::NAMES.contains(&name) => Ok(Term::Function(name.to_owned())),
+            name if functions::NAMES.contains(&name) || self.dialect.functions.contains(&name) => {
+                Ok(Term::Function(name.to_owned()))
+            }
             name => Err(format!("function \"{name}\" not defined")),
         }
     }
