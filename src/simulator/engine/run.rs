@@ -30,16 +30,12 @@ mod ties;
 
 use std::hash::{Hash, Hasher};
 
-pub use clock::Clock;
 use clustersim_base::digest::{Digester, StableHasher};
 use clustersim_base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Time};
 use clustersim_protocol::wire::container::ContainerOp;
 use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Address, Conn, Effect, Message, NetOp, Outbox, Provision, codec};
-pub use counting::Counting;
-pub use directory::Directory;
-pub use gate::Gate;
 use ties::Ties;
 
 use super::checks::history::History;
@@ -48,9 +44,14 @@ use super::checks::planted::{Bug, Planted};
 use super::checks::streams::Streams;
 use super::record::audit::Audit;
 use super::record::recorder::Recorder;
-use super::run::event::{Event, Life, Pending, Queue, Shape, push};
+use super::run::event::{Event, Life, Pending, Queue, Shape, Tag, push};
 use super::run::host::Host;
 use crate::engine::plan::{Fault, FaultPlan};
+
+pub use clock::Clock;
+pub use counting::Counting;
+pub use directory::Directory;
+pub use gate::Gate;
 
 /// The actors of a run, as the loop uses them.
 pub trait Actors {
@@ -397,7 +398,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
         let now = process.clock.show(self.now);
         let shape = event.shape();
-        if shape.is_wake() {
+        if shape.tag == Tag::Wake {
             // An earlier wake-up has replaced this one. If this one queued another, both chains of
             // wake-ups would continue forever.
             if process.armed > self.now {
@@ -419,15 +420,15 @@ impl<A: Actors, H: Host> Engine<A, H> {
             }
         }
         if let Some(conn) = shape.conn()
-            && (shape.is_data() || shape.closes() || shape.opens())
-            && !self.host.delivers(address, conn, shape.closes())
+            && matches!(shape.tag, Tag::Data | Tag::Closed | Tag::Opened)
+            && !self.host.delivers(address, conn, shape.tag == Tag::Closed)
         {
             return;
         }
-        if let Some(conn) = shape.conn().filter(|_| shape.closes()) {
+        if let Some(conn) = shape.conn().filter(|_| shape.tag == Tag::Closed) {
             self.streams.closed(conn);
         }
-        if shape.closes() || shape.blocks() {
+        if matches!(shape.tag, Tag::Closed | Tag::Blocked) {
             self.counting.connection_lost(address);
         }
         self.step(index, now, event, shape, cause);
@@ -437,7 +438,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     fn step(&mut self, index: usize, now: Time, event: Event, shape: Shape, cause: Cause) {
         let address = self.processes[index].address;
         self.events += 1;
-        (self.now, index as u64 | u64::from(shape.tag) << 32, shape.number).hash(&mut self.recent_trace);
+        (self.now, index as u64 | (shape.tag as u64) << 32, shape.number).hash(&mut self.recent_trace);
         if let (Some(audit), Event::Api(server, input)) = (&mut self.audit, &event) {
             audit.received(self.now, *server, input);
         }

@@ -204,90 +204,109 @@ impl Event {
     #[inline]
     pub fn shape(&self) -> Shape {
         match self {
-            Event::Etcd(_, input) => Shape::of(input),
-            Event::Api(_, input) | Event::EtcdClient(_, input) | Event::Etcdctl(input) => Shape::of(input),
-            Event::Manager(_, input) | Event::Scheduler(_, input) | Event::Kubelet(_, input) => Shape::of(input),
+            Event::Etcd(_, input) => Shape::of_input(input),
+            Event::Api(_, input) | Event::EtcdClient(_, input) | Event::Etcdctl(input) => Shape::of_input(input),
+            Event::Manager(_, input) | Event::Scheduler(_, input) | Event::Kubelet(_, input) => Shape::of_input(input),
             Event::Proxy(input) | Event::Operator(input) | Event::Outside(input) | Event::Autoscaler(input) => {
-                Shape::of(input)
+                Shape::of_input(input)
             }
-            Event::Traffic(_, input) => Shape::of(input),
-            Event::Life(_, life) => Shape { tag: 20 + *life as u8, number: 0 },
-            Event::Host(_) => Shape { tag: 30, number: 0 },
-            Event::Fault { fault, begins } => Shape { tag: 31 + u8::from(*begins), number: u64::from(*fault) },
-            Event::Cloud => Shape { tag: 35, number: 0 },
-            Event::Second => Shape { tag: 33, number: 0 },
-            Event::Heartbeats(turn) => Shape { tag: 34, number: turn.0 },
+            Event::Traffic(_, input) => Shape::of_input(input),
+            Event::Life(_, Life::Start) => Tag::Start.with(0),
+            Event::Life(_, Life::Stop) => Tag::Stop.with(0),
+            Event::Life(_, Life::Freeze) => Tag::Freeze.with(0),
+            Event::Life(_, Life::Thaw) => Tag::Thaw.with(0),
+            Event::Host(_) => Tag::Host.with(0),
+            Event::Fault { fault, begins: false } => Tag::FaultEnds.with(u64::from(*fault)),
+            Event::Fault { fault, begins: true } => Tag::FaultBegins.with(u64::from(*fault)),
+            Event::Cloud => Tag::Cloud.with(0),
+            Event::Second => Tag::Second.with(0),
+            Event::Heartbeats(turn) => Tag::Heartbeats.with(turn.0),
         }
     }
 
     /// The source of the event: a connection, a disk, a container runtime, or an actor's own timer.
     /// When events of equal time are shuffled, those of one source keep their order.
-    pub fn source(&self) -> (u8, Option<Address>, u64) {
+    pub fn source(&self) -> (Tag, Option<Address>, u64) {
         let shape = self.shape();
-        match shape.tag {
+        match (self, shape.conn()) {
             // Each end of a connection is one source.
-            2..=8 => (1, self.target(), shape.number),
+            (_, Some(conn)) => (Tag::Data, self.target(), conn.0),
             // Keep a process's stops and starts in order, and the begin and end of a fault.
-            20..=23 => match self {
-                Event::Life(address, _) => (20, Some(*address), 0),
-                _ => unreachable!("only Event::Life has tags 20 to 23"),
-            },
-            31 | 32 => (31, None, shape.number),
-            tag => (tag.max(2), self.target(), 0),
+            (Event::Life(address, _), _) => (Tag::Start, Some(*address), 0),
+            (Event::Fault { .. }, _) => (Tag::FaultBegins, None, shape.number),
+            // An actor boots before it wakes.
+            _ if shape.tag == Tag::Boot => (Tag::Wake, self.target(), 0),
+            _ => (shape.tag, self.target(), 0),
         }
+    }
+}
+
+/// The kind of an event. The trace digest hashes the discriminants, so they must not change.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[repr(u8)]
+pub enum Tag {
+    Boot = 0,
+    Wake = 1,
+    Accepted = 2,
+    Opened = 3,
+    Refused = 4,
+    Data = 5,
+    Closed = 6,
+    Blocked = 7,
+    Writable = 8,
+    Synced = 9,
+    Container = 10,
+    Done = 11,
+    Start = 20,
+    Stop = 21,
+    Freeze = 22,
+    Thaw = 23,
+    Host = 30,
+    FaultEnds = 31,
+    FaultBegins = 32,
+    Second = 33,
+    Heartbeats = 34,
+    Cloud = 35,
+}
+
+impl Tag {
+    #[inline]
+    fn with(self, number: u64) -> Shape {
+        Shape { tag: self, number }
     }
 }
 
 /// The kind of an event and the number in it; see [`Event::shape`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Shape {
-    pub tag: u8,
+    pub tag: Tag,
     pub number: u64,
 }
 
 impl Shape {
-    pub fn is_wake(self) -> bool {
-        self.tag == 1
-    }
-
     /// The connection that the input refers to, if any.
     pub fn conn(self) -> Option<Conn> {
-        (2..=8).contains(&self.tag).then_some(Conn(self.number))
-    }
-
-    pub fn opens(self) -> bool {
-        self.tag == 3
-    }
-
-    pub fn is_data(self) -> bool {
-        self.tag == 5
-    }
-
-    pub fn closes(self) -> bool {
-        self.tag == 6
-    }
-
-    pub fn blocks(self) -> bool {
-        self.tag == 7
+        use Tag::{Accepted, Blocked, Closed, Data, Opened, Refused, Writable};
+        matches!(self.tag, Accepted | Opened | Refused | Data | Closed | Blocked | Writable)
+            .then_some(Conn(self.number))
     }
 
     #[inline]
-    fn of<M>(input: &Input<M>) -> Shape {
-        let (tag, number) = match input {
-            Input::Boot(boot) => (0, u64::from(boot.incarnation.0)),
-            Input::Wake => (1, 0),
-            Input::Accepted(conn, _) => (2, conn.0),
-            Input::Opened(conn) => (3, conn.0),
-            Input::Refused(conn) => (4, conn.0),
-            Input::Data(conn, _) => (5, conn.0),
-            Input::Closed(conn, _) => (6, conn.0),
-            Input::Blocked(conn) => (7, conn.0),
-            Input::Writable(conn) => (8, conn.0),
-            Input::Synced(id) => (9, id.0),
-            Input::Container(_) => (10, 0),
-            Input::Done(id) => (11, id.0),
-        };
-        Shape { tag, number }
+    fn of_input<M>(input: &Input<M>) -> Shape {
+        match input {
+            Input::Boot(boot) => Tag::Boot.with(u64::from(boot.incarnation.0)),
+            Input::Wake => Tag::Wake.with(0),
+            Input::Accepted(conn, _) => Tag::Accepted.with(conn.0),
+            Input::Opened(conn) => Tag::Opened.with(conn.0),
+            Input::Refused(conn) => Tag::Refused.with(conn.0),
+            Input::Data(conn, _) => Tag::Data.with(conn.0),
+            Input::Closed(conn, _) => Tag::Closed.with(conn.0),
+            Input::Blocked(conn) => Tag::Blocked.with(conn.0),
+            Input::Writable(conn) => Tag::Writable.with(conn.0),
+            Input::Synced(id) => Tag::Synced.with(id.0),
+            Input::Container(_) => Tag::Container.with(0),
+            Input::Done(id) => Tag::Done.with(id.0),
+        }
     }
 }
 
