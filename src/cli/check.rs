@@ -5,7 +5,7 @@ use clustersim_base::text::printable;
 use clustersim_base::words::count;
 use clustersim_containers::docker::up::Moment;
 use clustersim_scenario::InputError;
-use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action};
+use clustersim_simulator::engine::plan::Action;
 
 use super::compose::{ComposeOptions, Selection};
 use super::{Outcome, print_errors, print_out};
@@ -101,7 +101,7 @@ impl Check {
                         ));
                         continue;
                     }
-                    let steps = plan.steps.iter().filter(|step| *step.description != *APPLY_WORKLOAD);
+                    let steps = plan.steps.iter().filter(|step| !step.is_workload);
                     print_out(&format!(
                         "{name}: {}, {}, {}, {}, {}, {} s of virtual time: ok\n",
                         count(plan.first_nodes().count(), "node"),

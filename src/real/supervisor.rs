@@ -618,6 +618,7 @@ impl Supervisor {
         let plan = &self.plan;
         let facts = merge_facts(std::mem::take(&mut self.facts));
         let record = Record {
+            has_reasons: true,
             scenario: ScenarioInfo {
                 name: plan.name.clone(),
                 description: plan.description.clone(),

@@ -3,6 +3,7 @@
 
 use clustersim_base::{Duration, FactId};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::PullError;
 use clustersim_protocol::wire::{Address, NodeId};
 use clustersim_simulator::engine::record::{Entry, Record};
 
@@ -79,10 +80,11 @@ fn restart_behind<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
 /// The fault that made a pull fail, if the fact reports such a pull. The fact's own cause is the
 /// reason for the attempt.
 pub(crate) fn fault_behind<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
-    let (Subject::Object(pod), What::PullFailed { image, error }) = (&entry.fact.subject, &entry.fact.what) else {
+    let (Subject::Object(pod), What::PullFailed { image, failure: Some(PullError::Runtime(error)), .. }) =
+        (&entry.fact.subject, &entry.fact.what)
+    else {
         return None;
     };
     let pull = last_pull(record, pod, image, entry.at)?;
-    // The kubelet's own rate limit fails a pull without a request.
-    record.fact(pull.fault.filter(|_| pull.error.is_some_and(|logged| logged.words() == error.as_str()))?)
+    record.fact(pull.fault.filter(|_| pull.error == Some(*error))?)
 }

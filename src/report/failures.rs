@@ -7,7 +7,8 @@ use clustersim_base::{Duration, FactId, Map, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::obstacle::{Eviction, Obstacle};
+use clustersim_protocol::wire::reasons::Decision;
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::causes::causes;
@@ -77,9 +78,7 @@ fn trouble(record: &Record, entry: &Entry) -> String {
     let is_start = |what: &What| matches!(what, What::ContainerStarted { .. } | What::PodBound { .. });
     let mut recent = chain.iter().take_while(|it| !is_start(&it.fact.what));
     let found = recent.find_map(|it| match &it.fact.what {
-        What::Decided { text } if Eviction::is_reported_by(text) => {
-            Some(format!("a kubelet evicted a pod ({})", Eviction::parse(text).summary))
-        }
+        What::Decided { decision: Decision::Evicted(why), .. } => Some(format!("a kubelet evicted a pod ({why})")),
         _ => Obstacle::of_fact(&record.facts, it).map(|obstacle| match obstacle {
             Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. } => {
                 format!("{obstacle}, and restarts after a back-off")
@@ -188,7 +187,7 @@ mod tests {
     #[test]
     fn each_failed_request_belongs_to_its_fault_or_step() {
         let mut story = Story::new("two causes", 2, 60);
-        let step = What::StepBegan { step: 3, description: Name::new("drain worker-1") };
+        let step = What::StepBegan { step: 3, description: Name::new("drain worker-1"), role: Default::default() };
         let step = story.tell(20_000, None, Subject::Run, step);
         let fault = story.fault(21_500, "power loss", &["worker-2"], None);
         story.requests(9, None, 0, 5);

@@ -8,6 +8,7 @@ use clustersim_clients::operator::WORKLOAD;
 use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_protocol::wire::scaling::{Removal, Scaling};
 use clustersim_simulator::engine::record::{FaultInfo, Record};
 
@@ -124,6 +125,7 @@ pub struct Step<'r> {
     pub number: u32,
     /// `drain worker-1`
     pub description: &'r str,
+    pub role: StepRole,
     pub began: Time,
     /// When it ended, successfully or not. `None` if it had not ended when the run ended.
     pub ended: Option<Time>,
@@ -602,9 +604,9 @@ fn steps(record: &Record) -> Vec<Step<'_>> {
     let mut places: SortedMap<u32, usize> = SortedMap::new();
     for entry in &record.facts {
         let (number, description, ended) = match &entry.fact.what {
-            What::StepBegan { step, description } => (*step, description, None),
-            What::StepDone { step, description } => (*step, description, Some(entry.at)),
-            What::StepFailed { step, error } if *step != WORKLOAD => (*step, error, Some(entry.at)),
+            What::StepBegan { step, description, .. } => (*step, description, None),
+            What::StepDone { step, description, .. } => (*step, description, Some(entry.at)),
+            What::StepFailed { step, error, .. } if *step != WORKLOAD => (*step, error, Some(entry.at)),
             _ => continue,
         };
         let has_failed = matches!(entry.fact.what, What::StepFailed { .. });
@@ -612,7 +614,8 @@ fn steps(record: &Record) -> Vec<Step<'_>> {
             Some(&place) => steps[place] = Step { ended: ended.or(steps[place].ended), has_failed, ..steps[place] },
             None => {
                 places.insert(number, steps.len());
-                steps.push(Step { number, description, began: entry.at, ended, has_failed });
+                let role = entry.fact.what.step_role().unwrap_or_default();
+                steps.push(Step { number, description, role, began: entry.at, ended, has_failed });
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use clustersim_base::Time;
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::FaultInfo;
 
@@ -30,11 +31,7 @@ impl Model<'_> {
         match self.root(fact) {
             What::FaultInjected { fault, .. } => Origin::Fault(self.fault_order(*fault)),
             // What happens later is not due to the creation of the workload.
-            What::StepBegan { description, .. } | What::StepDone { description, .. }
-                if **description == *APPLY_WORKLOAD =>
-            {
-                Origin::Unknown
-            }
+            what if what.step_role() == Some(StepRole::Workload) => Origin::Unknown,
             What::StepBegan { step, .. } | What::StepDone { step, .. } | What::StepFailed { step, .. } => {
                 Origin::Step(*step)
             }
@@ -91,7 +88,8 @@ impl Model<'_> {
         (kind, vec![self.description(origin)])
     }
 
-    fn step(&self, number: u32) -> Option<&Step<'_>> {
+    /// The step with this number in the plan, if it began.
+    pub fn step(&self, number: u32) -> Option<&Step<'_>> {
         self.steps.iter().find(|step| step.number == number)
     }
 }

@@ -8,9 +8,11 @@
 //! | 3 | MessagePack with the names of variants and fields |
 //!
 //! Version 3 is written. It allows new variants, and new fields with `#[serde(default)]`. A renamed
-//! variant or field keeps its old name as `#[serde(alias = "...")]`.
+//! variant or field keeps its old name as `#[serde(alias = "...")]`. [`reasons`] completes records that
+//! were written before 0.4.0.
 
 mod format2;
+pub(crate) mod reasons;
 
 use std::fs;
 use std::io::{self, BufWriter, Write};
@@ -54,12 +56,16 @@ pub fn read(path: &Path) -> Result<Record, ReportError> {
     let malformed = |why: String| ReportError::Malformed { path: path.to_path_buf(), why };
     let file = fs::read(path).map_err(|source| ReportError::Read { path: path.to_path_buf(), source })?;
     let bytes = zstd::decode_all(file.as_slice()).map_err(|error| malformed(error.to_string()))?;
-    match bytes.split_first() {
+    let mut record: Record = match bytes.split_first() {
         Some((3, body)) => rmp_serde::from_slice(body).map_err(|error| malformed(error.to_string())),
         Some((2, body)) => format2::read(body).map_err(|error| malformed(error.to_string())),
         Some((version, _)) => Err(malformed(format!("it has version {version}, this program reads versions 2 and 3"))),
         None => Err(malformed("it is empty".to_string())),
+    }?;
+    if !record.has_reasons {
+        reasons::restore(&mut record);
     }
+    Ok(record)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Address, Member};
 use clustersim_simulator::engine::record::{
-    Checkpoint, Counts, Entry, EtcdSample, FaultInfo, NodeInfo, Record, Role, Sample, ScenarioInfo, Verdict,
+    Checkpoint, Counts, Entry, EtcdSample, FaultInfo, FaultKind, NodeInfo, Record, Role, Sample, ScenarioInfo, Verdict,
 };
 
 pub const GIB: i64 = 1 << 30;
@@ -91,6 +91,7 @@ impl Story {
         self.record.scenario.faults.push(FaultInfo {
             description: description.clone(),
             kind: Name::new(kind),
+            variant: *FaultKind::ALL.iter().find(|known| known.name() == kind).expect("a kind of fault"),
             targets: targets.iter().map(|target| Name::new(target)).collect(),
             at: at(millis),
             until: until.map(at),

@@ -134,6 +134,7 @@ fn steps(
         description: Name::new(description),
         reason: Name::new(reason),
         may_fail: false,
+        ..UnfinishedStep::default()
     };
     failed.extend(results.record.overrun().map(|reason| own("the simulation", reason)));
     if let UpResult::Failed { message, .. } = &results.record.up {
@@ -145,6 +146,7 @@ fn steps(
             description: typed_on(&command.host, &command.line).into(),
             reason: reason.into(),
             may_fail: command.may_fail,
+            ..UnfinishedStep::default()
         };
         let subject = on_host(&command.host, "");
         match answers.iter().position(|(host, line, ..)| **host == subject && **line == command.line) {

@@ -88,7 +88,11 @@ impl Client {
             Input::Data(_, response) => {
                 out.record(Fact {
                     subject: Subject::Run,
-                    what: What::StepDone { step: response.id as u32, description: Name::new("answer") },
+                    what: What::StepDone {
+                        step: response.id as u32,
+                        description: Name::new("answer"),
+                        role: Default::default(),
+                    },
                 });
                 format!("answer {}", response.id)
             }

@@ -274,6 +274,7 @@ pub enum Transition {
         succeeded: bool,
         reason: Name,
     },
-    /// Another change, described in a few words: `scaled to 3`.
+    Changed(crate::Change),
+    /// Another change, described in a few words: `Bound pv-1`.
     Other(String),
 }

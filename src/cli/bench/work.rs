@@ -219,6 +219,12 @@ fn spread_arrivals(plan: &mut Plan, copies: u64) {
         // With eight digits, a copy has the behaviour of the original (`wire::container::names`).
         copy.meta_mut().name = format!("{}-{number:08}", pod.meta().name).into();
         let description = format!("apply {}", copy.meta().name).into();
-        plan.steps.push(Step { at, description, action: Action::Apply(vec![Arc::new(copy)]), may_fail: false });
+        plan.steps.push(Step {
+            at,
+            description,
+            action: Action::Apply(vec![Arc::new(copy)]),
+            may_fail: false,
+            is_workload: false,
+        });
     }
 }

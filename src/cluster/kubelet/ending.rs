@@ -8,6 +8,7 @@ use clustersim_objects::Uid;
 use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::container::{ContainerId, ContainersUsage};
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::{Decision, Eviction};
 
 use super::Env;
 use super::admission::{PodFailure, is_critical};
@@ -22,8 +23,16 @@ const IMMEDIATE: Duration = Duration::from_secs(1);
 
 impl PodWorker {
     /// Ends the pod as failed. Its containers get at most this grace period.
-    pub fn end(&mut self, failure: PodFailure, grace: Duration, shared: &mut Shared, env: &mut Env) {
-        self.record_fact(What::Decided { text: format!("{}: {}", failure.reason, failure.message.trim()).into() }, env);
+    pub fn end(
+        &mut self,
+        failure: PodFailure,
+        decision: Decision,
+        grace: Duration,
+        shared: &mut Shared,
+        env: &mut Env,
+    ) {
+        let text = format!("{}: {}", failure.reason, failure.message.trim()).into();
+        self.record_fact(What::Decided { text, decision }, env);
         self.failure = Some(Arc::new(PodFailure { disrupted: true, ..failure }));
         self.terminate(grace.min(self.spec_grace()), shared, env);
     }
@@ -49,13 +58,13 @@ impl Pods for PodManager {
 
     fn evict_over_limit(&mut self, usage: &ContainersUsage, env: &mut Env) -> Option<Uid> {
         let storage = usage.get(&Resource::Storage)?;
-        let over: Vec<(Uid, String)> = self
+        let over: Vec<(Uid, Eviction)> = self
             .evictable()
             .filter(|worker| !is_critical(worker.pod()))
             .filter_map(|worker| Some((worker.uid().clone(), over_limit(worker, &used_by(worker.uid(), storage))?)))
             .collect();
-        for (uid, message) in &over {
-            self.end_evicted(uid, message.clone(), IMMEDIATE, env);
+        for (uid, eviction) in &over {
+            self.end_evicted(uid, eviction.clone(), format!("{eviction}. "), IMMEDIATE, env);
         }
         over.into_iter().next_back().map(|(uid, _)| uid)
     }
@@ -91,7 +100,7 @@ impl Pods for PodManager {
             used.iter().map(|(index, used)| (worker.spec(*index).0.name.as_str(), *used)).collect();
         let message = message(threshold, observed, worker.pod(), &used);
         let grace = if threshold.grace_period.is_none() { IMMEDIATE } else { env.config.eviction.max_pod_grace_period };
-        self.end_evicted(&uid, message, grace, env);
+        self.end_evicted(&uid, Eviction::LowOn(resource.name().into()), message, grace, env);
         Some(uid)
     }
 }
@@ -102,12 +111,14 @@ impl PodManager {
         active.filter(|worker| !worker.is_api_terminal()).map(Box::as_ref)
     }
 
-    fn end_evicted(&mut self, uid: &Uid, message: String, grace: Duration, env: &mut Env) {
+    fn end_evicted(&mut self, uid: &Uid, eviction: Eviction, message: String, grace: Duration, env: &mut Env) {
         let failure = PodFailure::new("Evicted", message);
         if let Some(worker) = self.workers.get(uid) {
             env.out.event("kubelet", ObjectEvent::warning(&worker.stored, "Evicted", failure.message.as_str()));
         }
-        self.with_worker(uid, env, |worker, shared, env| worker.end(failure, grace, shared, env));
+        self.with_worker(uid, env, |worker, shared, env| {
+            worker.end(failure, Decision::Evicted(eviction), grace, shared, env)
+        });
     }
 }
 
@@ -120,15 +131,17 @@ fn used_by(pod: &Uid, usage: &SortedMap<ContainerId, u64>) -> Vec<(u16, i64)> {
 
 /// Why a pod is evicted that uses more local storage than its containers' limits allow together, or
 /// one of them alone (`eviction_manager.go`, localStorageEviction).
-fn over_limit(worker: &PodWorker, used: &[(u16, i64)]) -> Option<String> {
+fn over_limit(worker: &PodWorker, used: &[(u16, i64)]) -> Option<Eviction> {
     let name = Resource::Storage.name();
     let total: i64 = used.iter().map(|(_, used)| used).sum();
     if let Some(limit) = worker.pod().spec.limits().get(name).filter(|limit| total > limit.value()) {
-        return Some(format!("Pod ephemeral local storage usage exceeds the total limit of containers {limit}. "));
+        let sentence = format!("Pod ephemeral local storage usage exceeds the total limit of containers {limit}");
+        return Some(Eviction::OverLimit(sentence.into()));
     }
     used.iter().find_map(|(index, used)| {
         let container = worker.spec(*index).0;
         let limit = container.resources.limits.get(name).filter(|limit| *used > limit.value())?;
-        Some(format!("Container {} exceeded its local ephemeral storage limit \"{limit}\". ", container.name))
+        let sentence = format!("Container {} exceeded its local ephemeral storage limit \"{limit}\"", container.name);
+        Some(Eviction::OverLimit(sentence.into()))
     })
 }

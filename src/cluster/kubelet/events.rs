@@ -8,10 +8,11 @@
 use clustersim_base::{Duration, Name};
 use clustersim_objects::{Condition, Conditions, Key, Node, Probe, Uid};
 use clustersim_protocol::wire::container::{ProbeKind, RuntimeError};
+use clustersim_protocol::wire::reasons::PullError;
 use clustersim_protocol::wire::{Hindrance, InvolvedObject, ObjectEvent};
 
 use super::Env;
-use super::images::{Ensure, PULL_QPS_EXCEEDED, PullRequest};
+use super::images::{Ensure, PullRequest};
 use super::pod_worker::{PodWorker, Sandbox, Stop, Waiting};
 
 /// The conditions of a node, with the reasons of their events: if the condition doesn't hold, and
@@ -99,7 +100,7 @@ impl PodWorker {
     }
 
     /// Reports the end of a pull: the image's size in bytes, or an error.
-    pub fn pull_reported(&self, request: &PullRequest, result: Result<u64, &str>, env: &mut Env) {
+    pub fn pull_reported(&self, request: &PullRequest, result: Result<u64, PullError>, env: &mut Env) {
         let image = &request.image;
         match result {
             Ok(size) => {
@@ -112,11 +113,10 @@ impl PodWorker {
                 self.container_event(request.index, false, "Pulled", message, env);
             }
             Err(error) => {
-                // A pull above the rate limit fails before it reaches the container runtime.
                 let error = match error {
-                    PULL_QPS_EXCEEDED => error.to_owned(),
-                    error => {
-                        format!("failed to pull and unpack image \"{image}\": {}", error.trim_start_matches("image "))
+                    PullError::RateLimited => error.words().to_owned(),
+                    PullError::Runtime(_) => {
+                        format!("failed to pull and unpack image \"{image}\": {}", error.after_the_image())
                     }
                 };
                 let message = format!("Failed to pull image \"{image}\": {error}");

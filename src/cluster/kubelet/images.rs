@@ -28,9 +28,6 @@ pub(super) struct PullRequest {
     pub begun: Time,
 }
 
-/// Why a pull fails that exceeds the rate limit.
-pub(super) const PULL_QPS_EXCEEDED: &str = "pull QPS exceeded";
-
 /// The result of [`Images::ensure`].
 #[derive(Debug, PartialEq)]
 pub(super) enum Ensure {

@@ -10,11 +10,12 @@ use clustersim_protocol::client::Change;
 use clustersim_protocol::wire::container::{
     ContainerEvent, ContainerId, ContainerInfo, ContainerOp, ProbeKind, PullFor, RuntimeError, SandboxInfo,
 };
+use clustersim_protocol::wire::reasons::PullError;
 use clustersim_protocol::wire::{ApiError, ObjectEvent, Outbox, fact};
 use smallvec::SmallVec;
 
 use super::admission::{Admitted, Place, REJECTED};
-use super::images::{Images, PULL_QPS_EXCEEDED, PullRequest};
+use super::images::{Images, PullRequest};
 use super::pod_probes::Probed;
 use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, pod_of};
 use super::preemption::Preemption;
@@ -397,7 +398,7 @@ impl PodManager {
                 let new = result.is_ok_and(|size| !images.is_present(&image) || images.size(&image) != size);
                 for request in self.shared.images.pulled(&image, result.ok()) {
                     env.out.because(cause);
-                    self.pull_ended(&request, result.err().map(RuntimeError::words), env);
+                    self.pull_ended(&request, result.err().map(PullError::Runtime), env);
                 }
                 if result == Err(RuntimeError::NoSpace) && env.config.has_image_disk {
                     self.reclaim_image_disk(env);
@@ -470,14 +471,14 @@ impl PodManager {
     }
 
     /// Handles the end of a pull. The container is created, or held until the pull is tried again.
-    fn pull_ended(&mut self, request: &PullRequest, error: Option<&'static str>, env: &mut Env) {
+    fn pull_ended(&mut self, request: &PullRequest, error: Option<PullError>, env: &mut Env) {
         let Some(worker) = self.workers.get_mut(&request.pod) else { return };
         worker.pull_reported(request, error.map_or_else(|| Ok(self.shared.images.size(&request.image)), Err), env);
         let subject = fact::Subject::Object(pod_key(&worker.stored));
         let image = request.image.clone();
         let what = match error {
             None => fact::What::Pulled { image },
-            Some(error) => fact::What::PullFailed { image, error: error.into() },
+            Some(error) => fact::What::PullFailed { image, error: error.words().into(), failure: Some(error) },
         };
         worker.cause = env.out.record(fact::Fact { subject, what });
         match error {
@@ -501,7 +502,7 @@ impl PodManager {
                 }
                 Err(request) => {
                     env.out.because(request.cause);
-                    self.pull_ended(&request, Some(PULL_QPS_EXCEEDED), env);
+                    self.pull_ended(&request, Some(PullError::RateLimited), env);
                 }
             }
         }

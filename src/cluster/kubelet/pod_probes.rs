@@ -69,7 +69,7 @@ impl PodWorker {
             self.probe_errored(index, kind, &port, env);
             let (probe, container) = (probe_name(kind), &self.spec(index).0.name);
             let text = format!("the {probe} probe of {container} has no result: no port is named {port}");
-            self.record_fact(What::Decided { text: text.into() }, env);
+            self.record_fact(What::decided(text), env);
         }
         self.cause = cause;
         env.out.because(cause);

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use clustersim_base::{Name, SortedMap};
 use clustersim_objects::{Pod, Stored, Uid};
 use clustersim_protocol::wire::ObjectEvent;
+use clustersim_protocol::wire::reasons::Decision;
 
 use super::admission::{PodFailure, amount, is_critical};
 use super::eviction::Pods;
@@ -119,7 +120,7 @@ impl PodManager {
                         "kubelet",
                         ObjectEvent::warning(&worker.stored, &failure.reason, failure.message.as_str()),
                     );
-                    worker.end(failure, worker.spec_grace(), shared, env);
+                    worker.end(failure, Decision::Ended, worker.spec_grace(), shared, env);
                 });
                 preemption.ending = Some(victim);
             }

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 
 use clustersim_base::{Cause, Duration, Order, Time};
 use clustersim_objects::{PriorityClass, Uid};
+use clustersim_protocol::wire::reasons::Decision;
 
 use super::Env;
 use super::admission::PodFailure;
@@ -90,7 +91,7 @@ impl Shutdown {
             };
             for pod in &group {
                 pods.with_worker(pod, env, |worker, shared, env| {
-                    worker.end(PodFailure::new("Terminated", message), period, shared, env);
+                    worker.end(PodFailure::new("Terminated", message), Decision::Ended, period, shared, env);
                 });
             }
             self.ending = (group, env.now + period);

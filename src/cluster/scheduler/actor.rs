@@ -431,7 +431,7 @@ impl Scheduler {
         let stored = self.session.cache().get(key).map(|stored| stored.object.clone());
         let Some(object) = stored.filter(|object| object.as_pod().is_some_and(is_pending)) else { return };
         let message = Name::new(why);
-        let what = What::Decided { text: message.clone() };
+        let what = What::decided(message.clone());
         queued.cause = out.record(Fact { subject: Subject::Object(key.clone()), what });
         queued.info = self.snapshot.pod_info(&object);
         self.report_failure(&queued.info, why, out);

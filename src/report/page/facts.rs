@@ -1,9 +1,9 @@
 //! Chooses the facts of a page, and gives each its sentence, cause and tone.
 
 use clustersim_base::words::grouped;
-use clustersim_clients::operator::Drain;
 use clustersim_objects::{Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::Decision;
 use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_simulator::engine::record::{Entry, Record};
 
@@ -113,7 +113,7 @@ pub fn tone(what: &What) -> Tone {
         | What::ProbeFailed { .. }
         | What::Hindered { .. }
         | What::Nominated { .. } => Tone::Warn,
-        What::Decided { text } if Drain::of_refused_eviction(text).is_some() => Tone::Warn,
+        What::Decided { decision: Decision::EvictionRefused { .. }, .. } => Tone::Warn,
         What::Replicas { wanted, available, .. } if available < wanted => Tone::Warn,
         What::Replicas { .. }
         | What::PodReady { .. }

@@ -2,9 +2,9 @@
 
 use clustersim_base::words::{count, some_of, span, tenths};
 use clustersim_base::{Duration, Time};
-use clustersim_clients::operator::Drain;
 use clustersim_objects::Kind;
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::Decision;
 use clustersim_simulator::engine::record::FaultInfo;
 
 use super::items::Items;
@@ -105,7 +105,7 @@ fn blocked_step(items: &Items) -> Option<Harm> {
         return None;
     }
     let refusal = facts.iter().zip(&items.subjects).position(|(entry, pod)| {
-        matches!(&entry.fact.what, What::Decided { text } if Drain::of_refused_eviction(text).is_some())
+        matches!(&entry.fact.what, What::Decided { decision: Decision::EvictionRefused { .. }, .. })
             && pod.is_none_or(|pod| !matches!(items[pod].last_look(), Look::Absent | Look::Terminating))
     });
     let failure = || facts.iter().position(|entry| matches!(entry.fact.what, What::StepFailed { .. }));

@@ -6,8 +6,8 @@ use clustersim_base::words::grouped;
 use clustersim_base::{Map, Order, SortedMap, Time};
 use clustersim_objects::{Key, Phase, Reference};
 use clustersim_protocol::wire::fact::Subject;
+use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_protocol::wire::{Address, Member};
-use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 
 use super::{Group, Item, ItemId, Look, Millis, Page, states};
 use crate::model::{Model, Pod, PodState, path_name};
@@ -158,7 +158,7 @@ impl<'m, 'r> Items<'m, 'r> {
             let id = self.add(item, Some(Topic::Fault(order)));
             self.faults.push(id);
         }
-        for (order, step) in model.steps.iter().filter(|step| step.description != APPLY_WORKLOAD).enumerate() {
+        for (order, step) in model.steps.iter().filter(|step| step.role != StepRole::Workload).enumerate() {
             let item = Item::new(format!("step/{}", order + 1), "Step", step.description.to_owned());
             let id = self.add(
                 lasting(item, if step.has_failed { Look::Failed } else { Look::Step }, step.began, step.ended),
@@ -204,7 +204,7 @@ impl<'m, 'r> Items<'m, 'r> {
 fn notable_pods(model: &Model) -> Vec<usize> {
     let mut is_hit = vec![false; model.nodes.len()];
     model.faults().iter().flat_map(|fault| model.nodes_hit(fault)).for_each(|node| is_hit[node] = true);
-    let steps = model.steps.iter().filter(|step| step.description != APPLY_WORKLOAD).map(|step| step.began);
+    let steps = model.steps.iter().filter(|step| step.role != StepRole::Workload).map(|step| step.began);
     let first_change = model.faults().iter().map(|fault| fault.at).chain(steps).min().unwrap_or(Time::NEVER);
     let (mut harmed, mut moved) = (Vec::new(), Vec::new());
     for (number, pod) in model.pods.iter().enumerate() {

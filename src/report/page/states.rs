@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Time};
-use clustersim_clients::operator::Drain;
 use clustersim_objects::{Change, Kind, Phase};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::Decision;
 use clustersim_simulator::engine::record::{Role, Sample};
 
 use super::items::Items;
@@ -109,11 +109,10 @@ fn refine_pod(model: &Model, pod: &mut Item, at: Millis, what: &What) {
         (What::PullFailed { .. }, Look::Starting | Look::NotReady) => Look::NoImage,
         (What::Pulled { .. } | What::ContainerStarted { .. }, Look::NoImage) => Look::Starting,
         (What::ContainerExited { code, .. }, Look::Starting | Look::NotReady) if *code != 0 => Look::Crashing,
-        (What::Decided { text }, Look::Ready) if let Some(drain) = Drain::of_refused_eviction(text) => {
+        (What::Decided { decision: Decision::EvictionRefused { step }, .. }, Look::Ready) => {
             let millis = |time| Millis::between(model.start, time);
-            let step = model.steps.iter().rfind(|step| step.description == drain && millis(step.began) <= at);
             let is_first = |end: &Millis| at <= *end && pod.states.get(next).is_none_or(|(later, _)| end < later);
-            if let Some(given_up) = step.and_then(|step| step.ended).map(millis).filter(is_first) {
+            if let Some(given_up) = model.step(*step).and_then(|step| step.ended).map(millis).filter(is_first) {
                 pod.states.insert(next, (given_up, Look::Ready));
             }
             Look::Protected
@@ -140,8 +139,8 @@ impl NodeState {
                 self.exists = true;
                 self.is_ready = (self.is_ready.is_some() || status != "False").then_some(status == "True");
             }
-            What::Changed { text, .. } if Change::parse(text) == Change::Cordoned => self.is_cordoned = true,
-            What::Changed { text, .. } if Change::parse(text) == Change::Uncordoned => self.is_cordoned = false,
+            What::Changed { change: Change::Cordoned, .. } => self.is_cordoned = true,
+            What::Changed { change: Change::Uncordoned, .. } => self.is_cordoned = false,
             _ => {}
         }
         match self.is_ready {

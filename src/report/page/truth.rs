@@ -3,6 +3,7 @@
 use clustersim_base::{Map, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::scaling::Scaling;
+use clustersim_simulator::engine::plan::FaultKind;
 
 use super::items::Items;
 use super::{FactNumber, ItemId, Look, Millis, Truth};
@@ -16,23 +17,25 @@ enum Programs {
     End,
 }
 
-/// The state of a node under a fault of this kind. `None` if the fault only impairs it. A record
-/// has the kind only as a name.
-fn loss(kind: &str) -> Option<(&str, Programs)> {
+/// The state of a node under a fault of this kind. `None` if the fault only impairs it.
+fn loss(kind: FaultKind) -> Option<(&'static str, Programs)> {
+    use FaultKind::*;
     Some(match kind {
-        "power loss" => ("powered off", Programs::End),
-        "reboot" => ("rebooting", Programs::End),
-        "freeze" => ("frozen", Programs::Pause),
-        "partition" => ("partitioned", Programs::Continue),
-        "kill" => ("kubelet down", Programs::Continue),
-        "pause" => ("process paused", Programs::Continue),
-        _ => return None,
+        PowerLoss => ("powered off", Programs::End),
+        Reboot => ("rebooting", Programs::End),
+        Freeze => ("frozen", Programs::Pause),
+        Partition => ("partitioned", Programs::Continue),
+        Kill | KubeletDown => ("kubelet down", Programs::Continue),
+        Pause => ("process paused", Programs::Continue),
+        SlowLink | UnreliableLink | RegistryDown | RegistrySlow | RegistryUnauthorized | SlowDisk | DiskStall
+        | DiskFull | DiskCorrupt | SlowMachine | RuntimePause | ClockDrift | ContainerCrash | NoCapacity
+        | NeverJoins | SpotInterruption => return None,
     })
 }
 
 /// Whether the node or process with this truth is out of service because of a fault.
 pub fn is_loss(model: &Model, truth: &Truth) -> bool {
-    model.fault_of(truth.fact.0).is_some_and(|fault| loss(&model.faults()[fault].kind).is_some())
+    model.fault_of(truth.fact.0).is_some_and(|fault| loss(model.faults()[fault].variant).is_some())
 }
 
 pub fn add(items: &mut Items) {
@@ -58,7 +61,7 @@ pub fn add(items: &mut Items) {
         add_return(items, node, pods_of.get(node.0).map_or(&[], Vec::as_slice), FactNumber(fact));
     }
     for (fault, fact) in model.faults().iter().zip(beginnings).filter(|(fault, _)| fault.end(Time::NEVER) > fault.at) {
-        let (text, programs) = loss(&fault.kind).unwrap_or((&fault.kind, Programs::Continue));
+        let (text, programs) = loss(fault.variant).unwrap_or((fault.variant.name(), Programs::Continue));
         let truth = |look: Look, text: &str, until: Option<Time>| {
             let until = until.filter(|until| *until <= model.end).map(|until| Millis::between(model.start, until));
             Truth { from: Millis::between(model.start, fault.at), until, look, text: text.to_owned(), fact }
@@ -79,7 +82,8 @@ pub fn add(items: &mut Items) {
             let process = &mut items.all[id.0];
             let is_hit = fault.targets.iter().any(|target| Some(target) == machine || *target == *process.name);
             // The facts of a process say that it has ended.
-            if is_hit && programs != Programs::End && fault.kind != "kill" {
+            if is_hit && programs != Programs::End && !matches!(fault.variant, FaultKind::Kill | FaultKind::KubeletDown)
+            {
                 process.truths.push(truth(Look::Fault, text, fault.until));
             }
         }

@@ -43,11 +43,9 @@ pub fn faults(report: &Report) -> impl Iterator<Item = (Time, String)> {
 /// The beginning, label and colour of each step. Steps that failed or had not ended say so, and
 /// have the colour of faults.
 pub fn steps(report: &Report) -> impl Iterator<Item = (Time, String, Colour)> {
-    let record = report.model.record;
-    let label = move |step: &Step| {
+    let label = |step: &Step| {
         let name = shorten(step.description, LETTERS);
-        let has_failed = record.failed_steps.iter().any(|failed| *failed.description == *step.description);
-        match (has_failed, step.ended) {
+        match (step.has_failed, step.ended) {
             (true, _) => (step.began, format!("{name} failed"), palette::FAULT),
             (false, None) => (step.began, format!("{name} had not finished"), palette::FAULT),
             (false, Some(_)) => (step.began, name, palette::STEP),

@@ -3,9 +3,9 @@
 use clustersim_base::words::{plain_count, tenths};
 use clustersim_base::{Duration, FactId, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
-use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
+use clustersim_protocol::wire::reasons::StepRole;
+use clustersim_protocol::wire::{Address, NodeId};
 use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 
 use super::object::{Led, Topic};
@@ -47,11 +47,12 @@ pub fn of<'r>(record: &'r Record, topic: &Topic) -> Vec<&'r Entry> {
             }
             Kind::Node => {
                 let name = Name::new(key.name());
+                let number = record.scenario.nodes.iter().position(|node| node.name == name);
+                let kubelet = number.map(|number| Subject::Actor(Address::Kubelet(NodeId(number as u32))));
                 // The pods on the node.
                 let mut pods = SortedSet::new();
                 Box::new(move |entry| {
-                    let kubelet = matches!(&entry.fact.subject, Subject::Actor(Address::Kubelet(_)))
-                        && who(record, &entry.fact.subject).ends_with(&format!(" {name}"));
+                    let kubelet = Some(&entry.fact.subject) == kubelet.as_ref();
                     let of_pod = match (&entry.fact.subject, &entry.fact.what) {
                         (Subject::Object(pod), What::PodBound { node, .. }) if *node == name => {
                             pods.insert(pod.clone())
@@ -147,7 +148,9 @@ impl<'r> Play<'r> {
             What::FaultInjected { fault, description } => {
                 Some(Play { number: *fault, began, description, is_fault: true })
             }
-            What::StepBegan { step, description } => Some(Play { number: *step, began, description, is_fault: false }),
+            What::StepBegan { step, description, .. } => {
+                Some(Play { number: *step, began, description, is_fault: false })
+            }
             _ => None,
         })
     }
@@ -159,7 +162,9 @@ impl<'r> Play<'r> {
 
     /// The steps that the scenario lists, in the order in which they began.
     pub fn steps(record: &'r Record) -> Vec<Play<'r>> {
-        Play::all(record).filter(|play| !play.is_fault && *play.description != *APPLY_WORKLOAD).collect()
+        Play::all(record)
+            .filter(|play| !play.is_fault && play.began.fact.what.step_role() != Some(StepRole::Workload))
+            .collect()
     }
 }
 
@@ -256,12 +261,13 @@ pub fn lines<'r>(record: &'r Record, topic: &Topic, facts: &[&'r Entry]) -> Vec<
     {
         traffic(record, key, &mut lines);
     }
-    if let Topic::Object(key) = topic {
-        // Names consist of these characters, so `worker-1` is no part of `worker-10`.
-        let is_name = |letter: char| letter.is_alphanumeric() || matches!(letter, '-' | '.');
+    if let Topic::Object(key) = topic
+        && !record.unfinished.is_empty()
+    {
+        let below = below(record, key);
         for step in &record.unfinished {
-            let text = format!("{} had not finished: {}", step.description, step.reason);
-            if text.split(|letter| !is_name(letter)).any(|word| word == key.name()) {
+            if step.objects.iter().any(|object| object == key || below.contains(object)) {
+                let text = format!("{} had not finished: {}", step.description, step.reason);
                 lines.push(Line { at: record.scenario.end, text, entry: None, stands_for: Vec::new() });
             }
         }
@@ -314,9 +320,7 @@ fn line<'r>(record: &Record, topic: &Topic, group: &Group<'r>) -> Line<'r> {
         }
         return Line { at: last.at, text, entry: Some(last), stands_for };
     }
-    let words = words::words(record, &first.fact.subject, &first.fact.what).happened;
-    let words =
-        words.strip_prefix("was ").map_or(words.clone(), |rest| format!("were {rest}")).replace(" its ", " their ");
+    let words = words::of_several(record, &first.fact.subject, &first.fact.what);
     let until =
         if last.at == first.at { String::new() } else { format!(", the last at {} s", tenths(last.at.since(start))) };
     let kind = match &first.fact.subject {

@@ -68,6 +68,16 @@ impl Words {
 
 /// The words for a fact about `subject`.
 pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
+    phrases(record, subject, what, ["was", "its"])
+}
+
+/// What happened to several subjects, of which `first` is the first.
+pub fn of_several(record: &Record, first: &Subject, what: &What) -> String {
+    phrases(record, first, what, ["were", "their"]).happened
+}
+
+/// `was` and `its` have the grammatical number of the subject. States are always about one subject.
+fn phrases(record: &Record, subject: &Subject, what: &What, [was, its]: [&str; 2]) -> Words {
     match what {
         What::FaultInjected { fault, description } => lasting(
             format!("a fault began: {description}"),
@@ -105,16 +115,25 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
         What::Leading => lasting("became the leader", Aspect::Role, "was the leader"),
         What::StoppedLeading => lasting("lost the leadership", Aspect::Role, "had lost the leadership"),
 
-        What::Created { .. } => lasting("was created", Aspect::Existence, "existed").ending(Ends::All),
-        What::Changed { text, .. } => changed(text),
+        What::Created { .. } => lasting(format!("{was} created"), Aspect::Existence, "existed").ending(Ends::All),
+        What::Changed { change, text, .. } => match change {
+            Change::Cordoned => lasting(format!("{was} cordoned"), Aspect::Cordon, "was cordoned"),
+            Change::Uncordoned => once(format!("{was} uncordoned")).ending(Ends::One(Aspect::Cordon)),
+            Change::Template => once("got a new pod template"),
+            Change::ScaledTo(size) => once(format!("{was} scaled to {size}")),
+            Change::Progress(reason) => once(format!("reported {its} progress: {reason}")),
+            Change::UpdateComplete | Change::Other => once(format!("changed: {text}")),
+        },
         What::DeletionMarked { grace_seconds, .. } => lasting(
-            format!("was marked for deletion, with {grace_seconds} s of grace"),
+            format!("{was} marked for deletion, with {grace_seconds} s of grace"),
             Aspect::Deletion,
             "was being deleted",
         ),
-        What::Removed { .. } => lasting("was removed for good", Aspect::Existence, "was gone").ending(Ends::All),
+        What::Removed { .. } => {
+            lasting(format!("{was} removed for good"), Aspect::Existence, "was gone").ending(Ends::All)
+        }
         What::PodBound { node, .. } => {
-            lasting(format!("was bound to {node}"), Aspect::Place, format!("was bound to {node}"))
+            lasting(format!("{was} bound to {node}"), Aspect::Place, format!("was bound to {node}"))
                 .ending(Ends::One(Aspect::Scheduling))
         }
         What::PodPhase { phase, reason, .. } => {
@@ -122,9 +141,11 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
             lasting(format!("became {phase}"), Aspect::Phase, format!("was {phase}"))
         }
         What::PodReady { ready: true, .. } => lasting("became ready", Aspect::Readiness, "was ready"),
-        What::PodReady { reason, .. } => {
-            lasting(with_reason("was no longer ready", reason), Aspect::Readiness, with_reason("was not ready", reason))
-        }
+        What::PodReady { reason, .. } => lasting(
+            with_reason(&format!("{was} no longer ready"), reason),
+            Aspect::Readiness,
+            with_reason("was not ready", reason),
+        ),
         What::NodeReady { status, reason, .. } => {
             let state = match &**status {
                 "True" => "Ready".to_owned(),
@@ -162,7 +183,7 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
         What::Unschedulable { message } => same(Aspect::Scheduling, format!("could not be scheduled: {message}")),
 
         What::Considered { nodes, feasible, .. } => {
-            once(format!("was considered by the scheduler: {feasible} of {nodes} nodes fit"))
+            once(format!("{was} considered by the scheduler: {feasible} of {nodes} nodes fit"))
         }
         What::Nominated { node, victims } => {
             let names: Vec<&str> = victims.iter().map(Key::name).collect();
@@ -174,15 +195,15 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
         }
 
         What::Pulled { image } => {
-            once(format!("had its image {image} pulled")).ending(Ends::One(Aspect::Image(image.clone())))
+            once(format!("had {its} image {image} pulled")).ending(Ends::One(Aspect::Image(image.clone())))
         }
-        What::PullFailed { image, error } => {
-            same(Aspect::Image(image.clone()), format!("could not have its image {image} pulled: {error}"))
+        What::PullFailed { image, error, .. } => {
+            same(Aspect::Image(image.clone()), format!("could not have {its} image {image} pulled: {error}"))
         }
         What::ContainerStarted { container, attempt } => {
             let again = if *attempt == 0 { String::new() } else { format!(" again (restart {attempt})") };
             lasting(
-                format!("had its container {container} started{again}"),
+                format!("had {its} container {container} started{again}"),
                 Aspect::Container(container.clone()),
                 format!("had its container {container} running{again}"),
             )
@@ -190,19 +211,19 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
         What::ContainerExited { container, code, out_of_memory } => {
             let memory = out_of_memory_text(out_of_memory.as_deref());
             lasting(
-                format!("had its container {container} exit with code {code}{memory}"),
+                format!("had {its} container {container} exit with code {code}{memory}"),
                 Aspect::Container(container.clone()),
                 format!("had its container {container} exited with code {code}{memory}"),
             )
         }
         What::ProbeFailed { container, probe } => {
-            once(format!("failed the {probe} probe of its container {container}"))
+            once(format!("failed the {probe} probe of {its} container {container}"))
         }
-        What::Hindered { container, by } if container.is_empty() => once(format!("was held up: {by}")),
-        What::Hindered { container, by } => once(format!("had its container {container} held up: {by}")),
+        What::Hindered { container, by } if container.is_empty() => once(format!("{was} held up: {by}")),
+        What::Hindered { container, by } => once(format!("had {its} container {container} held up: {by}")),
 
-        What::Decided { text } if *subject == Subject::Actor(Address::Outside) => once(text.to_string()),
-        What::Decided { text } => once(format!("reported: {text}")),
+        What::Decided { text, .. } if *subject == Subject::Actor(Address::Outside) => once(text.to_string()),
+        What::Decided { text, .. } => once(format!("reported: {text}")),
         What::Autoscaled { metric, current, target, replicas, wanted, limited_by } => {
             let current = if current.is_empty() { "unknown" } else { current };
             let metric = if **metric == *"cpu" { "CPU" } else { metric };
@@ -214,7 +235,7 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
             same(Aspect::Counts, with_reason(&words, limit_of_size(limited_by)))
         }
 
-        What::Scaling(scaling) => once(of_scaling(scaling)),
+        What::Scaling(scaling) => once(of_scaling(scaling, [was, its])),
 
         What::EtcdOperations { sent, ok, .. } => once(format!("began {sent} operations, of which {ok} were answered")),
         What::Traffic { sent, ok, .. } => once(format!("sent {sent} requests, of which {ok} succeeded")),
@@ -222,18 +243,18 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
     }
 }
 
-fn of_scaling(scaling: &Scaling) -> String {
+fn of_scaling(scaling: &Scaling, [was, its]: [&str; 2]) -> String {
     match scaling {
-        Scaling::Ordered { .. } => format!("was {scaling}"),
+        Scaling::Ordered { .. } => format!("{was} {scaling}"),
         Scaling::Refused { .. } => scaling.to_string(),
         Scaling::NeverJoins => "got a machine whose kubelet never starts".to_owned(),
         Scaling::Interrupted { .. } => format!("got a {scaling}"),
-        Scaling::Removing { why, .. } => format!("was chosen for removal ({})", why.name()),
+        Scaling::Removing { why, .. } => format!("{was} chosen for removal ({})", why.name()),
         Scaling::Returned { why } => format!("went back to the cloud ({})", why.name()),
         Scaling::Stays(why) => format!("stayed: {why}"),
-        Scaling::Evicted { node, why } => format!("was evicted from {node} ({})", why.name()),
+        Scaling::Evicted { node, why } => format!("{was} evicted from {node} ({})", why.name()),
         Scaling::Abandoned { node, why } => format!("ended with {node}, without an eviction ({})", why.name()),
-        Scaling::DrainFailed { pod } => format!("was kept, since its pod {} could not be evicted", pod.name()),
+        Scaling::DrainFailed { pod } => format!("{was} kept, since {its} pod {} could not be evicted", pod.name()),
         Scaling::NoNode(_) => format!("stayed Pending: {scaling}"),
         Scaling::Awaits { node } => format!("waited for the new node {node}"),
         Scaling::BacksOff { owner, lasts } => format!("backed off from {owner} for {}", lasts.to_go()),
@@ -256,18 +277,6 @@ fn limit_of_size(reason: &str) -> &str {
         "ScaleDownStabilized" => "it asked for more pods a short time ago and waits before it shrinks",
         "ScaleUpStabilized" => "it asked for fewer pods a short time ago and waits before it grows",
         other => other,
-    }
-}
-
-/// The words for a change that the observer describes by a text (`engine::observer`).
-fn changed(text: &str) -> Words {
-    match Change::parse(text) {
-        Change::Cordoned => lasting("was cordoned", Aspect::Cordon, "was cordoned"),
-        Change::Uncordoned => once("was uncordoned").ending(Ends::One(Aspect::Cordon)),
-        Change::Template => once("got a new pod template"),
-        Change::ScaledTo(size) => once(format!("was scaled to {size}")),
-        Change::Progress(reason) => once(format!("reported its progress: {reason}")),
-        Change::UpdateComplete | Change::Other(_) => once(format!("changed: {text}")),
     }
 }
 

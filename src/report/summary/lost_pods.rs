@@ -3,8 +3,8 @@
 
 use clustersim_base::SortedMap;
 use clustersim_base::words::{count, some_of};
-use clustersim_clients::operator::Drain;
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::StepRole;
 
 use super::line::Line;
 use crate::Report;
@@ -18,7 +18,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
         let Some(deleted) = pod.deleted else { continue };
         let had_ended = pod.states.iter().any(|&(at, state)| state == PodState::Finished && at < deleted.at);
         match model.root(deleted.fact) {
-            What::StepBegan { description, .. } if Drain::is_described_by(description) && !had_ended => {
+            What::StepBegan { description, role: StepRole::Drain, .. } if !had_ended => {
                 lost.entry(description).or_default().push(pod);
             }
             _ => {}

@@ -35,8 +35,8 @@ use clustersim_base::words::{count, grouped, span, tenths};
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_simulator::engine::obstacle::Obstacle;
-use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::ending::NOT_CREATED;
 use clustersim_simulator::engine::record::{Entry, UnfinishedStep};
 
@@ -253,9 +253,9 @@ fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
                 began.insert(*step, entry.at);
                 (what.to_string(), false)
             }
-            what @ What::StepDone { step, description } => match began.get(step) {
+            what @ What::StepDone { step, description, role } => match began.get(step) {
                 Some(&start) => (format!("{what}, after {} s", tenths(entry.at.since(start))), false),
-                None if **description == *APPLY_WORKLOAD => ("the workload is applied".to_owned(), false),
+                None if *role == StepRole::Workload => ("the workload is applied".to_owned(), false),
                 None => (format!("step: {description}"), false),
             },
             What::BecameLeader { term } => {

@@ -5,7 +5,8 @@ use clustersim_base::words::{count, grouped, some_of};
 use clustersim_base::{Map, Order, SortedMap, SortedSet};
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::obstacle::{Eviction, Obstacle};
+use clustersim_protocol::wire::reasons::{Decision, Eviction};
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::Entry;
 
 use super::line::Line;
@@ -150,9 +151,7 @@ pub(super) fn evictions<'r>(model: &Model<'r>) -> SortedMap<&'r str, Evicted<'r>
     let mut nodes: SortedMap<&str, Evicted> = SortedMap::new();
     let mut owners: Map<&Key, &Key> = Map::default();
     let mut bound: Map<&Key, &str> = Map::default();
-    let events = model.record.events.iter().filter(|event| *event.reason == "Evicted");
-    let messages: SortedMap<&Key, &str> =
-        events.map(|event| (&event.about.key, event.created.message.as_str())).collect();
+    let mut resources: Map<&Key, &str> = Map::default();
     for entry in &model.record.facts {
         let Subject::Object(pod) = &entry.fact.subject else { continue };
         match &entry.fact.what {
@@ -162,9 +161,12 @@ pub(super) fn evictions<'r>(model: &Model<'r>) -> SortedMap<&'r str, Evicted<'r>
             What::PodBound { node, .. } => {
                 bound.insert(pod, node);
             }
+            What::Decided { decision: Decision::Evicted(Eviction::LowOn(resource)), .. } => {
+                resources.insert(pod, resource);
+            }
             What::PodPhase { phase: Phase::Failed, reason, .. } if *reason == "Evicted" => {
                 let Some(node) = bound.get(pod) else { continue };
-                let resource = messages.get(pod).and_then(|message| Eviction::parse(message).resource).unwrap_or("");
+                let resource = resources.get(pod).copied().unwrap_or("");
                 let evicted = nodes.entry(node).or_insert_with(|| Evicted { resource, ..Evicted::default() });
                 evicted.pods += 1;
                 evicted.of.insert(path_name(owners.get(pod).copied().unwrap_or(pod)));

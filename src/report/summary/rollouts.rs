@@ -63,15 +63,14 @@ fn add_replaced(model: &Model, lines: &mut Vec<Line>) {
     for entry in &model.record.facts {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         let what = &entry.fact.what;
-        if let What::Changed { text, .. } = what {
-            let change = Change::parse(text);
-            if change == Change::Template {
+        if let What::Changed { change, .. } = what {
+            if *change == Change::Template {
                 let replaced = going.insert(key, Going { since: entry.at, why: None });
                 let Some(Going { since, why: Some(why) }) = replaced else { continue };
                 let (name, age) = (path_name(key), tenths(entry.at.since(since)));
                 let text = format!("roll-out of {name} replaced after {age} s, before it had finished: {why}");
                 lines.push(Line { at: Some(entry.at), text, grave: true });
-            } else if matches!(change, Change::Progress(Deployment::COMPLETE) | Change::UpdateComplete) {
+            } else if [Change::Progress(Deployment::COMPLETE.into()), Change::UpdateComplete].contains(change) {
                 going.remove(key);
             }
             continue;

@@ -1,8 +1,10 @@
 //! Checks the lines of the summary that name a problem, on hand-made records.
 
 use clustersim_base::Name;
-use clustersim_objects::{Key, Kind, Phase};
+use clustersim_objects::{Change, Key, Kind, Phase};
+use clustersim_protocol::wire::container::RuntimeError;
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::PullError;
 use clustersim_protocol::wire::{Address, InvolvedObject, NodeId};
 use clustersim_simulator::engine::record::{EventObject, EventVersion, Role, UnfinishedRollout, WaitingPods};
 
@@ -164,7 +166,7 @@ fn a_drain_names_the_pods_that_nothing_creates_again() {
     for pod in [&owned, &tool] {
         story.delete(100_010, Some(drain), pod);
     }
-    story.tell(100_500, Some(drain), Subject::Run, What::StepDone { step: 0, description });
+    story.tell(100_500, Some(drain), Subject::Run, What::StepDone { step: 0, description, role: Default::default() });
     let line = "drain worker-1 deleted 1 pod that nothing creates again: default/tool";
     assert_eq!(untimed(&record(story)), [line]);
 }
@@ -174,19 +176,28 @@ fn a_roll_out_that_another_one_replaced_says_what_was_wrong_with_it() {
     let mut story = Story::new("rolled-back", 2, 900);
     let shop = story.deployment(0, "shop");
     story.replicas(4_000, None, &shop, 3, 3, 3);
-    let change = |story: &mut Story, millis: u64, text: &str| {
+    let change = |story: &mut Story, millis: u64, change: Change| {
         let revision = story.revision();
-        story.tell(millis, None, Subject::Object(shop.clone()), What::Changed { revision, text: Name::new(text) });
+        story.tell(
+            millis,
+            None,
+            Subject::Object(shop.clone()),
+            What::Changed { revision, text: change.to_string().into(), change },
+        );
     };
-    change(&mut story, 60_000, "template changed");
+    change(&mut story, 60_000, Change::Template);
     let (pod, revision) = (Key::pod("default", "shop-new"), story.revision());
     let created = What::Created { revision, uid: Name::new("uid-new"), owner: Some(shop.clone()) };
     story.tell(60_100, None, Subject::Object(pod.clone()), created);
-    let failed = What::PullFailed { image: Name::new("shop:2"), error: Name::new("image not found") };
+    let failed = What::PullFailed {
+        image: Name::new("shop:2"),
+        error: Name::new("image not found"),
+        failure: Some(PullError::Runtime(RuntimeError::ImageNotFound)),
+    };
     story.tell(61_000, None, Subject::Object(pod), failed);
-    change(&mut story, 300_000, "template changed");
-    change(&mut story, 310_000, "progress: NewReplicaSetAvailable");
-    change(&mut story, 400_000, "template changed");
+    change(&mut story, 300_000, Change::Template);
+    change(&mut story, 310_000, Change::Progress("NewReplicaSetAvailable".into()));
+    change(&mut story, 400_000, Change::Template);
     let told = text::summary(&Report::new(&record(story)), false);
     let line =
         "300.0 s  roll-out of default/shop replaced after 240.0 s, before it had finished: image shop:2 not found\n";

@@ -37,7 +37,7 @@ impl Lowering<'_> {
             surge: usize::try_from(written.surge.unwrap_or(1)).unwrap_or(usize::MAX),
             provisioning: written.provisioning_delay.map_or(PROVISIONING, |span| span.0),
         };
-        Some((format!("{}{}", Drain::OF_POOL, written.selector), Action::ReplaceNodes(replacement)))
+        Some((format!("replace the nodes {}", written.selector), Action::ReplaceNodes(replacement)))
     }
 
     pub fn add_nodes(&mut self, written: &file::AddNodes, path: &str) -> Option<(String, Action)> {

@@ -276,7 +276,16 @@ impl Lowering<'_> {
             if at > self.start && !workload.is_empty() {
                 let objects = std::mem::take(&mut workload);
                 let description = Name::new(plan::APPLY_WORKLOAD);
-                steps.insert(0, plan::Step { at, description, action: plan::Action::Apply(objects), may_fail: false });
+                steps.insert(
+                    0,
+                    plan::Step {
+                        at,
+                        description,
+                        action: plan::Action::Apply(objects),
+                        may_fail: false,
+                        is_workload: true,
+                    },
+                );
             }
         }
         steps.order_by_key(|step| step.at);

@@ -47,7 +47,7 @@ impl Lowering<'_> {
                 self.etcd_step(step, when, &path);
             } else if let Some((description, action)) = self.action(step, &path) {
                 let may_fail = step.may_fail;
-                steps.push(Step { at: when, description: description.into(), action, may_fail });
+                steps.push(Step { at: when, description: description.into(), action, may_fail, is_workload: false });
             }
         }
         steps
@@ -196,7 +196,7 @@ impl Lowering<'_> {
                 }
             }
         };
-        Some((format!("{}{}", Drain::DESCRIPTION, drain.node), Action::Drain(drain)))
+        Some((format!("drain {}", drain.node), Action::Drain(drain)))
     }
 
     /// The key of an object that a step names.

@@ -323,7 +323,7 @@ struct Arriving {
 fn step(at: Time, object: Arc<Object>) -> Step {
     let description = Name::from(format!("apply {}", object.key()));
     // The last pods of a trace arrive just before the end.
-    Step { at, description, action: Action::Apply(vec![object]), may_fail: true }
+    Step { at, description, action: Action::Apply(vec![object]), may_fail: true, is_workload: false }
 }
 
 fn gpu_milli(allocatable: &BTreeMap<Name, Quantity>) -> i64 {

@@ -93,7 +93,7 @@ fn open_faults(run: &Run) -> Vec<OpenFault> {
     let open = begun.enumerate().filter_map(|(order, (fact, number))| {
         let plan = plans.get(number as usize)?;
         let is_open = plan.fault.ends() == Ends::WhenUndone && plan.until.is_none_or(|until| until > run.engine.now());
-        is_open.then(|| OpenFault { id: fault_id(order), number, fact, kind: plan.fault.kind() })
+        is_open.then(|| OpenFault { id: fault_id(order), number, fact, kind: plan.fault.kind().name() })
     });
     open.collect()
 }

@@ -60,8 +60,14 @@ impl Session {
 /// A drain with what it waits for.
 pub fn as_step(run: &Run, node: &Name) -> UnfinishedStep {
     let reason = steps::waiting_for(&Action::Drain(Drain::forced(node.clone(), None)), run.engine.actors.observer());
-    let description = format!("{}{node}", Drain::DESCRIPTION).into();
-    UnfinishedStep { at: run.engine.now(), description, reason: reason.into(), may_fail: true }
+    let description = format!("drain {node}").into();
+    UnfinishedStep {
+        at: run.engine.now(),
+        description,
+        reason: reason.into(),
+        may_fail: true,
+        ..UnfinishedStep::default()
+    }
 }
 
 /// The pods that are not yet evicted. `None` if all are gone, or the node is not cordoned.

@@ -33,7 +33,7 @@ pub use clustersim_scheduler::study::{Column, Curve, Placement, Results, Unplace
 use serde::{Deserialize, Serialize};
 
 pub use super::cloud::bill::{Bill, Disruption, Rental};
-use super::plan::is_instant;
+pub use super::plan::FaultKind;
 pub use super::record::event_objects::{EventObject, EventVersion};
 #[doc(hidden)]
 pub use super::record::inventory::Inventory;
@@ -91,6 +91,11 @@ pub struct Record {
     /// The worker machines with their prices. Empty in a run without a cloud.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rentals: Vec<Rental>,
+    /// False if facts, faults and steps were saved with their texts only, as before 0.4.0. Reading
+    /// such a record adds the data beside the texts.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub has_reasons: bool,
 }
 
 /// The state of the workloads when the run ended, as far as facts don't show it. Empty in records
@@ -187,8 +192,11 @@ pub struct MissedRuns {
 pub struct FinalObject(#[serde(with = "clustersim_protocol::wire::codec::object")] pub Arc<Object>);
 
 /// A step that failed, or had not ended when the run ended.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct UnfinishedStep {
+    /// The number of the step in facts. `None` if it has no facts, as the push of an image.
+    #[serde(default)]
+    pub number: Option<u32>,
     pub at: Time,
     /// `drain worker-1`
     pub description: Name,
@@ -199,6 +207,9 @@ pub struct UnfinishedStep {
     /// no unfinished step made a run fail.
     #[serde(default = "yes")]
     pub may_fail: bool,
+    /// The objects that a step which had not ended acts on, and those that it was waiting for.
+    #[serde(default)]
+    pub objects: Vec<Key>,
 }
 
 fn yes() -> bool {
@@ -232,8 +243,10 @@ pub struct NodeInfo {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FaultInfo {
     pub description: Name,
-    /// `power loss`, `kill`, `partition`, ...
+    /// The name of `variant`: `power loss`, `kill`, `partition`, ...
     pub kind: Name,
+    #[serde(default)]
+    pub variant: FaultKind,
     /// The names of nodes or the addresses of components.
     pub targets: Vec<Name>,
     pub at: Time,
@@ -245,7 +258,7 @@ pub struct FaultInfo {
 impl FaultInfo {
     /// When the fault ends in a run that ends at `end`.
     pub fn end(&self, end: Time) -> Time {
-        self.until.unwrap_or(if is_instant(&self.kind) { self.at } else { end })
+        self.until.unwrap_or(if self.variant.is_instant() { self.at } else { end })
     }
 }
 

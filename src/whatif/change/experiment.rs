@@ -14,7 +14,7 @@ use clustersim_scenario::manifest_files::{self, ManifestFile};
 use clustersim_scenario::units::{format_duration, parse_duration};
 use clustersim_scenario::{Loaded, Source};
 use clustersim_simulator::engine::plan::imported::Knowledge;
-use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action, Drain, FaultPlan, Plan, Step};
+use clustersim_simulator::engine::plan::{Action, Drain, FaultPlan, Plan, Step};
 use serde_json::{Value, json};
 
 use super::arrival::Arrival;
@@ -135,8 +135,7 @@ impl Experiment {
         // The added steps and faults are at the scenario's end, so they are the last ones.
         let mut steps = plan.steps.split_off(plan.steps.len() - added.steps.len()).into_iter();
         let mut faults = plan.faults.split_off(plan.faults.len() - added.faults.len()).into_iter();
-        let (workload, own): (Vec<&Step>, Vec<&Step>) =
-            plan.steps.iter().partition(|step| step.description == APPLY_WORKLOAD);
+        let (workload, own): (Vec<&Step>, Vec<&Step>) = plan.steps.iter().partition(|step| step.is_workload);
         let first_request = plan.traffic.iter().map(|source| source.start).min();
         let ready_at = workload.iter().map(|step| step.at).chain(first_request).fold(plan.start, Time::max);
         let own_end = (!own.is_empty() || !plan.faults.is_empty()).then_some(plan.start + plan.duration);
@@ -262,7 +261,13 @@ pub(crate) fn targets(action: &Action) -> Vec<Key> {
 }
 
 pub(crate) fn add_step(plan: &mut Plan, description: &str, action: Action) -> u32 {
-    plan.steps.push(Step { at: Time::NEVER, description: Name::new(description), action, may_fail: true });
+    plan.steps.push(Step {
+        at: Time::NEVER,
+        description: Name::new(description),
+        action,
+        may_fail: true,
+        is_workload: false,
+    });
     plan.steps.len() as u32 - 1
 }
 

@@ -13,7 +13,7 @@ use super::harm::missing_anyway;
 use super::{Class, Explanation, Finding};
 use crate::change::Change;
 use crate::change::experiment::{PlannedChange, targets};
-use crate::run::{Measured, ObservedRun, gauges, state};
+use crate::run::{Measured, ObservedRun, StepFailure, gauges, state};
 
 pub fn judge(run: &ObservedRun, without: &Measured) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -142,15 +142,15 @@ fn holding_drains(run: &ObservedRun, action: &Action) -> Vec<Key> {
 }
 
 /// A command that has failed.
-fn refused(change: &PlannedChange, error: &str) -> Finding {
+fn refused(change: &PlannedChange, StepFailure { reason, needs_force, .. }: &StepFailure) -> Finding {
     let description = &change.description;
-    let error = steps::reason_in(error, description);
-    let why = match (Drain::needs_force(error), Refusal::parse(error)) {
-        (Some(pods), _) => {
+    let why = match Refusal::parse(reason) {
+        _ if !needs_force.is_empty() => {
+            let pods = needs_force.iter().map(path_name).collect::<Vec<_>>().join(", ");
             Explanation::new(format!("no controller would create {pods} again")).instead(Remedy::DrainForce)
         }
-        (None, Some(refusal)) => Explanation::new(refusal.cause()).instead(refusal.remedy()),
-        (None, None) => Explanation::new(error),
+        Some(refusal) => Explanation::new(refusal.cause()).instead(refusal.remedy()),
+        None => Explanation::new(reason.as_str()),
     };
     Finding::new(Class::Blocked, change.subject(), format!("\"{description}\" is refused"), why)
 }

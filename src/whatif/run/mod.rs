@@ -24,6 +24,8 @@ pub(crate) mod watch;
 pub(crate) use observed::{Measured, ObservedRun};
 
 use alone::Alone;
+use clustersim_base::Name;
+use clustersim_objects::Key;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use rayon::prelude::*;
@@ -109,4 +111,12 @@ fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<See
         is_steady: with.is_steady,
         runs: [without, with.measured],
     })
+}
+
+/// Why a step has failed: the fields of the fact `StepFailed`.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct StepFailure {
+    pub error: Name,
+    pub reason: Name,
+    pub needs_force: Vec<Key>,
 }

@@ -22,8 +22,8 @@ use super::coverage::Coverage;
 use super::fleet::{self, Moved};
 use super::gauges::Gauges;
 use super::requests::{self, RequestLog, Requests};
-use super::state;
 use super::watch::Watch;
+use super::{StepFailure, state};
 use crate::change::experiment::{Experiment, PlannedChange};
 
 /// What is measured in both runs.
@@ -75,7 +75,7 @@ pub struct ObservedRun<'e> {
     /// The nodes, workloads and pods that were unhealthy before the first change, in words.
     pub unhealthy: Vec<String>,
     /// The steps that have begun, with their results once they have ended.
-    pub steps: SortedMap<u32, Option<Result<(), Name>>>,
+    pub steps: SortedMap<u32, Option<Result<(), StepFailure>>>,
     /// The changes that have begun, in that order, and those that never will.
     pub begun: Vec<&'e PlannedChange>,
     pub skipped: Vec<&'e PlannedChange>,
@@ -344,12 +344,15 @@ impl<'e> ObservedRun<'e> {
         if let Some(fact) = what.scaling() {
             self.watch.note(entry.at, subject, fact, &self.owners);
         }
-        let mut end_step = |step: &u32, result: Result<(), Name>| {
+        let mut end_step = |step: &u32, result: Result<(), StepFailure>| {
             self.steps.get_mut(step).map(|known| known.get_or_insert(result)).is_some()
         };
         let is_own = match what {
             What::StepDone { step, .. } => end_step(step, Ok(())),
-            What::StepFailed { step, error } => end_step(step, Err(error.clone())),
+            What::StepFailed { step, error, reason, needs_force } => {
+                let (error, reason) = (error.clone(), reason.clone());
+                end_step(step, Err(StepFailure { error, reason, needs_force: needs_force.clone() }))
+            }
             What::StepBegan { step, .. } => self.steps.contains_key(step),
             What::FaultInjected { fault, .. } => *fault as usize >= self.experiment.plan.faults.len(),
             _ => false,

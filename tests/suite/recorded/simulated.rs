@@ -96,7 +96,7 @@ fn learned(run: &Run, timeline: &Timeline, record: &Record, script: &Script) -> 
     let maps = timeline.things.iter().filter(|thing| thing.kind == "ConfigMap");
     let uids = maps.map(|thing| (format!("{}/{}", thing.kind, thing.name), thing.uid.clone())).collect();
     let drains = record.facts.iter().filter_map(|entry| match &entry.fact.what {
-        What::StepDone { step, description } if description.starts_with("drain") => {
+        What::StepDone { step, role: clustersim_protocol::wire::reasons::StepRole::Drain, .. } => {
             Some((*step as usize, millis(entry.at, record.scenario.start) - script.origin))
         }
         _ => None,

@@ -8,8 +8,7 @@ use crate::condition::{Condition, Conditions};
 use crate::int_or_string::{IntOrPercent, IntOrString};
 use crate::intake::Strategy;
 use crate::meta::{Meta, is_false, zero};
-use crate::pod::PodTemplate;
-use crate::pod::template;
+use crate::pod::{PodTemplate, template};
 use crate::print::look::{self, Look, containers, controlled_by, or_none, selects};
 use crate::print::page::{Page, date, line};
 use crate::print::workload::{desired, reasons};
@@ -192,7 +191,7 @@ impl Resource for Deployment {
             deployment.status.conditions.get("Progressing").map(|condition| condition.reason.to_string())
         };
         if let Some(reason) = progress(self).filter(|reason| progress(old).as_ref() != Some(reason)) {
-            found.push(crate::Change::Progress(&reason).into());
+            found.push(crate::Change::Progress(reason.into()).into());
         }
     }
 

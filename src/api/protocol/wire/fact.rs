@@ -1,16 +1,18 @@
 //! Facts, the entries of a run's record. Each one names its cause.
 //!
 //! Facts are hashed into the outcome digest by `engine/record/digest.rs`, and saved by the names of
-//! their variants and fields: see `engine/record.rs` before renaming one.
+//! their variants and fields: see `engine/record.rs` before renaming one. Their texts are for
+//! people; logic reads the data beside them ([`super::reasons`]).
 
 use std::fmt;
 
 use clustersim_base::{Duration, Histogram, Index, Name, Revision, Term, Time};
-use clustersim_objects::Key;
+use clustersim_objects::{Change, Key};
 use serde::{Deserialize, Serialize};
 
 use super::address::{Address, Member};
 use super::hindrance::Hindrance;
+use super::reasons::{Decision, PullError, StepRole};
 use super::scaling::Scaling;
 
 /// Something that happened to a subject.
@@ -58,15 +60,26 @@ pub enum What {
     StepBegan {
         step: u32,
         description: Name,
+        #[serde(default)]
+        role: StepRole,
     },
     /// A step ended: its command would have returned.
     StepDone {
         step: u32,
         description: Name,
+        #[serde(default)]
+        role: StepRole,
     },
     StepFailed {
         step: u32,
+        /// The description of the step, and the reason.
         error: Name,
+        /// The error that the command would have printed. Empty in records before 0.4.0.
+        #[serde(default)]
+        reason: Name,
+        /// The pods without a controller that made a drain fail. Empty in records before 0.4.0.
+        #[serde(default)]
+        needs_force: Vec<Key>,
     },
 
     // Processes.
@@ -120,6 +133,8 @@ pub enum What {
     Changed {
         revision: Revision,
         text: Name,
+        #[serde(default)]
+        change: Change,
     },
     DeletionMarked {
         revision: Revision,
@@ -187,6 +202,9 @@ pub enum What {
     PullFailed {
         image: Name,
         error: Name,
+        /// `None` only if the text of an old record is unknown.
+        #[serde(default)]
+        failure: Option<PullError>,
     },
     ContainerStarted {
         container: Name,
@@ -211,9 +229,11 @@ pub enum What {
         by: Hindrance,
     },
 
-    // A controller's decision that is not a write.
+    // A component's decision that is not a write.
     Decided {
         text: Name,
+        #[serde(default)]
+        decision: Decision,
     },
 
     // Autoscalers.
@@ -306,6 +326,16 @@ pub enum What {
 }
 
 impl What {
+    /// A decision that reports only quote.
+    pub fn decided(text: impl Into<Name>) -> What {
+        What::Decided { text: text.into(), decision: Decision::Other }
+    }
+
+    /// The role of the step that begins or ends.
+    pub fn step_role(&self) -> Option<StepRole> {
+        if let What::StepBegan { role, .. } | What::StepDone { role, .. } = self { Some(*role) } else { None }
+    }
+
     pub fn scaling(&self) -> Option<&Scaling> {
         if let What::Scaling(scaling) = self { Some(scaling) } else { None }
     }
@@ -434,7 +464,7 @@ impl fmt::Display for What {
             }
             What::Unschedulable { message } => write!(f, "unschedulable: {message}"),
             What::Pulled { image } => write!(f, "pulled {image}"),
-            What::PullFailed { image, error } => write!(f, "could not pull {image}: {error}"),
+            What::PullFailed { image, error, .. } => write!(f, "could not pull {image}: {error}"),
             What::ContainerStarted { container, attempt: 0 } => write!(f, "container {container} started"),
             What::ContainerStarted { container, attempt } => {
                 write!(f, "container {container} restarted (restart {attempt})")
@@ -445,7 +475,7 @@ impl fmt::Display for What {
             What::ProbeFailed { container, probe } => write!(f, "{probe} probe of container {container} failed"),
             What::Hindered { container, by } if container.is_empty() => by.fmt(f),
             What::Hindered { container, by } => write!(f, "container {container}: {by}"),
-            What::Decided { text } => f.write_str(text),
+            What::Decided { text, .. } => f.write_str(text),
             What::Autoscaled { metric, current, target, replicas, wanted, .. } => {
                 let current = if current.is_empty() { "unknown" } else { current };
                 write!(f, "{metric} {current}/{target}, replicas {replicas}, wanted {wanted}")

@@ -18,6 +18,7 @@ pub mod hindrance;
 pub mod history;
 pub mod object_event;
 pub mod raft;
+pub mod reasons;
 pub mod scaling;
 pub mod submission;
 pub mod usage;

@@ -62,13 +62,7 @@ const OF_DAEMON_SET: &str = "cannot delete DaemonSet-managed Pods (use --ignore-
 const WITH_LOCAL_DATA: &str = "cannot delete Pods with local storage (use --delete-emptydir-data to override)";
 const WITHOUT_CONTROLLER: &str = "cannot delete Pods that declare no controller (use --force to override)";
 
-const REFUSED: &str = ": eviction refused";
-
 impl Drain {
-    /// The beginnings of the descriptions of a drain, and of a replacement of nodes.
-    pub const DESCRIPTION: &str = "drain ";
-    pub const OF_POOL: &str = "replace the nodes ";
-
     /// `kubectl drain NODE --force --ignore-daemonsets --delete-emptydir-data`, which refuses no
     /// pod.
     pub fn forced(node: Name, timeout: Option<Duration>) -> Drain {
@@ -107,25 +101,10 @@ impl Drain {
         }
     }
 
-    /// The pods for which a drain needs `--force`, according to its error.
-    pub fn needs_force(error: &str) -> Option<&str> {
-        let pods = error.split_once(WITHOUT_CONTROLLER)?.1.trim_start_matches(": ").trim_end_matches(']');
-        pods.split(", cannot delete ").next()
-    }
-
-    /// The text of the fact that a budget refuses an eviction. `step` describes the drain.
-    pub(super) fn eviction_refused(step: &str, retry: Duration, error: &ApiError) -> String {
-        format!("{step}{REFUSED} (will retry after {}s): {error}", retry.as_secs())
-    }
-
-    /// The description of the step whose eviction was refused, if a fact's text is about that.
-    pub fn of_refused_eviction(text: &str) -> Option<&str> {
-        Some(text.split_once(REFUSED)?.0)
-    }
-
-    /// Whether the step with this description drains nodes. A record has no other sign of that.
-    pub fn is_described_by(description: &str) -> bool {
-        [Drain::DESCRIPTION, Drain::OF_POOL].iter().any(|beginning| description.starts_with(beginning))
+    /// The pods that the drain refuses to delete without `--force`.
+    pub(super) fn needing_force<'a>(&self, pods: impl Iterator<Item = &'a Pod>) -> Vec<Key> {
+        let refused = pods.filter(|pod| self.treatment(pod) == Treatment::Refuse(WITHOUT_CONTROLLER));
+        refused.map(|pod| Key::pod(&pod.meta.namespace, &pod.meta.name)).collect()
     }
 
     /// The request that removes a pod. With a `uid`, it spares a successor of the same name.
@@ -192,10 +171,7 @@ mod tests {
                  delete Pods that declare no controller (use --force to override): default/tool]"
             )
         );
-        assert_eq!(careful.refusal(pods.iter().rev()).as_deref().and_then(Drain::needs_force), Some("default/tool"));
-        let error = ApiError::new(Reason::TooManyRequests, "budget");
-        let text = Drain::eviction_refused("drain worker-1", Duration::from_secs(5), &error);
-        assert_eq!(Drain::of_refused_eviction(&text), Some("drain worker-1"));
+        assert_eq!(careful.needing_force(pods.iter()), [Key::pod("default", "tool")]);
         let strict = Drain { ignore_daemonsets: false, ..forced };
         let refusal = strict.refusal(pods.iter()).unwrap_or_default();
         assert_eq!(refusal, format!("{OF_DAEMON_SET}: default/agent"));

@@ -18,6 +18,7 @@ use clustersim_protocol::client::etcd::{EtcdClient, EtcdOutput};
 use clustersim_protocol::wire::etcd::{Answer, EtcdError, KeyRange, Operation, Range, Response, StoreSnapshot};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::raft::{Configuration, HardState, Snapshot};
+use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_protocol::wire::{Actor, Address, DiskRecord, Input, Member, Outbox, ServerMessage};
 
 /// One command of etcdctl, and when it is run.
@@ -130,7 +131,11 @@ impl Etcdctl {
         task.next = Time::NEVER;
         out.because(task.cause);
         if task.cause == Cause::NONE {
-            let what = What::StepBegan { step: task.number, description: task.step.description.clone() };
+            let what = What::StepBegan {
+                step: task.number,
+                description: task.step.description.clone(),
+                role: StepRole::Other,
+            };
             task.cause = out.record(Fact { subject: Subject::Actor(Address::Etcdctl), what });
         }
         let limit = task.step.at + task.step.timeout;
@@ -228,7 +233,8 @@ impl Etcdctl {
 
     fn finish(&mut self, nth: usize, out: &mut Outbox) {
         let task = &self.tasks[nth];
-        let what = What::StepDone { step: task.number, description: task.step.description.clone() };
+        let what =
+            What::StepDone { step: task.number, description: task.step.description.clone(), role: StepRole::Other };
         out.record(Fact { subject: Subject::Actor(Address::Etcdctl), what });
     }
 
@@ -237,7 +243,7 @@ impl Etcdctl {
         let error = format!("{}: {why}", task.step.description).into();
         out.record(Fact {
             subject: Subject::Actor(Address::Etcdctl),
-            what: What::StepFailed { step: task.number, error },
+            what: What::StepFailed { step: task.number, error, reason: why.into(), needs_force: Vec::new() },
         });
     }
 }

@@ -21,16 +21,18 @@ mod taint;
 
 use std::sync::Arc;
 
-pub use add::Addition;
 use clustersim_base::{Cause, Duration, Map, Name, Order, SortedSet, Stream, Time};
 use clustersim_objects::{Key, Kind, Node, Object, Stored};
 use clustersim_protocol::client::{Reply, Session, SessionConfig, SessionOutput};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Propagation, Reason, Scope, Verb};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::reasons::{Decision, StepRole};
 use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, MachineOp, Outbox};
-pub use drain::Drain;
 use drain::Eviction;
 use replace::PairTask;
+
+pub use add::Addition;
+pub use drain::Drain;
 pub use replace::{NodePair, Replacement};
 pub use taint::TaintChange;
 
@@ -50,6 +52,8 @@ pub struct Step {
     pub action: Action,
     /// Whether the run may succeed although this step fails or does not end.
     pub may_fail: bool,
+    /// Whether the step applies the scenario's workload, and is none of the steps that it lists.
+    pub is_workload: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -145,6 +149,7 @@ struct Task {
     step: Option<u32>,
     action: Action,
     description: Name,
+    role: StepRole,
     stage: Stage,
     /// The fact that records the beginning of the step. It causes everything that the step does.
     cause: Cause,
@@ -188,6 +193,11 @@ impl Task {
         };
         Task {
             step,
+            role: if matches!(action, Action::Drain(_) | Action::ReplaceNodes(_)) {
+                StepRole::Drain
+            } else {
+                StepRole::Other
+            },
             action,
             description,
             stage,
@@ -231,10 +241,12 @@ impl Operator {
             SessionConfig { server, limits: vec![(0, 0)], timeout: Duration::from_secs(60), reflect: Vec::new() };
         let mut tasks = Vec::new();
         if !workload.is_empty() {
-            tasks.push(Task::new(None, Action::Apply(workload), APPLY_WORKLOAD.into(), start));
+            let task = Task::new(None, Action::Apply(workload), APPLY_WORKLOAD.into(), start);
+            tasks.push(Task { role: StepRole::Workload, ..task });
         }
         for (number, step) in steps.into_iter().enumerate() {
-            tasks.push(Task::new(Some(number as u32), step.action, step.description, step.at));
+            let task = Task::new(Some(number as u32), step.action, step.description, step.at);
+            tasks.push(Task { role: if step.is_workload { StepRole::Workload } else { task.role }, ..task });
         }
         let due = tasks.iter().enumerate().map(|(number, task)| (task.next, number)).collect();
         let session = Session::new(config, stream);
@@ -281,7 +293,7 @@ impl Operator {
         task.next = Time::NEVER;
         if let Some(step) = task.step.filter(|_| task.cause == Cause::NONE) {
             out.because(Cause::NONE);
-            let what = What::StepBegan { step, description: task.description.clone() };
+            let what = What::StepBegan { step, description: task.description.clone(), role: task.role };
             task.cause = out.record(Fact { subject: Subject::Actor(Address::Operator), what });
         }
         out.because(task.cause);
@@ -377,7 +389,7 @@ impl Operator {
         }
         // The workload may bring its own webhook, whose pods are still starting.
         let awaits_webhook =
-            |error: &ApiError| error.reason == Reason::WebhookFailed && task.description == APPLY_WORKLOAD;
+            |error: &ApiError| error.reason == Reason::WebhookFailed && task.role == StepRole::Workload;
         if let Err(error) = &result
             && (is_passing(error) || awaits_webhook(error))
         {
@@ -445,8 +457,10 @@ impl Operator {
                 self.go_on(now, number, out);
             }
             (Stage::DrainList, Action::Drain(drain), Ok(Reply::List { items, .. })) => {
-                if let Some(refusal) = drain.refusal(items.iter().filter_map(|stored| stored.object.as_pod())) {
-                    return self.fail(number, &ApiError::new(Reason::Forbidden, refusal), out);
+                let pods = || items.iter().filter_map(|stored| stored.object.as_pod());
+                if let Some(refusal) = drain.refusal(pods()) {
+                    let needs_force = drain.needing_force(pods());
+                    return self.fail_for(number, &ApiError::new(Reason::Forbidden, refusal), needs_force, out);
                 }
                 let is_deleted = |stored: &&Stored| stored.object.as_pod().is_some_and(|pod| drain.deletes(pod));
                 let concerned = || items.iter().filter(is_deleted);
@@ -484,6 +498,8 @@ impl Operator {
 
     /// Handles the answer to an eviction.
     fn evicted(&mut self, now: Time, number: usize, pod: Key, result: &Result<Reply, ApiError>, out: &mut Outbox) {
+        let owner = self.tasks[number].pair.as_ref().map_or(number, |part| part.parent);
+        let step = self.tasks[owner].step.expect("a drain is a step, or a part of one");
         let task = &mut self.tasks[number];
         if task.stage == Stage::Finished {
             return;
@@ -492,8 +508,9 @@ impl Operator {
             Eviction::Done => false,
             Eviction::Protected(error) => {
                 if task.protected.insert(pod.clone()) {
-                    let text = Drain::eviction_refused(&task.description, EVICTION_RETRY, error);
-                    let what = What::Decided { text: text.into() };
+                    let (drain, retry) = (&task.description, EVICTION_RETRY.as_secs());
+                    let text = format!("{drain}: eviction refused (will retry after {retry}s): {error}").into();
+                    let what = What::Decided { text, decision: Decision::EvictionRefused { step } };
                     out.record(Fact { subject: Subject::Object(pod.clone()), what });
                 }
                 true
@@ -533,12 +550,17 @@ impl Operator {
         task.stage = Stage::Finished;
         task.next = Time::NEVER;
         if let Some(step) = task.step.filter(|_| !task.has_failed) {
-            let what = What::StepDone { step, description: task.description.clone() };
+            let what = What::StepDone { step, description: task.description.clone(), role: task.role };
             out.record(Fact { subject: Subject::Actor(Address::Operator), what });
         }
     }
 
     fn fail(&mut self, number: usize, error: &ApiError, out: &mut Outbox) {
+        self.fail_for(number, error, Vec::new(), out);
+    }
+
+    /// `needs_force` has the pods that a drain may delete only with `--force`.
+    fn fail_for(&mut self, number: usize, error: &ApiError, needs_force: Vec<Key>, out: &mut Outbox) {
         let task = &mut self.tasks[number];
         task.has_failed = true;
         if let Some(part) = &task.pair {
@@ -546,16 +568,14 @@ impl Operator {
                 (part.parent, ApiError::new(error.reason, format!("{}: {error}", part.pair.drain.node)));
             self.finish(number, out);
             if !self.tasks[parent].has_failed {
-                self.fail(parent, &error, out);
+                self.fail_for(parent, &error, needs_force, out);
             }
             return;
         }
         let step = task.step.unwrap_or(WORKLOAD);
-        let text = format!("{}: {error}", task.description);
-        out.record(Fact {
-            subject: Subject::Actor(Address::Operator),
-            what: What::StepFailed { step, error: text.into() },
-        });
+        let (error, reason) = (format!("{}: {error}", task.description).into(), error.to_string().into());
+        let what = What::StepFailed { step, error, reason, needs_force };
+        out.record(Fact { subject: Subject::Actor(Address::Operator), what });
         // kubectl goes on with the remaining objects of an apply.
         if let Stage::Apply { nth } = &mut task.stage {
             *nth += 1;

@@ -6,8 +6,7 @@ use clustersim_test_support::upstream_cases::{check, expect};
 use serde_json::{Value, json};
 
 use super::decision::Missed;
-use super::schedule_cases as schedules;
-use super::*;
+use super::{schedule_cases as schedules, *};
 use crate::adapter::Adapter;
 use crate::testing::World;
 
@@ -174,8 +173,8 @@ fn with_forbid_the_latest_missed_run_starts_when_the_running_job_ends() {
     end_jobs(&mut world);
     assert_eq!(runs(&world), ["00:20", "01:10"]);
     let notes: Vec<&What> = world.facts.iter().map(|(_, fact)| &fact.what).collect();
-    let text = "the run scheduled for 2020-01-01T01:10:00Z starts 6 min late".into();
-    assert_eq!(notes, [&What::Decided { text }]);
+    let text = "the run scheduled for 2020-01-01T01:10:00Z starts 6 min late";
+    assert_eq!(notes, [&What::decided(text)]);
 }
 
 #[test]

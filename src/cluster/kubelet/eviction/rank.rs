@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 
 use clustersim_base::Order;
 use clustersim_objects::{Pod, Quantity};
+use clustersim_protocol::wire::reasons::Eviction;
 
 use super::thresholds::{Observations, Resource, Threshold};
 
@@ -35,7 +36,7 @@ pub fn rank<P>(resource: Resource, pods: &mut [Candidate<P>]) {
 pub fn message(threshold: &Threshold, observed: &Observations, pod: &Pod, usage: &[(&str, i64)]) -> String {
     let resource = threshold.signal.resource();
     let is_in_bytes = matches!(resource, Resource::Memory | Resource::Storage);
-    let mut text = format!("The node was low on resource: {}. ", resource.name());
+    let mut text = format!("{}. ", Eviction::LowOn(resource.name().into()));
     if let Some(observation) = observed.get(&threshold.signal) {
         let (quantity, available) = (threshold.quantity(observation.capacity), observation.available);
         let quantity =

@@ -19,6 +19,7 @@ impl From<Record> for record::Record {
     fn from(old: Record) -> record::Record {
         record::Record {
             rentals: Vec::new(),
+            has_reasons: false,
             images: Default::default(),
             scenario: old.scenario.into(),
             facts: all(old.facts),
@@ -73,7 +74,7 @@ impl From<NodeInfo> for record::NodeInfo {
 impl From<FaultInfo> for record::FaultInfo {
     fn from(FaultInfo { description, kind, targets, at, until, drawn }: FaultInfo) -> record::FaultInfo {
         let (at, until) = (Time::from_nanos(at), until.map(Time::from_nanos));
-        record::FaultInfo { description, kind, targets, at, until, drawn }
+        record::FaultInfo { description, kind, variant: Default::default(), targets, at, until, drawn }
     }
 }
 
@@ -175,8 +176,10 @@ impl From<What> for fact::What {
         match old {
             What::FaultInjected { fault, description } => New::FaultInjected { fault, description },
             What::FaultEnded { fault, description } => New::FaultEnded { fault, description },
-            What::StepDone { step, description } => New::StepDone { step, description },
-            What::StepFailed { step, error } => New::StepFailed { step, error },
+            What::StepDone { step, description } => New::StepDone { step, description, role: Default::default() },
+            What::StepFailed { step, error } => {
+                New::StepFailed { step, error, reason: Default::default(), needs_force: Vec::new() }
+            }
             What::Started => New::Started,
             What::Stopped => New::Stopped,
             What::Silent { of, since } => New::Silent { of: of.into(), since: Duration::from_nanos(since) },
@@ -191,7 +194,9 @@ impl From<What> for fact::What {
             What::Leading => New::Leading,
             What::StoppedLeading => New::StoppedLeading,
             What::Created { revision, uid, owner } => New::Created { revision: seen(revision), uid, owner },
-            What::Changed { revision, text } => New::Changed { revision: seen(revision), text },
+            What::Changed { revision, text } => {
+                New::Changed { revision: seen(revision), text, change: Default::default() }
+            }
             What::DeletionMarked { revision, grace_seconds } => {
                 New::DeletionMarked { revision: seen(revision), grace_seconds }
             }
@@ -210,11 +215,11 @@ impl From<What> for fact::What {
             }
             What::Unschedulable { message } => New::Unschedulable { message },
             What::Pulled { image } => New::Pulled { image },
-            What::PullFailed { image, error } => New::PullFailed { image, error },
+            What::PullFailed { image, error } => New::PullFailed { image, error, failure: None },
             What::ContainerStarted { container, attempt } => New::ContainerStarted { container, attempt },
             What::ContainerExited { container, code } => New::ContainerExited { container, code, out_of_memory: None },
             What::ProbeFailed { container, probe } => New::ProbeFailed { container, probe },
-            What::Decided { text } => New::Decided { text },
+            What::Decided { text } => New::decided(text),
             What::Traffic { until, sent, ok, refused, reset, timeout, p50, p99 } => {
                 let (p50, p99) = (Duration::from_nanos(p50), Duration::from_nanos(p99));
                 New::Traffic { until: Time::from_nanos(until), sent, ok, refused, reset, timeout, p50, p99 }

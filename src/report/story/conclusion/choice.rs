@@ -15,7 +15,7 @@ pub fn of_pod(record: &Record, pod: &world::Pod) -> Option<&'static str> {
     // Only a smaller size lets a ReplicaSet delete pods.
     let cause = record.fact(marked.cause?)?;
     let set = match (&cause.fact.subject, &cause.fact.what) {
-        (Subject::Object(set), What::Changed { text, .. }) if matches!(Change::parse(text), Change::ScaledTo(_)) => set,
+        (Subject::Object(set), What::Changed { change: Change::ScaledTo(_), .. }) => set,
         _ => return None,
     };
     if !matches!(set.kind(), Kind::ReplicaSet | Kind::ReplicationController) {

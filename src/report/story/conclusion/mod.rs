@@ -21,8 +21,8 @@ use clustersim_base::Time;
 use clustersim_base::words::tenths;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_simulator::engine::obstacle::Obstacle;
-use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::object::Topic;
@@ -69,10 +69,7 @@ fn fault_behind<'r>(world: &World<'r>, entry: &'r Entry) -> Option<&'r str> {
 /// Whether this is a fault or a step. Everything goes back to the step that applies the workload,
 /// so that one explains nothing.
 fn is_from_outside(entry: &Entry) -> bool {
-    match &entry.fact.what {
-        What::StepBegan { description, .. } | What::StepDone { description, .. } => *description != *APPLY_WORKLOAD,
-        what => words::impersonal(what),
-    }
+    words::impersonal(&entry.fact.what) && entry.fact.what.step_role() != Some(StepRole::Workload)
 }
 
 /// What led to a fact: the fault or step behind it, or else the nearest event that a component

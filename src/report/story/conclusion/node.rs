@@ -5,7 +5,7 @@ use clustersim_base::words::plain_count;
 use clustersim_controllers::node_lifecycle::stops_evictions;
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::What;
-use clustersim_simulator::engine::obstacle::{Eviction, Obstacle};
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::Entry;
 
 use super::world::{Node, Pod, World};
@@ -46,8 +46,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     }
     let evicted = world.pods.values().filter(|pod| pod.node == Some(key.name()) && pod.phase == Phase::Failed);
     let evicted: Vec<&Pod> = evicted.filter(|pod| pod.reason == "Evicted").collect();
-    if let Some(why) = evicted.iter().find_map(|pod| pod.reported) {
-        let why = Eviction::parse(why).summary;
+    if let Some(why) = evicted.iter().find_map(|pod| pod.eviction()) {
         lines.push(format!("Its kubelet evicted {}: {why}", plain_count(evicted.len(), "pod")));
     }
     lines

@@ -108,7 +108,7 @@ pub fn step(world: &World, number: usize) -> Vec<String> {
         _ => false,
     });
     let end = end.last();
-    let open = record.unfinished.iter().find(|step| step.description == *play.description && step.at <= play.began.at);
+    let open = record.unfinished.iter().find(|step| step.number == Some(play.number));
     let mut lines = vec![match end.map(|end| (end, &end.fact.what)) {
         Some((end, What::StepFailed { error, .. })) => format!("Failed after {} s: {error}", took(end)),
         Some((end, _)) => format!("Ended after {} s", took(end)),

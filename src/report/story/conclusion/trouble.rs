@@ -38,7 +38,7 @@ pub fn of(world: &World, pod: &Pod) -> Option<Obstacle> {
         return ending(world, pod, marked);
     }
     if pod.phase == Phase::Failed {
-        let why = pod.reported.filter(|text| text.starts_with(pod.reason)).unwrap_or(pod.reason);
+        let why = pod.ended.map_or(pod.reason, |(text, _)| text);
         let exit = || crash(world, pod).map(|exit| exit.to_string()).unwrap_or_default();
         return Some(Obstacle::Failed(if why.is_empty() { exit() } else { why.trim_end_matches('.').to_owned() }));
     }
@@ -237,13 +237,14 @@ pub fn refused(world: &World, workload: &Key, pods: &[&Pod]) -> Vec<String> {
 }
 
 /// The last refused eviction of a pod that was not evicted since, and the description of its step.
-pub fn held_up<'r>(world: &World, pod: &Pod<'r>) -> Option<(&'r Entry, &'r str)> {
+pub fn held_up<'r>(world: &World<'r>, pod: &Pod<'r>) -> Option<(&'r Entry, &'r str)> {
     let (entry, step) = pod.refused.filter(|_| pod.deleted.is_none() && pod.removed.is_none())?;
-    // The drain may have been given up in the meantime.
-    let ended = world.record.facts.iter().take_while(|fact| fact.at <= world.at).any(|fact| match &fact.fact.what {
-        What::StepDone { description, .. } => fact.id > entry.id && **description == *step,
-        What::StepFailed { error, .. } => fact.id > entry.id && error.starts_with(step),
-        _ => false,
+    let mut newest_first = world.record.facts.iter().rev().skip_while(|later| later.at > world.at);
+    let latest = newest_first.find_map(|entry| match &entry.fact.what {
+        What::StepBegan { step: number, description, .. } if *number == step => Some(Some(description.as_str())),
+        // The drain may have been given up in the meantime.
+        What::StepDone { step: number, .. } | What::StepFailed { step: number, .. } if *number == step => Some(None),
+        _ => None,
     });
-    (!ended).then_some((entry, step))
+    Some((entry, latest??))
 }

@@ -5,7 +5,7 @@ use clustersim_base::{Duration, Order, SortedMap};
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::{Change, Key, Kind, Object, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::obstacle::{Eviction, Obstacle, Refuser};
+use clustersim_simulator::engine::obstacle::{Obstacle, Refuser};
 use clustersim_simulator::engine::record::Entry;
 
 use super::world::{Pod, World};
@@ -202,8 +202,7 @@ fn restarted(world: &World, pods: &[&Pod]) -> Option<(usize, Obstacle)> {
 /// The pods that kubelets evicted, with the reason for the newest one.
 fn evicted(world: &World, key: &Key) -> Option<String> {
     let pods = || world.pods.values().filter(|pod| pod.owner == Some(key) && pod.reason == "Evicted");
-    let why = Eviction::parse(pods().filter(|pod| pod.reported.is_some()).max_by_key(|pod| pod.created.id)?.reported?)
-        .summary;
+    let why = pods().filter(|pod| pod.eviction().is_some()).max_by_key(|pod| pod.created.id)?.eviction()?;
     Some(format!("Lost {} to evictions by kubelets: {why}", plain_count(pods().count(), "pod")))
 }
 
@@ -219,7 +218,7 @@ fn runs(world: &World, key: &Key) -> Option<String> {
     let ends: Vec<_> = ends.collect();
     let Some((job, _, reason)) = ends.iter().rfind(|(_, succeeded, _)| !succeeded) else {
         let reported = own(world, key).filter_map(|entry| match &entry.fact.what {
-            What::Decided { text } => Some(text),
+            What::Decided { text, .. } => Some(text),
             _ => None,
         });
         let complete = format!("{} complete", plain_count(ends.len(), "run"));
@@ -308,8 +307,7 @@ fn newest<'r>(world: &World<'r>, sets: &[&'r Key]) -> Option<&'r Key> {
         }
         match &entry.fact.what {
             What::Created { .. } => newest = Some(set),
-            What::Changed { text, .. } => {
-                let Change::ScaledTo(size) = Change::parse(text) else { continue };
+            &What::Changed { change: Change::ScaledTo(size), .. } => {
                 if sizes.insert(set, size).is_some_and(|before| size > before) {
                     newest = Some(set);
                 }

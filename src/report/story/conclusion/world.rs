@@ -1,9 +1,9 @@
 //! The state of pods, nodes and workloads at an instant, as far as the facts tell it.
 
 use clustersim_base::{Name, SortedMap, Time};
-use clustersim_clients::operator::Drain;
 use clustersim_objects::{Change, Key, Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::{Decision, Eviction};
 use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, Record};
 
 /// What the facts until `at` say.
@@ -46,10 +46,12 @@ pub struct Pod<'r> {
     pub unpulled: Option<&'r Entry>,
     /// The last failed probe or other hindrance, if the pod is not ready since.
     pub unhealthy: Option<&'r Entry>,
-    /// The last refused eviction, and the description of its step.
-    pub refused: Option<(&'r Entry, &'r str)>,
-    /// What the kubelet last reported about it, such as the reason of an eviction.
+    /// The last refused eviction, and the number of its step.
+    pub refused: Option<(&'r Entry, u32)>,
+    /// What the kubelet last reported about it.
     pub reported: Option<&'r str>,
+    /// The kubelet's report and decision, if it has ended the pod.
+    pub ended: Option<(&'r str, &'r Decision)>,
 }
 
 #[derive(Default)]
@@ -106,7 +108,7 @@ impl<'r> World<'r> {
                     What::Replicas { .. } => {
                         world.counts.insert(key, entry);
                     }
-                    What::Changed { text, .. } if Change::parse(text) == Change::Template => {
+                    What::Changed { change: Change::Template, .. } => {
                         world.updates.entry(key).or_default().push(entry);
                     }
                     What::Created { owner: Some(owner), .. } => {
@@ -142,6 +144,7 @@ impl<'r> World<'r> {
                 unhealthy: None,
                 refused: None,
                 reported: None,
+                ended: None,
             };
             self.pods.insert(key, pod);
         } else if let Some(pod) = self.pods.get_mut(key) {
@@ -164,8 +167,8 @@ impl<'r> World<'r> {
             What::Untainted { taint, .. } => {
                 node.taints.remove(taint.as_str());
             }
-            What::Changed { text, .. } if Change::parse(text) == Change::Cordoned => node.cordoned = Some(entry),
-            What::Changed { text, .. } if Change::parse(text) == Change::Uncordoned => node.cordoned = None,
+            What::Changed { change: Change::Cordoned, .. } => node.cordoned = Some(entry),
+            What::Changed { change: Change::Uncordoned, .. } => node.cordoned = None,
             _ => {}
         }
     }
@@ -215,6 +218,11 @@ impl<'r> World<'r> {
 }
 
 impl<'r> Pod<'r> {
+    /// Why its kubelet has evicted it.
+    pub fn eviction(&self) -> Option<&'r Eviction> {
+        if let Some((_, Decision::Evicted(eviction))) = self.ended { Some(eviction) } else { None }
+    }
+
     fn add(&mut self, entry: &'r Entry) {
         let container = |name: &'r Name| name.as_str();
         match &entry.fact.what {
@@ -244,10 +252,14 @@ impl<'r> Pod<'r> {
                 known.failed = known.failed.or(Some(entry).filter(|_| *code != 0));
             }
             What::ProbeFailed { .. } | What::Hindered { .. } => self.unhealthy = Some(entry),
-            What::Decided { text } if let Some(step) = Drain::of_refused_eviction(text) => {
-                self.refused = Some((entry, step))
-            }
-            What::Decided { text } => self.reported = Some(text),
+            What::Decided { text, decision } => match decision {
+                Decision::EvictionRefused { step } => self.refused = Some((entry, *step)),
+                Decision::Evicted(_) | Decision::Ended => {
+                    self.reported = Some(text);
+                    self.ended = Some((text.as_str(), decision));
+                }
+                Decision::Other => self.reported = Some(text),
+            },
             _ => {}
         }
     }

@@ -9,6 +9,7 @@ use clustersim_objects::volume::AccessMode::{ReadWriteOnce, ReadWriteOncePod};
 use clustersim_objects::{ConditionStatus, Conditions, ContainerState, ContainerStatus, Key, Kind, Meta, Phase, Pod};
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::PullError;
 use clustersim_scheduler::{DEFAULT_SCHEDULER, Unfit};
 
 use super::Obstacle;
@@ -29,7 +30,7 @@ pub struct Finder<'r> {
 #[derive(Default)]
 struct Past<'r> {
     /// The latest error of each image.
-    failed_pulls: Map<&'r Name, &'r Name>,
+    failed_pulls: Map<&'r Name, PullError>,
     /// The latest exit of each container.
     exits: Map<(&'r Key, &'r Name), &'r Entry>,
     /// The latest hindrance of each pod since it was last ready.
@@ -172,7 +173,7 @@ impl<'r> Finder<'r> {
             ContainerState::Waiting { reason, .. } => match &**reason {
                 "CrashLoopBackOff" => status.last_state.as_deref()?,
                 "ErrImagePull" | "ImagePullBackOff" => {
-                    let error = past.failed_pulls.get(&status.image).map(|error| (*error).clone());
+                    let error = past.failed_pulls.get(&status.image).copied();
                     return Some(Obstacle::Image { image: status.image.clone(), error });
                 }
                 _ => return None,
@@ -200,7 +201,7 @@ impl<'r> Past<'r> {
         for entry in facts {
             let Subject::Object(pod) = &entry.fact.subject else { continue };
             match &entry.fact.what {
-                What::PullFailed { image, error } => drop(past.failed_pulls.insert(image, error)),
+                What::PullFailed { image, failure: Some(error), .. } => _ = past.failed_pulls.insert(image, *error),
                 What::ContainerExited { container, .. } => drop(past.exits.insert((pod, container), entry)),
                 What::Hindered { by, .. } => drop(past.hindrances.insert(pod, by)),
                 What::Removed { .. } | What::PodReady { ready: true, .. } => drop(past.hindrances.remove(pod)),

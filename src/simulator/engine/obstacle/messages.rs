@@ -63,30 +63,3 @@ pub fn missing_class(event: &EventObject) -> Option<Name> {
     let name = event.created.message.strip_prefix("storageclass.storage.k8s.io \"")?;
     name.strip_suffix("\" not found").map(Name::new)
 }
-
-/// The error of a pull, without the word that would repeat the name of the image.
-pub(super) fn about_image(error: &str) -> Option<&str> {
-    error.strip_prefix("image ")
-}
-
-/// Why a kubelet has evicted a pod.
-pub struct Eviction<'t> {
-    /// `The node was low on resource: memory`
-    pub summary: &'t str,
-    /// `None` if the pod has exceeded a limit of its own.
-    pub resource: Option<&'t str>,
-}
-
-impl Eviction<'_> {
-    /// Whether this is the text of the kubelet's fact about an eviction.
-    pub fn is_reported_by(text: &str) -> bool {
-        text.starts_with("Evicted: ")
-    }
-
-    /// Reads the message of the event, or the kubelet's fact, which has the reason before it.
-    pub fn parse(text: &str) -> Eviction<'_> {
-        let message = text.trim_start_matches("Evicted: ");
-        let summary = message.split(". ").next().unwrap_or(message).trim_end_matches(['.', ' ']);
-        Eviction { summary, resource: summary.split_once("low on resource: ").map(|(_, resource)| resource) }
-    }
-}

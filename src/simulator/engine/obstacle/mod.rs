@@ -17,12 +17,14 @@ use clustersim_base::Name;
 use clustersim_objects::{Key, Kind, Quantity};
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::PullError;
 use clustersim_scheduler::{Unfit, Unschedulable};
-pub use finder::{Finder, claim_holder, finalizers};
-pub use messages::{Eviction, missing_class};
 
 use super::record::Entry;
 use super::remedy::Remedy;
+
+pub use finder::{Finder, claim_holder, finalizers};
+pub use messages::missing_class;
 
 /// Why a pod does not exist, has no node, does not start, does not serve, or does not end.
 /// `Display` is the cause as a clause without the pod's name, and is empty if nothing is known.
@@ -78,7 +80,7 @@ pub enum Obstacle {
     /// `error` is that of the last pull.
     Image {
         image: Name,
-        error: Option<Name>,
+        error: Option<PullError>,
     },
     Hindered(Hindrance),
     /// The kubelet's latest warning about a pod whose containers have not started.
@@ -163,7 +165,7 @@ impl Obstacle {
         let cause = || cause().filter(|cause| cause.fact.subject == entry.fact.subject);
         Some(match &entry.fact.what {
             What::Unschedulable { message } => Obstacle::unschedulable(message),
-            What::PullFailed { image, error } => Obstacle::Image { image: image.clone(), error: Some(error.clone()) },
+            What::PullFailed { image, failure, .. } => Obstacle::Image { image: image.clone(), error: *failure },
             What::Hindered { by, .. } => Obstacle::Hindered(by.clone()),
             What::ProbeFailed { container, probe } => {
                 let by = match cause().map(|cause| &cause.fact.what) {

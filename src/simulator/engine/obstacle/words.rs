@@ -6,9 +6,10 @@ use std::fmt;
 use clustersim_base::words::{count, listed};
 use clustersim_base::{Name, Order};
 use clustersim_objects::node::taints::UNREACHABLE;
+use clustersim_protocol::wire::container::RuntimeError;
+use clustersim_protocol::wire::reasons::PullError;
 use clustersim_scheduler::{Unfit, Unschedulable};
 
-use super::messages::about_image;
 use super::{Obstacle, Refuser};
 
 impl Obstacle {
@@ -48,9 +49,9 @@ impl Obstacle {
             Unschedulable { why, .. } => why.reasons.iter().map(brief).collect::<Vec<_>>().join(", "),
             NodeLost { node, .. } => Obstacle::on_lost_nodes(node, false, false),
             Unconfirmed { node } => Obstacle::on_lost_nodes(node, false, true),
-            Image { image, error } => match error.as_ref().map(|error| (error, about_image(error))) {
-                Some((_, Some(why))) => format!("image {image} {why}"),
-                Some((error, None)) => format!("image {image}: {error}"),
+            Image { image, error } => match error {
+                Some(PullError::Runtime(RuntimeError::ImageNotFound)) => format!("image {image} not found"),
+                Some(error) => format!("image {image}: {}", error.words()),
                 None => format!("image {image}"),
             },
             Exits { code, .. } => format!("exit code {code}"),
@@ -119,7 +120,7 @@ impl fmt::Display for Obstacle {
             VolumeInUse { message, .. } => write!(f, "FailedAttachVolume: {message}"),
             Image { image, error: None } => write!(f, "{image} can't be pulled"),
             Image { image, error: Some(error) } => {
-                write!(f, "{image} can't be pulled: {}", about_image(error).unwrap_or(error))
+                write!(f, "{image} can't be pulled: {}", error.after_the_image())
             }
             Hindered(by) => by.fmt(f),
             NotStarted { reason, message } => write!(f, "{reason}: {message}"),

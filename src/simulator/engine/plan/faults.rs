@@ -9,6 +9,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::{Address, MachineId, NodeId};
+use serde::{Deserialize, Serialize};
 
 use super::{Area, Machine, NeverJoins, NoCapacity, NodePlan, Plan, SpotInterruption};
 use crate::engine::record::FaultInfo;
@@ -269,10 +270,9 @@ macro_rules! fault {
         }
 
         impl Fault {
-            /// The kind in records and reports, for example `power loss`.
-            pub fn kind(&self) -> &'static str {
+            pub fn kind(&self) -> FaultKind {
                 match self {
-                    $(Fault::$Fault(_) => $kind,)*
+                    $(Fault::$Fault(_) => FaultKind::$Fault,)*
                 }
             }
 
@@ -303,9 +303,30 @@ macro_rules! fault {
             }
         }
 
-        /// Whether faults of this kind (as in records) happen at a single instant.
-        pub fn is_instant(kind: &str) -> bool {
-            [$(($kind, stringify!($end))),*].contains(&(kind, "at_once"))
+        /// A fault without its target and settings. Records save the names of the variants.
+        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+        pub enum FaultKind {
+            // The first kind stands in while an old record is read.
+            #[default]
+            $($Fault,)*
+        }
+
+        impl FaultKind {
+            pub const ALL: &[FaultKind] = &[$(FaultKind::$Fault,)*];
+
+            /// The kind in reports, for example `power loss`.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(FaultKind::$Fault => $kind,)*
+                }
+            }
+
+            /// Whether such faults happen at a single instant.
+            pub fn is_instant(self) -> bool {
+                match self {
+                    $(FaultKind::$Fault => stringify!($end) == "at_once",)*
+                }
+            }
         }
 
         $(impl From<$Fault> for Fault {
@@ -606,7 +627,8 @@ impl FaultPlan {
     pub fn info(&self, began: Time, machines: &[Name]) -> FaultInfo {
         FaultInfo {
             description: self.description.clone(),
-            kind: self.fault.kind().into(),
+            kind: self.fault.kind().name().into(),
+            variant: self.fault.kind(),
             targets: self.fault.target().names(machines),
             at: began,
             until: self.ends(),

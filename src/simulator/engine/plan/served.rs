@@ -5,7 +5,7 @@ use std::sync::Arc;
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::api::Verb;
 
-use super::{APPLY_WORKLOAD, FaultPlan, Plan};
+use super::{FaultPlan, Plan};
 
 /// Marks a run whose API is open to outside clients. All heartbeats of such a run are simulated,
 /// and it may go on after the plan's duration.
@@ -33,7 +33,7 @@ impl Plan {
     /// before that.
     pub fn warm_up(&self) -> Duration {
         let is_first = |at: Time| self.faults.iter().all(|fault| fault.at > at);
-        let workload = self.steps.first().filter(|step| step.description == *APPLY_WORKLOAD && is_first(step.at));
+        let workload = self.steps.first().filter(|step| step.is_workload && is_first(step.at));
         let applied = workload.map_or(Duration::ZERO, |step| step.at.since(self.start) + Duration::from_secs(1));
         applied.max(Duration::from_secs(5))
     }

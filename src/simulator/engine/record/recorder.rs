@@ -304,7 +304,7 @@ impl Recorder {
     pub fn finish(self, record: &mut Record) {
         record.rentals = self.ledger.rentals.clone();
         record.digest = self.outcome.digest();
-        record.facts = self.facts;
+        (record.facts, record.has_reasons) = (self.facts, true);
         record.history = self.history;
         record.events = self.event_objects.into_all();
         record.samples = self.samples;

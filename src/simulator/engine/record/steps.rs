@@ -2,12 +2,11 @@
 //! ended, with what they waited for.
 
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
-use clustersim_clients::operator::{APPLY_WORKLOAD, Drain, NodePair, Replacement, WORKLOAD};
+use clustersim_clients::operator::{APPLY_WORKLOAD, Drain, NodePair, Replacement, TaintChange, WORKLOAD};
 use clustersim_objects::{Key, Kind, Node, Pod, PodDisruptionBudget};
 use clustersim_protocol::wire::fact::What;
 
-use super::ending;
-use super::{Entry, UnfinishedStep};
+use super::{Entry, UnfinishedStep, ending};
 use crate::engine::obstacle::{Obstacle, finalizers};
 use crate::engine::plan::{Action, Plan};
 use crate::engine::run::observer::Observer;
@@ -23,19 +22,21 @@ pub fn unfinished(plan: &Plan, end: Time, observer: &Observer, facts: &[Entry]) 
         })
         .collect();
     let is_cut_short = plan.length() < plan.duration || (plan.served.is_some() && end < plan.start + plan.duration);
-    let step = |at: Time, description: &Name, reason: String, may_fail: bool| UnfinishedStep {
-        at,
-        description: description.clone(),
-        reason: reason.into(),
-        may_fail: may_fail || is_cut_short,
+    let begun = |number: u32, at: Time, description: &Name, may_fail: bool| {
+        let (description, may_fail) = (description.clone(), may_fail || is_cut_short);
+        let is_left = at < end && !ended.contains(&number);
+        is_left.then(|| UnfinishedStep { number: Some(number), at, description, may_fail, ..UnfinishedStep::default() })
     };
-    let is_left = |number: u32, at: Time| at < end && !ended.contains(&number);
-    let on_objects = (0..).zip(&plan.steps).filter(|(number, it)| is_left(*number, it.at));
-    let on_etcd = (plan.steps.len() as u32..).zip(&plan.etcd_steps).filter(|(number, it)| is_left(*number, it.at));
-    on_objects
-        .map(|(_, it)| step(it.at, &it.description, waiting_for(&it.action, observer), it.may_fail))
-        .chain(on_etcd.map(|(_, it)| step(it.at, &it.description, "etcd had not answered".to_owned(), it.may_fail)))
-        .collect()
+    let on_objects = (0..).zip(&plan.steps).filter_map(|(number, step)| {
+        let begun = begun(number, step.at, &step.description, step.may_fail)?;
+        let (reason, objects) = (waiting_for(&step.action, observer).into(), concerned(&step.action, observer));
+        Some(UnfinishedStep { reason, objects, ..begun })
+    });
+    let on_etcd = (plan.steps.len() as u32..).zip(&plan.etcd_steps).filter_map(|(number, step)| {
+        let begun = begun(number, step.at, &step.description, step.may_fail)?;
+        Some(UnfinishedStep { reason: "etcd had not answered".into(), ..begun })
+    });
+    on_objects.chain(on_etcd).collect()
 }
 
 /// The steps that failed, in order of time. Applying several objects can fail more than once.
@@ -51,21 +52,56 @@ pub fn failed(plan: &Plan, facts: &[Entry]) -> Vec<UnfinishedStep> {
         }
     };
     let failed = facts.iter().filter_map(|entry| {
-        let What::StepFailed { step, error } = &entry.fact.what else { return None };
+        let What::StepFailed { step, reason, .. } = &entry.fact.what else { return None };
         let workload = Name::new(APPLY_WORKLOAD);
         let (at, description, may_fail) = match *step {
             WORKLOAD => (plan.start, &workload, false),
             number => about(number)?,
         };
-        let reason = reason_in(error, description);
-        Some(UnfinishedStep { at, description: description.clone(), reason: Name::new(reason), may_fail })
+        let (description, reason) = (description.clone(), reason.clone());
+        Some(UnfinishedStep { number: Some(*step), at, description, reason, may_fail, objects: Vec::new() })
     });
     failed.collect()
 }
 
-/// The error of a failed step, without the description with which it begins.
-pub fn reason_in<'e>(error: &'e str, description: &str) -> &'e str {
-    error.strip_prefix(description).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(error)
+/// The objects that a step acts on, and those that it is waiting for.
+fn concerned(action: &Action, observer: &Observer) -> Vec<Key> {
+    let of_drain = |drain: &Drain| {
+        let (held, others) = pods_left(drain, observer);
+        let mut keys = vec![Key::node(&drain.node)];
+        for (budget, (_, pods)) in held {
+            keys.extend(pods.iter().map(|pod| Key::pod(budget.namespace(), pod)));
+            keys.push(budget);
+        }
+        keys.extend(others.iter().map(|pod| Key::pod(&pod.meta.namespace, &pod.meta.name)));
+        keys
+    };
+    match action {
+        Action::Drain(drain) => of_drain(drain),
+        Action::ReplaceNodes(replacement) => match pairs_left(replacement, observer).first() {
+            Some((pair, true)) => of_drain(&pair.drain),
+            Some((pair, false)) => vec![Key::node(&pair.new_name)],
+            None => Vec::new(),
+        },
+        Action::Delete { key, .. } => {
+            let node = observer.get(key).and_then(|stored| stored.object.as_pod()?.node.as_deref().map(Key::node));
+            let is_inside = |held: &Key| key.kind() == Kind::Namespace && held.namespace() == key.name();
+            let held = ending::held(observer).into_iter().map(|held| held.object).filter(is_inside);
+            held.chain([key.clone()]).chain(node).collect()
+        }
+        Action::AddNodes(addition) => addition.nodes.iter().map(|(_, name)| Key::node(name)).collect(),
+        Action::Apply(objects) => objects.iter().map(|object| object.key()).collect(),
+        Action::Restart { key }
+        | Action::Scale { key, .. }
+        | Action::SetImage { key, .. }
+        | Action::Patch { key, .. } => {
+            vec![key.clone()]
+        }
+        Action::Taint(TaintChange { node, .. }) | Action::Cordon { node } | Action::Uncordon { node } => {
+            vec![Key::node(node)]
+        }
+        Action::Refused(_) => Vec::new(),
+    }
 }
 
 /// What a step that has begun is waiting for.

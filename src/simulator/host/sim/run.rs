@@ -210,7 +210,13 @@ pub(super) fn scenario_info(plan: &Plan, cluster: &Cluster, now: Time) -> Scenar
 fn failed_pushes(log: &ImageLog) -> impl Iterator<Item = UnfinishedStep> {
     log.transfers.iter().filter(|transfer| transfer.node.is_none()).zip(&log.builds).filter_map(|(push, build)| {
         let (reason, description) = (push.error?.words().into(), format!("push {}", push.image).into());
-        Some(UnfinishedStep { at: push.begun, description, reason, may_fail: build.may_fail })
+        Some(UnfinishedStep {
+            at: push.begun,
+            description,
+            reason,
+            may_fail: build.may_fail,
+            ..UnfinishedStep::default()
+        })
     })
 }
 

@@ -25,6 +25,7 @@ impl Run {
         Record {
             scenario,
             facts: facts.to_vec(),
+            has_reasons: true,
             events: events.to_vec(),
             samples: earlier.chain(recorder.samples.last()).cloned().collect(),
             expectations: self.engine.actors.expectations.failed().map(failed).collect(),

@@ -1,7 +1,7 @@
 //! The facts that the change of one object produces.
 
 use clustersim_base::{Cause, Revision, Time};
-use clustersim_objects::{Key, Object, Transition};
+use clustersim_objects::{Change, Key, Object, Transition};
 use clustersim_protocol::wire::Outbox;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 
@@ -76,6 +76,7 @@ fn fact_of(transition: Transition, revision: Revision) -> What {
         Transition::Untainted { taint } => What::Untainted { revision, taint },
         Transition::Endpoints { ready, total } => What::Endpoints { revision, ready, total },
         Transition::JobFinished { succeeded, reason } => What::JobFinished { revision, succeeded, reason },
-        Transition::Other(text) => What::Changed { revision, text: text.into() },
+        Transition::Changed(change) => What::Changed { revision, text: change.to_string().into(), change },
+        Transition::Other(text) => What::Changed { revision, text: text.into(), change: Change::Other },
     }
 }
