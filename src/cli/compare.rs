@@ -63,6 +63,7 @@ impl Compare {
             (a, b) => return a.err().into_iter().chain(b.err()).next_back().unwrap_or(Outcome::BadInput),
         };
         let comparison = Comparison::new(&a, &b);
+        let mut written_to = String::new();
         if !self.no_output {
             let name = format!("compare-{}-{}", short(&a.label), short(&b.label));
             let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(name));
@@ -71,14 +72,9 @@ impl Compare {
             if let Err(outcome) = saved(written) {
                 return outcome;
             }
-            let mut text = comparison.text();
-            if let Some(place) = text.find("\ndigest ") {
-                text.insert_str(place + 1, &format!("written to {}\n", folder.display()));
-            }
-            print_out(&text);
-        } else {
-            print_out(&comparison.text());
+            written_to = format!("written to {}\n", folder.display());
         }
+        print_out(&(comparison.text() + &written_to + &comparison.digests()));
         if comparison.equal() { Outcome::Held } else { Outcome::Failed }
     }
 

@@ -81,8 +81,10 @@ pub fn unused_lines(files: &[(String, String)], verbose: bool) -> Vec<String> {
 }
 
 fn in_words(kinds: &[String]) -> String {
-    let words = IMPORTANT.iter().filter(|(name, ..)| kinds.iter().any(|kind| kind == name)).map(|(.., word)| word);
-    line_of(words, true).replace("mutating webhooks, validating webhooks", "webhooks")
+    let named = IMPORTANT.iter().filter(|(name, ..)| kinds.iter().any(|kind| kind == name));
+    let (webhooks, others): (Vec<_>, Vec<_>) = named.partition(|(name, ..)| name.ends_with("WebhookConfiguration"));
+    let webhooks = if webhooks.len() > 1 { Some("webhooks") } else { webhooks.first().map(|(.., word)| *word) };
+    line_of(others.iter().map(|(.., word)| *word).chain(webhooks), true)
 }
 
 /// A line for each custom kind, those with pods first, and one for all built-in kinds.

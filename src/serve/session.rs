@@ -126,7 +126,7 @@ impl Session {
 
     /// The broken invariant that has stopped the simulation.
     pub fn violation(&self) -> Option<&str> {
-        self.run.engine.recorder.violations.first().map(String::as_str)
+        self.run.engine.recorder.violations.first().map(|breach| breach.message.as_str())
     }
 
     /// An error if the simulation has stopped.

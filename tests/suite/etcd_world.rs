@@ -12,6 +12,7 @@ use clustersim_protocol::wire::actor::{Boot, DiskRecord};
 use clustersim_protocol::wire::etcd::{Applied, Operation, Request, Response};
 use clustersim_protocol::wire::fact::Fact;
 use clustersim_protocol::wire::*;
+use clustersim_simulator::engine::checks::Breach;
 use clustersim_simulator::engine::checks::members::Members;
 
 /// The one-way latency between any two processes.
@@ -45,7 +46,7 @@ pub struct World {
     pub late: Duration,
     /// Invariants, checked after each step of a member.
     checks: Members,
-    violations: Vec<String>,
+    violations: Vec<Breach>,
 }
 
 struct Machine {
@@ -235,7 +236,7 @@ impl World {
     }
 
     /// The violations of invariants so far.
-    pub fn violations(&self) -> &[String] {
+    pub fn violations(&self) -> &[Breach] {
         &self.violations
     }
 

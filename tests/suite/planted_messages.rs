@@ -16,7 +16,7 @@ fn first_violation(name: &str, sets: &[&str], plant: impl FnMut(&mut Message) ->
     run.engine.planted = Planted(Some(Box::new(plant)));
     let end = run.end();
     run.engine.run_until(end);
-    run.engine.recorder.violations.first().cloned().unwrap_or_default()
+    run.engine.recorder.violations.first().map(ToString::to_string).unwrap_or_default()
 }
 
 /// Applies the bug to the `nth` message that matches.

@@ -61,6 +61,10 @@ pub struct Record {
     pub counts: Counts,
     /// Violated invariants, each with the time and event at which the run stopped.
     pub violations: Vec<Name>,
+    /// The check that found each of them ([`Breach::check`](super::checks::Breach::check)).
+    #[doc(hidden)]
+    #[serde(default)]
+    pub failed_checks: Vec<Name>,
     /// The results of a run of the scheduler alone. Such a run has no facts.
     pub study: Option<Results>,
     /// The results of a run of a Docker host. Such a run has no facts of a cluster.

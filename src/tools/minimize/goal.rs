@@ -2,8 +2,8 @@
 //!
 //! A scenario fails by expectations or by a broken invariant; a panic of the simulator counts as
 //! one. All expectations that failed must fail again. The others are removed at once, since they
-//! don't influence the run. An invariant must break with the same message, apart from numbers and
-//! details (the text after a colon).
+//! don't influence the run. The same check must find a broken invariant again. A panic must have
+//! the same first line, apart from numbers.
 //!
 //! An expectation must not fail for a new reason: "ten pods are ready" fails at once with nine
 //! pods. So if an expectation holds in the original scenario without its faults, it must also hold
@@ -13,8 +13,8 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use clustersim_base::SortedMap;
 use clustersim_base::digest::Digester;
+use clustersim_base::{Name, SortedMap};
 use clustersim_manifest::Node;
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;
@@ -45,8 +45,10 @@ enum Fails {
     /// All remaining expectations fail. `guarded` marks those that hold without the faults or steps
     /// in `cause`.
     Expectations { cause: DependsOn, guarded: Vec<bool> },
-    /// An invariant breaks with this message.
-    Invariant(String),
+    /// This check finds a broken invariant.
+    Invariant(Name),
+    /// The simulator panics with this message, as [`outline`] gives it.
+    Panic(String),
 }
 
 /// What a failure depends on.
@@ -68,7 +70,7 @@ impl<'w> Goal<'w> {
     ) -> Option<(Goal<'w>, Node)> {
         let mut goal = Goal {
             source,
-            fails: Fails::Invariant(String::new()),
+            fails: Fails::Panic(String::new()),
             check_full,
             may_be_shorter: true,
             tried: Mutex::default(),
@@ -82,14 +84,14 @@ impl<'w> Goal<'w> {
         let plan = goal.plan(&whole).expect("the scenario was loaded before");
         let (held, broken) = match goal.simulate(plan) {
             Ok(record) => {
-                let broken = record.violations.first().map(|violation| violation.to_string());
+                let broken = record.failed_checks.first().cloned().map(Fails::Invariant);
                 let held = |verdict: &Verdict| !verdict.failed();
                 ((0..count).filter(|&index| held(&record.expectations[index])).collect::<Vec<usize>>(), broken)
             }
-            Err(words) => ((0..count).collect(), Some(words)),
+            Err(message) => ((0..count).collect(), Some(Fails::Panic(outline(&message)))),
         };
-        if let Some(words) = broken {
-            goal.fails = Fails::Invariant(kind_of(&words));
+        if let Some(fails) = broken {
+            goal.fails = fails;
             let all: Vec<usize> = (0..count).collect();
             let tree = tree::without_items(&whole, "expectations", &all).expect("nothing names expectations");
             return Some((goal, tree));
@@ -129,13 +131,11 @@ impl<'w> Goal<'w> {
     }
 
     fn fails_alike(&self, plan: Plan, tree: &Node) -> bool {
-        let simulated = self.simulate(plan);
-        match (&self.fails, simulated) {
-            (Fails::Invariant(words), Err(last)) => kind_of(&last) == *words,
-            (Fails::Invariant(words), Ok(record)) => {
-                record.violations.iter().any(|violation| kind_of(violation) == *words)
-            }
-            (Fails::Expectations { .. }, Err(_)) => false,
+        let outcome = self.simulate(plan);
+        match (&self.fails, outcome) {
+            (Fails::Panic(known), Err(message)) => outline(&message) == *known,
+            (Fails::Invariant(check), Ok(record)) => record.failed_checks.contains(check),
+            (Fails::Panic(_), Ok(_)) | (Fails::Invariant(_) | Fails::Expectations { .. }, Err(_)) => false,
             (Fails::Expectations { cause, guarded }, Ok(record)) => {
                 record.violations.is_empty()
                     && record.expectations.iter().all(Verdict::failed)
@@ -226,19 +226,10 @@ fn digest(bytes: &[u8]) -> u128 {
     digester.digest().0
 }
 
-/// The part of the message that names the invariant: everything before the details. If a colon
-/// comes within the first three words, those name a component, and the complete message counts.
-fn kind_of(violation: &str) -> String {
-    // The place in the run (`Engine::whereabouts`) doesn't count.
-    let violation = violation.split(" (seed ").next().unwrap_or(violation);
-    let before = violation.split(": ").next().filter(|before| before.split_whitespace().count() >= 3);
-    without_numbers(before.unwrap_or(violation))
-}
-
-/// Replaces each run of digits by `#`.
-fn without_numbers(text: &str) -> String {
+/// The first line of a panic's message, with `#` for each run of digits.
+fn outline(message: &str) -> String {
     let mut plain = String::new();
-    for letter in text.chars() {
+    for letter in message.chars().take_while(|letter| *letter != '\n') {
         match letter.is_ascii_digit() {
             false => plain.push(letter),
             true if plain.ends_with('#') => {}
@@ -253,12 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_of_invariants_are_compared_without_their_numbers() {
-        assert_eq!(kind_of("two leaders in term 12: etcd-1 and etcd-3"), "two leaders in term #");
-        assert_eq!(
-            kind_of("etcd-2 applied revision 7 after revision 9 (seed 1, 3.2s)"),
-            "etcd-# applied revision # after revision #"
-        );
-        assert_eq!(kind_of("etcd-1: an entry leaves a gap"), "etcd-#: an entry leaves a gap");
+    fn panics_are_compared_without_their_numbers_and_values() {
+        assert_eq!(outline("etcd-2 has no entry 17\n  left: [a, b]"), "etcd-# has no entry #");
     }
 }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use clustersim_base::digest::Digester;
 use clustersim_base::{Duration, SortedMap};
+use clustersim_manifest::InputError;
 use clustersim_report::ReportError;
 use clustersim_report::files::{make_folder, write_whole};
 use clustersim_simulator::engine::record::Record;
@@ -153,15 +154,15 @@ impl Baseline {
     }
 
     /// Reads the baseline of a scenario. `None` if there is none.
-    pub fn read(folder: &Path, name: &str) -> Result<Option<Baseline>, String> {
+    pub fn read(folder: &Path, name: &str) -> Result<Option<Baseline>, InputError> {
         let path = Baseline::file(folder, name);
-        let wrong = |why: String| format!("{}: {why}", path.display());
+        let wrong = |why: String| InputError::new(&path.to_string_lossy(), None, "", why);
         let bytes = match std::fs::read(&path) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(wrong(format!("cannot be read: {error}"))),
         };
-        let text = clustersim_manifest::text(&path.to_string_lossy(), &bytes).map_err(|error| error.to_string())?;
+        let text = clustersim_manifest::text(&path.to_string_lossy(), &bytes)?;
         let baseline: Baseline =
             serde_json::from_str(&text).map_err(|error| wrong(format!("not a baseline: {error}")))?;
         if baseline.format != 1 {

@@ -183,10 +183,7 @@ fn named(targets: &[String]) -> Result<Vec<String>, Vec<InputError>> {
 fn case(target: &str, baselines: &Path, sets: &[String]) -> Result<Case, Vec<InputError>> {
     let source = clustersim_scenario::find(target).map_err(|error| vec![error])?;
     let mut loaded = clustersim_scenario::load(&source, sets)?;
-    let baseline = Baseline::read(baselines, &loaded.plan.name).map_err(|why| {
-        let (file, message) = why.split_once(": ").unwrap_or((target, &why));
-        vec![InputError::new(file, None, "", message.to_owned())]
-    })?;
+    let baseline = Baseline::read(baselines, &loaded.plan.name).map_err(|error| vec![error])?;
     if let Some(baseline) = baseline.as_ref().filter(|baseline| baseline.seed != loaded.plan.seed) {
         let mut sets = sets.to_vec();
         sets.push(format!("seed={}", baseline.seed));

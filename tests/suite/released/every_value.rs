@@ -195,6 +195,7 @@ pub fn every_value() -> Record {
     Record {
         rentals: Vec::new(),
         has_reasons: false,
+        failed_checks: Vec::new(),
         scenario: ScenarioInfo {
             name: name("every-value"),
             description: name("Für alle"),

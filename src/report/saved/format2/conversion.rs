@@ -20,6 +20,7 @@ impl From<Record> for record::Record {
         record::Record {
             rentals: Vec::new(),
             has_reasons: false,
+            failed_checks: Vec::new(),
             images: Default::default(),
             scenario: old.scenario.into(),
             facts: all(old.facts),

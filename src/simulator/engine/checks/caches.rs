@@ -15,13 +15,14 @@ use clustersim_protocol::client::Informers;
 use clustersim_protocol::wire::Address;
 
 use super::history::History;
+use crate::engine::checks::{Breach, breach};
 
 /// Compares the informer caches of one process with the store.
-pub fn informers(process: Address, informers: &Informers<'_>, history: &History, violations: &mut Vec<String>) {
+pub fn informers(process: Address, informers: &Informers<'_>, history: &History, violations: &mut Vec<Breach>) {
     informers.cache.check();
     for (kind, scope, revision) in &informers.reflected {
         if *revision > history.revision() {
-            violations.push(format!(
+            violations.push(breach!(
                 "{process} has seen revision {revision} of {kind}, but the store is at {}",
                 history.revision()
             ));
@@ -38,29 +39,29 @@ fn compare<'a>(
     believed: impl Iterator<Item = (&'a Key, &'a Stored)>,
     state: &SortedMap<&Key, &Stored>,
     at: Revision,
-    violations: &mut Vec<String>,
+    violations: &mut Vec<Breach>,
 ) {
     let mut seen = 0;
     for (key, believed) in believed {
         let Some(stored) = state.get(key) else {
-            violations.push(format!("{process} still has {key} at revision {at}, when the store had none"));
+            violations.push(breach!("{process} still has {key} at revision {at}, when the store had none"));
             continue;
         };
         seen += 1;
         if believed.revision != stored.revision {
             let (of, wanted) = (believed.revision, stored.revision);
-            violations.push(format!(
+            violations.push(breach!(
                 "{process} has {key} of revision {of} at revision {at}, when the store had that of {wanted}"
             ));
         } else if believed.object != stored.object {
-            violations.push(format!(
+            violations.push(breach!(
                 "{process} has {key} of revision {} with another content than the store",
                 stored.revision
             ));
         }
     }
     if seen < state.len() {
-        violations.push(format!(
+        violations.push(breach!(
             "{process} lacks {} of {} objects that the store had at revision {at}",
             state.len() - seen,
             state.len()
@@ -73,7 +74,7 @@ pub fn admitted<'a>(
     process: Address,
     pods: impl Iterator<Item = &'a Pod>,
     allocatable: &BTreeMap<Name, Quantity>,
-    violations: &mut Vec<String>,
+    violations: &mut Vec<Breach>,
 ) {
     let amount =
         |resource: &str, quantity: &Quantity| if resource == "cpu" { quantity.milli_value() } else { quantity.value() };
@@ -87,7 +88,7 @@ pub fn admitted<'a>(
     for (resource, requested) in requested {
         let most = allocatable.get(&resource).map(|quantity| amount(&resource, quantity));
         if let Some(most) = most.filter(|most| requested > *most) {
-            violations.push(format!("{process} admitted pods that request {requested} of {most} {resource}"));
+            violations.push(breach!("{process} admitted pods that request {requested} of {most} {resource}"));
         }
     }
 }
@@ -107,7 +108,7 @@ mod tests {
 
     /// Returns the violations found in a cache that contains these objects and whose reflector has
     /// seen this revision.
-    fn violations(believed: &[Stored], revision: u64) -> Vec<String> {
+    fn violations(believed: &[Stored], revision: u64) -> Vec<Breach> {
         let mut cache = Cache::default();
         for stored in believed {
             cache.put(stored.clone());

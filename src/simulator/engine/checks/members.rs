@@ -14,6 +14,8 @@ use clustersim_etcd::{EtcdMember, MemberStatus};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::raft::{Body, Configuration, Entry, Message};
 
+use crate::engine::checks::{Breach, breach};
+
 /// The minimum number of entries and of committed terms that are kept. This is far more than a log
 /// holds between two snapshots.
 const REMEMBERED: usize = 100_000;
@@ -100,7 +102,7 @@ impl Members {
 
     /// Checks a message that a member sends to another. Invariant 7: a member votes once per term,
     /// even if it restarts.
-    pub fn message_sent(&mut self, message: &Message, violations: &mut Vec<String>) {
+    pub fn message_sent(&mut self, message: &Message, violations: &mut Vec<Breach>) {
         let (from, term) = (message.from, message.term);
         let whom = match message.body {
             Body::Vote { .. } => Some(from),
@@ -118,15 +120,15 @@ impl Members {
     }
 
     #[cold]
-    fn voted(&mut self, member: Member, term: Term, whom: Member, violations: &mut Vec<String>) {
+    fn voted(&mut self, member: Member, term: Term, whom: Member, violations: &mut Vec<Breach>) {
         let first = *self.votes.entry((member, term)).or_insert(whom);
         if first != whom {
-            violations.push(format!("{member} voted in term {term} for {first}, and then for {whom}"));
+            violations.push(breach!("{member} voted in term {term} for {first}, and then for {whom}"));
         }
     }
 
     /// Checks a member after one of its steps.
-    pub fn step_done(&mut self, me: Member, member: &EtcdMember, violations: &mut Vec<String>) {
+    pub fn step_done(&mut self, me: Member, member: &EtcdMember, violations: &mut Vec<Breach>) {
         let (Some(raft), Some(status)) = (member.raft(), member.status()) else { return };
         // Most steps change nothing that is checked here.
         if let Some(seen) = self.seen(me).filter(|seen| seen.checked)
@@ -142,12 +144,11 @@ impl Members {
     }
 
     #[inline(never)]
-    fn check_changes(&mut self, me: Member, raft: &Raft, status: &MemberStatus, violations: &mut Vec<String>) {
+    fn check_changes(&mut self, me: Member, raft: &Raft, status: &MemberStatus, violations: &mut Vec<Breach>) {
         let mut seen = self.slot(me).take().unwrap_or_default();
         if !seen.checked {
             self.first_step(me, raft, &mut seen, violations);
         }
-        let mut wrong = |what: String| violations.push(format!("{me}: {what}"));
         let (term, role, commit) = (status.term, status.role, status.commit);
         // Invariant 6: these values never decrease.
         if term < seen.term
@@ -155,28 +156,37 @@ impl Members {
             || status.applied < seen.applied
             || status.compacted < seen.compacted
         {
-            wrong(format!(
-                "term {}, commit {}, applied {} or compaction {} went back, to {term}, {commit}, {} and {}",
-                seen.term, seen.commit, seen.applied, seen.compacted, status.applied, status.compacted
+            violations.push(breach!(
+                "{me}: term {}, commit {}, applied {} or compaction {} went back, to {term}, {commit}, {} and {}",
+                seen.term,
+                seen.commit,
+                seen.applied,
+                seen.compacted,
+                status.applied,
+                status.compacted
             ));
         }
         if status.applied > commit || commit > status.last_index || status.compacted > status.revision {
-            wrong(format!("applied {}, commit {commit}, last index {}", status.applied, status.last_index));
+            violations.push(breach!(
+                "{me}: applied {}, commit {commit}, last index {}",
+                status.applied,
+                status.last_index
+            ));
         }
         if matches!(role, Role::Candidate | Role::Leader) {
             self.begun = self.begun.max(term);
         } else if term > self.begun {
-            wrong(format!("entered term {term}, for which no candidate has started an election"));
+            violations.push(breach!("{me}: entered term {term}, for which no candidate has started an election"));
         }
         let led = seen.role == Some(Role::Leader) && seen.term == term && role == Role::Leader;
         // Invariant 2: a leader never replaces its own entries. Invariant 3: equal entries have
         // equal predecessors.
         let from = Members::unchanged_until(raft, &seen);
         if led && from < seen.last() {
-            wrong(format!("leads term {term} and replaced its own entries after {from}"));
+            violations.push(breach!("{me}: leads term {term} and replaced its own entries after {from}"));
         }
         if from < seen.commit.min(seen.last()) && raft.log_offset() < seen.commit {
-            wrong(format!("replaced entries after {from}, though {} was committed", seen.commit));
+            violations.push(breach!("{me}: replaced entries after {from}, though {} was committed", seen.commit));
         }
         self.check_entries(me, raft, from, &mut seen, violations);
         seen.stable = status.stable;
@@ -189,7 +199,7 @@ impl Members {
             let Some(of) = raft.entry_term(index) else { continue };
             match self.committed.get(&index) {
                 Some(known) if *known == of => {}
-                Some(known) => violations.push(format!(
+                Some(known) => violations.push(breach!(
                     "{me} committed index {index} with term {of}, but another member committed it with term {known}"
                 )),
                 None => {
@@ -198,21 +208,21 @@ impl Members {
                     let enough = |configuration: &Configuration| self.has_quorum(configuration, me, &seen, index, of);
                     if !enough(&seen.configuration) && !configuration_before.as_ref().is_some_and(enough) {
                         violations
-                            .push(format!("{me} committed index {index} of term {of}, which is durable on no quorum"));
+                            .push(breach!("{me} committed index {index} of term {of}, which is durable on no quorum"));
                     }
                 }
             }
         }
         if led && commit > seen.commit && raft.entry_term(commit).is_some_and(|of| of != term) {
             violations
-                .push(format!("{me} leads term {term} and committed index {commit} of an older term by counting"));
+                .push(breach!("{me} leads term {term} and committed index {commit} of an older term by counting"));
         }
         // Invariants 1 and 4: the term has no other leader, and the new leader has all committed
         // entries.
         if role == Role::Leader && !led {
             let first = *self.leaders.entry(term).or_insert(me);
             if first != me {
-                violations.push(format!("two leaders in term {term}: {first} and {me}"));
+                violations.push(breach!("two leaders in term {term}: {first} and {me}"));
             }
             if let Some((index, of)) = self.last_committed
                 && of <= term
@@ -220,7 +230,7 @@ impl Members {
                 && raft.entry_term(index) != Some(of)
             {
                 violations
-                    .push(format!("{me} leads term {term} without index {index} of term {of}, which was committed"));
+                    .push(breach!("{me} leads term {term} without index {index} of term {of}, which was committed"));
             }
         }
         (seen.term, seen.role, seen.commit) = (term, Some(role), commit);
@@ -233,12 +243,12 @@ impl Members {
     /// Checks a member after its first step since it started. Invariant 6: the term that it had
     /// sent in messages must have survived.
     #[cold]
-    fn first_step(&mut self, me: Member, raft: &Raft, seen: &mut MemberState, violations: &mut Vec<String>) {
+    fn first_step(&mut self, me: Member, raft: &Raft, seen: &mut MemberState, violations: &mut Vec<Breach>) {
         let is_new = raft.last_index() == Index::ZERO && raft.term() == Term::default();
         if is_new {
             self.votes.retain(|(member, _), _| *member != me);
         } else if raft.term() < seen.sent_term {
-            violations.push(format!(
+            violations.push(breach!(
                 "{me} restarted in term {}, but had sent messages in term {}",
                 raft.term(),
                 seen.sent_term
@@ -260,7 +270,7 @@ impl Members {
             let Some(entry) = raft.entry(index) else { continue };
             if self.entries.get(&(index, entry.term)).is_some_and(|(_, known)| known != entry) {
                 violations
-                    .push(format!("{me} restarted with a different entry {index} of term {} than before", entry.term));
+                    .push(breach!("{me} restarted with a different entry {index} of term {} than before", entry.term));
             }
         }
     }
@@ -282,7 +292,7 @@ impl Members {
         raft: &Raft,
         from: Index,
         seen: &mut MemberState,
-        violations: &mut Vec<String>,
+        violations: &mut Vec<Breach>,
     ) {
         if raft.log_offset() >= seen.last() {
             (seen.offset, seen.terms) = (raft.log_offset(), VecDeque::new());
@@ -301,7 +311,7 @@ impl Members {
                 Some((known_before, known)) => {
                     let same_before = before.is_none() || known_before.is_none() || before == *known_before;
                     if !same_before || known != entry {
-                        violations.push(format!(
+                        violations.push(breach!(
                             "{me} has a different entry {index} of term {} than another member, \
                              or different entries before it",
                             entry.term
@@ -317,7 +327,7 @@ impl Members {
                 && entry.change.is_some()
                 && let Some(earlier) = (raft.commit().0 + 1..index.0).rfind(is_change)
             {
-                violations.push(format!(
+                violations.push(breach!(
                     "{me} began a membership change at {index} before the one at {earlier} was committed"
                 ));
             }
@@ -332,7 +342,7 @@ impl Members {
         raft: &Raft,
         applied: Index,
         seen: &mut MemberState,
-        violations: &mut Vec<String>,
+        violations: &mut Vec<Breach>,
     ) -> Option<Configuration> {
         if applied == seen.applied {
             return None;
@@ -346,7 +356,7 @@ impl Members {
             let known = self.configurations.entry(index).or_insert_with(|| new.clone());
             if known != new {
                 violations
-                    .push(format!("{me} has a different membership after the change at {index} than another member"));
+                    .push(breach!("{me} has a different membership after the change at {index} than another member"));
             }
         } else if jumped
             && let Some((index, known)) = self.configurations.range(..=applied).next_back()
@@ -356,7 +366,7 @@ impl Members {
             // has. A configuration never returns to an older one, because each lists the removed
             // members.
             if self.configurations.values().any(|older| older == new) {
-                violations.push(format!(
+                violations.push(breach!(
                     "{me} has applied {applied}, but does not have the membership of the change at {index}"
                 ));
             } else {
@@ -375,7 +385,7 @@ impl Members {
                 (true, true) => new == old,
             };
             if !allowed {
-                violations.push(format!("{me} went from voters {:?} to {:?} in one step", old.voters, new.voters));
+                violations.push(breach!("{me} went from voters {:?} to {:?} in one step", old.voters, new.voters));
             }
         }
         (seen.configuration != *new).then(|| std::mem::replace(&mut seen.configuration, new.clone()))

@@ -32,6 +32,7 @@
 //! once. The host checks that no container of a lost machine makes progress. The module `planted`
 //! tests the full checks with planted bugs.
 
+mod breach;
 pub mod caches;
 pub mod clients;
 pub mod controllers;
@@ -43,6 +44,8 @@ pub mod planted;
 pub mod scaling;
 pub mod streams;
 
+pub use breach::Breach;
+pub(crate) use breach::breach;
 use std::ops::RangeInclusive;
 
 use clustersim_base::{Index, Order, Revision, Term, Time};
@@ -84,13 +87,13 @@ const REMEMBERED: usize = 200_000;
 impl Checks {
     /// Checks a revision that a member applied. Returns true if no other member has applied it
     /// before.
-    pub fn applied(&mut self, from: Address, applied: &Applied, violations: &mut Vec<String>) -> bool {
+    pub fn applied(&mut self, from: Address, applied: &Applied, violations: &mut Vec<Breach>) -> bool {
         let revision = applied.revision.0;
         if self.base == 0 {
             self.base = revision;
         }
         if applied.capped && applied.events.iter().any(|event| !event.deleted) {
-            violations.push(format!("{from} wrote under a NOSPACE alarm: revision {revision}"));
+            violations.push(breach!("{from} wrote under a NOSPACE alarm: revision {revision}"));
         }
         let Address::Etcd(Member(number)) = from else { panic!("{from} is not an etcd member") };
         if self.last.len() <= usize::from(number) {
@@ -98,7 +101,7 @@ impl Checks {
         }
         let last = std::mem::replace(&mut self.last[usize::from(number)], applied.revision);
         if last.0 >= revision {
-            violations.push(format!("{from} applied revision {revision} after revision {last}"));
+            violations.push(breach!("{from} applied revision {revision} after revision {last}"));
         }
         let next = self.base + self.firsts.len() as u64;
         if revision < self.base {
@@ -106,16 +109,19 @@ impl Checks {
         }
         if let Some(first) = self.firsts.get((revision - self.base) as usize) {
             if (first.index, first.term, first.hash) != (applied.index, applied.term, applied.hash) {
-                violations.push(format!(
+                violations.push(breach!(
                     "revision {revision} is index {} of term {} at {from}, but index {} of term {} at another member, \
                      or has different contents",
-                    applied.index, applied.term, first.index, first.term
+                    applied.index,
+                    applied.term,
+                    first.index,
+                    first.term
                 ));
             }
             return false;
         }
         if revision != next {
-            violations.push(format!("{from} applied revision {revision}, but no member applied {next} yet"));
+            violations.push(breach!("{from} applied revision {revision}, but no member applied {next} yet"));
         }
         self.newest = self.newest.max((applied.index, applied.term));
         self.firsts.push_back(FirstApplied { index: applied.index, term: applied.term, hash: applied.hash });
@@ -128,11 +134,11 @@ impl Checks {
 
     /// All members have counted these revisions without applying entries. They had applied all
     /// earlier ones.
-    pub fn counted(&mut self, revisions: RangeInclusive<Revision>, violations: &mut Vec<String>) {
+    pub fn counted(&mut self, revisions: RangeInclusive<Revision>, violations: &mut Vec<Breach>) {
         let (first, last) = revisions.into_inner();
         let next = self.base + self.firsts.len() as u64;
         if first.0 != next {
-            violations.push(format!("revision {first} was counted, but the next one is {next}"));
+            violations.push(breach!("revision {first} was counted, but the next one is {next}"));
         }
         self.firsts.clear();
         self.base = last.next().0;
@@ -166,7 +172,7 @@ impl Checks {
     }
 
     /// Compares the whole stores of members at the same revision. Full check, once per second.
-    pub fn stores(members: &[(Member, &EtcdMember)], violations: &mut Vec<String>) {
+    pub fn stores(members: &[(Member, &EtcdMember)], violations: &mut Vec<Breach>) {
         let mut stores: Vec<_> = members.iter().filter_map(|(me, member)| Some((*me, member.store()?))).collect();
         stores.order_by_key(|(_, store)| store.revision());
         for pair in stores.windows(2) {
@@ -177,7 +183,7 @@ impl Checks {
             if let (Ok(first), Ok(second)) = (one.range(&all), other.range(&all))
                 && first != second
             {
-                violations.push(format!("the stores of {me} and {you} differ at revision {at}"));
+                violations.push(breach!("the stores of {me} and {you} differ at revision {at}"));
             }
         }
     }
@@ -185,7 +191,7 @@ impl Checks {
     /// Checks invariants 3, 4 and 6 on the members' current state. At the lower of two commit
     /// indexes, both logs must have an entry of the same term. A leader must have the newest
     /// committed entry.
-    pub fn members(&self, members: &[(Member, &EtcdMember)], violations: &mut Vec<String>) {
+    pub fn members(&self, members: &[(Member, &EtcdMember)], violations: &mut Vec<Breach>) {
         let statuses: Vec<_> =
             members.iter().filter_map(|(me, member)| member.status().map(|status| (*me, *member, status))).collect();
         for pair in statuses.windows(2) {
@@ -194,22 +200,25 @@ impl Checks {
             if let (Some(a), Some(b)) = (one.entry_term(common), other.entry_term(common))
                 && a != b
             {
-                violations.push(format!("{} and {} both committed index {common}, as terms {a} and {b}", me, you));
+                violations.push(breach!("{} and {} both committed index {common}, as terms {a} and {b}", me, you));
             }
         }
         for (me, member, status) in &statuses {
             let (newest, term) = self.newest;
             let lacks = || status.last_index < newest || member.entry_term(newest).is_some_and(|own| own != term);
             if status.role == Role::Leader && status.term >= term && lacks() {
-                violations.push(format!(
+                violations.push(breach!(
                     "{me} leads term {} without index {newest} of term {term}, which was committed",
                     status.term
                 ));
             }
             if status.applied > status.commit || status.commit > status.last_index {
-                violations.push(format!(
+                violations.push(breach!(
                     "{}: applied {} <= commit {} <= last index {} does not hold",
-                    me, status.applied, status.commit, status.last_index
+                    me,
+                    status.applied,
+                    status.commit,
+                    status.last_index
                 ));
             }
         }

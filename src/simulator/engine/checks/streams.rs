@@ -18,6 +18,7 @@ use clustersim_protocol::wire::{Address, Conn, Message};
 use smallvec::SmallVec;
 
 use super::history::History;
+use crate::engine::checks::{Breach, breach};
 
 /// The open watch streams of a run.
 #[derive(Default)]
@@ -64,7 +65,7 @@ impl Streams {
         message: &Message,
         step: u64,
         history: Option<&History>,
-        violations: &mut Vec<String>,
+        violations: &mut Vec<Breach>,
     ) {
         let mut check = MessageCheck { from, conn, history, violations };
         match message {
@@ -158,12 +159,12 @@ struct MessageCheck<'a> {
     from: Address,
     conn: Conn,
     history: Option<&'a History>,
-    violations: &'a mut Vec<String>,
+    violations: &'a mut Vec<Breach>,
 }
 
 impl MessageCheck<'_> {
     fn report(&mut self, stream: &Stream, what: String) {
-        self.violations.push(format!("watch {} on {:?}: {} {what}", stream.id, self.conn, self.from));
+        self.violations.push(breach!("watch {} on {:?}: {} {what}", stream.id, self.conn, self.from));
     }
 
     /// Checks an event that an API server sends.
@@ -327,7 +328,7 @@ mod tests {
             self.streams.written(from, CONN, &message, self.step, self.history.as_ref(), &mut violations);
             violations
                 .into_iter()
-                .map(|what| what.split_once("-1 ").map_or(what.clone(), |(_, what)| what.to_owned()))
+                .map(|what| what.split_once("-1 ").map_or(what.to_string(), |(_, what)| what.to_owned()))
                 .collect()
         }
 

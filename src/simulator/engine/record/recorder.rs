@@ -12,9 +12,9 @@ use clustersim_protocol::wire::history::HistoryEvent;
 use clustersim_protocol::wire::raft::Configuration;
 
 use super::clients::Clients;
-use super::digest;
 use super::event_objects::EventObjects;
-use super::{Checkpoint, Entry, FaultInfo, Record, Sample};
+use super::{Checkpoint, Entry, FaultInfo, Record, Sample, digest};
+use crate::engine::checks::{Breach, breach};
 use crate::engine::plan::FaultPlan;
 use crate::engine::run::host::Host;
 
@@ -111,7 +111,7 @@ pub struct Recorder {
     /// The membership of etcd according to its leader at the last check.
     pub etcd_members: Configuration,
     /// Broken invariants. The run stops at the first.
-    pub violations: Vec<String>,
+    pub violations: Vec<Breach>,
     outcome: Digester,
     keeps_unresolved: bool,
     buffer: Vec<u8>,
@@ -201,7 +201,7 @@ impl Recorder {
                 self.etcd_elections += 1;
                 let first = *self.etcd_leaders.entry(*term).or_insert(*address);
                 if first != *address {
-                    self.violations.push(format!("two leaders in term {term}: {first} and {address}"));
+                    self.violations.push(breach!("two leaders in term {term}: {first} and {address}"));
                 }
             }
             (What::Traffic { sent, ok, .. }, Subject::Actor(Address::Traffic(client))) => {

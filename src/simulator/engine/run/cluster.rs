@@ -29,9 +29,9 @@ use clustersim_kubelet::Kubelet;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::etcd::{Applied, StoreKey};
-use clustersim_protocol::wire::history as history_wire;
 use clustersim_protocol::wire::{
     Actor, Address, Conn, DiskRecord, Input, MachineId, Member, Message, NodeId, Outbox, Provision, Replica, Server,
+    history as history_wire,
 };
 use clustersim_scheduler::Scheduler;
 
@@ -40,7 +40,7 @@ use super::event::Event;
 use super::expectations::Expectations;
 use super::observer::Observer;
 use crate::engine::checks::history::History;
-use crate::engine::checks::{self, Checks};
+use crate::engine::checks::{self, Checks, breach};
 use crate::engine::cloud::SimCloud;
 use crate::engine::cloud::ledger::Ledger;
 use crate::engine::plan::metrics::metric_sources;
@@ -661,7 +661,9 @@ impl Actors for Cluster {
         if let Address::Manager(replica) = address
             && let Some(manager) = slot(&mut self.managers, replica.0)
         {
-            recorder.violations.append(&mut manager.take_violations());
+            recorder
+                .violations
+                .extend(manager.take_violations().iter().map(|of_controller| breach!("{of_controller}")));
         }
     }
 

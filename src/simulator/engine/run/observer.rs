@@ -19,6 +19,7 @@ use clustersim_protocol::wire::etcd::{Applied, WatchEvent};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 
 use self::facts::{Commit, describe, record};
+use crate::engine::checks::{Breach, breach};
 use crate::engine::record::FinalObject;
 use crate::engine::record::job_runs::{JobRuns, Runs};
 use crate::engine::record::recorder::Recorder;
@@ -118,7 +119,7 @@ pub struct Observer {
     runs: JobRuns,
     /// The restarts of containers since the start, by workload or pod without a controller.
     restarts: Map<Key, u64>,
-    violations: Vec<String>,
+    violations: Vec<Breach>,
     /// (pods, cpu in milli-CPU, memory in bytes) requested on each node, by node name.
     requested: Map<Name, (u32, i64, i64)>,
     /// Whether `requested` has changed since the last call of [`Observer::take_requests_changed`].
@@ -479,13 +480,16 @@ impl Observer {
     /// Checks the invariant that a pod is bound only once.
     fn check_bound_once(&mut self, key: &Key, old: &Pod, new: &Pod, revision: Revision) {
         if old.node.is_some() && old.node != new.node && old.meta.uid == new.meta.uid {
-            self.violations
-                .push(format!("{key} was bound to {:?} and at revision {revision} to {:?}", old.node, new.node));
+            self.violations.push(breach!(
+                "{key} was bound to {:?} and at revision {revision} to {:?}",
+                old.node,
+                new.node
+            ));
         }
     }
 
     /// Returns and clears the violations found so far.
-    pub fn take_violations(&mut self) -> Vec<String> {
+    pub fn take_violations(&mut self) -> Vec<Breach> {
         std::mem::take(&mut self.violations)
     }
 

@@ -180,6 +180,7 @@ impl Run {
                 counted_renewals: engine.counting.counted(),
             },
             trace_digest: engine.trace_digest(),
+            failed_checks: violations.iter().map(|breach| breach.check.into()).collect(),
             violations: violations.into_iter().map(|what| format!("{what} ({whereabouts})").into()).collect(),
             ..Record::default()
         };

@@ -30,7 +30,7 @@ impl Run {
             samples: earlier.chain(recorder.samples.last()).cloned().collect(),
             expectations: self.engine.actors.expectations.failed().map(failed).collect(),
             digest: recorder.outcome_digest(),
-            violations: recorder.violations.iter().map(|violation| violation.as_str().into()).collect(),
+            violations: recorder.violations.iter().map(|violation| violation.message.as_str().into()).collect(),
             unfinished: steps::unfinished(&self.plan, now, observer, facts),
             failed_steps: steps::failed(&self.plan, facts),
             assumptions,

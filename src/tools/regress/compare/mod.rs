@@ -101,8 +101,12 @@ impl<'r> Comparison<'r> {
             None if self.equal() => text.push_str("  no difference: the outcomes are the same, fact by fact\n"),
             None => text.push_str("  the facts are the same\n"),
         }
-        text.push_str(&format!("digest {} of A\ndigest {} of B\n", self.a.record.digest, self.b.record.digest));
         text
+    }
+
+    /// The lines that end the output.
+    pub fn digests(&self) -> String {
+        format!("digest {} of A\ndigest {} of B\n", self.a.record.digest, self.b.record.digest)
     }
 
     /// Draws one figure of both runs, for a slide.

@@ -11,6 +11,8 @@ use clustersim_base::{Duration, Map, Revision, SortedSet, Time};
 use clustersim_protocol::wire::etcd::{LeaseId, StoreSnapshot};
 use clustersim_protocol::wire::history::Key;
 
+use crate::engine::checks::{Breach, breach};
+
 const MILLION: u64 = 1_000_000;
 
 /// The leases that clients reported, and their keys.
@@ -38,14 +40,14 @@ impl Leases {
         self.clocks_ppm = ppm;
     }
 
-    pub fn alive(&mut self, now: Time, id: LeaseId, ttl: Duration, asked: Duration, violations: &mut Vec<String>) {
+    pub fn alive(&mut self, now: Time, id: LeaseId, ttl: Duration, asked: Duration, violations: &mut Vec<Breach>) {
         // The client's clock measured `asked`, and the leader's clock measures the TTL. Both may be
         // wrong.
         let sent = now - asked.scale(MILLION + self.clocks_ppm, MILLION);
         let lease = self.leases.entry(id).or_default();
         lease.until = lease.until.max(sent + ttl.scale(MILLION, MILLION + self.clocks_ppm));
         if let Some((at, revision)) = lease.ended.filter(|(at, _)| *at < sent) {
-            violations.push(format!(
+            violations.push(breach!(
                 "lease {} was kept alive at {sent}, but had ended at {at} with revision {revision}",
                 id.0
             ));
@@ -56,16 +58,17 @@ impl Leases {
         self.leases.entry(id).or_default().revoking = true;
     }
 
-    pub fn put(&mut self, key: Key, id: LeaseId, revision: Revision, violations: &mut Vec<String>) {
+    pub fn put(&mut self, key: Key, id: LeaseId, revision: Revision, violations: &mut Vec<Breach>) {
         self.detach(key);
         if id == LeaseId::default() {
             return;
         }
         let lease = self.leases.entry(id).or_default();
         if let Some((_, ended)) = lease.ended {
-            violations.push(format!(
+            violations.push(breach!(
                 "revision {revision} gives key {} lease {}, which ended with revision {ended}",
-                key.0, id.0
+                key.0,
+                id.0
             ));
         }
         lease.keys.insert(key);
@@ -79,7 +82,7 @@ impl Leases {
         key: Key,
         maybe_requested: bool,
         revision: Revision,
-        violations: &mut Vec<String>,
+        violations: &mut Vec<Breach>,
     ) {
         let Some(id) = self.detach(key) else { return };
         let lease = self.leases.entry(id).or_default();
@@ -90,21 +93,25 @@ impl Leases {
         self.ending.push(id);
         if now < lease.until && !lease.revoking {
             let until = lease.until;
-            violations.push(format!(
+            violations.push(breach!(
                 "revision {revision} deletes key {} without a client's request; \
                  its lease {} must not end before {until}",
-                key.0, id.0
+                key.0,
+                id.0
             ));
         }
     }
 
     /// Call this after all changes of a revision. Every lease that ended must have lost all its
     /// keys.
-    pub fn revision_complete(&mut self, revision: Revision, violations: &mut Vec<String>) {
+    pub fn revision_complete(&mut self, revision: Revision, violations: &mut Vec<Breach>) {
         for id in self.ending.drain(..) {
             if let Some(key) = self.leases.get(&id).and_then(|lease| lease.keys.first()) {
-                violations
-                    .push(format!("lease {} ended with revision {revision}, but its key {} still exists", id.0, key.0));
+                violations.push(breach!(
+                    "lease {} ended with revision {revision}, but its key {} still exists",
+                    id.0,
+                    key.0
+                ));
             }
         }
     }

@@ -9,6 +9,8 @@ use clustersim_base::{Map, Revision, SortedMap};
 use clustersim_protocol::wire::etcd::{Applied, KeyValue, StoreSnapshot};
 use clustersim_protocol::wire::history::{Key, Written};
 
+use crate::engine::checks::{Breach, breach};
+
 /// The state of a key from a revision on. `value` is `None` if that revision deleted the key.
 #[derive(Clone, Debug)]
 pub struct Version {
@@ -52,7 +54,7 @@ impl Log {
         self.newest
     }
 
-    pub fn applied(&mut self, applied: &Applied, violations: &mut Vec<String>) {
+    pub fn applied(&mut self, applied: &Applied, violations: &mut Vec<Breach>) {
         self.newest = self.newest.max(applied.revision);
         let first = self.changed.len();
         for event in &applied.events {
@@ -61,7 +63,7 @@ impl Log {
             let versions = self.keys.entry(key).or_default();
             let live = versions.last().filter(|last| last.value.is_some());
             let mut wrong =
-                |what: String| violations.push(format!("revision {} of key {}: {what}", applied.revision, key.0));
+                |what: String| violations.push(breach!("revision {} of key {}: {what}", applied.revision, key.0));
             let expected = if event.deleted {
                 (Revision::ZERO, 0)
             } else {

@@ -31,6 +31,7 @@ use log::Log;
 use watches::Watches;
 
 use super::linearizability::{self, Initial};
+use crate::engine::checks::{Breach, breach};
 
 /// The state of the checks of etcd clients in a run.
 #[derive(Default)]
@@ -50,7 +51,7 @@ pub struct Clients {
     /// contents at that time. `earlier_violations` holds the violations of previous eras.
     era_from: usize,
     initial: Initial,
-    earlier_violations: Vec<String>,
+    earlier_violations: Vec<Breach>,
 }
 
 struct Pending {
@@ -90,7 +91,7 @@ impl Clients {
     }
 
     /// Checks a revision when the first member applies it.
-    pub fn applied(&mut self, now: Time, applied: &Applied, violations: &mut Vec<String>) {
+    pub fn applied(&mut self, now: Time, applied: &Applied, violations: &mut Vec<Breach>) {
         let before = violations.len();
         self.log.applied(applied, violations);
         if violations.len() > before {
@@ -105,25 +106,26 @@ impl Clients {
             }
             self.leases.put(key, event.kv.lease, applied.revision, violations);
             let Some(value) = Written::of(&event.kv.value) else {
-                violations.push(format!("revision {} holds a damaged value of key {}", applied.revision, key.0));
+                violations.push(breach!("revision {} holds a damaged value of key {}", applied.revision, key.0));
                 continue;
             };
             match self.writes.get_mut(&value) {
                 // Clients don't report the writes to their leased keys.
                 None if key.is_leased() || self.unreported_writes => {}
-                None => violations.push(format!("no client wrote value {} of revision {}", value.0, applied.revision)),
+                None => violations.push(breach!("no client wrote value {} of revision {}", value.0, applied.revision)),
                 Some(Write { operation, applied: Some(first), .. }) if *first != applied.revision => {
                     let (name, second) = (name(*operation), applied.revision);
-                    violations.push(format!(
+                    violations.push(breach!(
                         "{name} took effect twice: value {} is in revisions {first} and {second}",
                         value.0
                     ));
                 }
                 Some(Write { operation, failed: true, .. }) => {
                     let name = name(*operation);
-                    violations.push(format!(
+                    violations.push(breach!(
                         "{name} certainly failed, but value {} is in revision {}",
-                        value.0, applied.revision
+                        value.0,
+                        applied.revision
                     ));
                 }
                 Some(write) => write.applied = Some(applied.revision),
@@ -133,7 +135,7 @@ impl Clients {
     }
 
     /// Checks the newest event of the record's history.
-    pub fn recorded(&mut self, history: &[(Time, HistoryEvent)], violations: &mut Vec<String>) {
+    pub fn recorded(&mut self, history: &[(Time, HistoryEvent)], violations: &mut Vec<Breach>) {
         let Some((now, event)) = history.last() else { return };
         match event {
             HistoryEvent::Called(id, operation) => {
@@ -176,7 +178,7 @@ impl Clients {
         operation: &Operation,
         floor: Revision,
         outcome: &Outcome,
-        violations: &mut Vec<String>,
+        violations: &mut Vec<Breach>,
     ) {
         let steps = || operation.steps();
         if !matches!(outcome, Outcome::Unknown) {
@@ -196,7 +198,7 @@ impl Clients {
                     let Some(write) = self.writes.get_mut(value) else { continue };
                     write.failed = true;
                     if let Some(revision) = write.applied {
-                        violations.push(format!(
+                        violations.push(breach!(
                             "{} certainly failed, but value {} is in revision {revision}",
                             name(id),
                             value.0
@@ -212,7 +214,7 @@ impl Clients {
                     }
                     Ok(_) => {}
                     Err(wrong) => violations
-                        .push(format!("{} was answered by {member} at revision {revision}: {wrong}", name(id))),
+                        .push(breach!("{} was answered by {member} at revision {revision}: {wrong}", name(id))),
                 }
             }
         }
@@ -302,13 +304,13 @@ impl Clients {
     }
 
     /// Checks at the end of a run whether the responses to all clients are linearizable.
-    pub fn linearizability(&self, history: &[(Time, HistoryEvent)], violations: &mut Vec<String>) {
+    pub fn linearizability(&self, history: &[(Time, HistoryEvent)], violations: &mut Vec<Breach>) {
         violations.extend(self.earlier_violations.iter().cloned());
         violations.extend(self.check_era(history));
     }
 
     /// Checks the current era.
-    fn check_era(&self, history: &[(Time, HistoryEvent)]) -> Option<String> {
+    fn check_era(&self, history: &[(Time, HistoryEvent)]) -> Option<Breach> {
         let own = &history[self.era_from..];
         if self.era_from == 0 {
             return self.check_linearizability(own);
@@ -316,7 +318,7 @@ impl Clients {
         self.check_linearizability(&with_unknown(&unreturned(&history[..self.era_from]), own))
     }
 
-    fn check_linearizability(&self, history: &[(Time, HistoryEvent)]) -> Option<String> {
+    fn check_linearizability(&self, history: &[(Time, HistoryEvent)]) -> Option<Breach> {
         let deletions = self.unanswered_deletions(history);
         let revision_of = |id: OperationId, operation: &Operation| {
             let written = operation.steps().find_map(|step| match step {
@@ -329,7 +331,7 @@ impl Clients {
         if linearizability::linearization(history, &self.initial, revision_of, deleted).is_some() {
             return None;
         }
-        linearizability::check(history, &self.initial, linearizability::BUDGET).violation()
+        linearizability::check(history, &self.initial, linearizability::BUDGET).violation().map(|why| breach!("{why}"))
     }
 
     /// A deletion has no value that would identify its operation. Assigns the deletions that no

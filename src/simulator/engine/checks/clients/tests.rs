@@ -7,6 +7,7 @@ use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::etcd::{KeyRange, LeaseId, Op, Txn, WatchEvent};
 
 use super::*;
+use crate::engine::checks::Breach;
 
 /// A store, the history of its clients, and the checks of both.
 #[derive(Default)]
@@ -14,7 +15,7 @@ struct Fixture {
     store: Store,
     clients: Clients,
     history: Vec<(Time, HistoryEvent)>,
-    violations: Vec<String>,
+    violations: Vec<Breach>,
     now: Time,
     calls: u32,
     events: Vec<WatchEvent>,
@@ -103,7 +104,7 @@ impl Fixture {
     /// The violation that was found, or an empty string. There must be at most one.
     fn violation(&self) -> &str {
         assert!(self.violations.len() <= 1, "{:?}", self.violations);
-        self.violations.first().map_or("", String::as_str)
+        self.violations.first().map_or("", |breach| &breach.message)
     }
 }
 

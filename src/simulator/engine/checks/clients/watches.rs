@@ -10,6 +10,7 @@ use clustersim_protocol::wire::etcd::WatchEvent;
 use clustersim_protocol::wire::history::{Key, Written};
 
 use super::log::Log;
+use crate::engine::checks::{Breach, breach};
 
 /// The number of a client and the number of its watch.
 type Name = (u32, u32);
@@ -35,19 +36,19 @@ impl Watches {
         self.watches.insert(name, Watch { next: from, place: log.place(from) });
     }
 
-    pub fn saw(&mut self, name: Name, events: &[WatchEvent], log: &Log, violations: &mut Vec<String>) {
+    pub fn saw(&mut self, name: Name, events: &[WatchEvent], log: &Log, violations: &mut Vec<Breach>) {
         let Some(watch) = self.watches.get_mut(&name) else { return };
         for events in events.chunk_by(|one, other| one.kv.mod_revision == other.kv.mod_revision) {
             if let Err(wrong) = watch.revision(events, log) {
-                violations.push(format!("watch {} of client {}: {wrong}", name.1, name.0));
+                violations.push(breach!("watch {} of client {}: {wrong}", name.1, name.0));
                 return;
             }
         }
     }
 
-    pub fn complete(&mut self, name: Name, revision: Revision, log: &Log, violations: &mut Vec<String>) {
+    pub fn complete(&mut self, name: Name, revision: Revision, log: &Log, violations: &mut Vec<Breach>) {
         let Some(watch) = self.watches.get_mut(&name) else { return };
-        let mut wrong = |what: String| violations.push(format!("watch {} of client {}: {what}", name.1, name.0));
+        let mut wrong = |what: String| violations.push(breach!("watch {} of client {}: {what}", name.1, name.0));
         if revision > log.newest() {
             wrong(format!("complete up to revision {revision}, but the newest applied revision is {}", log.newest()));
         }
@@ -59,14 +60,15 @@ impl Watches {
         }
     }
 
-    pub fn compacted(&mut self, name: Name, compact_revision: Revision, log: &Log, violations: &mut Vec<String>) {
+    pub fn compacted(&mut self, name: Name, compact_revision: Revision, log: &Log, violations: &mut Vec<Breach>) {
         let Some(watch) = self.watches.remove(&name) else { return };
         if watch.next > compact_revision || compact_revision > log.newest() {
             let (next, newest) = (watch.next, log.newest());
-            violations.push(format!(
+            violations.push(breach!(
                 "watch {} of client {}: cancelled because of a compaction at {compact_revision}, \
                  but its next revision was {next} of {newest}",
-                name.1, name.0
+                name.1,
+                name.0
             ));
         }
     }

@@ -29,6 +29,8 @@ use clustersim_protocol::wire::{Address, Conn};
 use pods::KnownPods;
 use rollouts::Rollouts;
 
+use crate::engine::checks::{Breach, breach};
+
 /// Every cache shows a change after this time. An API server gives up a silent member of etcd after
 /// 40 s, and a client a silent API server after 45 s.
 const VISIBLE: Duration = Duration::from_secs(90);
@@ -87,7 +89,7 @@ impl Sent<'_> {
 
 impl Controllers {
     /// An object changes in the store.
-    pub fn changed(&mut self, now: Time, old: Option<&Object>, new: Option<&Object>, violations: &mut Vec<String>) {
+    pub fn changed(&mut self, now: Time, old: Option<&Object>, new: Option<&Object>, violations: &mut Vec<Breach>) {
         if self.is_restored {
             return;
         }
@@ -150,7 +152,7 @@ impl Controllers {
     }
 
     /// A Job's status must count each of its pods at most once.
-    fn miscounted(&self, job: &Job) -> Option<String> {
+    fn miscounted(&self, job: &Job) -> Option<Breach> {
         let pods = self.jobs.get(&job.meta.uid)?;
         let status = &job.status;
         let uncounted = status.uncounted_terminated_pods.as_ref();
@@ -160,10 +162,10 @@ impl Controllers {
         let name = name(&job.meta);
         if succeeded > pods.succeeded {
             let really = pods.succeeded;
-            return Some(format!("Job {name} counts {succeeded} succeeded pods, but only {really} have succeeded"));
+            return Some(breach!("Job {name} counts {succeeded} succeeded pods, but only {really} have succeeded"));
         }
         (succeeded + failed > pods.created).then(|| {
-            format!("Job {name} counts {} finished pods, but has only had {}", succeeded + failed, pods.created)
+            breach!("Job {name} counts {} finished pods, but has only had {}", succeeded + failed, pods.created)
         })
     }
 
@@ -179,7 +181,7 @@ impl Controllers {
     }
 
     /// A manager sends a request.
-    pub fn requested(&mut self, sent: &Sent, violations: &mut Vec<String>) {
+    pub fn requested(&mut self, sent: &Sent, violations: &mut Vec<Breach>) {
         let kind = match &sent.request.verb {
             Verb::Get { .. }
             | Verb::List { .. }
@@ -193,7 +195,7 @@ impl Controllers {
         };
         // Candidates write the Lease for which they compete.
         if sent.has_stood_down && kind != Kind::Lease {
-            violations.push(format!("{} writes a {} after it has lost the lead", sent.from, kind.name()));
+            violations.push(breach!("{} writes a {} after it has lost the lead", sent.from, kind.name()));
         }
         if self.is_restored {
             return;
@@ -243,12 +245,12 @@ impl Controllers {
     }
 
     /// An EndpointSlice must not contain a pod that is long gone.
-    fn outdated_endpoint(&self, sent: &Sent, slice: &EndpointSlice) -> Option<String> {
+    fn outdated_endpoint(&self, sent: &Sent, slice: &EndpointSlice) -> Option<Breach> {
         let targets = slice.endpoints.iter().filter_map(|endpoint| endpoint.target_ref.as_ref());
         let mut gone = targets.filter_map(|target| Some((target, sent.now.since(*self.removed.get(&target.uid)?))));
         let (pod, since) = gone.find(|(_, since)| *since > VISIBLE)?;
         let (from, slice) = (sent.from, name(&slice.meta));
-        Some(format!(
+        Some(breach!(
             "{from} writes EndpointSlice {slice} with the endpoint of Pod {}/{}, which was removed {} s ago",
             pod.namespace,
             pod.name,
@@ -258,18 +260,18 @@ impl Controllers {
 }
 
 /// An eviction needs a disruption that the budget allows.
-fn overdrawn(old: &PodDisruptionBudget, new: &PodDisruptionBudget) -> Option<String> {
+fn overdrawn(old: &PodDisruptionBudget, new: &PodDisruptionBudget) -> Option<Breach> {
     let before = &old.status.disrupted_pods;
     let mut evicted = new.status.disrupted_pods.keys().filter(|pod| !before.contains_key(*pod));
     let allowed = old.status.disruptions_allowed;
     let last = evicted.nth(allowed as usize)?;
     let name = name(&new.meta);
-    Some(format!("Pod {last} was evicted although PodDisruptionBudget {name} allowed {allowed} disruptions"))
+    Some(breach!("Pod {last} was evicted although PodDisruptionBudget {name} allowed {allowed} disruptions"))
 }
 
 /// Only the kubelet knows when the containers of a pod have stopped. Until then, its object must
 /// stay, because another pod may get its name and its volumes.
-fn forced(sent: &Sent, key: &Key, options: &DeleteOptions) -> Option<String> {
+fn forced(sent: &Sent, key: &Key, options: &DeleteOptions) -> Option<Breach> {
     if options.grace_period_seconds != Some(0) {
         return None;
     }
@@ -279,13 +281,13 @@ fn forced(sent: &Sent, key: &Key, options: &DeleteOptions) -> Option<String> {
     // The pods of a missing node may be removed.
     let exists_since = sent.truth.get(&Key::node(node))?.object.meta().creation_timestamp?;
     (exists_since + VISIBLE < sent.now).then(|| {
-        format!("{} removes {key} with a grace period of 0 while its containers may still run on {node}", sent.from)
+        breach!("{} removes {key} with a grace period of 0 while its containers may still run on {node}", sent.from)
     })
 }
 
 /// The garbage collector must not delete an object while one of its owners exists. Only this
 /// controller deletes with a revision as a precondition.
-fn still_owned(sent: &Sent, key: &Key, options: &DeleteOptions) -> Option<String> {
+fn still_owned(sent: &Sent, key: &Key, options: &DeleteOptions) -> Option<Breach> {
     let stored = sent.truth.get(key).filter(|stored| options.revision == Some(stored.revision))?;
     let meta = stored.object.meta();
     let is_leaving = |owner: &Meta| {
@@ -293,7 +295,7 @@ fn still_owned(sent: &Sent, key: &Key, options: &DeleteOptions) -> Option<String
     };
     let mut owners = meta.owner_references.iter().filter_map(|owner| sent.owner(owner, &meta.namespace));
     let owner = owners.find(|owner| !is_leaving(owner.object.meta()))?;
-    Some(format!("{} deletes {key} as a dependent, although its owner {} exists", sent.from, owner.key))
+    Some(breach!("{} deletes {key} as a dependent, although its owner {} exists", sent.from, owner.key))
 }
 
 /// `default/web`

@@ -12,6 +12,7 @@ use clustersim_protocol::wire::api::{ApiResponse, Body};
 use clustersim_protocol::wire::{Address, Conn};
 
 use super::{Sent, VISIBLE, name};
+use crate::engine::checks::{Breach, breach};
 
 /// The pods that each manager must know.
 #[derive(Default)]
@@ -74,7 +75,7 @@ impl KnownPods {
     }
 
     /// A manager creates a pod.
-    pub fn created(&mut self, sent: &Sent, pod: &Pod) -> Option<String> {
+    pub fn created(&mut self, sent: &Sent, pod: &Pod) -> Option<Breach> {
         let reference = pod.meta.controller()?;
         let owner = sent.owner(reference, &pod.meta.namespace)?;
         let limit = match owner.object.as_daemon_set() {
@@ -103,7 +104,7 @@ impl KnownPods {
         (count as u64 >= limit).then(|| {
             let place = if node.is_empty() { String::new() } else { format!(" on {node}") };
             let owner = format!("{} {}", owner.key.kind().name(), name(owner.object.meta()));
-            format!("{} creates a pod for {owner}{place}, which has {count} of {limit}", sent.from)
+            breach!("{} creates a pod for {owner}{place}, which has {count} of {limit}", sent.from)
         })
     }
 

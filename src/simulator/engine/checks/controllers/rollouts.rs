@@ -13,6 +13,7 @@ use clustersim_objects::{Deployment, IntOrPercent, Key, Kind, Object, ObjectsByK
 use clustersim_protocol::wire::api::{Part, Verb};
 
 use super::{Sent, VISIBLE, name};
+use crate::engine::checks::{Breach, breach};
 
 /// The annotation with the size of the Deployment for which a ReplicaSet was scaled.
 const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
@@ -98,7 +99,7 @@ impl Rollouts {
     }
 
     /// Checks a request that creates or scales a ReplicaSet.
-    pub fn scaled(&mut self, sent: &Sent) -> Option<String> {
+    pub fn scaled(&mut self, sent: &Sent) -> Option<Breach> {
         let (object, old) = match &sent.request.verb {
             // The API server refuses to create an object that exists.
             Verb::Create { object } if sent.truth.get(&object.key()).is_some() => return None,
@@ -122,11 +123,11 @@ impl Rollouts {
         }
     }
 
-    fn too_many(&self, sent: &Sent, deployment: &Deployment, set: &ReplicaSet, to: u64) -> Option<String> {
+    fn too_many(&self, sent: &Sent, deployment: &Deployment, set: &ReplicaSet, to: u64) -> Option<Breach> {
         let others: u64 = self.others(sent, deployment, set, |sizes| sizes.map(|size| size.wanted).min());
         let most = self.recent_limits(sent.now, deployment).map(|limits| limits.most).max()?;
         (to + others > most).then(|| {
-            format!(
+            breach!(
                 "{} scales ReplicaSet {} to {to}, although Deployment {} may have at most {most} replicas and its \
                  other ReplicaSets have {others}",
                 sent.from,
@@ -136,7 +137,7 @@ impl Rollouts {
         })
     }
 
-    fn too_few(&self, sent: &Sent, deployment: &Deployment, old: &ReplicaSet, to: u64) -> Option<String> {
+    fn too_few(&self, sent: &Sent, deployment: &Deployment, old: &ReplicaSet, to: u64) -> Option<Breach> {
         let limits = limits(deployment);
         let is_steady = self.recent_limits(sent.now, deployment).all(|recent| recent == limits);
         let desired = old.meta.annotation(DESIRED).and_then(|desired| desired.parse().ok());
@@ -149,7 +150,7 @@ impl Rollouts {
         let available = old.status.available_replicas;
         let (before, after) = (others + available.min(size(old).wanted), others + available.min(to));
         (after < limits.least && before >= limits.least).then(|| {
-            format!(
+            breach!(
                 "{} scales ReplicaSet {} down to {to}, which leaves {after} pods of Deployment {} available, but it \
                  needs {}",
                 sent.from,

@@ -9,6 +9,7 @@ use clustersim_protocol::wire::submission::{Change, FieldValidation, Submission}
 use serde_json::json;
 
 use super::*;
+use crate::engine::checks::Breach;
 
 const MANAGER: Address = Address::Manager(Replica(1));
 const CONN: Conn = Conn(7);
@@ -26,7 +27,7 @@ struct World {
 
 impl World {
     /// Stores a version of an object. Its UID is its name.
-    fn put(&mut self, object: impl Into<Object>) -> Vec<String> {
+    fn put(&mut self, object: impl Into<Object>) -> Vec<Breach> {
         let mut object: Object = object.into();
         object.meta_mut().uid = object.meta().name.clone();
         self.revision += 1;
@@ -42,7 +43,7 @@ impl World {
         self.checks.changed(self.now, Some(&old.object), None, &mut Vec::new());
     }
 
-    fn send(&mut self, verb: Verb) -> Vec<String> {
+    fn send(&mut self, verb: Verb) -> Vec<Breach> {
         self.requests += 1;
         let request = ApiRequest { id: self.requests, verb };
         let sent = Sent {
@@ -60,7 +61,7 @@ impl World {
     }
 
     /// Creates a pod and, if `answered`, tells the manager of it.
-    fn create(&mut self, pod: &Pod, answered: bool) -> Vec<String> {
+    fn create(&mut self, pod: &Pod, answered: bool) -> Vec<Breach> {
         let violations = self.send(Verb::Create { object: Arc::new(pod.clone().into()) });
         self.put(pod.clone());
         let created = self.truth.sorted()[&Key::pod("default", &pod.meta.name)].clone();
@@ -72,7 +73,7 @@ impl World {
     }
 
     /// Updates a stored object as a client would that has read its newest version.
-    fn update(&mut self, object: impl Into<Object>) -> Vec<String> {
+    fn update(&mut self, object: impl Into<Object>) -> Vec<Breach> {
         let mut object: Object = object.into();
         object.meta_mut().uid = object.meta().name.clone();
         let revision = Some(self.truth.sorted()[&object.key()].revision);

@@ -4,8 +4,9 @@
 use clustersim_protocol::wire::scaling::{Need, Owner, Scaling};
 
 use super::State;
+use crate::engine::checks::{Breach, breach};
 
-pub fn check(node: &str, fact: &Scaling, state: &State) -> Option<String> {
+pub fn check(node: &str, fact: &Scaling, state: &State) -> Option<Breach> {
     let Scaling::Ordered {
         owner: Some(owner @ Owner::Group(name)), need: Need::Pods { .. } | Need::MinimumSize, ..
     } = fact
@@ -29,5 +30,5 @@ pub fn check(node: &str, fact: &Scaling, state: &State) -> Option<String> {
         ("memory-total", bytes, i128::from(*config.totals.gibibytes.end()) << 30),
     ];
     let (limit, amount, most) = limits.into_iter().find(|(_, amount, most)| amount > most)?;
-    Some(format!("the order of {node} exceeds {limit}: {amount} of {most}"))
+    Some(breach!("the order of {node} exceeds {limit}: {amount} of {most}"))
 }

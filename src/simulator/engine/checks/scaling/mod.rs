@@ -15,6 +15,7 @@ use clustersim_protocol::client::Cache;
 use clustersim_protocol::wire::api::Verb;
 use clustersim_protocol::wire::scaling::{Need, Owner, Removal, Scaling};
 
+use crate::engine::checks::{Breach, breach};
 use crate::engine::cloud::ledger::Ledger;
 use crate::engine::plan::CloudPlan;
 use crate::engine::run::observer::Observer;
@@ -47,7 +48,7 @@ pub struct ScalingChecks {
 }
 
 impl ScalingChecks {
-    pub fn fact(&mut self, node: &str, fact: &Scaling, state: &State) -> Option<String> {
+    pub fn fact(&mut self, node: &str, fact: &Scaling, state: &State) -> Option<Breach> {
         let mut found = groups::check(node, fact, state).or_else(|| self.pools.check(node, fact, state));
         if let Scaling::Removing { why, .. } = fact {
             self.removals.insert(node.into(), *why);
@@ -64,14 +65,14 @@ impl ScalingChecks {
         found
     }
 
-    pub fn request(&self, verb: &Verb, state: &State) -> Option<String> {
+    pub fn request(&self, verb: &Verb, state: &State) -> Option<Breach> {
         let Verb::Delete { key, .. } = verb else { return None };
         let pod = state.observer.get(key)?.object.as_pod()?;
         ended_without_eviction(pod, *self.removals.get(pod.node.as_ref()?)?, state)
     }
 
     /// Called once per second.
-    pub fn orders(&mut self, is_working: bool, state: &State) -> Option<String> {
+    pub fn orders(&mut self, is_working: bool, state: &State) -> Option<Breach> {
         if !is_working {
             self.hindered_at = state.now;
         }
@@ -94,12 +95,12 @@ impl ScalingChecks {
                     .filter(|it| it.owner == rental.owner && it.exists_at(state.now - SLACK) && it.returned.is_none())
                     .count()
                     > least;
-            is_lost.then(|| format!("{} has neither joined nor been returned within {}", rental.node, timeout.to_go()))
+            is_lost.then(|| breach!("{} has neither joined nor been returned within {}", rental.node, timeout.to_go()))
         })
     }
 }
 
-fn ended_without_eviction(pod: &Pod, why: Removal, state: &State) -> Option<String> {
+fn ended_without_eviction(pod: &Pod, why: Removal, state: &State) -> Option<Breach> {
     let node = pod.node.as_ref().filter(|_| why.is_voluntary() && is_movable(pod) && pod.is_ready())?;
     if let Some(Owner::Pool(pool)) = &state.ledger.rental(node)?.owner {
         // This field overrides all budgets. A drifted node may have it from an earlier template.
@@ -111,5 +112,5 @@ fn ended_without_eviction(pod: &Pod, why: Removal, state: &State) -> Option<Stri
     let mut budgets = state.cache.list_in(Kind::PodDisruptionBudget, &pod.meta.namespace);
     let (budget, _) =
         budgets.find(|(_, it)| it.object.as_pod_disruption_budget().is_some_and(|it| it.selects(&pod.meta.labels)))?;
-    Some(format!("the voluntary removal of {node} ends the pod {} without asking {budget}", pod.meta.name))
+    Some(breach!("the voluntary removal of {node} ends the pod {} without asking {budget}", pod.meta.name))
 }

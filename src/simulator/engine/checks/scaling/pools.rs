@@ -8,6 +8,7 @@ use clustersim_objects::{Kind, Quantity};
 use clustersim_protocol::wire::scaling::{Need, Owner, Removal, Scaling, Stay};
 
 use super::State;
+use crate::engine::checks::{Breach, breach};
 
 #[derive(Default)]
 pub struct PoolChecks {
@@ -16,7 +17,7 @@ pub struct PoolChecks {
 }
 
 impl PoolChecks {
-    pub fn check(&mut self, node: &str, fact: &Scaling, state: &State) -> Option<String> {
+    pub fn check(&mut self, node: &str, fact: &Scaling, state: &State) -> Option<Breach> {
         match fact {
             Scaling::Ordered { owner, need, .. } => return self.limits(node, owner.as_ref()?, need, state),
             Scaling::Removing { why, .. } => return self.begin(node, (*why, true), state),
@@ -40,7 +41,7 @@ impl PoolChecks {
         None
     }
 
-    fn limits(&self, node: &str, owner: &Owner, need: &Need, state: &State) -> Option<String> {
+    fn limits(&self, node: &str, owner: &Owner, need: &Need, state: &State) -> Option<Breach> {
         let pool = pool_of(owner, state).filter(|_| *need != Need::Step)?;
         let counts = |name: &Name| {
             (name == node || state.ledger.rental(name).is_some())
@@ -53,11 +54,11 @@ impl PoolChecks {
             let amounts = own.filter_map(|(_, it)| each.or_else(|| it.node.status.capacity.get(resource).copied()));
             let sum = amounts.fold(Quantity::ZERO, Quantity::saturating_add);
             (sum.milli_value() > limit.milli_value())
-                .then(|| format!("with {node}, {owner} has {sum} and exceeds limits.{resource}: {limit}"))
+                .then(|| breach!("with {node}, {owner} has {sum} and exceeds limits.{resource}: {limit}"))
         })
     }
 
-    fn begin(&mut self, node: &str, (why, drains): (Removal, bool), state: &State) -> Option<String> {
+    fn begin(&mut self, node: &str, (why, drains): (Removal, bool), state: &State) -> Option<Breach> {
         let is_new = self.going.insert(node.into(), (why, drains)).is_none();
         let owner = state.ledger.rental(node)?.owner.as_ref().filter(|_| is_new && why.is_voluntary())?;
         let (pool, mut nodes, mut going) = (pool_of(owner, state)?, 0, 0);
@@ -68,7 +69,7 @@ impl PoolChecks {
         }
         let allowed = budget::allowed(&pool.budgets, budget::unix(state.now), nodes, why).unwrap_or(Some(0))?;
         (going > allowed)
-            .then(|| format!("with {node}, {owner} disrupts {going} nodes, but its budgets allow {allowed}"))
+            .then(|| breach!("with {node}, {owner} disrupts {going} nodes, but its budgets allow {allowed}"))
     }
 }
 

@@ -7,6 +7,7 @@ use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_protocol::wire::{Address, NodeId};
 
 use super::{Cluster, samples};
+use crate::engine::checks::Breach;
 use crate::engine::checks::scaling::{ScalingChecks, State};
 use crate::engine::record::recorder::Recorder;
 
@@ -51,7 +52,7 @@ impl Cluster {
         &mut self,
         now: Time,
         recorder: &mut Recorder,
-        check: &dyn Fn(&mut ScalingChecks, &State) -> Option<String>,
+        check: &dyn Fn(&mut ScalingChecks, &State) -> Option<Breach>,
     ) {
         let (Some(plan), Some(autoscaler)) = (&self.plan.cloud, &self.autoscaler) else { return };
         let (instances, cache) = (self.cloud.instances(), autoscaler.cache());
