@@ -46,6 +46,7 @@ mod planted;
 mod planted_messages;
 mod questions;
 mod raft;
+mod reasons;
 mod recorded;
 mod registry;
 mod regress;

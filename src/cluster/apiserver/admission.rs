@@ -232,6 +232,17 @@ pub(super) fn forbidden(key: &Key, why: impl std::fmt::Display) -> ApiError {
     )
 }
 
+/// The reason in a message that ends with a refusal by admission. A pod "is invalid" instead of
+/// forbidden if the default limit of a LimitRange is below its request.
+pub fn why_forbidden(message: &str) -> Option<&str> {
+    message.split_once(" is forbidden: ").or_else(|| message.split_once(" is invalid: ")).map(|(_, why)| why)
+}
+
+/// The PriorityClass whose absence is this reason for a refusal.
+pub fn missing_priority_class(why: &str) -> Option<&str> {
+    why.strip_prefix("no PriorityClass with name ")?.strip_suffix(" was found")
+}
+
 #[cfg(test)]
 mod tests {
     use clustersim_objects::{Container, Meta, Namespace};

@@ -64,8 +64,7 @@ pub(super) fn permission<'a>(
         budgets.filter(|budget| budget.meta.namespace == pod.meta.namespace && budget.selects(&pod.meta.labels));
     let Some(budget) = matching.next() else { return Ok(Permission::Free) };
     if matching.next().is_some() {
-        let why = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
-        return Err(ApiError::new(Reason::InternalError, why));
+        return Err(ApiError::new(Reason::InternalError, PodDisruptionBudget::SEVERAL));
     }
     if !pod.is_ready() {
         let status = &budget.status;

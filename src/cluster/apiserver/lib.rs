@@ -62,11 +62,13 @@ mod write;
 
 use std::sync::Arc;
 
+pub use admission::{missing_priority_class, why_forbidden};
 pub use catalog::{Catalog, Resource};
 use clustersim_base::Duration;
 use clustersim_base::planted::Planted;
 use clustersim_objects::ServedKinds;
 pub use creator::Creator;
+pub use limit_ranger::is_beyond_limit_range;
 pub use pod_security::Standard;
 pub use premises::{Amendment, Lookup, Premises, service_account_of};
 pub use refusal::{CallFailure, Refusal};

@@ -164,6 +164,11 @@ fn check_claim(resources: &Resources, range: &LimitRange) -> Vec<String> {
     problems
 }
 
+/// Whether this plugin has written this reason for the refusal of a pod.
+pub fn is_beyond_limit_range(why: &str) -> bool {
+    [CONTAINER, POD].iter().any(|kind| why.contains(&format!(" per {kind}")))
+}
+
 #[cfg(test)]
 mod tests {
     use clustersim_objects::Resource;

@@ -223,3 +223,8 @@ fn probe_name(kind: ProbeKind) -> &'static str {
         ProbeKind::Startup => "Startup",
     }
 }
+
+/// The kind of probe in the message of an event `Unhealthy`: `Readiness probe failed: ...`.
+pub fn failed_probe(message: &str) -> Option<&str> {
+    message.split_once(" probe failed").map(|(probe, _)| probe)
+}

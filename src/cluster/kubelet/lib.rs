@@ -74,6 +74,7 @@ use clustersim_protocol::wire::api::{Body, Scope, Verb};
 use clustersim_protocol::wire::container::{ContainerEvent, ImageGc};
 use clustersim_protocol::wire::{Actor, Address, ClientMessage, Input, NodeId, Outbox};
 pub use counted::Beat;
+pub use events::failed_probe;
 pub use gates::GateDelays;
 pub use heartbeat::Rhythm;
 use heartbeat::{Heartbeat, LeaseCall};
@@ -83,6 +84,7 @@ use pod_lifecycle::STATUS_PASS;
 use pod_manager::PodManager;
 use runtime_health::RuntimeHealth;
 pub use static_pods::static_pod;
+pub use volumes::is_volume_timeout;
 
 /// A timer that fires later than this was overdue because the process had been stopped. Our choice:
 /// a real host wakes its processes some milliseconds late.

@@ -200,12 +200,19 @@ impl PodWorker {
         let names = claims.filter_map(|claim| pod.claims().find(|used| pod.claim_key(&used.name) == *claim));
         let names: Vec<&str> = names.map(|used| used.volume.as_str()).collect();
         let message = format!(
-            "Unable to attach or mount volumes: unmounted volumes=[{}], unattached volumes=[], failed to process \
+            "{TIMEOUT}: unmounted volumes=[{}], unattached volumes=[], failed to process \
              volumes=[]: context deadline exceeded",
             names.join(" ")
         );
         env.event(ObjectEvent::warning(&self.stored, "FailedMount", message));
     }
+}
+
+const TIMEOUT: &str = "Unable to attach or mount volumes";
+
+/// Whether the message of an event only says that the kubelet has waited for volumes in vain.
+pub fn is_volume_timeout(message: &str) -> bool {
+    message.starts_with(TIMEOUT)
 }
 
 #[cfg(test)]

@@ -173,3 +173,10 @@ fn describe(budget: &Value, world: &World, page: &mut Page) {
     }
     page.events(budget, world);
 }
+
+impl PodDisruptionBudget {
+    /// The API server's refusal to evict a pod that several budgets select. Only this message tells
+    /// it from an internal error that may pass.
+    pub const SEVERAL: &str =
+        "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
+}

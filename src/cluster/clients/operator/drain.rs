@@ -2,7 +2,7 @@
 //! (kubernetes/kubernetes `staging/src/k8s.io/kubectl/pkg/drain/filters.go`).
 
 use clustersim_base::{Duration, Name};
-use clustersim_objects::{Key, Pod, Uid};
+use clustersim_objects::{Key, Pod, PodDisruptionBudget, Uid};
 use clustersim_protocol::client::Reply;
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{DeleteOptions, Reason, Verb};
@@ -50,7 +50,7 @@ impl Eviction<'_> {
         match result {
             Ok(_) | Err(ApiError { reason: Reason::NotFound, .. }) => Eviction::Done,
             Err(error) if error.reason == Reason::TooManyRequests => Eviction::Protected(error),
-            Err(error) if super::is_passing(error) && !error.message.contains("more than one PodDisruptionBudget") => {
+            Err(error) if super::is_passing(error) && !error.message.contains(PodDisruptionBudget::SEVERAL) => {
                 Eviction::Lost
             }
             Err(error) => Eviction::Failed(error),

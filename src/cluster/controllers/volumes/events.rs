@@ -66,3 +66,8 @@ pub(super) fn attached_elsewhere(pod: &Stored, volume: &str, users: &[String]) -
     };
     ObjectEvent::warning(pod, "FailedAttachVolume", format!("Multi-Attach error for volume \"{volume}\" {why}"))
 }
+
+/// The StorageClass whose absence the message of an event about a claim reports.
+pub fn missing_class(message: &str) -> Option<&str> {
+    message.strip_prefix("storageclass.storage.k8s.io \"")?.strip_suffix("\" not found")
+}

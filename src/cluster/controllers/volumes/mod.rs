@@ -21,6 +21,7 @@ use std::hash::Hash;
 
 use clustersim_base::{Duration, Map, Time};
 pub use ephemeral::claims as ephemeral_claims;
+pub use events::missing_class;
 pub use start::{Backlog, attachments};
 
 use super::adapter::{Adapter, ErasedController};

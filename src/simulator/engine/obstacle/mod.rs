@@ -3,7 +3,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `finder` | the obstacle of a pod, from the objects of a run in progress |
-//! | `messages` | reads the texts of Kubernetes that are the only carrier of a cause |
+//! | `messages` | the obstacles that only Event objects report |
 //! | `words` | the sentences |
 //!
 //! `sim explain` has only a record. It finds obstacles in the facts ([`Obstacle::of_fact`]).

@@ -221,6 +221,17 @@ pub fn charge(object: &Object, quotas: &[ResourceQuota], now: Time) -> Result<Ve
     Ok(charged)
 }
 
+impl super::ResourceQuota {
+    /// Reads the refusal that this file writes: the name of the quota, and the amounts that were
+    /// requested, used and limited.
+    pub fn read_refusal(why: &str) -> Option<[&str; 4]> {
+        let (name, rest) = why.strip_prefix("exceeded quota: ")?.split_once(", requested: ")?;
+        let (requested, rest) = rest.split_once(", used: ")?;
+        let (used, limited) = rest.split_once(", limited: ")?;
+        Some([name, requested, used, limited])
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use clustersim_test_support::upstream_cases::{check, expect};
