@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clustersim_base::text::printable;
 use clustersim_report::files::write_whole;
-use clustersim_tools::minimize::{self, Progress, Refused};
+use clustersim_tools::minimize::{self, Refused, SearchProgress};
 use indicatif::ProgressBar;
 
 use super::{Outcome, print_errors, print_out};
@@ -72,7 +72,7 @@ impl Minimize {
         let jobs = self.jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, usize::from), usize::from);
         let check_full = self.check == "full";
         let bar = (!self.quiet && std::io::stderr().is_terminal()).then(ProgressBar::new_spinner);
-        let found = minimize::minimize(&source, &sets, check_full, jobs, &|Progress { part, runs }| {
+        let found = minimize::minimize(&source, &sets, check_full, jobs, &|SearchProgress { part, runs }| {
             if let Some(bar) = &bar {
                 bar.set_message(format!("{part}  ({runs} runs)"));
                 bar.tick();

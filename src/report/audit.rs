@@ -59,7 +59,7 @@ pub fn write(audit: &Audit, record: &Record, out: &mut dyn Write) -> io::Result<
         while let Some(line) = of_events.next_if(|line| line.answered < exchange.answered) {
             put(line.event(&nodes))?;
         }
-        put(Line::of(exchange).event(&nodes))?;
+        put(Line::new(exchange).event(&nodes))?;
     }
     of_events.try_for_each(|line| put(line.event(&nodes)))
 }
@@ -71,7 +71,7 @@ impl Line {
         Line { client, verb, key, subresource: None, request, code, response: object, received: at, answered: at }
     }
 
-    fn of(exchange: &Exchange) -> Line {
+    fn new(exchange: &Exchange) -> Line {
         let Exchange { client, received, answered, .. } = *exchange;
         let mut key = exchange.key.clone();
         let (verb, subresource, request) = request(&key, &exchange.request);

@@ -34,7 +34,7 @@ pub struct Failures {
 pub type ByOrigin = SortedMap<(Origin, usize), Failures>;
 
 /// All requests that failed.
-pub fn of(model: &Model) -> ByOrigin {
+pub fn by_origin(model: &Model) -> ByOrigin {
     summed(blamed(model).into_iter().map(|(failed, service, origin, _)| (origin, service, failed)))
 }
 
@@ -77,9 +77,9 @@ fn trouble(record: &Record, entry: &Entry) -> String {
     // What came before a pod's binding, or before the start of its container, did not end it.
     let is_start = |what: &What| matches!(what, What::ContainerStarted { .. } | What::PodBound { .. });
     let mut recent = chain.iter().take_while(|it| !is_start(&it.fact.what));
-    let found = recent.find_map(|it| match &it.fact.what {
+    let found = recent.find_map(|entry| match &entry.fact.what {
         What::Decided { decision: Decision::Evicted(why), .. } => Some(format!("a kubelet evicted a pod ({why})")),
-        _ => Obstacle::of_fact(&record.facts, it).map(|obstacle| match obstacle {
+        _ => Obstacle::of_fact(&record.facts, entry).map(|obstacle| match obstacle {
             Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. } => {
                 format!("{obstacle}, and restarts after a back-off")
             }
@@ -210,7 +210,7 @@ mod tests {
             ((Origin::Step(3), 0), failures(3, [22, 25, 22], 2)),
             ((Origin::Unknown, 0), failures(6, [40, 40, 40], 6)),
         ];
-        assert_eq!(of(&Model::new(&record)), ByOrigin::from(wanted));
+        assert_eq!(by_origin(&Model::new(&record)), ByOrigin::from(wanted));
         let report = Report::new(&record);
         let all = report.losses().iter().map(|row| row.failed_requests()).sum::<u64>();
         assert_eq!(all, 5 + 25 + 3 + 6, "the rows of both tables have each failed request once");

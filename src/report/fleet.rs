@@ -52,7 +52,7 @@ impl Point {
 
 impl<'r> Fleet<'r> {
     /// `None` if the run had no cloud.
-    pub fn of(record: &'r Record) -> Option<Fleet<'r>> {
+    pub fn new(record: &'r Record) -> Option<Fleet<'r>> {
         let rentals = record.rentals.as_slice();
         if rentals.is_empty() && !record.scenario.nodes.is_empty() {
             return None;

@@ -59,7 +59,7 @@ impl<'r> Job<'r> {
 }
 
 /// All Jobs, in order of creation.
-pub fn of<'r>(model: &Model<'r>) -> Vec<Job<'r>> {
+pub fn all<'r>(model: &Model<'r>) -> Vec<Job<'r>> {
     let mut jobs: Vec<Job<'r>> = Vec::new();
     // All Jobs that had a name, in order of creation.
     let mut named: SortedMap<&'r Key, Vec<usize>> = SortedMap::new();

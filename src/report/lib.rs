@@ -207,7 +207,7 @@ impl<'r> Report<'r> {
     pub fn new(record: &'r Record) -> Report<'r> {
         let model = Model::new(record);
         let recovery::Recoveries { faults: recovery, others: other_losses } = recovery::recoveries(&model);
-        let jobs = jobs::of(&model);
+        let jobs = jobs::all(&model);
         Report {
             window: Window { start: model.start, end: model.end },
             model,
@@ -215,7 +215,7 @@ impl<'r> Report<'r> {
             other_losses,
             jobs,
             clients: Clients::new(record),
-            fleet: fleet::Fleet::of(record),
+            fleet: fleet::Fleet::new(record),
         }
     }
 }

@@ -265,9 +265,9 @@ impl<'r> Model<'r> {
         let scenario = &record.scenario;
         let rentals: Map<&str, _> = record.rentals.iter().map(|rental| (&*rental.node, rental)).collect();
         let lifetime = |node: &str| match rentals.get(node) {
-            Some(it) => {
-                let end = it.returned.map_or(Time::NEVER, |(at, _)| at);
-                it.ordered.as_ref().map_or(Time::ZERO, |_| it.joined.unwrap_or(end))..end
+            Some(rental) => {
+                let end = rental.returned.map_or(Time::NEVER, |(at, _)| at);
+                rental.ordered.as_ref().map_or(Time::ZERO, |_| rental.joined.unwrap_or(end))..end
             }
             None if rentals.is_empty() => Time::ZERO..Time::NEVER,
             None => Time::NEVER..Time::NEVER,

@@ -45,7 +45,7 @@ struct Second {
 }
 
 impl<'a> Attempts<'a> {
-    pub(crate) fn of(record: &'a Record) -> Attempts<'a> {
+    pub(crate) fn new(record: &'a Record) -> Attempts<'a> {
         let mut attempts = Attempts(Map::default());
         for entry in &record.facts {
             let Subject::Actor(Address::Traffic(client)) = entry.fact.subject else { continue };

@@ -63,7 +63,7 @@ pub struct Recoveries {
 
 /// Computes all rows.
 pub fn recoveries(model: &Model) -> Recoveries {
-    let mut failed = failures::of(model);
+    let mut failed = failures::by_origin(model);
     let mut faults = of_faults(model);
     let mut others = of_steps(model);
     for row in faults.iter_mut().chain(&mut others) {

@@ -29,7 +29,7 @@ pub fn add(report: &Report, results: &HostResults, page: &mut Page) -> Vec<Harm>
         let id = ItemId(page.items.len());
         ids.insert(lane.name, id);
         hosts.entry(containers::host(lane.name)).or_default().push(id);
-        page.lanes.push(Lane::of(id, &item));
+        page.lanes.push(Lane::of_item(id, &item));
         page.items.push(item);
     }
     let host = |(name, members)| Group { title: format!("Docker host {name}"), item: None, members };
@@ -37,7 +37,7 @@ pub fn add(report: &Report, results: &HostResults, page: &mut Page) -> Vec<Harm>
     for (number, (at, text)) in (1..).zip(&results.acts) {
         let mut item = Item::new(format!("step/{number}"), "Step", text.clone());
         item.states = vec![(millis(*at), Look::Step), (Millis(millis(*at).0 + 1), Look::Absent)];
-        acts.children.push(Lane::of(ItemId(page.items.len()), &item));
+        acts.children.push(Lane::of_item(ItemId(page.items.len()), &item));
         page.items.push(item);
     }
     page.lanes.splice(..0, Some(acts).filter(|acts| !acts.children.is_empty()));

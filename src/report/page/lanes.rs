@@ -15,12 +15,12 @@ const MOST_LANES: usize = 200;
 const FEW: usize = 5;
 const MOST_POINTS: usize = 4_000;
 
-pub fn of(report: &Report, items: &Items) -> Vec<Lane> {
+pub fn of_run(report: &Report, items: &Items) -> Vec<Lane> {
     let model = items.model;
     let mut changes: Vec<ItemId> = items.faults.iter().chain(items.steps.values()).copied().collect();
     changes.order_by_key(|id| items[*id].states.first().map(|(at, _)| *at));
     let mut lanes =
-        flat(group("Faults and steps", changes.len(), &mut changes.iter().map(|id| Lane::of(*id, &items[*id]))));
+        flat(group("Faults and steps", changes.len(), &mut changes.iter().map(|id| Lane::of_item(*id, &items[*id]))));
     let mut services: Vec<_> = model.traffic.iter().map(|it| (it.sum(Bucket::failed), it)).collect();
     services.order_by(|a, b| b.0.cmp(&a.0));
     let mut of_services = services.iter().filter_map(|(_, traffic)| {
@@ -57,8 +57,9 @@ fn flat(group: Lane) -> Vec<Lane> {
 /// A few troubled items stand by themselves, and the others are folded.
 fn troubled_first(items: &Items, label: &str, all: Vec<ItemId>) -> Vec<Lane> {
     let (troubled, others): (Vec<ItemId>, Vec<ItemId>) = all.into_iter().partition(|id| items[*id].is_troubled());
-    let of =
-        |label: &str, ids: &[ItemId]| group(label, ids.len(), &mut ids.iter().map(|id| Lane::of(*id, &items[*id])));
+    let of = |label: &str, ids: &[ItemId]| {
+        group(label, ids.len(), &mut ids.iter().map(|id| Lane::of_item(*id, &items[*id])))
+    };
     let mut lanes = flat(of(&format!("{label} in trouble"), &troubled));
     let label = if troubled.is_empty() { label.to_owned() } else { format!("{label}, others") };
     lanes.extend((!others.is_empty()).then(|| of(&label, &others)));
@@ -103,7 +104,7 @@ fn workloads(items: &Items) -> Vec<Lane> {
             children = children.remove(0).children;
         }
         let open = model.workloads.len() == 1 && children.len() <= FEW + 1;
-        Lane { curves, children, open, note: items[id].kind.to_owned(), ..Lane::of(id, &items[id]) }
+        Lane { curves, children, open, note: items[id].kind.to_owned(), ..Lane::of_item(id, &items[id]) }
     };
     let (troubled, others): (Vec<usize>, Vec<usize>) = (0..model.workloads.len()).partition(|number| {
         harm::was_short(model, *number) || pods_of(*number).iter().any(|pod| items[*pod].is_troubled())
@@ -116,7 +117,7 @@ fn workloads(items: &Items) -> Vec<Lane> {
 }
 
 impl Lane {
-    pub(super) fn of(id: ItemId, item: &Item) -> Lane {
+    pub(super) fn of_item(id: ItemId, item: &Item) -> Lane {
         Lane { label: item.name.clone(), item: Some(id), ..Lane::default() }
     }
 

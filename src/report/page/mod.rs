@@ -84,7 +84,7 @@ fn add_cluster(report: &Report, interest: Interest, page: &mut Page) -> Vec<harm
     let harms = harm::find(report, &items, interest);
     facts::add(&mut items, harms.first().and_then(|harm| harm.fact), page);
     page.components = items.components();
-    page.lanes = lanes::of(report, &items);
+    page.lanes = lanes::of_run(report, &items);
     details::add(&mut items, interest, page);
     page.items = items.all;
     harms

@@ -28,7 +28,7 @@ pub struct Line<'r> {
 }
 
 /// The facts of a story, in order of time.
-pub fn of<'r>(record: &'r Record, topic: &Topic) -> Vec<&'r Entry> {
+pub fn about<'r>(record: &'r Record, topic: &Topic) -> Vec<&'r Entry> {
     let faults = Faults::new(record);
     let pick: Box<dyn FnMut(&Entry) -> bool> = match topic {
         Topic::Object(key) => match key.kind() {
@@ -88,10 +88,10 @@ pub fn of<'r>(record: &'r Record, topic: &Topic) -> Vec<&'r Entry> {
             _ => Box::new(move |entry| is_object(entry, key)),
         },
         Topic::Fault(number) => {
-            return Play::faults(record).get(*number).map_or_else(Vec::new, |play| of_play(record, play));
+            return Begun::faults(record).get(*number).map_or_else(Vec::new, |begun| caused_by(record, begun));
         }
         Topic::Step(number) => {
-            return Play::steps(record).get(*number).map_or_else(Vec::new, |play| of_play(record, play));
+            return Begun::steps(record).get(*number).map_or_else(Vec::new, |begun| caused_by(record, begun));
         }
         Topic::Etcd => Box::new(|entry| matches!(entry.fact.subject, Subject::Actor(Address::Etcd(_)))),
         Topic::Lease(Led::ControllerManager) => {
@@ -134,7 +134,7 @@ fn below(record: &Record, workload: &Key) -> SortedSet<Key> {
 }
 
 /// A fault or step of the scenario that began in the run.
-pub struct Play<'r> {
+pub struct Begun<'r> {
     /// Its number in the plan.
     pub number: u32,
     pub began: &'r Entry,
@@ -142,40 +142,40 @@ pub struct Play<'r> {
     is_fault: bool,
 }
 
-impl<'r> Play<'r> {
-    fn all(record: &'r Record) -> impl Iterator<Item = Play<'r>> {
+impl<'r> Begun<'r> {
+    fn all(record: &'r Record) -> impl Iterator<Item = Begun<'r>> {
         record.facts.iter().filter_map(|began| match &began.fact.what {
             What::FaultInjected { fault, description } => {
-                Some(Play { number: *fault, began, description, is_fault: true })
+                Some(Begun { number: *fault, began, description, is_fault: true })
             }
             What::StepBegan { step, description, .. } => {
-                Some(Play { number: *step, began, description, is_fault: false })
+                Some(Begun { number: *step, began, description, is_fault: false })
             }
             _ => None,
         })
     }
 
     /// In the order in which they began, as reports number them.
-    pub fn faults(record: &'r Record) -> Vec<Play<'r>> {
-        Play::all(record).filter(|play| play.is_fault).collect()
+    pub fn faults(record: &'r Record) -> Vec<Begun<'r>> {
+        Begun::all(record).filter(|begun| begun.is_fault).collect()
     }
 
     /// The steps that the scenario lists, in the order in which they began.
-    pub fn steps(record: &'r Record) -> Vec<Play<'r>> {
-        Play::all(record)
-            .filter(|play| !play.is_fault && play.began.fact.what.step_role() != Some(StepRole::Workload))
+    pub fn steps(record: &'r Record) -> Vec<Begun<'r>> {
+        Begun::all(record)
+            .filter(|begun| !begun.is_fault && begun.began.fact.what.step_role() != Some(StepRole::Workload))
             .collect()
     }
 }
 
 /// The facts that a fault or step led to, with its beginning and end.
-pub fn of_play<'r>(record: &'r Record, play: &Play) -> Vec<&'r Entry> {
+pub fn caused_by<'r>(record: &'r Record, begun: &Begun) -> Vec<&'r Entry> {
     // Causes come before their effects.
     let mut caused = SortedSet::new();
     let is_own = |what: &What| match what {
-        What::FaultInjected { fault, .. } | What::FaultEnded { fault, .. } => play.is_fault && *fault == play.number,
+        What::FaultInjected { fault, .. } | What::FaultEnded { fault, .. } => begun.is_fault && *fault == begun.number,
         What::StepBegan { step, .. } | What::StepDone { step, .. } | What::StepFailed { step, .. } => {
-            !play.is_fault && *step == play.number
+            !begun.is_fault && *step == begun.number
         }
         _ => false,
     };
@@ -334,8 +334,8 @@ fn line<'r>(record: &Record, topic: &Topic, group: &Group<'r>) -> Line<'r> {
 
 /// The words with the subject of the fact in front, unless that is what the story is about.
 pub fn sentence(record: &Record, topic: &Topic, entry: &Entry, words: &str) -> String {
-    let of_hero = matches!(topic, Topic::Object(key) if is_object(entry, key));
-    if of_hero || impersonal(&entry.fact.what) {
+    let is_topic = matches!(topic, Topic::Object(key) if is_object(entry, key));
+    if is_topic || impersonal(&entry.fact.what) {
         words.to_owned()
     } else {
         format!("{} {words}", who(record, &entry.fact.subject))

@@ -90,12 +90,12 @@ pub fn explain<'r>(
     let stories = topics
         .into_iter()
         .map(|topic| {
-            let facts = facts::of(record, &topic);
+            let facts = facts::about(record, &topic);
             let state = at.map_or_else(Vec::new, |at| state(record, &topic, &facts, at));
             let waiting = waiting::latest(record, &topic, &facts, at.unwrap_or(record.scenario.end));
             Story {
                 title: object::title(record, &topic),
-                conclusion: conclusion::of(&world, &topic, &outages),
+                conclusion: conclusion::sentences(&world, &topic, &outages),
                 lines: facts::lines(record, &topic, &facts),
                 state,
                 topic,

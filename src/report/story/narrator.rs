@@ -19,10 +19,10 @@ impl<'r> Narrator<'r> {
     }
 
     pub fn conclusion(&self, topic: &Topic) -> Vec<String> {
-        conclusion::of(&self.world, topic, &self.outages)
+        conclusion::sentences(&self.world, topic, &self.outages)
     }
 
     pub fn lines(&self, topic: &Topic) -> Vec<Line<'r>> {
-        facts::lines(self.world.record, topic, &facts::of(self.world.record, topic))
+        facts::lines(self.world.record, topic, &facts::about(self.world.record, topic))
     }
 }

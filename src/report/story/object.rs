@@ -6,7 +6,7 @@ use clustersim_objects::{Key, Kind, Reference};
 use clustersim_protocol::wire::fact::Subject;
 use clustersim_simulator::engine::record::Record;
 
-use super::facts::Play;
+use super::facts::Begun;
 
 /// The subject of a story.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -43,7 +43,7 @@ pub fn find(record: &Record, text: &str, namespace: &str) -> Result<Vec<Topic>, 
         return Ok(vec![Topic::Etcd]);
     }
     if let Some((kind @ ("fault" | "step"), number)) = text.split_once('/') {
-        return play(record, kind, number);
+        return faults_or_steps(record, kind, number);
     }
     let Some(Reference { kind: Some(kind), namespace: given, name }) = Reference::parse(text) else {
         return workload(record, text, namespace).map(|topic| vec![topic]);
@@ -93,10 +93,10 @@ pub fn find(record: &Record, text: &str, namespace: &str) -> Result<Vec<Topic>, 
 }
 
 /// The faults or steps that `fault/1`, `step/2` or `step/*` refer to.
-fn play(record: &Record, kind: &str, number: &str) -> Result<Vec<Topic>, String> {
+fn faults_or_steps(record: &Record, kind: &str, number: &str) -> Result<Vec<Topic>, String> {
     let (all, topic): (_, fn(usize) -> Topic) = match kind {
-        "fault" => (Play::faults(record), Topic::Fault),
-        _ => (Play::steps(record), Topic::Step),
+        "fault" => (Begun::faults(record), Topic::Fault),
+        _ => (Begun::steps(record), Topic::Step),
     };
     if number == "*" && !all.is_empty() {
         return Ok((0..all.len()).map(topic).collect());
@@ -105,7 +105,7 @@ fn play(record: &Record, kind: &str, number: &str) -> Result<Vec<Topic>, String>
         Ok(number) if (1..=all.len()).contains(&number) => Ok(vec![topic(number - 1)]),
         _ if all.is_empty() => Err(format!("{kind}/{number}: the run has no {kind}s")),
         _ => {
-            let shown = |(index, play): (usize, &Play)| format!("{kind}/{} ({})", index + 1, play.description);
+            let shown = |(index, begun): (usize, &Begun)| format!("{kind}/{} ({})", index + 1, begun.description);
             let some: Vec<String> = all.iter().enumerate().take(SUGGESTIONS).map(shown).collect();
             let more =
                 if all.len() > some.len() { format!(" and {} more", all.len() - some.len()) } else { String::new() };
@@ -173,12 +173,12 @@ fn nearest<'a>(wrong: &str, candidates: impl IntoIterator<Item = &'a str>, count
 
 /// What the story is called.
 pub fn title(record: &Record, topic: &Topic) -> String {
-    let play = |what: &str, all: Vec<Play>, number: usize| {
-        all.get(number).map_or_else(String::new, |play| format!("{what} {}: {}", number + 1, play.description))
+    let numbered = |what: &str, all: Vec<Begun>, number: usize| {
+        all.get(number).map_or_else(String::new, |begun| format!("{what} {}: {}", number + 1, begun.description))
     };
     match topic {
-        Topic::Fault(number) => play("Fault", Play::faults(record), *number),
-        Topic::Step(number) => play("Step", Play::steps(record), *number),
+        Topic::Fault(number) => numbered("Fault", Begun::faults(record), *number),
+        Topic::Step(number) => numbered("Step", Begun::steps(record), *number),
         Topic::Object(key) if key.namespace().is_empty() => format!("{} {}", key.kind(), key.name()),
         Topic::Object(key) => format!("{} {}/{}", key.kind(), key.namespace(), key.name()),
         Topic::Etcd => "etcd: who led, and why".to_owned(),

@@ -31,7 +31,7 @@ struct Autoscaler {
 
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     let model = &report.model;
-    let found = of(model);
+    let found = by_key(model);
     let mut texts: Vec<(bool, &Key, String)> = found.iter().filter_map(|(key, it)| words(model, key, it)).collect();
     // One whose target doesn't exist has no metrics at all.
     for event in model.record.events.iter().filter(|event| *event.reason == "FailedGetScale") {
@@ -51,48 +51,49 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     }
 }
 
-fn of<'r>(model: &Model<'r>) -> SortedMap<&'r Key, Autoscaler> {
+fn by_key<'r>(model: &Model<'r>) -> SortedMap<&'r Key, Autoscaler> {
     let mut all: SortedMap<&Key, Autoscaler> = SortedMap::new();
     for entry in &model.record.facts {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         let What::Autoscaled { current, replicas, wanted, limited_by, .. } = &entry.fact.what else { continue };
-        let it = all.entry(key).or_insert(Autoscaler {
+        let autoscaler = all.entry(key).or_insert(Autoscaler {
             sizes: (*replicas, *replicas),
             limited_since: None,
             was_limited: None,
             has_metrics: false,
         });
         for size in [*replicas, *wanted] {
-            it.sizes = (it.sizes.0.min(size), it.sizes.1.max(size));
+            autoscaler.sizes = (autoscaler.sizes.0.min(size), autoscaler.sizes.1.max(size));
         }
-        it.has_metrics = !current.is_empty();
+        autoscaler.has_metrics = !current.is_empty();
         if *limited_by == AT_MAXIMUM {
-            it.limited_since.get_or_insert(entry.at);
-        } else if let Some(since) = it.limited_since.take() {
-            it.was_limited = Some((since, entry.at));
+            autoscaler.limited_since.get_or_insert(entry.at);
+        } else if let Some(since) = autoscaler.limited_since.take() {
+            autoscaler.was_limited = Some((since, entry.at));
         }
     }
     all
 }
 
 /// `None` for an autoscaler that works and never changed anything.
-fn words<'r>(model: &Model, key: &&'r Key, it: &Autoscaler) -> Option<(bool, &'r Key, String)> {
+fn words<'r>(model: &Model, key: &&'r Key, autoscaler: &Autoscaler) -> Option<(bool, &'r Key, String)> {
     let name = path_name(key);
-    if !it.has_metrics {
+    if !autoscaler.has_metrics {
         let about = model.record.events.iter().filter(|event| event.warning && event.about.key == **key);
         let why = about.max_by_key(|event| event.versions().last().map(|version| version.last));
-        let otherwise = if it.sizes.1 == 0 { "its target is scaled to 0 replicas" } else { "it has no metrics" };
+        let otherwise =
+            if autoscaler.sizes.1 == 0 { "its target is scaled to 0 replicas" } else { "it has no metrics" };
         let why = why.and_then(|event| event.versions().last()).map_or(otherwise, |it| &it.message);
         return Some((true, *key, format!("autoscaler {name} cannot act: {}", Failure::cause_in(why))));
     }
-    let (least, most) = it.sizes;
+    let (least, most) = autoscaler.sizes;
     let seconds = |at: Time| tenths(at.since(model.start));
-    let limited = match (it.limited_since, it.was_limited) {
+    let limited = match (autoscaler.limited_since, autoscaler.was_limited) {
         (Some(since), _) => format!(", at its maximum from {} s to the end", seconds(since)),
         (None, Some((from, until))) => format!(", at its maximum from {} to {} s", seconds(from), seconds(until)),
         (None, None) if least == most => return None,
         (None, None) => String::new(),
     };
     let sizes = if least == most { most.to_string() } else { format!("{least} to {most}") };
-    Some((it.limited_since.is_some(), *key, format!("autoscaler {name}: {sizes} replicas{limited}")))
+    Some((autoscaler.limited_since.is_some(), *key, format!("autoscaler {name}: {sizes} replicas{limited}")))
 }

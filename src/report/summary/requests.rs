@@ -27,7 +27,7 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
     if model.traffic.is_empty() {
         return;
     }
-    let (losses, attempts) = (report.losses(), Attempts::of(model.record));
+    let (losses, attempts) = (report.losses(), Attempts::new(model.record));
     for (service, traffic) in model.traffic.iter().enumerate() {
         let (ok, refused) = (traffic.sum(|bucket| bucket.ok), traffic.sum(|bucket| bucket.refused));
         let (reset, timeout) = (traffic.sum(|bucket| bucket.reset), traffic.sum(|bucket| bucket.timeout));

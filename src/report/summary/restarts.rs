@@ -36,15 +36,15 @@ pub(super) type All<'r> = SortedMap<&'r Key, Restarts<'r>>;
 /// Adds lines about the restarts in `all`. Other lines have named the rest.
 pub(super) fn add(report: &Report, all: &All, lines: &mut Vec<Line>) {
     // Other lines describe Jobs. Their failures are expected to be tried again.
-    let is_shown = |(key, it): &(&&Key, &Restarts)| !key.kind().is_finite() || it.oom_kills > 0;
+    let is_shown = |(key, tally): &(&&Key, &Restarts)| !key.kind().is_finite() || tally.oom_kills > 0;
     let mut all: Vec<(&&Key, &Restarts)> = all.iter().filter(is_shown).collect();
-    all.order_by_key(|(_, it)| std::cmp::Reverse((it.oom_kills, it.restarts)));
+    all.order_by_key(|(_, tally)| std::cmp::Reverse((tally.oom_kills, tally.restarts)));
     let shown = if all.len() > FEW + 1 { FEW } else { all.len() };
-    for (key, it) in &all[..shown] {
-        lines.push(Line::about_the_end(format!("{}: {}", path_name(key), words(it))));
+    for (key, tally) in &all[..shown] {
+        lines.push(Line::about_the_end(format!("{}: {}", path_name(key), words(tally))));
     }
     if shown < all.len() {
-        let restarts: u64 = all[shown..].iter().map(|(_, it)| it.restarts).sum();
+        let restarts: u64 = all[shown..].iter().map(|(_, tally)| tally.restarts).sum();
         let names = some_of(all[shown..].iter().map(|(key, _)| path_name(key)));
         let text = format!("{} of containers in {names}", count(restarts as usize, "restart"));
         lines.push(Line::about_the_end(text));
@@ -53,33 +53,33 @@ pub(super) fn add(report: &Report, all: &All, lines: &mut Vec<Line>) {
 }
 
 /// `5 restarts, 2 of them after OOM kills at its limit of 256Mi`
-fn words(it: &Restarts) -> String {
-    let restarts = count(it.restarts as usize, "restart");
-    if it.oom_kills == 0 {
-        let code = it.exit_code.map_or_else(String::new, |code| format!(", the last one after exit code {code}"));
-        let why = it.ended_by.as_ref().map_or(code, |why| format!(", the last one because {why}"));
+fn words(tally: &Restarts) -> String {
+    let restarts = count(tally.restarts as usize, "restart");
+    if tally.oom_kills == 0 {
+        let code = tally.exit_code.map_or_else(String::new, |code| format!(", the last one after exit code {code}"));
+        let why = tally.ended_by.as_ref().map_or(code, |why| format!(", the last one because {why}"));
         return format!("{restarts}{why}");
     }
-    let place = match it.memory_limit {
+    let place = match tally.memory_limit {
         "" => " since its node had no memory left".to_owned(),
         limit => format!(" at its limit of {limit}"),
     };
-    let kills = if it.oom_kills == 1 { "an OOM kill" } else { "OOM kills" };
-    if it.oom_kills == it.restarts {
+    let kills = if tally.oom_kills == 1 { "an OOM kill" } else { "OOM kills" };
+    if tally.oom_kills == tally.restarts {
         return format!("{restarts} after {kills}{place}");
     }
-    if it.oom_kills < it.restarts {
-        return format!("{restarts}, {} of them after {kills}{place}", grouped(it.oom_kills));
+    if tally.oom_kills < tally.restarts {
+        return format!("{restarts}, {} of them after {kills}{place}", grouped(tally.oom_kills));
     }
-    format!("{}{place}, {restarts}", count(it.oom_kills as usize, "OOM kill"))
+    format!("{}{place}, {restarts}", count(tally.oom_kills as usize, "OOM kill"))
 }
 
 /// `, 11 restarts`, to end the line about a workload that lacks pods. Removes the workload, so that
 /// it gets no line of its own.
 pub(super) fn take_suffix(all: &mut All, workload: &Key) -> String {
-    let Some(it) = all.remove(workload) else { return String::new() };
-    let restarts = count(it.restarts as usize, "restart");
-    match it.oom_kills {
+    let Some(tally) = all.remove(workload) else { return String::new() };
+    let restarts = count(tally.restarts as usize, "restart");
+    match tally.oom_kills {
         0 => format!(", {restarts}"),
         kills => format!(", {}, {restarts}", count(kills as usize, "OOM kill")),
     }
@@ -97,17 +97,18 @@ pub(super) fn by_workload<'r>(model: &Model<'r>) -> All<'r> {
             }
             What::ContainerStarted { attempt: 1.., .. } => {
                 let Some((exit, exit_code)) = exit_before(model, entry) else { continue };
-                let it = all.entry(owners.get(pod).copied().unwrap_or(pod)).or_default();
-                it.restarts += 1;
-                it.exit_code = Some(exit_code);
-                let is_own = |it: &Obstacle| matches!(it, Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. });
-                it.ended_by = Obstacle::of_fact(&model.record.facts, exit).filter(|it| !is_own(it));
+                let tally = all.entry(owners.get(pod).copied().unwrap_or(pod)).or_default();
+                tally.restarts += 1;
+                tally.exit_code = Some(exit_code);
+                let is_own =
+                    |obstacle: &Obstacle| matches!(obstacle, Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. });
+                tally.ended_by = Obstacle::of_fact(&model.record.facts, exit).filter(|obstacle| !is_own(obstacle));
             }
             What::ContainerExited { out_of_memory: Some(limit), .. } if !is_from_fault(model, entry) => {
-                let it = all.entry(owners.get(pod).copied().unwrap_or(pod)).or_default();
-                it.oom_kills += 1;
-                if it.oom_kills == 1 {
-                    it.memory_limit = limit;
+                let tally = all.entry(owners.get(pod).copied().unwrap_or(pod)).or_default();
+                tally.oom_kills += 1;
+                if tally.oom_kills == 1 {
+                    tally.memory_limit = limit;
                 }
             }
             _ => {}

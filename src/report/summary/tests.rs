@@ -73,7 +73,7 @@ fn the_state_at_the_end_counts_and_not_only_the_first_good_moment() {
 
 #[test]
 fn restarts_count_without_those_that_a_fault_caused() {
-    let played = |limit: Option<&str>| {
+    let lines_of = |limit: Option<&str>| {
         let mut story = Story::new("restarts", 1, 300);
         let web = story.deployment(0, "web");
         let pod = story.pod(100, None, &web, "web-1", 0);
@@ -92,8 +92,8 @@ fn restarts_count_without_those_that_a_fault_caused() {
         restart(80_000, None, 3, 3);
         untimed(&record(story))
     };
-    assert_eq!(played(None), ["default/web: 2 restarts, the last one after exit code 3"]);
-    assert_eq!(played(Some("256Mi")), ["default/web: 2 restarts after OOM kills at its limit of 256Mi"]);
+    assert_eq!(lines_of(None), ["default/web: 2 restarts, the last one after exit code 3"]);
+    assert_eq!(lines_of(Some("256Mi")), ["default/web: 2 restarts after OOM kills at its limit of 256Mi"]);
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn an_autoscaler_has_a_line_if_it_worked_or_could_not() {
         wanted,
         limited_by: Name::new(limited_by),
     };
-    let played = |facts: &[(u64, What)]| {
+    let lines_of = |facts: &[(u64, What)]| {
         let mut story = Story::new("busy", 1, 300);
         let autoscaler = Key::new(Kind::HorizontalPodAutoscaler, "default", "web");
         for (millis, what) in facts {
@@ -144,12 +144,12 @@ fn an_autoscaler_has_a_line_if_it_worked_or_could_not() {
     let idle = (30_000, autoscaled("55%", 3, 3, ""));
     let grows = (60_000, autoscaled("150%", 3, 8, ""));
     let limited = (120_000, autoscaled("150%", 8, 10, "TooManyReplicas"));
-    assert!(played(std::slice::from_ref(&idle)).is_empty());
-    assert_eq!(played(&[idle.clone(), grows.clone()]), ["autoscaler default/web: 3 to 8 replicas"]);
+    assert!(lines_of(std::slice::from_ref(&idle)).is_empty());
+    assert_eq!(lines_of(&[idle.clone(), grows.clone()]), ["autoscaler default/web: 3 to 8 replicas"]);
     let line = "autoscaler default/web: 3 to 10 replicas, at its maximum from 120.0 s to the end";
-    assert_eq!(played(&[idle, grows, limited]), [line]);
+    assert_eq!(lines_of(&[idle, grows, limited]), [line]);
     let broken = (30_000, autoscaled("", 3, 3, ""));
-    assert_eq!(played(&[broken]), ["autoscaler default/web cannot act: it has no metrics"]);
+    assert_eq!(lines_of(&[broken]), ["autoscaler default/web cannot act: it has no metrics"]);
 }
 
 #[test]

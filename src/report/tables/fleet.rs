@@ -38,23 +38,24 @@ pub fn cost(report: &Report, rows: &mut Rows) -> io::Result<()> {
 pub fn machines(report: &Report, rows: &mut Rows) -> io::Result<()> {
     let Some(fleet) = &report.fleet else { return Ok(()) };
     let time = |at: Option<Time>| at.map(|at| instant(report, at)).unwrap_or_default();
-    fleet.rentals.iter().try_for_each(|it| {
-        let (hours, price) = (it.hours(report.model.start, report.model.end), it.price.map(|price| price.dollars()));
-        let reason = fleet.reasons.get(&Key::node(&it.node)).and_then(|entry| entry.fact.what.scaling());
+    fleet.rentals.iter().try_for_each(|rental| {
+        let (hours, price) =
+            (rental.hours(report.model.start, report.model.end), rental.price.map(|price| price.dollars()));
+        let reason = fleet.reasons.get(&Key::node(&rental.node)).and_then(|entry| entry.fact.what.scaling());
         rows.row([
-            it.node.to_string(),
-            it.group.to_string(),
-            it.offering.instance_type.to_string(),
-            it.offering.zone.to_string(),
-            it.offering.capacity_type.name().to_owned(),
+            rental.node.to_string(),
+            rental.group.to_string(),
+            rental.offering.instance_type.to_string(),
+            rental.offering.zone.to_string(),
+            rental.offering.capacity_type.name().to_owned(),
             cell(price),
-            time(it.ordered.as_ref().map(|(at, _)| *at)),
-            time(it.joined),
-            time(it.returned.map(|(at, _)| at)),
+            time(rental.ordered.as_ref().map(|(at, _)| *at)),
+            time(rental.joined),
+            time(rental.returned.map(|(at, _)| at)),
             cell(Some(hours)),
             cell(price.map(|price| price * hours)),
-            it.ordered.as_ref().map(|(_, need)| need.to_string()).unwrap_or_default(),
-            it.returned.map_or("", |(_, why)| why.name()).to_owned(),
+            rental.ordered.as_ref().map(|(_, need)| need.to_string()).unwrap_or_default(),
+            rental.returned.map_or("", |(_, why)| why.name()).to_owned(),
             if let Some(Scaling::Stays(why)) = reason { why.to_string() } else { String::new() },
         ])
     })

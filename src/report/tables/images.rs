@@ -50,10 +50,16 @@ pub(super) fn rows(report: &Report, rows: &mut Rows) -> io::Result<()> {
             ],
         );
     }
-    for it in &log.removals {
+    for removal in &log.removals {
         add(
-            it.at,
-            &[("action", &"remove"), ("image", &it.image), ("node", &it.node), ("result", &"ok"), ("bytes", &it.freed)],
+            removal.at,
+            &[
+                ("action", &"remove"),
+                ("image", &removal.image),
+                ("node", &removal.node),
+                ("result", &"ok"),
+                ("bytes", &removal.freed),
+            ],
         );
     }
     all.order_by_key(|(at, _)| *at);

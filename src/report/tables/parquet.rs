@@ -29,7 +29,7 @@ enum Cells {
 }
 
 impl Cells {
-    fn of(cell: &str) -> Cells {
+    fn fitting(cell: &str) -> Cells {
         match cell {
             "" => Cells::Empty,
             _ if cell.parse::<i64>().is_ok() => Cells::Integer,
@@ -57,7 +57,7 @@ pub fn convert(csv: &Path, parquet: &Path) -> io::Result<()> {
     let mut types: Vec<Cells> =
         header.iter().map(|name| if NAMES.contains(&name) { Cells::Text } else { Cells::Empty }).collect();
     for row in reader.records() {
-        types.iter_mut().zip(&row?).for_each(|(known, cell)| *known = Cells::of(cell).max(*known));
+        types.iter_mut().zip(&row?).for_each(|(known, cell)| *known = Cells::fitting(cell).max(*known));
     }
     let fields = types.iter().zip(&header).map(|(cells, name)| cells.field(name)).collect::<Result<_, _>>()?;
     let schema = Type::group_type_builder("table").with_fields(fields).build()?;

@@ -25,7 +25,7 @@ pub struct Row<'r> {
 }
 
 impl<'r> Row<'r> {
-    pub fn of(results: &'r Results, seed: u64) -> Row<'r> {
+    pub fn new(results: &'r Results, seed: u64) -> Row<'r> {
         let Results { workload, label, load_per_mille, gpus, curve, .. } = results;
         Row { workload, label, load_per_mille: *load_per_mille, seed, gpus: *gpus, curve }
     }
@@ -74,8 +74,8 @@ struct File {
 }
 
 const FILES: [File; 4] = [
-    File { name: "allocation.csv", bytes: |results, seed| allocation(&[Row::of(results, seed)]) },
-    File { name: "fragmentation.csv", bytes: |results, seed| fragmentation(&[Row::of(results, seed)]) },
+    File { name: "allocation.csv", bytes: |results, seed| allocation(&[Row::new(results, seed)]) },
+    File { name: "fragmentation.csv", bytes: |results, seed| fragmentation(&[Row::new(results, seed)]) },
     File { name: "unplaced.csv", bytes: |results, _| unplaced(results) },
     File { name: "placements.csv", bytes: |results, _| placements(results) },
 ];

@@ -21,7 +21,7 @@ use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::{Plan, When};
 use clustersim_simulator::engine::record::{Record, Verdict};
 
-use super::{Progress, tree};
+use super::{SearchProgress, tree};
 use crate::sweep;
 
 /// How the original scenario failed, and what has been tried so far.
@@ -38,7 +38,7 @@ pub struct Goal<'w> {
     controls: Mutex<SortedMap<u128, Vec<bool>>>,
     runs: AtomicUsize,
     part: Mutex<String>,
-    watch: &'w (dyn Fn(Progress) + Sync),
+    watch: &'w (dyn Fn(SearchProgress) + Sync),
 }
 
 enum Fails {
@@ -66,7 +66,7 @@ impl<'w> Goal<'w> {
         source: Source,
         whole: Node,
         check_full: bool,
-        watch: &'w (dyn Fn(Progress) + Sync),
+        watch: &'w (dyn Fn(SearchProgress) + Sync),
     ) -> Option<(Goal<'w>, Node)> {
         let mut goal = Goal {
             source,
@@ -203,7 +203,7 @@ impl<'w> Goal<'w> {
 
     fn report_progress(&self) {
         let part = self.part.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        (self.watch)(Progress { part: &part, runs: self.runs.load(Ordering::Relaxed) });
+        (self.watch)(SearchProgress { part: &part, runs: self.runs.load(Ordering::Relaxed) });
     }
 }
 

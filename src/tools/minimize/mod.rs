@@ -62,7 +62,7 @@ pub enum Refused {
 }
 
 /// The progress of the search.
-pub struct Progress<'a> {
+pub struct SearchProgress<'a> {
     /// The part that is being reduced: `faults`, `cluster.nodes[0].count`.
     pub part: &'a str,
     pub runs: usize,
@@ -75,7 +75,7 @@ pub fn minimize(
     sets: &[String],
     check_full: bool,
     jobs: usize,
-    watch: &(dyn Fn(Progress) + Sync),
+    watch: &(dyn Fn(SearchProgress) + Sync),
 ) -> Result<Minimal, Refused> {
     let loaded = clustersim_scenario::load(source, sets).map_err(Refused::Input)?;
     loaded.needs_cluster("make smaller").map_err(|error| Refused::Input(vec![error]))?;

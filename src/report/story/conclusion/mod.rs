@@ -5,10 +5,10 @@
 //! workload, its node and its Service use the same words.
 
 mod choice;
+mod disruption;
 mod leaders;
 mod node;
 mod others;
-mod play;
 mod pod;
 mod scaling;
 mod service;
@@ -34,7 +34,7 @@ pub use world::World;
 
 /// The sentences, without full stops. Empty if the facts say nothing about the topic. `outages` are
 /// those of [`outages`] at the same time.
-pub fn of(world: &World, topic: &Topic, outages: &[String]) -> Vec<String> {
+pub fn sentences(world: &World, topic: &Topic, outages: &[String]) -> Vec<String> {
     match topic {
         Topic::Object(key) => of_object(world, key)
             .into_iter()
@@ -43,8 +43,8 @@ pub fn of(world: &World, topic: &Topic, outages: &[String]) -> Vec<String> {
             .collect(),
         Topic::Etcd => leaders::etcd(world),
         Topic::Lease(led) => leaders::lease(world, *led),
-        Topic::Fault(number) => play::fault(world, *number),
-        Topic::Step(number) => play::step(world, *number),
+        Topic::Fault(number) => disruption::fault(world, *number),
+        Topic::Step(number) => disruption::step(world, *number),
     }
 }
 

@@ -57,7 +57,7 @@ fn terminating(world: &World, pod: &Pod) -> Option<String> {
     let marked = pod.deleted?;
     let What::DeletionMarked { grace_seconds, .. } = marked.fact.what else { return None };
     let (name, at) = (pod.key.name(), since(world.record, marked.at));
-    Some(match trouble::of(world, pod) {
+    Some(match trouble::obstacle(world, pod) {
         Some(why @ Obstacle::Finalizers(_)) => format!("Pod {name} has been Terminating since {at}: {why}"),
         _ => format!("Pod {name} has been Terminating since {at}, with a grace period of {grace_seconds} s"),
     })

@@ -14,19 +14,19 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(removed) = pod.removed {
         let marked = pod.deleted.unwrap_or(removed);
-        lines.push(format!("Deleted at {}{}", at(world, marked), why(world, marked)));
+        lines.push(format!("Deleted at {}{}", at(world, marked), because(world, marked)));
         if pod.owner.is_none() && pod.phase != Phase::Succeeded {
             lines.push("It has no controller, so nothing creates it again".to_owned());
         }
         lines.extend(choice::of_pod(world.record, pod).map(|rule| format!("Chosen by its ReplicaSet because {rule}")));
         return lines;
     }
-    let trouble = trouble::of(world, pod);
+    let trouble = trouble::obstacle(world, pod);
     match &trouble {
         Some(trouble) => lines.push(troubled(world, pod, trouble)),
         None if pod.deleted.is_some() => {
             let marked = pod.deleted.unwrap_or(pod.created);
-            lines.push(format!("Being deleted since {}{}", at(world, marked), why(world, marked)));
+            lines.push(format!("Being deleted since {}{}", at(world, marked), because(world, marked)));
         }
         None if pod.phase == Phase::Succeeded => {
             lines.push("Succeeded: its containers have done their work".to_owned())
@@ -65,7 +65,7 @@ fn because_of_fault<'r>(world: &World<'r>, entry: &'r Entry) -> String {
 }
 
 /// `, because worker-9 had the taint ... since 171.3 s`, with the fault behind that.
-fn why<'r>(world: &World<'r>, entry: &'r Entry) -> String {
+fn because<'r>(world: &World<'r>, entry: &'r Entry) -> String {
     match causes(world.record, entry).first() {
         None => String::new(),
         Some(cause) => {

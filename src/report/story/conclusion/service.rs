@@ -9,7 +9,7 @@ use clustersim_objects::{Key, Object, Service};
 use clustersim_protocol::wire::fact::{Subject, What};
 
 use super::world::{Pod, World};
-use super::{capital, play, shortage, workload};
+use super::{capital, disruption, shortage, workload};
 use crate::model::{Model, is_slice};
 use crate::origin::Origin;
 use crate::overload::{Attempts, overload};
@@ -51,9 +51,9 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     if world.is_end() && world.record.scenario.traffic.contains(key) {
         let model = Model::new(world.record);
         let losses = recoveries(&model);
-        lines.extend(play::failed_requests(world, &model, &losses, true, |_, service| service == key));
-        lines.extend(overload(world.record, &Attempts::of(world.record), key).map(|text| capital(&text)));
-        let by_steps = play::failed_requests(world, &model, &losses, false, |origin, service| {
+        lines.extend(disruption::failed_requests(world, &model, &losses, true, |_, service| service == key));
+        lines.extend(overload(world.record, &Attempts::new(world.record), key).map(|text| capital(&text)));
+        let by_steps = disruption::failed_requests(world, &model, &losses, false, |origin, service| {
             matches!(origin, Origin::Step(_)) && service == key
         });
         if !by_steps.is_empty() {

@@ -30,7 +30,7 @@ pub fn remedy<'o>(workload: &Key, obstacles: impl Iterator<Item = &'o Obstacle>)
 }
 
 /// What is wrong with the pod. `None` if it serves, has done its work or is gone.
-pub fn of(world: &World, pod: &Pod) -> Option<Obstacle> {
+pub fn obstacle(world: &World, pod: &Pod) -> Option<Obstacle> {
     if pod.removed.is_some() {
         return None;
     }

@@ -38,7 +38,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let is_pinned = matches!(refused, Some(Obstacle::Rejected { .. } | Obstacle::NoSuchNode(_)));
     let troubled = pods.iter().filter(|pod| !is_pinned || !pod.containers.is_empty());
     let found: Vec<Obstacle> =
-        troubled.filter_map(|pod| trouble::of(world, pod).or_else(|| young(world, pod))).collect();
+        troubled.filter_map(|pod| trouble::obstacle(world, pod).or_else(|| young(world, pod))).collect();
     let mut obstacles: Vec<String> = refused.iter().map(ToString::to_string).collect();
     obstacles.extend(counted(&found));
     let (wanted, available) = numbers(world, key, &pods);
@@ -68,7 +68,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     {
         lines.push(format!("At {}, {what}", since(world.record, at)));
     }
-    let replaced = world.pods_of(key).filter(|pod| !counts(pod)).filter_map(|pod| trouble::of(world, pod));
+    let replaced = world.pods_of(key).filter(|pod| !counts(pod)).filter_map(|pod| trouble::obstacle(world, pod));
     let kept: Vec<Obstacle> = replaced.filter(|it| matches!(it, Obstacle::Finalizers(_))).collect();
     lines.extend(counted(&kept));
     let restarted = restarted(world, &pods).filter(|(_, why)| !found.contains(why));
@@ -255,7 +255,7 @@ fn refused(world: &World, key: &Key) -> (Option<Obstacle>, Option<String>) {
 
 /// The troubles of these pods, the most frequent first: `2 pods Pending: 2 nodes lack CPU`.
 pub fn troubles(world: &World, pods: &[&Pod]) -> Vec<String> {
-    counted(&pods.iter().filter_map(|pod| trouble::of(world, pod)).collect::<Vec<_>>())
+    counted(&pods.iter().filter_map(|pod| trouble::obstacle(world, pod)).collect::<Vec<_>>())
 }
 
 fn counted(obstacles: &[Obstacle]) -> Vec<String> {

@@ -12,7 +12,7 @@ use crate::failures::{self, Failures};
 use crate::model::{Model, path_name};
 use crate::origin::Origin;
 use crate::recovery::{Recoveries, Recovery, recoveries};
-use crate::story::facts::{Play, of_play};
+use crate::story::facts::{Begun, caused_by};
 
 /// More workloads than this are only counted.
 const NAMED: usize = 4;
@@ -75,8 +75,8 @@ pub fn failed_requests(
             record.scenario.faults.get(number).map(|fault| format!("a fault: {}", fault.description))
         }
         Origin::Step(number) => {
-            let step = Play::steps(record).into_iter().find(|play| play.number == number);
-            step.map(|play| format!("a step: {}", play.description))
+            let step = Begun::steps(record).into_iter().find(|begun| begun.number == number);
+            step.map(|begun| format!("a step: {}", begun.description))
         }
         Origin::Autoscaler => Some(model.description(origin).to_owned()),
         Origin::Start | Origin::Unknown => None,
@@ -100,15 +100,15 @@ pub fn failed_requests(
 /// `number` counts the steps in the order in which they began, from 0.
 pub fn step(world: &World, number: usize) -> Vec<String> {
     let record = world.record;
-    let Some(play) = Play::steps(record).into_iter().nth(number) else { return Vec::new() };
-    let took = |end: &Entry| tenths(end.at.since(play.began.at));
+    let Some(begun) = Begun::steps(record).into_iter().nth(number) else { return Vec::new() };
+    let took = |end: &Entry| tenths(end.at.since(begun.began.at));
     let facts = || record.facts.iter().take_while(|entry| entry.at <= world.at);
     let end = facts().filter(|entry| match &entry.fact.what {
-        What::StepDone { step, .. } | What::StepFailed { step, .. } => *step == play.number,
+        What::StepDone { step, .. } | What::StepFailed { step, .. } => *step == begun.number,
         _ => false,
     });
     let end = end.last();
-    let open = record.unfinished.iter().find(|step| step.number == Some(play.number));
+    let open = record.unfinished.iter().find(|step| step.number == Some(begun.number));
     let mut lines = vec![match end.map(|end| (end, &end.fact.what)) {
         Some((end, What::StepFailed { error, .. })) => format!("Failed after {} s: {error}", took(end)),
         Some((end, _)) => format!("Ended after {} s", took(end)),
@@ -120,7 +120,7 @@ pub fn step(world: &World, number: usize) -> Vec<String> {
     // The fewest available pods of each workload, as far as the step was the cause.
     let mut fewest: SortedMap<&Key, (u64, u64)> = SortedMap::new();
     let (mut created, mut deleted, mut changed) = (0, 0, None);
-    for entry in of_play(record, &play).into_iter().filter(|entry| entry.at <= world.at) {
+    for entry in caused_by(record, &begun).into_iter().filter(|entry| entry.at <= world.at) {
         if let Subject::Object(key) = &entry.fact.subject {
             let is_pod = key.kind() == Kind::Pod;
             match entry.fact.what {
@@ -146,7 +146,7 @@ pub fn step(world: &World, number: usize) -> Vec<String> {
     }));
     let model = Model::new(record);
     let losses = recoveries(&model);
-    lines.extend(failed_requests(world, &model, &losses, false, |origin, _| origin == Origin::Step(play.number)));
+    lines.extend(failed_requests(world, &model, &losses, false, |origin, _| origin == Origin::Step(begun.number)));
     if created + deleted > 0 {
         lines.push(format!("It led to {} and {}", plain_count(created, "new pod"), plain_count(deleted, "deletion")));
     }
