@@ -58,7 +58,10 @@ pub fn read(path: &Path) -> Result<Record, ReportError> {
     let bytes = zstd::decode_all(file.as_slice()).map_err(|error| malformed(error.to_string()))?;
     let mut record: Record = match bytes.split_first() {
         Some((3, body)) => rmp_serde::from_slice(body).map_err(|error| malformed(error.to_string())),
-        Some((2, body)) => format2::read(body).map_err(|error| malformed(error.to_string())),
+        Some((2, body)) => {
+            let body = format2::to_format_3(body).map_err(|error| malformed(error.to_string()))?;
+            rmp_serde::from_slice(&body).map_err(|error| malformed(error.to_string()))
+        }
         Some((version, _)) => Err(malformed(format!("it has version {version}, this program reads versions 2 and 3"))),
         None => Err(malformed("it is empty".to_string())),
     }?;
