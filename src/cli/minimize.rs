@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clustersim_base::text::printable;
 use clustersim_report::files::write_whole;
-use clustersim_tools::minimize::{self, Refused, SearchProgress};
+use clustersim_tools::minimize::{self, NotReduced, SearchProgress};
 use indicatif::ProgressBar;
 
 use super::{Outcome, print_errors, print_out};
@@ -83,8 +83,8 @@ impl Minimize {
         }
         let small = match found {
             Ok(small) => small,
-            Err(Refused::Input(errors)) => return print_errors(&errors),
-            Err(Refused::Holds { seed }) => {
+            Err(NotReduced::Input(errors)) => return print_errors(&errors),
+            Err(NotReduced::Holds { seed }) => {
                 let more = if check_full { "" } else { ", or --check full to check all invariants" };
                 eprintln!(
                     "error: {}: nothing fails with seed {seed} (expected a failing seed, which sim sweep finds{more})",

@@ -120,7 +120,7 @@ impl<'w> Goal<'w> {
     }
 
     /// Whether a candidate still fails in the same way. One that is not a valid scenario doesn't.
-    pub fn still(&self, tree: &Node) -> bool {
+    pub fn still_fails(&self, tree: &Node) -> bool {
         let key = digest(tree.to_json_text().as_bytes());
         if let Some(&known) = self.tried.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
             return known;

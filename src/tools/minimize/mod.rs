@@ -25,6 +25,7 @@ mod goal;
 mod search;
 mod tree;
 
+use clustersim_base::Duration;
 use clustersim_manifest::{InputError, Node, Syntax, parse_path};
 use clustersim_scenario::Source;
 use clustersim_scenario::units::{format_duration, parse_duration};
@@ -53,7 +54,7 @@ pub struct Minimal {
 
 /// Why there is no smaller scenario.
 #[derive(Debug)]
-pub enum Refused {
+pub enum NotReduced {
     Input(Vec<InputError>),
     /// All expectations and invariants hold.
     Holds {
@@ -76,35 +77,35 @@ pub fn minimize(
     check_full: bool,
     jobs: usize,
     watch: &(dyn Fn(SearchProgress) + Sync),
-) -> Result<Minimal, Refused> {
-    let loaded = clustersim_scenario::load(source, sets).map_err(Refused::Input)?;
-    loaded.needs_cluster("make smaller").map_err(|error| Refused::Input(vec![error]))?;
+) -> Result<Minimal, NotReduced> {
+    let loaded = clustersim_scenario::load(source, sets).map_err(NotReduced::Input)?;
+    loaded.needs_cluster("make smaller").map_err(|error| NotReduced::Input(vec![error]))?;
     let (name, seed) = (loaded.plan.name.to_string(), loaded.plan.seed);
     let text = clustersim_scenario::secrets::without_values(loaded.written_out.as_ref().unwrap_or(&loaded.resolved));
     let text = text.as_bytes();
     let mut documents = clustersim_manifest::parse(&source.file, text, Syntax::of("scenario.json", text))
-        .map_err(|error| Refused::Input(vec![error]))?;
+        .map_err(|error| NotReduced::Input(vec![error]))?;
     let whole = documents.pop().expect("a scenario is one document");
     let pool = ThreadPoolBuilder::new().num_threads(jobs).stack_size(sweep::STACK).build();
     let pool = pool.expect("the system gives as many threads as it has cores");
     pool.install(|| {
         let source = Source { file: source.file.clone(), text: Vec::new(), folder: source.folder.clone() };
         let Some((goal, start)) = Goal::new(source, whole.clone(), check_full, watch) else {
-            return Err(Refused::Holds { seed });
+            return Err(NotReduced::Holds { seed });
         };
-        let mut run = Run { goal: &goal, tree: start, changed: false };
+        let mut reduction = Reduction { goal: &goal, tree: start, changed: false };
         for _ in 0..ROUNDS {
-            run.changed = false;
-            run.round();
-            if !run.changed {
+            reduction.changed = false;
+            reduction.round();
+            if !reduction.changed {
                 break;
             }
         }
-        let found = run.tree;
+        let found = reduction.tree;
         let tidy =
             tree::tidied(&found, &format!("The smallest scenario found in which {name} still fails with seed {seed}."));
         // Tidying removes what should have no effect. If it has one, it stays.
-        let small = if goal.still(&tidy) { tidy } else { found };
+        let small = if goal.still_fails(&tidy) { tidy } else { found };
         Ok(Minimal {
             removed: tree::difference(&whole, &small),
             left: goal.left(&small),
@@ -116,13 +117,14 @@ pub fn minimize(
     })
 }
 
-struct Run<'g> {
+/// The smallest scenario so far, and whether the current round has reduced it.
+struct Reduction<'g> {
     goal: &'g Goal<'g>,
     tree: Node,
     changed: bool,
 }
 
-impl Run<'_> {
+impl Reduction<'_> {
     fn round(&mut self) {
         let lists = tree::top_lists(&self.tree);
         for list in &lists {
@@ -142,10 +144,13 @@ impl Run<'_> {
             self.keys(map);
         }
         for number in tree::numbers(&self.tree) {
-            self.number(&number);
+            self.amount(&number.path, number.value, Into::into);
         }
         for path in tree::rates(&self.tree) {
-            self.rate(&path);
+            let text = self.tree.at(&path).and_then(Node::as_str);
+            if let Some(rate) = text.and_then(|text| text.strip_suffix("/s")?.parse().ok()) {
+                self.amount(&path, rate, |rate| format!("{rate}/s").into());
+            }
         }
         self.duration();
     }
@@ -155,10 +160,10 @@ impl Run<'_> {
         let Some(count) = tree::length(&self.tree, path) else { return };
         self.goal.now_at(path);
         let without = |dropped: &[usize]| tree::without_items(&self.tree, path, dropped);
-        let test = |dropped: &[usize]| without(dropped).is_some_and(|tree| self.goal.still(&tree));
+        let test = |dropped: &[usize]| without(dropped).is_some_and(|tree| self.goal.still_fails(&tree));
         let dropped = search::most_removed(count, &test);
         if let Some(tree) = without(&dropped).filter(|_| !dropped.is_empty()) {
-            self.take(tree);
+            self.accept(tree);
         }
     }
 
@@ -170,58 +175,34 @@ impl Run<'_> {
             let names: Vec<&str> = dropped.iter().map(|&index| keys[index].as_str()).collect();
             tree::without_keys(&self.tree, path, &names)
         };
-        let test = |dropped: &[usize]| self.goal.still(&without(dropped));
+        let test = |dropped: &[usize]| self.goal.still_fails(&without(dropped));
         let dropped = search::most_removed(keys.len(), &test);
         if !dropped.is_empty() {
             let tree = without(&dropped);
-            self.take(tree);
+            self.accept(tree);
         }
     }
 
-    fn number(&mut self, number: &tree::Number) {
-        self.goal.now_at(&number.path);
-        let with = |value: u64| tree::with(&self.tree, &number.path, &value.into());
-        let least = search::least(number.least, number.is, &|value| self.goal.still(&with(value)));
-        if least < number.is {
-            let tree = with(least);
-            self.take(tree);
-        }
-    }
-
-    /// Reduces a rate in requests per second.
-    fn rate(&mut self, path: &str) {
-        let Some(is) =
-            self.tree.at(path).and_then(Node::as_str).and_then(|text| text.strip_suffix("/s")?.parse::<u64>().ok())
-        else {
-            return;
-        };
+    /// Reduces the amount at a path, down to 1. `written` gives an amount as the file has it.
+    fn amount(&mut self, path: &str, current: u64, written: fn(u64) -> serde_json::Value) {
         self.goal.now_at(path);
-        let with = |value: u64| tree::with(&self.tree, path, &format!("{value}/s").into());
-        let least = search::least(1, is, &|value| self.goal.still(&with(value)));
-        if least < is {
+        let with = |amount: u64| tree::with(&self.tree, path, &written(amount));
+        let least = search::least(1, current, &|amount| self.goal.still_fails(&with(amount)));
+        if least < current {
             let tree = with(least);
-            self.take(tree);
+            self.accept(tree);
         }
     }
 
     /// Reduces the duration, in whole seconds.
     fn duration(&mut self) {
-        if !self.goal.may_be_shorter {
-            return;
-        }
-        let Some(is) = self.tree.at("duration").and_then(Node::as_str).and_then(parse_duration) else { return };
-        self.goal.now_at("duration");
-        let with = |seconds: u64| {
-            tree::with(&self.tree, "duration", &format_duration(clustersim_base::Duration::from_secs(seconds)).into())
-        };
-        let least = search::least(1, is.as_secs(), &|seconds| self.goal.still(&with(seconds)));
-        if least < is.as_secs() {
-            let tree = with(least);
-            self.take(tree);
+        let duration = self.tree.at("duration").and_then(Node::as_str).and_then(parse_duration);
+        if let Some(duration) = duration.filter(|_| self.goal.may_be_shorter) {
+            self.amount("duration", duration.as_secs(), |seconds| format_duration(Duration::from_secs(seconds)).into());
         }
     }
 
-    fn take(&mut self, tree: Node) {
+    fn accept(&mut self, tree: Node) {
         self.tree = tree;
         self.changed = true;
     }

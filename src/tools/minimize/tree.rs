@@ -9,8 +9,7 @@ use super::steps;
 /// A number that may become smaller.
 pub struct Number {
     pub path: String,
-    pub least: u64,
-    pub is: u64,
+    pub value: u64,
 }
 
 /// The length of a list.
@@ -63,13 +62,8 @@ fn renumber(expectation: &mut Node, of: &str, number: &str, dropped: &[usize]) -
 
 /// The keys of a map that can be removed: all except those that every scenario needs.
 pub fn keys(tree: &Node, path: &str) -> Vec<String> {
-    match tree.at(path).map(|node| &node.value) {
-        Some(Value::Map(entries)) => {
-            let names = entries.iter().map(|entry| entry.key.clone());
-            names.filter(|name| !(path == "cluster" && (name == "nodes" || name == "controlPlane"))).collect()
-        }
-        _ => Vec::new(),
-    }
+    let is_needed = |name: &String| path == "cluster" && (name == "nodes" || name == "controlPlane");
+    all_keys(tree, path).into_iter().filter(|name| !is_needed(name)).collect()
 }
 
 pub fn without_keys(tree: &Node, path: &str, names: &[&str]) -> Node {
@@ -166,7 +160,7 @@ pub fn numbers(tree: &Node) -> Vec<Number> {
             Some(_) => None,
             None => or,
         };
-        found.extend(is.filter(|is| *is > 1).map(|is| Number { path, least: 1, is }));
+        found.extend(is.filter(|is| *is > 1).map(|value| Number { path, value }));
     };
     for list in top_lists(tree) {
         walk_items(tree, &list, &mut |path, node, _| {
@@ -248,7 +242,7 @@ pub fn difference(whole: &Node, small: &Node) -> Vec<String> {
         let counted = |tree: &Node| -> u64 {
             let of_list =
                 |number: &Number| number.path.starts_with(&format!("{list}[")) && number.path.ends_with(".count");
-            numbers(tree).iter().filter(|number| of_list(number)).map(|number| number.is).sum()
+            numbers(tree).iter().filter(|number| of_list(number)).map(|number| number.value).sum()
         };
         let (was, is) = (counted(whole), counted(small));
         if is < was {
@@ -256,7 +250,7 @@ pub fn difference(whole: &Node, small: &Node) -> Vec<String> {
         }
     }
     let replicas = |tree: &Node| -> u64 {
-        numbers(tree).iter().filter(|number| number.path.ends_with("replicas")).map(|number| number.is).sum()
+        numbers(tree).iter().filter(|number| number.path.ends_with("replicas")).map(|number| number.value).sum()
     };
     let (was, is) = (replicas(whole), replicas(small));
     if is < was {
@@ -281,7 +275,7 @@ pub fn difference(whole: &Node, small: &Node) -> Vec<String> {
     for component in ["etcd", "apiServers", "controllerManagers", "schedulers"] {
         let path = format!("cluster.controlPlane.{component}");
         let is =
-            |tree: &Node| numbers(tree).into_iter().find(|number| number.path == path).map_or(1, |number| number.is);
+            |tree: &Node| numbers(tree).into_iter().find(|number| number.path == path).map_or(1, |number| number.value);
         if is(small) < is(whole) {
             lines.push(format!("{component}: {} -> {}", is(whole), is(small)));
         }
@@ -335,7 +329,8 @@ mod tests {
         assert_eq!(lists_in(&tree, "clients"), ["clients[0].endpoints"]);
         assert_eq!(maps_in(&tree, "clients"), ["clients[0]", "clients[0].mix", "clients[1]", "clients[1].burst"]);
         assert_eq!(maps_in(&tree, "faults"), [] as [String; 0]);
-        let numbers: Vec<(String, u64)> = numbers(&tree).into_iter().map(|number| (number.path, number.is)).collect();
+        let numbers: Vec<(String, u64)> =
+            numbers(&tree).into_iter().map(|number| (number.path, number.value)).collect();
         let wanted = [
             ("clients[0].count", 8),
             ("clients[1].burst.size", 30),
