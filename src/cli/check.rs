@@ -6,7 +6,7 @@ use clustersim_base::words::count;
 use clustersim_containers::compose::run::own_failures;
 use clustersim_scenario::InputError;
 use clustersim_simulator::docker::{self, DockerPlan};
-use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action, Plan};
+use clustersim_simulator::engine::plan::{Action, Plan};
 
 use super::compose::{ComposeOptions, Selection, shell_variable};
 use super::{Outcome, print_errors, print_out};
@@ -84,7 +84,7 @@ impl Check {
                         outcome = if own == Outcome::Held || outcome == Outcome::BadInput { outcome } else { own };
                         continue;
                     }
-                    let steps = plan.steps.iter().filter(|step| *step.description != *APPLY_WORKLOAD);
+                    let steps = plan.steps.iter().filter(|step| !step.is_workload);
                     print_out(&format!(
                         "{name}: {}, {}, {}, {}, {}, {} s of virtual time: ok\n",
                         count(plan.first_nodes().count(), "node"),

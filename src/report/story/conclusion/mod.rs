@@ -5,10 +5,10 @@
 //! workload, its node and its Service use the same words.
 
 mod choice;
+mod disruption;
 mod leaders;
 mod node;
 mod others;
-mod play;
 mod pod;
 mod scaling;
 mod service;
@@ -21,8 +21,8 @@ use clustersim_base::Time;
 use clustersim_base::words::tenths;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_simulator::engine::obstacle::Obstacle;
-use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::object::Topic;
@@ -34,7 +34,7 @@ pub use world::World;
 
 /// The sentences, without full stops. Empty if the facts say nothing about the topic. `outages` are
 /// those of [`outages`] at the same time.
-pub fn of(world: &World, topic: &Topic, outages: &[String]) -> Vec<String> {
+pub fn sentences(world: &World, topic: &Topic, outages: &[String]) -> Vec<String> {
     match topic {
         Topic::Object(key) => of_object(world, key)
             .into_iter()
@@ -43,8 +43,8 @@ pub fn of(world: &World, topic: &Topic, outages: &[String]) -> Vec<String> {
             .collect(),
         Topic::Etcd => leaders::etcd(world),
         Topic::Lease(led) => leaders::lease(world, *led),
-        Topic::Fault(number) => play::fault(world, *number),
-        Topic::Step(number) => play::step(world, *number),
+        Topic::Fault(number) => disruption::fault(world, *number),
+        Topic::Step(number) => disruption::step(world, *number),
     }
 }
 
@@ -69,10 +69,7 @@ fn fault_behind<'r>(world: &World<'r>, entry: &'r Entry) -> Option<&'r str> {
 /// Whether this is a fault or a step. Everything goes back to the step that applies the workload,
 /// so that one explains nothing.
 fn is_from_outside(entry: &Entry) -> bool {
-    match &entry.fact.what {
-        What::StepBegan { description, .. } | What::StepDone { description, .. } => *description != *APPLY_WORKLOAD,
-        what => words::impersonal(what),
-    }
+    words::impersonal(&entry.fact.what) && entry.fact.what.step_role() != Some(StepRole::Workload)
 }
 
 /// What led to a fact: the fault or step behind it, or else the nearest event that a component

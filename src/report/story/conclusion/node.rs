@@ -5,7 +5,7 @@ use clustersim_base::words::plain_count;
 use clustersim_controllers::node_lifecycle::stops_evictions;
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::What;
-use clustersim_simulator::engine::obstacle::{Eviction, Obstacle};
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::Entry;
 
 use super::world::{Node, Pod, World};
@@ -46,8 +46,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     }
     let evicted = world.pods.values().filter(|pod| pod.node == Some(key.name()) && pod.phase == Phase::Failed);
     let evicted: Vec<&Pod> = evicted.filter(|pod| pod.reason == "Evicted").collect();
-    if let Some(why) = evicted.iter().find_map(|pod| pod.reported) {
-        let why = Eviction::parse(why).summary;
+    if let Some(why) = evicted.iter().find_map(|pod| pod.eviction()) {
         lines.push(format!("Its kubelet evicted {}: {why}", plain_count(evicted.len(), "pod")));
     }
     lines
@@ -58,7 +57,7 @@ fn terminating(world: &World, pod: &Pod) -> Option<String> {
     let marked = pod.deleted?;
     let What::DeletionMarked { grace_seconds, .. } = marked.fact.what else { return None };
     let (name, at) = (pod.key.name(), since(world.record, marked.at));
-    Some(match trouble::of(world, pod) {
+    Some(match trouble::obstacle(world, pod) {
         Some(why @ Obstacle::Finalizers(_)) => format!("Pod {name} has been Terminating since {at}: {why}"),
         _ => format!("Pod {name} has been Terminating since {at}, with a grace period of {grace_seconds} s"),
     })

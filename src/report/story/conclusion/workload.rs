@@ -5,7 +5,7 @@ use clustersim_base::{Duration, Order, SortedMap};
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::{Change, Key, Kind, Object, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::obstacle::{Eviction, Obstacle, Refuser};
+use clustersim_simulator::engine::obstacle::{Obstacle, Refuser};
 use clustersim_simulator::engine::record::Entry;
 
 use super::world::{Pod, World};
@@ -38,7 +38,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let is_pinned = matches!(refused, Some(Obstacle::Rejected { .. } | Obstacle::NoSuchNode(_)));
     let troubled = pods.iter().filter(|pod| !is_pinned || !pod.containers.is_empty());
     let found: Vec<Obstacle> =
-        troubled.filter_map(|pod| trouble::of(world, pod).or_else(|| young(world, pod))).collect();
+        troubled.filter_map(|pod| trouble::obstacle(world, pod).or_else(|| young(world, pod))).collect();
     let mut obstacles: Vec<String> = refused.iter().map(ToString::to_string).collect();
     obstacles.extend(counted(&found));
     let (wanted, available) = numbers(world, key, &pods);
@@ -68,7 +68,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     {
         lines.push(format!("At {}, {what}", since(world.record, at)));
     }
-    let replaced = world.pods_of(key).filter(|pod| !counts(pod)).filter_map(|pod| trouble::of(world, pod));
+    let replaced = world.pods_of(key).filter(|pod| !counts(pod)).filter_map(|pod| trouble::obstacle(world, pod));
     let kept: Vec<Obstacle> = replaced.filter(|it| matches!(it, Obstacle::Finalizers(_))).collect();
     lines.extend(counted(&kept));
     let restarted = restarted(world, &pods).filter(|(_, why)| !found.contains(why));
@@ -202,8 +202,7 @@ fn restarted(world: &World, pods: &[&Pod]) -> Option<(usize, Obstacle)> {
 /// The pods that kubelets evicted, with the reason for the newest one.
 fn evicted(world: &World, key: &Key) -> Option<String> {
     let pods = || world.pods.values().filter(|pod| pod.owner == Some(key) && pod.reason == "Evicted");
-    let why = Eviction::parse(pods().filter(|pod| pod.reported.is_some()).max_by_key(|pod| pod.created.id)?.reported?)
-        .summary;
+    let why = pods().filter(|pod| pod.eviction().is_some()).max_by_key(|pod| pod.created.id)?.eviction()?;
     Some(format!("Lost {} to evictions by kubelets: {why}", plain_count(pods().count(), "pod")))
 }
 
@@ -219,7 +218,7 @@ fn runs(world: &World, key: &Key) -> Option<String> {
     let ends: Vec<_> = ends.collect();
     let Some((job, _, reason)) = ends.iter().rfind(|(_, succeeded, _)| !succeeded) else {
         let reported = own(world, key).filter_map(|entry| match &entry.fact.what {
-            What::Decided { text } => Some(text),
+            What::Decided { text, .. } => Some(text),
             _ => None,
         });
         let complete = format!("{} complete", plain_count(ends.len(), "run"));
@@ -256,7 +255,7 @@ fn refused(world: &World, key: &Key) -> (Option<Obstacle>, Option<String>) {
 
 /// The troubles of these pods, the most frequent first: `2 pods Pending: 2 nodes lack CPU`.
 pub fn troubles(world: &World, pods: &[&Pod]) -> Vec<String> {
-    counted(&pods.iter().filter_map(|pod| trouble::of(world, pod)).collect::<Vec<_>>())
+    counted(&pods.iter().filter_map(|pod| trouble::obstacle(world, pod)).collect::<Vec<_>>())
 }
 
 fn counted(obstacles: &[Obstacle]) -> Vec<String> {
@@ -308,8 +307,7 @@ fn newest<'r>(world: &World<'r>, sets: &[&'r Key]) -> Option<&'r Key> {
         }
         match &entry.fact.what {
             What::Created { .. } => newest = Some(set),
-            What::Changed { text, .. } => {
-                let Change::ScaledTo(size) = Change::parse(text) else { continue };
+            &What::Changed { change: Change::ScaledTo(size), .. } => {
                 if sizes.insert(set, size).is_some_and(|before| size > before) {
                     newest = Some(set);
                 }

@@ -177,6 +177,7 @@ impl Run {
                 counted_renewals: engine.counting.counted(),
             },
             trace_digest: engine.trace_digest(),
+            failed_checks: violations.iter().map(|breach| breach.check.into()).collect(),
             violations: violations.into_iter().map(|what| format!("{what} ({whereabouts})").into()).collect(),
             ..Record::default()
         };
@@ -207,7 +208,13 @@ pub(super) fn scenario_info(plan: &Plan, cluster: &Cluster, now: Time) -> Scenar
 fn failed_pushes(log: &ImageLog) -> impl Iterator<Item = UnfinishedStep> {
     log.transfers.iter().filter(|transfer| transfer.node.is_none()).zip(&log.builds).filter_map(|(push, build)| {
         let (reason, description) = (push.error?.words().into(), format!("push {}", push.image).into());
-        Some(UnfinishedStep { at: push.begun, description, reason, may_fail: build.may_fail })
+        Some(UnfinishedStep {
+            at: push.begun,
+            description,
+            reason,
+            may_fail: build.may_fail,
+            ..UnfinishedStep::default()
+        })
     })
 }
 
