@@ -10,10 +10,10 @@ use clustersim_protocol::wire::scaling::{NoNode, Owner, Removal, Stay};
 use clustersim_protocol::wire::{Address, ClientMessage, Input, Outbox};
 
 use crate::context::Notes;
-use crate::drains::{Drains, Ended, Evicting};
+use crate::drains::{DrainEnd, Drains, PodEviction};
 use crate::edits::{Call, Edits};
 use crate::{
-    Budgets, Cloud, CloudEvent, Config, Context, Fit, NodeEdit, Notice, Policy, cluster_autoscaler, karpenter,
+    Budgets, Cloud, CloudEvent, Config, Context, Fit, NodeEdit, Policy, ScalingNotice, cluster_autoscaler, karpenter,
 };
 
 /// How often the cloud controller manager looks for the machines of nodes that are not Ready
@@ -27,7 +27,7 @@ const DAEMONS_APPEAR: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug)]
 pub enum Token {
     Edit(Name, Call),
-    Evict(Evicting),
+    Evict(PodEviction),
 }
 
 struct Running {
@@ -227,7 +227,7 @@ impl Autoscaler {
             if let CloudEvent::Gone { node, owner, why } = &event {
                 self.machine_gone(now, node, (owner, *why), cause);
             }
-            let notice = Notice::Cloud(event);
+            let notice = ScalingNotice::Cloud(event);
             self.call(now, cloud, out, &|it, cx| it.policy.noticed(&notice, cx));
         }
         while self.starting.first().is_some_and(|(at, _)| *at <= now)
@@ -251,12 +251,12 @@ impl Autoscaler {
             self.drains.run(now, (&self.edits, &down), &mut self.session, &mut self.notes, out)
         {
             match ended {
-                Ended::Empty(why) => {
+                DrainEnd::Empty(why) => {
                     cloud.give_back(now, &node, why, out);
                     self.edits.delete(now, &node, out.cause());
                 }
-                Ended::Failed => {
-                    let notice = Notice::DrainFailed(node);
+                DrainEnd::Failed => {
+                    let notice = ScalingNotice::DrainFailed(node);
                     self.call(now, cloud, out, &|it, cx| it.policy.noticed(&notice, cx));
                 }
             }

@@ -21,7 +21,7 @@ impl Budgets {
     }
 
     /// The budgets that select a pod, in the order of their names.
-    pub fn of<'c>(&self, pod: &Pod, cache: &'c Cache) -> Vec<(&'c Key, &'c PodDisruptionBudget)> {
+    pub fn selecting<'c>(&self, pod: &Pod, cache: &'c Cache) -> Vec<(&'c Key, &'c PodDisruptionBudget)> {
         let stored = self.0.candidates(&pod.meta.namespace, &pod.meta.labels).filter_map(|key| cache.get(key));
         let budgets = stored.filter_map(|stored| Some((&stored.key, stored.object.as_pod_disruption_budget()?)));
         let mut found: Vec<_> = budgets.filter(|(_, budget)| budget.selects(&pod.meta.labels)).collect();

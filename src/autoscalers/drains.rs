@@ -4,7 +4,7 @@
 
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Cause, Duration, Name, SortedMap, SortedSet, Time};
-use clustersim_clients::operator::drain::{Drain, Eviction};
+use clustersim_clients::operator::drain::{Drain, EvictionAnswer};
 use clustersim_objects::{Key, Node, Pod, TaintEffect, Uid};
 use clustersim_protocol::client::{Reply, Session};
 use clustersim_protocol::wire::scaling::{Blocker, Removal, Scaling, Stay};
@@ -54,7 +54,7 @@ struct Draining {
     begins: Time,
     /// Its time in `Drains::due`.
     next: Time,
-    asked: SortedMap<Uid, Asked>,
+    asked: SortedMap<Uid, EvictionState>,
     /// The pods that the node had when the evictions began.
     first_pods: Option<SortedSet<Uid>>,
     /// The pod that the last note is about. Only its eviction makes room for another note.
@@ -63,14 +63,14 @@ struct Draining {
 
 /// The eviction that an answer belongs to.
 #[derive(Clone, Debug)]
-pub struct Evicting {
+pub struct PodEviction {
     node: Name,
     pod: InvolvedObject,
     is_of_daemon_set: bool,
 }
 
 /// How a drain has ended.
-pub enum Ended {
+pub enum DrainEnd {
     Empty(Removal),
     Failed,
 }
@@ -141,7 +141,7 @@ impl Drains {
         session: &mut Session<Token>,
         notes: &mut Notes,
         out: &mut Outbox,
-    ) -> Option<(Name, Ended)> {
+    ) -> Option<(Name, DrainEnd)> {
         while self.deadline() <= now {
             let (_, node) = self.due.pop_first()?;
             let drain = self.open.get_mut(&node).expect("a due drain is open");
@@ -162,27 +162,27 @@ impl Drains {
     pub fn answered(
         &mut self,
         now: Time,
-        (Evicting { node, pod, is_of_daemon_set }, result): (Evicting, &Result<Reply, ApiError>),
+        (PodEviction { node, pod, is_of_daemon_set }, result): (PodEviction, &Result<Reply, ApiError>),
         (session, budgets): (&Session<Token>, &Budgets),
         notes: &mut Notes,
         out: &mut Outbox,
     ) {
         let Some(drain) = self.open.get_mut(&node) else { return };
-        let blocker = match Eviction::of(result) {
-            Eviction::Done => {
+        let blocker = match EvictionAnswer::from_result(result) {
+            EvictionAnswer::Done => {
                 if result.is_ok() && !is_of_daemon_set {
                     out.because(drain.cause);
                     out.record(fact(pod.key.clone(), Scaling::Evicted { node: node.clone(), why: drain.why }));
                     let (reason, message) = &drain.rules.event;
                     out.event(drain.component, ObjectEvent::normal(pod.clone(), reason, message.clone()));
                 }
-                drain.asked.insert(pod.uid, Asked::Done);
+                drain.asked.insert(pod.uid, EvictionState::Done);
                 return self.look_at(now, &node);
             }
-            Eviction::Lost => None,
-            Eviction::Protected(error) | Eviction::Failed(error) => {
+            EvictionAnswer::Lost => None,
+            EvictionAnswer::Protected(error) | EvictionAnswer::Failed(error) => {
                 let cache = session.cache();
-                Some(match cache.pod(&pod.key).map(|pod| budgets.of(pod, cache)).as_deref() {
+                Some(match cache.pod(&pod.key).map(|pod| budgets.selecting(pod, cache)).as_deref() {
                     Some([(budget, it)]) if it.status.disruptions_allowed == 0 => Blocker::Budget((*budget).clone()),
                     Some([_, _, ..]) => Blocker::SeveralBudgets,
                     _ => Blocker::EvictionRefused(error.to_string().into()),
@@ -193,14 +193,14 @@ impl Drains {
             out.because(drain.cause);
             drain.note(&node, (&pod.key, &pod.uid), blocker, notes, out);
         }
-        drain.asked.insert(pod.uid, Asked::Again(now + drain.rules.retry));
+        drain.asked.insert(pod.uid, EvictionState::Again(now + drain.rules.retry));
         self.look_at(now, &node);
     }
 }
 
 /// The state of the last request about a pod.
 #[derive(Clone, Copy, PartialEq)]
-enum Asked {
+enum EvictionState {
     Open,
     Done,
     Again(Time),
@@ -221,7 +221,7 @@ impl Draining {
         session: &mut Session<Token>,
         notes: &mut Notes,
         out: &mut Outbox,
-    ) -> Result<Time, Ended> {
+    ) -> Result<Time, DrainEnd> {
         let rules = self.rules.clone();
         let waits_until = |pod: &Pod| pod.meta.deletion_timestamp.map_or(Time::NEVER, |end| end + rules.patience);
         let cache = session.cache();
@@ -245,27 +245,28 @@ impl Draining {
         };
         let pods: Vec<(u8, &Key, &Pod, Option<_>)> = pods.filter_map(with_rule).collect();
         let Some(first) = pods.iter().map(|(wave, ..)| *wave).min().filter(|_| now < rules.forced_by) else {
-            if self.asked.values().any(|asked| *asked == Asked::Open) {
+            if self.asked.values().any(|asked| *asked == EvictionState::Open) {
                 return Ok(Time::NEVER);
             }
-            for (key, _) in all().filter(|(_, it)| is_movable(it) && self.asked.get(&it.meta.uid) != Some(&Asked::Done))
+            for (key, _) in
+                all().filter(|(_, it)| is_movable(it) && self.asked.get(&it.meta.uid) != Some(&EvictionState::Done))
             {
                 out.record(fact(key.clone(), Scaling::Abandoned { node: node.clone(), why: self.why }));
                 out.because(self.cause);
             }
-            return Err(Ended::Empty(self.why));
+            return Err(DrainEnd::Empty(self.why));
         };
         self.blocked_by.take_if(|uid| !pods.iter().any(|(_, _, pod, _)| pod.meta.uid == *uid && pod.is_active()));
         let (mut next, mut requests) = (rules.forced_by, Vec::new());
         for (wave, key, pod, blocker) in pods {
-            let asked = self.asked.get(&pod.meta.uid).copied().unwrap_or(Asked::Again(now));
-            let (Asked::Again(again), false) = (asked, pod.meta.is_deleting()) else {
+            let asked = self.asked.get(&pod.meta.uid).copied().unwrap_or(EvictionState::Again(now));
+            let (EvictionState::Again(again), false) = (asked, pod.meta.is_deleting()) else {
                 next = next.min(waits_until(pod));
                 continue;
             };
             if now >= rules.gives_up && wave == first {
                 out.record(fact(Key::node(node), Scaling::DrainFailed { pod: key.clone() }));
-                return Err(Ended::Failed);
+                return Err(DrainEnd::Failed);
             }
             let own = pod.spec.termination_grace_period_seconds.unwrap_or(30);
             let left = rules.forced_by.since(now);
@@ -282,9 +283,9 @@ impl Draining {
                     ..Drain::forced(node.clone(), None)
                 };
                 let about = InvolvedObject::new(key.clone(), pod.meta.uid.clone());
-                let token = Evicting { node: node.clone(), pod: about, is_of_daemon_set: is_of_daemon_set(pod) };
+                let token = PodEviction { node: node.clone(), pod: about, is_of_daemon_set: is_of_daemon_set(pod) };
                 requests.push((drain.request(key, Some(&pod.meta.uid)), token));
-                self.asked.insert(pod.meta.uid.clone(), Asked::Open);
+                self.asked.insert(pod.meta.uid.clone(), EvictionState::Open);
                 continue;
             }
             next = next.min(due).min(if wave == first { rules.gives_up } else { Time::NEVER });

@@ -39,7 +39,7 @@ pub struct Fit {
 
 /// A state to which [`Fit::undo`] returns.
 #[derive(Clone, Copy)]
-pub struct Mark(usize);
+pub struct UndoMark(usize);
 
 /// How to take one change back.
 enum Undo {
@@ -82,12 +82,12 @@ impl Fit {
         self.snapshot.pod_info(pod)
     }
 
-    pub fn mark(&self) -> Mark {
-        Mark(self.changes.len())
+    pub fn mark(&self) -> UndoMark {
+        UndoMark(self.changes.len())
     }
 
     /// Takes back all changes since the mark.
-    pub fn undo(&mut self, mark: Mark) {
+    pub fn undo(&mut self, mark: UndoMark) {
         for change in self.changes.drain(mark.0..).rev() {
             match change {
                 Undo::RemoveNode(node) => self.snapshot.remove(&node),
@@ -153,7 +153,7 @@ impl Fit {
 
     /// The filters for a pod, which must not be on a node. An error if they reject all nodes.
     pub fn filters<'a>(&'a self, pod: &'a PodInfo) -> Result<Filters<'a>, Rejection> {
-        Filters::of(&self.profile, Cycle { pod, snapshot: &self.snapshot })
+        Filters::prepare(&self.profile, Cycle { pod, snapshot: &self.snapshot })
     }
 
     /// Why a pod does not fit on a node, which must exist. `None` if it fits.

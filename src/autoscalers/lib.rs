@@ -25,7 +25,7 @@ use clustersim_protocol::client::Change;
 pub use context::Context;
 pub use drains::{DrainRules, PodRule};
 pub use edits::NodeEdit;
-pub use fit::{Fit, Mark, is_movable, is_of_daemon_set, is_unschedulable};
+pub use fit::{Fit, UndoMark, is_movable, is_of_daemon_set, is_unschedulable};
 
 /// The node autoscalers of a cluster.
 #[derive(Clone, Debug, Default)]
@@ -57,7 +57,7 @@ pub trait Policy {
 
     /// Something has happened to a machine, which may belong to another policy. The cause of
     /// `cx.out` is that of the notice.
-    fn noticed(&mut self, notice: &Notice, cx: &mut Context<'_>);
+    fn noticed(&mut self, notice: &ScalingNotice, cx: &mut Context<'_>);
 
     /// Called when the cache is first complete, before any other call with a context.
     fn start(&mut self, cx: &mut Context<'_>);
@@ -74,7 +74,7 @@ pub trait Policy {
 
 /// News for a [`Policy`] that does not come from the API.
 #[derive(Clone, Debug)]
-pub enum Notice {
+pub enum ScalingNotice {
     Cloud(CloudEvent),
     /// The drain of this node has reached [`DrainRules::gives_up`]. The node keeps its taints.
     DrainFailed(Name),

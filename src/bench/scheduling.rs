@@ -70,7 +70,7 @@ impl Ask {
 
 /// One row of the table.
 #[derive(Serialize)]
-pub struct Rate {
+pub struct SchedulingRate {
     pub nodes: u32,
     pub pods: &'static str,
     /// Pods placed per second of CPU time. The best of five runs.
@@ -112,7 +112,7 @@ fn cluster(nodes: u32) -> Snapshot {
 }
 
 /// Measures one row of the table.
-pub fn measure(nodes: u32, ask: Ask, quick: bool) -> Rate {
+pub fn measure(nodes: u32, ask: Ask, quick: bool) -> SchedulingRate {
     const GROUPS: u32 = 50;
     // The same numbers as for kube-scheduler.
     let count = if nodes >= 5_000 { 300 } else { 1_000 };
@@ -136,11 +136,13 @@ pub fn measure(nodes: u32, ask: Ask, quick: bool) -> Rate {
                         let node = snapshot.nodes().info(slot).name.clone();
                         snapshot.place(info, &node);
                     }
-                    Decision::Unschedulable(failure) => panic!("the benchmark has room for all: {}", failure.message),
+                    Decision::Unschedulable(failure) => {
+                        panic!("the benchmark has room for all: {}", failure.message)
+                    }
                 }
             }
         });
         best = best.min(seconds);
     }
-    Rate { nodes, pods: ask.name(), rate: f64::from(count) / best, recorded: ask.recorded(nodes) }
+    SchedulingRate { nodes, pods: ask.name(), rate: f64::from(count) / best, recorded: ask.recorded(nodes) }
 }

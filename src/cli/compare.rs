@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use clustersim_tools::regress::compare::{Comparison, Run};
+use clustersim_tools::regress::compare::{ComparedRun, RunComparison};
 use clustersim_tools::sweep;
-use clustersim_tools::sweep::slide::{self, Wanted};
+use clustersim_tools::sweep::slide::{self, WantedFigure};
 
 use super::compose::{ComposeOptions, shell_variable};
 use super::{Outcome, print_errors, print_out, saved};
@@ -55,7 +55,7 @@ impl Compare {
             eprintln!("error: {}: expected two different runs", self.run_a);
             return Outcome::BadInput;
         }
-        let figure = match self.figure.as_deref().map(Wanted::parse).transpose() {
+        let figure = match self.figure.as_deref().map(WantedFigure::parse).transpose() {
             Ok(figure) => figure,
             Err(error) => return print_errors(&[error]),
         };
@@ -63,7 +63,7 @@ impl Compare {
             (Ok(a), Ok(b)) => (a, b),
             (a, b) => return a.err().into_iter().chain(b.err()).next_back().unwrap_or(Outcome::BadInput),
         };
-        let comparison = Comparison::new(&a, &b);
+        let comparison = RunComparison::new(&a, &b);
         if !self.no_output {
             let name = format!("compare-{}-{}", short(&a.label), short(&b.label));
             let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(name));
@@ -84,7 +84,7 @@ impl Compare {
     }
 
     /// Reads the record of a folder, or simulates a scenario. Prints any error.
-    fn read(&self, name: &str) -> Result<Run, Outcome> {
+    fn read(&self, name: &str) -> Result<ComparedRun, Outcome> {
         let path = Path::new(name);
         let label = name.trim_end_matches('/').to_owned();
         let project = ComposeOptions::default().find(Some(name));
@@ -98,7 +98,7 @@ impl Compare {
             })?;
             // Runs of other programs may have no scenario.
             let scenario = std::fs::read_to_string(path.join("scenario.json")).unwrap_or_default();
-            return Ok(Run { label, scenario, record });
+            return Ok(ComparedRun { label, scenario, record });
         }
         let sets: Vec<String> = self.seed.map(|seed| format!("seed={seed}")).into_iter().collect();
         let loaded = match project {
@@ -111,7 +111,7 @@ impl Compare {
         let (seed, scenario) =
             (loaded.plan.seed, clustersim_scenario::secrets::without_values(&loaded.resolved).into_owned());
         match sweep::simulate(loaded.plan) {
-            Ok(record) => Ok(Run { label: format!("{label} --seed {seed}"), scenario, record }),
+            Ok(record) => Ok(ComparedRun { label: format!("{label} --seed {seed}"), scenario, record }),
             // The panic has printed its message already.
             Err(_) => Err(Outcome::Failed),
         }

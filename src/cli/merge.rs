@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clustersim_report::folder::Reserved;
-use clustersim_tools::sweep::{Results, shard};
+use clustersim_tools::sweep::{SweepResults, shard};
 
 use super::sweep::Reporting;
 use super::{Outcome, lacking, print_errors};
@@ -43,6 +43,6 @@ impl Merge {
         let shard::Merged { sweep, build, outcomes } = shard::merge(&self.folders).map_err(|it| print_errors(&it))?;
         let folder = self.out.as_ref().unwrap_or(&self.folders[0]);
         let reserved = Reserved::new(folder).map_err(lacking)?;
-        self.reporting.write(&Results { sweep: &sweep, build, outcomes }, figure, folder, reserved)
+        self.reporting.write(&SweepResults { sweep: &sweep, build, outcomes }, figure, folder, reserved)
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clustersim_base::{Order, SortedMap};
 use clustersim_scenario::unpacked;
-use clustersim_scheduler::oracle::{self, Comparison, Counts, Tally};
+use clustersim_scheduler::oracle::{self, AspectCounts, OracleComparison, OracleTally};
 
 use super::{Outcome, print_out};
 
@@ -32,9 +32,9 @@ pub struct Oracle {
 struct Total {
     cases: usize,
     agreeing_cases: usize,
-    pods: Counts,
-    groups: SortedMap<String, Counts>,
-    tally: Tally,
+    pods: AspectCounts,
+    groups: SortedMap<String, AspectCounts>,
+    tally: OracleTally,
     disagreements: Vec<String>,
 }
 
@@ -107,8 +107,8 @@ impl Total {
         if !named && !oracle::is_case(&case) {
             return Ok(());
         }
-        let Comparison { group, pods, agreeing, tally, first } = oracle::compare(&case)?;
-        let counts = Counts { compared: pods as u64, agreeing: agreeing as u64 };
+        let OracleComparison { group, pods, agreeing, tally, first } = oracle::compare(&case)?;
+        let counts = AspectCounts { compared: pods as u64, agreeing: agreeing as u64 };
         self.cases += 1;
         self.agreeing_cases += usize::from(first.is_none());
         self.pods.add(counts);
@@ -126,7 +126,7 @@ impl Total {
     }
 
     fn write(&self, text: &mut String) -> std::fmt::Result {
-        let row = |text: &mut String, name: &str, Counts { compared, agreeing }: Counts| {
+        let row = |text: &mut String, name: &str, AspectCounts { compared, agreeing }: AspectCounts| {
             // Rounded down, so that 100 % means all of them.
             let hundredths = (agreeing * 10_000).checked_div(compared).unwrap_or(10_000);
             writeln!(
@@ -150,7 +150,7 @@ impl Total {
         for disagreement in &self.disagreements {
             writeln!(text, "{disagreement}")?;
         }
-        let Total { cases, agreeing_cases, pods: Counts { compared, agreeing }, .. } = self;
+        let Total { cases, agreeing_cases, pods: AspectCounts { compared, agreeing }, .. } = self;
         writeln!(text, "\n{agreeing_cases} of {cases} cases agree, {agreeing} of {compared} pods")
     }
 }

@@ -13,12 +13,12 @@ use clustersim_simulator::engine::record::audit::Audit;
 use clustersim_simulator::engine::{self, Options};
 use clustersim_simulator::host::sim;
 use clustersim_tools::sweep;
-use clustersim_tools::sweep::slide::{self, Wanted};
+use clustersim_tools::sweep::slide::{self, WantedFigure};
 
 use super::compose::{ComposeOptions, shell_variable};
 use super::files::FileOptions;
 use super::plain::PlainOptions;
-use super::run_progress::{RunProgress, Shown};
+use super::run_progress::{ProgressDetail, RunProgress};
 use super::{Outcome, print_coloured, print_errors, print_out, saved};
 
 /// Simulate a scenario, and write its reports to a folder.
@@ -101,7 +101,7 @@ impl Run {
         if let Err(outcome) = self.output.check() {
             return outcome;
         }
-        let figure = match self.figure.as_deref().map(Wanted::parse).transpose() {
+        let figure = match self.figure.as_deref().map(WantedFigure::parse).transpose() {
             Ok(figure) => figure,
             Err(error) => return print_errors(&[error]),
         };
@@ -166,9 +166,9 @@ impl Run {
             exact: self.exact,
         };
         let shown = match (self.quiet, self.json) {
-            (true, _) => Shown::Nothing,
-            (false, true) => Shown::Notes,
-            (false, false) => Shown::BarAndNotes,
+            (true, _) => ProgressDetail::Nothing,
+            (false, true) => ProgressDetail::Notes,
+            (false, false) => ProgressDetail::BarAndNotes,
         };
         let mut display = RunProgress::new(plan.length(), shown);
         let mut show = |progress| display.show(progress);
@@ -192,8 +192,8 @@ impl Run {
         if let (Some(folder), Some(reserved)) = (&folder, reserved) {
             let drawn = figure.map(|figure| {
                 let scenario = &record.scenario;
-                let outcomes = [sweep::Outcome::of(&record)];
-                let run = slide::Group { label: String::new(), outcomes: &outcomes };
+                let outcomes = [sweep::Outcome::from_record(&record)];
+                let run = slide::LaneGroup { label: String::new(), outcomes: &outcomes };
                 slide::draw(&figure, &format!("{}, seed {}", scenario.name, scenario.seed), &[run])
             });
             let scenario = clustersim_scenario::secrets::without_values(&loaded.resolved);

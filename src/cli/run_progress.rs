@@ -8,7 +8,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 /// How much of the progress is shown.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Shown {
+pub enum ProgressDetail {
     Nothing,
     Notes,
     BarAndNotes,
@@ -17,13 +17,13 @@ pub enum Shown {
 /// A progress bar on a terminal, and a note if the run starts again.
 pub struct RunProgress {
     bar: ProgressBar,
-    shown: Shown,
+    shown: ProgressDetail,
     elapsed: Duration,
 }
 
 impl RunProgress {
-    pub fn new(length: Duration, shown: Shown) -> RunProgress {
-        let has_bar = shown == Shown::BarAndNotes && std::io::stderr().is_terminal();
+    pub fn new(length: Duration, shown: ProgressDetail) -> RunProgress {
+        let has_bar = shown == ProgressDetail::BarAndNotes && std::io::stderr().is_terminal();
         let bar = if has_bar { ProgressBar::new(length.as_secs()) } else { ProgressBar::hidden() };
         let template = "{bar:40} {percent:>3}%  {msg}";
         bar.set_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
@@ -32,7 +32,7 @@ impl RunProgress {
 
     pub fn show(&mut self, Progress { elapsed, .. }: Progress) {
         let before = std::mem::replace(&mut self.elapsed, elapsed);
-        if elapsed <= before && self.shown != Shown::Nothing {
+        if elapsed <= before && self.shown != ProgressDetail::Nothing {
             self.bar.suspend(|| {
                 eprintln!(
                     "note: at {}, the run needed state that is not kept while heartbeats are counted. The run starts \

@@ -163,7 +163,7 @@ fn variants(schema: &Value) -> Vec<&str> {
 /// The type of a field in plain words: `duration`, `list of text`, `object`.
 fn type_of(root: &Value, schema: &Value) -> String {
     let schema = resolved(root, schema);
-    if let Some(unit) = Unit::of(schema) {
+    if let Some(unit) = Unit::from_schema(schema) {
         let (format, examples) = (unit.format(), schema.get("examples"));
         let example = examples.and_then(|examples| examples.get(0)).and_then(Value::as_str);
         return example.map_or(format.to_owned(), |example| format!("{format}, as in \"{example}\""));
@@ -216,23 +216,23 @@ fn wrapped(text: &str, width: usize) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn of(field: &str) -> Result<String, String> {
+    fn describe_field(field: &str) -> Result<String, String> {
         let root: Value = serde_json::from_str(&clustersim_scenario::schema()).unwrap();
         meaning(&root, field).map_err(|error| error.to_string())
     }
 
     #[test]
     fn a_field_is_explained_with_the_fields_in_it() {
-        let partition = of("faults[0].partition").unwrap();
+        let partition = describe_field("faults[0].partition").unwrap();
         assert!(
             partition.starts_with("faults.partition (object)\n  Nothing passes between two sets of machines.\n"),
             "{partition}"
         );
         assert!(partition.contains("\n  from (object, required)\n      One side.\n"), "{partition}");
-        assert!(of("faults.at").unwrap().starts_with("faults.at (duration, as in \"5m30s\")\n"));
-        assert!(of("expectations.pods.state").unwrap().contains("\n  ready (value)\n"));
-        assert!(of("behaviours.readyAfter").unwrap().contains("\n  logNormal ("));
-        assert!(of("").unwrap().contains("\n  cluster (object)\n"));
+        assert!(describe_field("faults.at").unwrap().starts_with("faults.at (duration, as in \"5m30s\")\n"));
+        assert!(describe_field("expectations.pods.state").unwrap().contains("\n  ready (value)\n"));
+        assert!(describe_field("behaviours.readyAfter").unwrap().contains("\n  logNormal ("));
+        assert!(describe_field("").unwrap().contains("\n  cluster (object)\n"));
     }
 
     #[test]
@@ -251,7 +251,7 @@ mod tests {
                     paths.push(if path.is_empty() { name } else { format!("{path}.{name}") });
                 }
             }
-            of(&path).unwrap();
+            describe_field(&path).unwrap();
             seen += 1;
         }
         assert!(seen > 150, "{seen} fields");
@@ -259,13 +259,13 @@ mod tests {
 
     #[test]
     fn an_unknown_field_gets_a_suggestion() {
-        let error = of("faults.partitoin").unwrap_err();
+        let error = describe_field("faults.partitoin").unwrap_err();
         assert!(
             error.contains("faults has no field \"partitoin\"") && error.contains("did you mean \"partition\"?"),
             "{error}"
         );
-        assert!(of("falts").unwrap_err().contains("did you mean \"faults\"?"));
-        let elsewhere = of("nodeMonitorGracePeriod").unwrap_err();
+        assert!(describe_field("falts").unwrap_err().contains("did you mean \"faults\"?"));
+        let elsewhere = describe_field("nodeMonitorGracePeriod").unwrap_err();
         let path = "did you mean \"cluster.timings.controllerManager.nodeMonitorGracePeriod\"?";
         assert!(elsewhere.contains(path), "{elsewhere}");
     }

@@ -6,8 +6,8 @@ use clap::Args;
 use clustersim_base::digest::Digester;
 use clustersim_report::folder::Reserved;
 use clustersim_tools::sweep::shard::{self, Shard};
-use clustersim_tools::sweep::slide::{self, Wanted};
-use clustersim_tools::sweep::{self, Finished, Results, Summary, SweepError};
+use clustersim_tools::sweep::slide::{self, WantedFigure};
+use clustersim_tools::sweep::{self, Finished, SweepError, SweepResults, SweepSummary};
 use indicatif::ProgressBar;
 
 use super::memory;
@@ -78,18 +78,18 @@ pub struct Reporting {
 }
 
 impl Reporting {
-    pub fn figure(&self) -> Result<Option<Wanted>, Outcome> {
-        self.figure.as_deref().map(Wanted::parse).transpose().map_err(|error| print_errors(&[error]))
+    pub fn figure(&self) -> Result<Option<WantedFigure>, Outcome> {
+        self.figure.as_deref().map(WantedFigure::parse).transpose().map_err(|error| print_errors(&[error]))
     }
 
     pub fn write(
         &self,
-        results: &Results,
-        figure: Option<Wanted>,
+        results: &SweepResults,
+        figure: Option<WantedFigure>,
         folder: &Path,
         reserved: Reserved,
     ) -> Result<Outcome, Outcome> {
-        let summary = Summary::new(results);
+        let summary = SweepSummary::new(results);
         let drawn = figure.map(|figure| slide::of_sweep(&figure, results, &summary));
         let written = sweep::write_all(results, &summary, folder, !self.no_plots)
             .and_then(|()| slide::write(drawn, folder))
@@ -99,7 +99,7 @@ impl Reporting {
         Ok(if summary.failing.is_empty() { Outcome::Held } else { Outcome::Failed })
     }
 
-    fn tell(&self, summary: &Summary, folder: &Path) {
+    fn tell(&self, summary: &SweepSummary, folder: &Path) {
         if self.json {
             print_out(&summary.json());
         } else if self.quiet {
@@ -174,7 +174,7 @@ impl Sweep {
             SweepError::Write(_) | SweepError::Threads(_) | SweepError::Stopped => lacking(error),
         })?;
         if self.shard.is_none() {
-            return self.reporting.write(&Results { sweep: &plan, build, outcomes }, figure, &folder, reserved);
+            return self.reporting.write(&SweepResults { sweep: &plan, build, outcomes }, figure, &folder, reserved);
         }
         let failed = outcomes.iter().filter(|outcome| !outcome.held()).count();
         shard::save(&folder, shard, &build, &plan, Some(outcomes))

@@ -7,13 +7,13 @@ use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_scenario::units::format_duration;
 use serde_json::{Map, Value, json};
 
-use super::state::State;
-use super::tables::Usage;
+use super::state::ImportState;
+use super::tables::MeasuredUsage;
 
 /// A pod that took longer was ready before, and then not ready for a moment.
 const LONGEST_START: Duration = Duration::from_secs(15 * 60);
 
-pub fn all(state: &mut State, usage: &[Usage]) -> Map<String, Value> {
+pub fn all(state: &mut ImportState, usage: &[MeasuredUsage]) -> Map<String, Value> {
     let by_pod = usage_by_pod(state, usage);
     let mut workloads: SortedMap<Key, Vec<&Pod>> = SortedMap::new();
     for pod in state.objects.values().filter_map(Object::as_pod).filter(|pod| !pod.status.phase.is_terminal()) {
@@ -63,7 +63,7 @@ pub fn all(state: &mut State, usage: &[Usage]) -> Map<String, Value> {
 }
 
 /// The pod or the owner by whose name the pod's containers find their behaviour.
-fn workload_of(state: &State, pod: &Pod) -> Option<Key> {
+fn workload_of(state: &ImportState, pod: &Pod) -> Option<Key> {
     let (name, own) = (PodIdentity::of(pod).workload, Key::pod(&pod.meta.namespace, &pod.meta.name));
     let above = |key: &Key| state.objects.get(key)?.meta().controller()?.key(key.namespace());
     std::iter::successors(Some(own), above)
@@ -94,10 +94,10 @@ fn start_up_limit(container: &Container) -> Option<Duration> {
     Some(Duration::from_secs(seconds.min(LONGEST_START.as_secs())))
 }
 
-type UsageByPod<'a> = SortedMap<&'a str, Vec<&'a Usage>>;
+type UsageByPod<'a> = SortedMap<&'a str, Vec<&'a MeasuredUsage>>;
 
 /// Sorts the usage by the names of pods, and warns of nodes that are almost full.
-fn usage_by_pod<'a>(state: &mut State, usage: &'a [Usage]) -> UsageByPod<'a> {
+fn usage_by_pod<'a>(state: &mut ImportState, usage: &'a [MeasuredUsage]) -> UsageByPod<'a> {
     let mut by_pod = UsageByPod::new();
     let names: SortedSet<Name> = state.pods().filter(|_| !usage.is_empty()).map(|pod| pod.meta.name.clone()).collect();
     for usage in usage {

@@ -10,14 +10,14 @@ use serde_json::{Value, json};
 
 use super::clean::remove;
 use super::owners::OWNER_LABEL;
-use super::state::State;
+use super::state::ImportState;
 
 /// The kinds of workloads that own pods.
 const POD_OWNERS: [Kind; 5] =
     [Kind::ReplicaSet, Kind::ReplicationController, Kind::StatefulSet, Kind::DaemonSet, Kind::Job];
 
 /// Adds the missing owner of these pods, which are in the order of their creation.
-pub fn from_pods(state: &mut State, key: &Key, uid: &Uid, pods: &[Key], nodes: &[Node]) {
+pub fn from_pods(state: &mut ImportState, key: &Key, uid: &Uid, pods: &[Key], nodes: &[Node]) {
     let pods = pods.iter().filter_map(|key| state.objects[key].as_pod());
     let pods: Vec<Pod> = pods.filter(|pod| !pod.status.phase.is_terminal()).cloned().collect();
     if pods.is_empty() || !POD_OWNERS.contains(&key.kind()) {
@@ -42,7 +42,7 @@ fn deployment_name<'a>(set: &'a Key, pod: &Pod) -> Option<&'a str> {
 }
 
 /// The manifest of a workload with the last of these pods as its template.
-pub fn workload(state: &mut State, key: &Key, uid: &Uid, pods: &[Pod], nodes: &[Node]) -> Value {
+pub fn workload(state: &mut ImportState, key: &Key, uid: &Uid, pods: &[Pod], nodes: &[Node]) -> Value {
     let (kind, newest) = (key.kind(), pods.last().expect("a derived workload has pods"));
     let mut labels = (*newest.meta.labels).clone();
     let of_one_pod = [REVISION_LABEL, "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"];
@@ -102,7 +102,7 @@ fn restrict_to_present_nodes(spec: &mut Value, newest: &Pod, pods: &[Pod], nodes
 
 /// Keeps each DaemonSet that has all the pods it wants off the other nodes. The reason may not be
 /// in the template: OpenShift, for example, also applies the node selector of the namespace.
-pub fn restrict_daemon_sets(state: &mut State, nodes: &[Node]) {
+pub fn restrict_daemon_sets(state: &mut ImportState, nodes: &[Node]) {
     let pods = state.by_controller(Kind::Pod);
     for key in state.keys(Kind::DaemonSet) {
         let Some(set) = state.objects[&key].as_daemon_set() else { continue };
@@ -155,7 +155,7 @@ pub fn has_numbered_claims(pods: &[Pod]) -> bool {
     })
 }
 
-fn stateful_set(state: &State, spec: &mut Value, newest: &Pod, pods: &[Pod]) {
+fn stateful_set(state: &ImportState, spec: &mut Value, newest: &Pod, pods: &[Pod]) {
     let numbers = || pods.iter().filter_map(ordinal).map(|(_, number)| u64::from(number));
     let first = numbers().min().unwrap_or(0);
     spec["replicas"] = numbers().max().map_or(0, |last| last + 1 - first).into();
@@ -176,7 +176,7 @@ fn stateful_set(state: &State, spec: &mut Value, newest: &Pod, pods: &[Pod]) {
 }
 
 /// Adds the missing Deployment of these ReplicaSets, which are in the order of their creation.
-pub fn deployment(state: &mut State, key: &Key, uid: &Uid, sets: &[Key]) {
+pub fn deployment(state: &mut ImportState, key: &Key, uid: &Uid, sets: &[Key]) {
     let sets: Vec<&ReplicaSet> = sets.iter().filter_map(|key| state.objects[key].as_replica_set()).collect();
     let active: Vec<&ReplicaSet> = sets.iter().copied().filter(|set| set.spec.replicas != Some(0)).collect();
     let Some(newest) = active.last().or(sets.last()) else { return };

@@ -19,7 +19,7 @@ const MAX_OBJECTS: usize = 1_000_000;
 const LARGEST_QUICK: usize = 8 << 20;
 
 /// A part of a file that can be parsed by itself.
-pub struct Piece<'a> {
+pub struct FilePiece<'a> {
     pub text: Cow<'a, str>,
     /// The line on which it begins.
     pub line: u32,
@@ -29,9 +29,9 @@ pub struct Piece<'a> {
 /// An object or a list.
 pub struct Document<'a> {
     /// The document without its items. Their line breaks stay, so that errors have the right line.
-    pub head: Piece<'a>,
+    pub head: FilePiece<'a>,
     /// In YAML's block style, each is a list of one item.
-    pub items: Vec<Piece<'a>>,
+    pub items: Vec<FilePiece<'a>>,
 }
 
 /// The parts of a file.
@@ -164,8 +164,8 @@ impl<'a> Reader<'a> {
     }
 
     /// The text from an earlier offset and line up to here.
-    fn since(&self, (at, line): (usize, u32), syntax: Syntax) -> Piece<'a> {
-        Piece { text: self.text[at..self.at].into(), line, syntax }
+    fn since(&self, (at, line): (usize, u32), syntax: Syntax) -> FilePiece<'a> {
+        FilePiece { text: self.text[at..self.at].into(), line, syntax }
     }
 
     /// Reads up to a separator, or to a top-level key that comes again.
@@ -208,7 +208,7 @@ impl<'a> Reader<'a> {
         if has_anchors && self.at - start.0 < clustersim_manifest::MAX_BYTES {
             return Document { head: self.since(start, Syntax::Yaml), items: Vec::new() };
         }
-        Document { head: Piece { text: head.into(), line: start.1, syntax: Syntax::Yaml }, items }
+        Document { head: FilePiece { text: head.into(), line: start.1, syntax: Syntax::Yaml }, items }
     }
 
     /// Reads JSON or KYAML up to the closing bracket; `None` if there is none. Items become `0` in
@@ -259,7 +259,7 @@ impl<'a> Reader<'a> {
                     }
                     if depth == 0 {
                         head.push_str(&self.text[copied..self.at]);
-                        return Some(Document { head: Piece { text: head.into(), line, syntax }, items });
+                        return Some(Document { head: FilePiece { text: head.into(), line, syntax }, items });
                     }
                 }
                 _ => {}
@@ -272,7 +272,7 @@ fn defines_anchor(line: &str) -> bool {
     line.split_once(": &").is_some_and(|(_, name)| name.starts_with(|first: char| first.is_ascii_lowercase()))
 }
 
-impl Piece<'_> {
+impl FilePiece<'_> {
     /// A redacted value is read as the text `hidden`, which is valid in names and labels.
     pub fn parse(&self, file: &str) -> Result<Value, InputError> {
         let mut text = Cow::Borrowed(&*self.text);

@@ -10,11 +10,11 @@ use rayon::prelude::*;
 use serde_json::Value;
 
 use super::autoscaling::{self, Clue};
-use super::documents::{self, Document, HIDDEN, Piece, Split};
-use super::files::{self, Member};
-use super::notes::Notes;
+use super::documents::{self, Document, FilePiece, HIDDEN, Split};
+use super::files::{self, DumpFile};
+use super::notes::ImportNotes;
 use super::signs::Signs;
-use super::tables::{self, Usage};
+use super::tables::{self, MeasuredUsage};
 use super::unused::Unused;
 use super::{clean, kinds, times};
 
@@ -30,7 +30,7 @@ const EXPECTED: &str = "the output of kubectl get with -o yaml or -o json; see s
 type Id = (String, String, String);
 
 /// An object of a dump.
-pub struct Item {
+pub struct DumpObject {
     pub file: Arc<str>,
     /// The name of the file in warnings, which `--mask` replaces.
     pub shown_file: Arc<str>,
@@ -43,7 +43,7 @@ pub struct Item {
     pub times: times::Stamps,
     pub signs: Signs,
     pub clue: Option<Box<Clue>>,
-    pub usage: Vec<Usage>,
+    pub usage: Vec<MeasuredUsage>,
     resource_version: u64,
     uid: String,
 }
@@ -51,7 +51,7 @@ pub struct Item {
 /// The contents of the files that were read so far.
 #[derive(Default)]
 pub struct Dump {
-    pub items: SortedMap<Id, Item>,
+    pub items: SortedMap<Id, DumpObject>,
     /// Kinds with an object or with a list of their own, which may be empty.
     pub listed: SortedSet<Kind>,
     /// Kinds that the collector could not read, or collects only in part.
@@ -66,8 +66,8 @@ pub struct Dump {
     expected: Vec<(String, Kind)>,
     /// Whether values that may be confidential stay, apart from those of Secrets.
     keeps_values: bool,
-    pub usage: Vec<Usage>,
-    pub notes: Notes,
+    pub usage: Vec<MeasuredUsage>,
+    pub notes: ImportNotes,
     pub errors: Vec<InputError>,
 }
 
@@ -84,7 +84,7 @@ impl Dump {
         Dump { keeps_values, ..Dump::default() }
     }
 
-    pub fn add(&mut self, member: &Member) {
+    pub fn add(&mut self, member: &DumpFile) {
         let bytes = match &member.content {
             Ok(bytes) => bytes,
             Err(why) => return self.leave_out(member, *why),
@@ -137,7 +137,7 @@ impl Dump {
 
     /// Returns whether kubectl has written an error into the file. The kinds that it names are
     /// incomplete, and so is the kind of the file.
-    fn note_errors(&mut self, member: &Member, text: &str, of_path: Option<Kind>) -> bool {
+    fn note_errors(&mut self, member: &DumpFile, text: &str, of_path: Option<Kind>) -> bool {
         let messages: SortedSet<&str> = documents::error_messages(text).take(MOST_MESSAGES).collect();
         if !messages.is_empty() {
             self.incomplete.extend(
@@ -152,7 +152,7 @@ impl Dump {
     }
 
     /// Reads the documents of a file. Returns why the file is not used, if it is not.
-    fn objects(&mut self, member: &Member, file: &Arc<str>, text: &str, of_path: Option<Kind>) -> Option<Unused> {
+    fn objects(&mut self, member: &DumpFile, file: &Arc<str>, text: &str, of_path: Option<Kind>) -> Option<Unused> {
         if let Some(at) = text.find(HIDDEN) {
             let line = text[..at].matches('\n').count() + 1;
             self.notes
@@ -175,7 +175,7 @@ impl Dump {
 
     fn documents(
         &mut self,
-        member: &Member,
+        member: &DumpFile,
         file: &Arc<str>,
         of_path: Option<Kind>,
         split: Split,
@@ -210,7 +210,7 @@ impl Dump {
     }
 
     /// Notes a file that gives no objects. It is skipped if it probably should have had some.
-    fn leave_out(&mut self, member: &Member, why: Unused) {
+    fn leave_out(&mut self, member: &DumpFile, why: Unused) {
         let (name, is_at_top) = (&member.name, member.is_at_top);
         let important = |kind: Option<Kind>| kind.filter(|kind| kinds::is_important(*kind));
         let of_name = || important(kinds::of_file_name(name)).filter(|_| is_at_top);
@@ -286,7 +286,7 @@ impl Dump {
         }
         // Items are cut at line feeds. After a lone carriage return, several are in one piece, or
         // some remain in the head.
-        let parse = |piece: &Piece| {
+        let parse = |piece: &FilePiece| {
             let values = match piece.parse(file)? {
                 Value::Array(values) if is_yaml => values,
                 value => vec![value],
@@ -316,7 +316,7 @@ impl Dump {
         Ok(is_known)
     }
 
-    fn insert(&mut self, (id, item): (Id, Item)) {
+    fn insert(&mut self, (id, item): (Id, DumpObject)) {
         self.listed.extend(item.kept.as_ref().map(|(kind, _)| *kind));
         if let Some(other) = self.items.get(&id) {
             if other.uid != item.uid && item.kept.is_some() && !other.uid.is_empty() && !item.uid.is_empty() {
@@ -380,7 +380,7 @@ pub fn is_scenario(text: &str) -> bool {
 }
 
 /// `None` if the value is no Kubernetes object.
-fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, Item)> {
+fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObject)> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let meta = &value["metadata"];
     let (namespace, name, uid) = (text(&meta["namespace"]), text(&meta["name"]), text(&meta["uid"]));
@@ -405,8 +405,8 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, Item)> {
     let qualified = if group.is_empty() { kind_name.clone() } else { format!("{kind_name}.{group}") };
     let is_ignored =
         group == "metrics.k8s.io" || kind_name == "Event" || (kind.is_some() && kinds::is_derived(&kind_name));
-    let clue = Clue::of(&qualified, &value).map(Box::new);
-    let item = Item {
+    let clue = Clue::find(&qualified, &value).map(Box::new);
+    let item = DumpObject {
         file: context.file.clone(),
         shown_file: context.file.clone(),
         line,
@@ -414,8 +414,8 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, Item)> {
             && !(is_ignored || is_pool || clue.is_some())
             && !kind.is_some_and(kinds::is_read_by_admission),
         has_pod_template: value["spec"]["template"]["spec"]["containers"].is_array(),
-        times: times::Stamps::of(kind, &value),
-        signs: Signs::of(&qualified, &value),
+        times: times::Stamps::read(kind, &value),
+        signs: Signs::find(&qualified, &value),
         clue,
         usage: if kind_name == "PodMetrics" { tables::of_metrics(&value) } else { Vec::new() },
         resource_version,

@@ -29,7 +29,7 @@ const BEGINNING: u64 = 1 << 20;
 const QUEUE_BYTES: usize = 32 << 20;
 
 /// One file of a dump.
-pub struct Member {
+pub struct DumpFile {
     /// The name in messages. For a file in an archive: `ARCHIVE/PATH`.
     pub name: String,
     /// Whether the user named this file. Files in folders and archives may be unrelated.
@@ -41,7 +41,7 @@ pub struct Member {
 }
 
 /// Calls `visit` for each file at or below `path`. `-` is standard input.
-pub fn each(path: &str, visit: &mut dyn FnMut(Member)) -> Result<(), InputError> {
+pub fn each(path: &str, visit: &mut dyn FnMut(DumpFile)) -> Result<(), InputError> {
     if path == "-" {
         // The beginning is kept, so that plain manifests can be read again.
         let mut input = clustersim_scenario::manifest_files::standard_input()?.chain(io::stdin().lock());
@@ -53,7 +53,7 @@ pub fn each(path: &str, visit: &mut dyn FnMut(Member)) -> Result<(), InputError>
 }
 
 /// The same for the bytes of one file or archive.
-pub fn of_reader(name: &str, reader: &mut dyn Read, visit: &mut dyn FnMut(Member)) -> Result<(), InputError> {
+pub fn of_reader(name: &str, reader: &mut dyn Read, visit: &mut dyn FnMut(DumpFile)) -> Result<(), InputError> {
     let sizes = Sizes::default();
     let mut walk = Walk::new(&sizes, visit);
     let at = At { name, depth: 0, nesting: 0 };
@@ -145,14 +145,14 @@ impl At<'_> {
 
 struct Walk<'a> {
     sizes: &'a Sizes,
-    visit: &'a mut dyn FnMut(Member),
+    visit: &'a mut dyn FnMut(DumpFile),
     files: usize,
-    queue: Vec<Member>,
+    queue: Vec<DumpFile>,
     queued_bytes: usize,
 }
 
 impl<'a> Walk<'a> {
-    fn new(sizes: &'a Sizes, visit: &'a mut dyn FnMut(Member)) -> Walk<'a> {
+    fn new(sizes: &'a Sizes, visit: &'a mut dyn FnMut(DumpFile)) -> Walk<'a> {
         Walk { sizes, visit, files: 0, queue: Vec::new(), queued_bytes: 0 }
     }
 
@@ -164,7 +164,7 @@ impl<'a> Walk<'a> {
 
     fn found(&mut self, at: At, content: Result<Vec<u8>, Unused>) {
         self.queued_bytes += at.name.len() + content.as_ref().map_or(0, Vec::len);
-        self.queue.push(Member {
+        self.queue.push(DumpFile {
             name: at.name.to_owned(),
             is_named: at.depth == 0,
             is_at_top: at.depth <= 1,

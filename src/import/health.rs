@@ -12,7 +12,7 @@ use clustersim_protocol::client::Cache;
 use clustersim_simulator::engine::plan::imported::{ObjectName, Unhealthy};
 
 use super::dump::Dump;
-use super::state::State;
+use super::state::ImportState;
 
 /// The scheduling gate of a pod that waits for devices.
 const DEVICES_GATE: &str = "clustersim.io/devices";
@@ -22,7 +22,7 @@ fn shown(key: &Key) -> String {
 }
 
 /// Leaves out the pods whose node is not in the dump, as the pod garbage collector would.
-pub fn remove_homeless_pods(state: &mut State, dump: &Dump) {
+pub fn remove_homeless_pods(state: &mut ImportState, dump: &Dump) {
     let nodes: Set<Name> = state.nodes().map(|node| node.meta.name.clone()).collect();
     state.objects.retain(|key, object| {
         let node = object.as_pod().and_then(|pod| pod.node.as_ref()).filter(|node| !nodes.contains(*node));
@@ -37,11 +37,12 @@ pub fn remove_homeless_pods(state: &mut State, dump: &Dump) {
 }
 
 /// Lists the unhealthy nodes and pods, and marks the pods that their kubelets must leave alone.
-pub fn mark(state: &mut State) {
+pub fn mark(state: &mut ImportState) {
     let mut found = Vec::new();
     let down: Set<Name> = state.nodes().filter(|node| !node.is_ready()).map(|node| node.meta.name.clone()).collect();
     for (key, object) in &mut state.objects {
-        let mut add = |reason: &str| found.push(Unhealthy { object: ObjectName::of(key), reason: reason.to_owned() });
+        let mut add =
+            |reason: &str| found.push(Unhealthy { object: ObjectName::from_key(key), reason: reason.to_owned() });
         if let Some(node) = object.as_node() {
             let conditions = &node.status.conditions;
             let pressure = conditions
@@ -101,7 +102,7 @@ fn trouble(pod: &Pod) -> Option<&str> {
 }
 
 /// Warns of workloads that lack pods, and computes the status of each budget.
-pub fn cross_check(state: &mut State) {
+pub fn cross_check(state: &mut ImportState) {
     let mut cache = Cache::default();
     for object in state.objects.values().filter(|object| object.pod_spec().is_some()) {
         cache.put(Stored::new(Revision::ZERO, Cause::NONE, Arc::new(object.clone())));
@@ -122,7 +123,7 @@ pub fn cross_check(state: &mut State) {
             let count = |kind: Kind| cache.controlled_by(&object.meta().uid, kind).count() as u64;
             let (there, wanted) = (count(Kind::Pod), object.pods());
             if there < wanted && count(Kind::ReplicaSet) == 0 {
-                let subject = format!("{} ({there} of {wanted})", ObjectName::of(key));
+                let subject = format!("{} ({there} of {wanted})", ObjectName::from_key(key));
                 state.notes.add("workloads lack pods in the dump, and the simulation may create them", subject);
             }
         }

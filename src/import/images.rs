@@ -5,7 +5,7 @@ use clustersim_objects::{ContainerState, Object};
 use clustersim_scheduler::normalized_image;
 use serde_json::{Map, Value, json};
 
-use super::state::State;
+use super::state::ImportState;
 
 /// The same text for all ways to write an image: `nginx`, `docker.io/library/nginx:latest`.
 fn canonical(image: &Name) -> String {
@@ -16,7 +16,7 @@ fn canonical(image: &Name) -> String {
 }
 
 /// Renames the images of nodes to the names in manifests. Returns `cluster.images.list`.
-pub fn list(state: &mut State) -> Map<String, Value> {
+pub fn list(state: &mut ImportState) -> Map<String, Value> {
     let specs = state.objects.values().filter_map(Object::pod_spec);
     let used: SortedSet<&Name> = specs
         .flat_map(|spec| spec.init_containers.iter().chain(&spec.containers))

@@ -41,7 +41,7 @@ use clustersim_manifest::{InputError, MAX_ERRORS, Syntax};
 use clustersim_objects::Kind;
 use clustersim_scenario::Source;
 use dump::Dump;
-use state::State;
+use state::ImportState;
 use times::Clock;
 
 pub use kinds::export_command;
@@ -91,7 +91,7 @@ pub fn cluster(path: &str, options: &Options) -> Result<Cluster, Vec<InputError>
     }
     let (mut dump, mut source) = (Dump::new(options.keep_values), None);
     let is_scenario = |bytes: &[u8]| clustersim_manifest::text(path, bytes).is_ok_and(|text| dump::is_scenario(&text));
-    let mut visit = |member: files::Member| match member.content {
+    let mut visit = |member: files::DumpFile| match member.content {
         Ok(text) if member.is_named && is_scenario(&text) => {
             source = Some(Source { file: member.name, text, folder: Path::new(path).parent().map(Path::to_owned) });
         }
@@ -130,8 +130,8 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     dump.check_expected_kinds();
     dump.usage.extend(dump.items.values_mut().flat_map(|item| std::mem::take(&mut item.usage)));
     let mask = options.mask.then(|| state::mask(&mut dump));
-    let clock = Clock::of(dump.items.values().map(|item| item.times));
-    let mut state = State::new(&mut dump, clock).map_err(|error| vec![error])?;
+    let clock = Clock::from_stamps(dump.items.values().map(|item| item.times));
+    let mut state = ImportState::new(&mut dump, clock).map_err(|error| vec![error])?;
     if state.of_kind(Kind::Node).next().is_none() {
         let lacking = format!("the dump has no {}", if dump.items.is_empty() { "Kubernetes objects" } else { "nodes" });
         let message = [lacking].into_iter().chain(summary::unused_files(&dump, false)).collect::<Vec<_>>().join("; ");
@@ -157,7 +157,7 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     let unused_files = dump.unused_files();
     drop(dump);
     let file = options.name.clone().unwrap_or_else(|| "cluster.yaml".to_owned());
-    let settings = write::Settings {
+    let settings = write::ScenarioSettings {
         name: &clustersim_scenario::name_from(&file, "cluster"),
         description: &summary[0],
         images,

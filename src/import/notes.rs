@@ -5,9 +5,9 @@ use clustersim_base::words::line_of;
 
 /// Findings with their subjects, in the order in which they first occurred.
 #[derive(Default)]
-pub struct Notes(Vec<(String, SortedSet<String>)>);
+pub struct ImportNotes(Vec<(String, SortedSet<String>)>);
 
-impl Notes {
+impl ImportNotes {
     pub fn add(&mut self, finding: impl AsRef<str>, subject: impl ToString) {
         match self.0.iter_mut().find(|(known, _)| known == finding.as_ref()) {
             Some((_, subjects)) => drop(subjects.insert(subject.to_string())),

@@ -10,7 +10,7 @@ use clustersim_objects::{Key, Kind, Node, OwnerReference, Pod, Uid};
 use clustersim_simulator::engine::plan::imported::{CustomController, ObjectName};
 use serde_json::json;
 
-use super::state::State;
+use super::state::ImportState;
 use super::{derived, kinds};
 
 /// Label with which a derived workload selects its pods, because its real selector is unknown.
@@ -19,7 +19,7 @@ pub const OWNER_LABEL: &str = "clustersim.io/owner";
 /// A longer chain of owners is a circle.
 const LONGEST_CHAIN: usize = 16;
 
-pub fn complete(state: &mut State) {
+pub fn complete(state: &mut ImportState) {
     let mut custom = CustomKinds::default();
     let nodes: Vec<Node> = state.nodes().cloned().collect();
     let mut controllers: SortedMap<Key, CustomController> = SortedMap::new();
@@ -45,14 +45,17 @@ pub fn complete(state: &mut State) {
                     let meta = json!({ "name": owner.name(), "namespace": owner.namespace(), "uid": reference.uid });
                     state.derive(owner.kind(), json!({ "apiVersion": reference.api_version, "metadata": meta }));
                 }
-                let new =
-                    || CustomController { owner: ObjectName::of(&owner), workloads: Vec::new(), pods: Vec::new() };
+                let new = || CustomController {
+                    owner: ObjectName::from_key(&owner),
+                    workloads: Vec::new(),
+                    pods: Vec::new(),
+                };
                 let controller = controllers.entry(owner.clone()).or_insert_with(new);
                 if of_pods {
                     controller.pods = dependents.iter().map(|pod| pod.name().to_owned()).collect();
                     stand_in(state, &owner, &reference, &dependents);
                 } else {
-                    controller.workloads = dependents.iter().map(ObjectName::of).collect();
+                    controller.workloads = dependents.iter().map(ObjectName::from_key).collect();
                 }
             } else if is_missing && of_pods {
                 derived::from_pods(state, &owner, &reference.uid, &dependents, &nodes);
@@ -74,7 +77,7 @@ fn key_of(reference: &OwnerReference, dependent: &Key, custom: &mut CustomKinds)
 
 /// Adds workloads that restore the long-running pods of a custom owner: a StatefulSet if the pods
 /// are numbered, or else a ReplicaSet for each group of equal pods.
-fn stand_in(state: &mut State, owner: &Key, reference: &OwnerReference, pods: &[Key]) {
+fn stand_in(state: &mut ImportState, owner: &Key, reference: &OwnerReference, pods: &[Key]) {
     let pods = pods.iter().filter_map(|key| state.objects[key].as_pod());
     let pods: Vec<Pod> =
         pods.filter(|pod| pod.is_active() && pod.spec.restart_policy() == RestartPolicy::Always).cloned().collect();
@@ -106,7 +109,7 @@ fn stand_in(state: &mut State, owner: &Key, reference: &OwnerReference, pods: &[
 }
 
 /// Points references to the UID and API version that their owner has, and removes the others.
-fn repair_references(state: &mut State, custom: &mut CustomKinds) {
+fn repair_references(state: &mut ImportState, custom: &mut CustomKinds) {
     let owned = state.objects.iter().filter(|(_, object)| !object.meta().owner_references.is_empty());
     for key in owned.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
         let above = |key: &Key| key_of(state.objects.get(key)?.meta().controller()?, key, custom);

@@ -10,9 +10,9 @@ use clustersim_objects::volume::annotations::BIND_COMPLETED;
 use clustersim_objects::{Key, Kind, Object, Phase, PriorityClass};
 use serde_json::{Value, json};
 
-use super::state::State;
+use super::state::ImportState;
 
-pub fn complete(state: &mut State) {
+pub fn complete(state: &mut ImportState) {
     autoscalers(state);
     namespaces(state);
     priority_classes(state);
@@ -23,7 +23,7 @@ pub fn complete(state: &mut State) {
 }
 
 /// The table of `kubectl get hpa` has no namespace without `-A`: it is that of the target.
-fn autoscalers(state: &mut State) {
+fn autoscalers(state: &mut ImportState) {
     for key in state.keys(Kind::HorizontalPodAutoscaler) {
         let Object::HorizontalPodAutoscaler(scaler) = state.get_mut(&key) else { continue };
         let target = &mut scaler.spec.scale_target_ref;
@@ -42,7 +42,7 @@ fn autoscalers(state: &mut State) {
     }
 }
 
-fn namespaces(state: &mut State) {
+fn namespaces(state: &mut ImportState) {
     let used: SortedSet<Name> = state.objects.values().map(|object| object.meta().namespace.clone()).collect();
     for name in used.iter().filter(|name| !name.is_empty()) {
         if !state.objects.contains_key(&Key::new(Kind::Namespace, "", name)) {
@@ -56,7 +56,7 @@ fn namespaces(state: &mut State) {
 }
 
 /// Each pod has the value of its class.
-fn priority_classes(state: &mut State) {
+fn priority_classes(state: &mut ImportState) {
     let mut classes = SortedMap::new();
     for spec in state.objects.values().filter_map(Object::pod_spec) {
         let known = classes.entry(spec.priority_class_name.clone()).or_insert(None);
@@ -82,7 +82,7 @@ pub fn unknown_claim() -> Value {
 }
 
 /// The claims of a pod that has a node are bound.
-fn claims(state: &mut State) {
+fn claims(state: &mut ImportState) {
     let placed = state.pods().filter(|pod| pod.node.is_some() && pod.status.phase != Phase::Failed);
     let used: SortedSet<Key> = placed
         .flat_map(|pod| pod.claims().filter(|claim| !claim.name.is_empty()).map(|claim| pod.claim_key(&claim.name)))
@@ -98,7 +98,7 @@ fn claims(state: &mut State) {
 }
 
 /// Both sides of a bound pair exist and refer to each other.
-fn volumes(state: &mut State) {
+fn volumes(state: &mut ImportState) {
     for key in state.keys(Kind::PersistentVolumeClaim) {
         let Object::PersistentVolumeClaim(claim) = state.get_mut(&key) else { continue };
         if json!(claim.status.phase) != "Bound" || claim.spec.volume_name.is_empty() {
@@ -127,7 +127,7 @@ fn volumes(state: &mut State) {
 }
 
 /// Replaces cluster IPs that are redacted, repeated or not IPv4.
-fn service_addresses(state: &mut State) {
+fn service_addresses(state: &mut ImportState) {
     // From 198.18.0.0/15, which is reserved for tests (RFC 2544).
     let (mut next, mut used) = (u32::from(Ipv4Addr::new(198, 18, 0, 0)), SortedSet::new());
     for object in state.objects.values_mut() {
@@ -146,7 +146,7 @@ fn service_addresses(state: &mut State) {
 }
 
 /// Before Kubernetes 1.17, nodes had only the old labels.
-fn zones(state: &mut State) {
+fn zones(state: &mut ImportState) {
     for key in state.keys(Kind::Node) {
         for (old, new) in [(labels::OLD_ZONE, labels::ZONE), (labels::OLD_REGION, labels::REGION)] {
             let meta = state.objects[&key].meta();

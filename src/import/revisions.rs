@@ -3,17 +3,17 @@
 
 use clustersim_base::{Name, SortedSet};
 use clustersim_controllers::deployment::{TEMPLATE_HASH_LABEL, equal_but_for_hash};
-use clustersim_controllers::history::{self, Owner, REVISION_LABEL};
+use clustersim_controllers::history::{self, REVISION_LABEL, RevisionOwner};
 use clustersim_controllers::job::FINALIZER;
 use clustersim_controllers::ownership::annotation_number;
 use clustersim_objects::{Deployment, Key, Kind, Object, Pod};
 
-use super::state::State;
+use super::state::ImportState;
 
 /// Annotation of an old template that differs from the current one only in redacted values.
 const OLD_TEMPLATE: &str = "clustersim.io/old-template";
 
-pub fn complete(state: &mut State) {
+pub fn complete(state: &mut ImportState) {
     let (sets, pods) = (state.by_controller(Kind::ReplicaSet), state.by_controller(Kind::Pod));
     let workloads: Vec<Key> = state.objects.keys().filter(|key| key.kind().is_workload()).cloned().collect();
     for key in workloads {
@@ -38,7 +38,7 @@ pub fn complete(state: &mut State) {
 }
 
 /// Makes sure that only the current ReplicaSet has the Deployment's template.
-fn current_set(state: &mut State, deployment: &Deployment, sets: &[Key]) {
+fn current_set(state: &mut ImportState, deployment: &Deployment, sets: &[Key]) {
     let template = &deployment.spec.template;
     let is_equal = |set: &Object| set.workload().is_some_and(|set| equal_but_for_hash(set.template, template));
     let has_images = |set: &Object| {
@@ -73,7 +73,7 @@ fn current_set(state: &mut State, deployment: &Deployment, sets: &[Key]) {
 }
 
 /// Adds a ControllerRevision for each revision of the pods, which are in the order of creation.
-fn controller_revisions(state: &mut State, workload: &Object, keys: &[Key]) {
+fn controller_revisions(state: &mut ImportState, workload: &Object, keys: &[Key]) {
     let (kind, meta) = (workload.kind(), workload.meta());
     let template = workload.workload().expect("the object is a workload").template;
     let pods: Vec<Pod> = keys.iter().filter_map(|key| state.objects[key].as_pod()).cloned().collect();
@@ -109,7 +109,7 @@ fn controller_revisions(state: &mut State, workload: &Object, keys: &[Key]) {
     }
     revisions.push((&current, template.clone()));
     for ((hash, template), number) in revisions.iter().zip(1..) {
-        let mut revision = history::new(&Owner { kind, meta, template, hash_label: REVISION_LABEL }, number);
+        let mut revision = history::new(&RevisionOwner { kind, meta, template, hash_label: REVISION_LABEL }, number);
         // The pods of a StatefulSet have the revision's name in their label.
         revision.meta.name = if kind == Kind::DaemonSet { format!("{prefix}{hash}").into() } else { (*hash).clone() };
         let key = state.insert(revision.into());
@@ -118,7 +118,7 @@ fn controller_revisions(state: &mut State, workload: &Object, keys: &[Key]) {
 }
 
 /// Before Kubernetes 1.26, the pods of Jobs had no finalizer. Without it, their end isn't counted.
-fn track(state: &mut State, pods: &[Key]) {
+fn track(state: &mut ImportState, pods: &[Key]) {
     for key in pods {
         if let Object::Pod(pod) = state.get_mut(key)
             && pod.is_active()

@@ -5,9 +5,9 @@ use clustersim_base::SortedMap;
 use clustersim_objects::{Key, Kind, Labels, Toleration};
 use serde_json::json;
 
-use super::state::State;
+use super::state::ImportState;
 
-pub fn complete(state: &mut State) {
+pub fn complete(state: &mut ImportState) {
     let kind = Kind::find("node.k8s.io/v1", "RuntimeClass").expect("the kind is built in");
     if state.of_kind(kind).next().is_some() {
         return;

@@ -24,7 +24,7 @@ pub struct Signs {
 
 impl Signs {
     /// `kind` is `KIND.GROUP`.
-    pub fn of(kind: &str, object: &Value) -> Signs {
+    pub fn find(kind: &str, object: &Value) -> Signs {
         let labels = object["metadata"]["labels"].as_object().filter(|_| kind == "Node");
         let has_label = |start: &str| labels.is_some_and(|labels| labels.keys().any(|key| key.starts_with(start)));
         let name = object["metadata"]["name"].as_str().unwrap_or_default();

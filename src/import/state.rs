@@ -11,18 +11,18 @@ use clustersim_simulator::engine::plan::imported::{Knowledge, ObjectName};
 use rayon::prelude::*;
 use serde_json::Value;
 
-use super::dump::{Dump, Item};
+use super::dump::{Dump, DumpObject};
 use super::mask::Mask;
-use super::notes::Notes;
+use super::notes::ImportNotes;
 use super::times::Clock;
 
 /// The objects of the scenario, and what was found out about them.
-pub struct State {
+pub struct ImportState {
     /// The instant of the dump.
     pub now: Time,
     pub objects: SortedMap<Key, Object>,
     pub knowledge: Knowledge,
-    pub notes: Notes,
+    pub notes: ImportNotes,
     uids: Set<Uid>,
 }
 
@@ -35,17 +35,17 @@ struct Typed {
     removed: Vec<InputError>,
 }
 
-impl State {
-    pub fn new(dump: &mut Dump, clock: Clock) -> Result<State, InputError> {
+impl ImportState {
+    pub fn new(dump: &mut Dump, clock: Clock) -> Result<ImportState, InputError> {
         let notes = std::mem::take(&mut dump.notes);
-        let mut state = State {
+        let mut state = ImportState {
             now: clock.now(),
             objects: SortedMap::new(),
             knowledge: Knowledge::default(),
             notes,
             uids: Set::default(),
         };
-        let kept: Vec<(&Item, &(Kind, String))> =
+        let kept: Vec<(&DumpObject, &(Kind, String))> =
             dump.items.values().filter_map(|item| Some((item, item.kept.as_ref()?))).collect();
         let (mut checked, mut last_spec) = (Set::default(), None);
         // In batches, so that pods share their specs before all of them are in memory.
@@ -108,7 +108,7 @@ impl State {
     /// The same, for an object that the real cluster has and the dump lacks.
     pub fn assume(&mut self, kind: Kind, manifest: Value) -> Key {
         let key = self.derive(kind, manifest);
-        self.knowledge.assumed.push(ObjectName::of(&key));
+        self.knowledge.assumed.push(ObjectName::from_key(&key));
         key
     }
 

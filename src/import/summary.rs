@@ -7,8 +7,8 @@ use clustersim_simulator::engine::plan::imported::{Knowledge, Unhealthy};
 
 use super::dump::Dump;
 use super::kinds::IMPORTANT;
-use super::notes::Notes;
-use super::state::State;
+use super::notes::ImportNotes;
+use super::state::ImportState;
 use super::times::Clock;
 
 /// What the dump as a whole shows. `complete`: kinds without objects are empty, not absent.
@@ -33,7 +33,7 @@ pub fn knowledge(dump: &Dump, complete: bool) -> Knowledge {
 }
 
 /// The first line counts the cluster; the others say what is unknown or unhealthy.
-pub fn lines(state: &State, dump: &Dump, clock: Clock, verbose: bool) -> Vec<String> {
+pub fn lines(state: &ImportState, dump: &Dump, clock: Clock, verbose: bool) -> Vec<String> {
     let known = &state.knowledge;
     let mut lines = vec![format!(
         "{}, {}, {}, as of {}",
@@ -67,7 +67,7 @@ pub fn lines(state: &State, dump: &Dump, clock: Clock, verbose: bool) -> Vec<Str
 
 /// The warnings about files that are not used, with one line for each reason.
 pub fn unused_files(dump: &Dump, verbose: bool) -> Vec<String> {
-    let mut notes = Notes::default();
+    let mut notes = ImportNotes::default();
     dump.skipped.iter().for_each(|(file, why)| notes.add(format!("skipped ({why})"), file));
     [notes.lines(verbose), unused_lines(&dump.unused_files(), verbose)].concat()
 }
@@ -75,7 +75,7 @@ pub fn unused_files(dump: &Dump, verbose: bool) -> Vec<String> {
 /// The warnings about files without objects, from their names and reasons. Each reason has one
 /// line, which names all its files only if `verbose`.
 pub fn unused_lines(files: &[(String, String)], verbose: bool) -> Vec<String> {
-    let mut notes = Notes::default();
+    let mut notes = ImportNotes::default();
     files.iter().for_each(|(file, why)| notes.add(format!("not used ({why})"), file));
     notes.lines(verbose)
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 /// What a pod, a container or a node used.
 #[derive(Clone)]
-pub struct Usage {
+pub struct MeasuredUsage {
     pub is_of_node: bool,
     /// `None` if the table doesn't show it.
     pub namespace: Option<String>,
@@ -18,8 +18,8 @@ pub struct Usage {
 
 /// The contents of the tables in a file.
 #[derive(Default)]
-pub struct Tables {
-    pub usage: Vec<Usage>,
+pub struct UsageTables {
+    pub usage: Vec<MeasuredUsage>,
     pub autoscalers: Vec<Value>,
 }
 
@@ -32,9 +32,9 @@ fn is_heading(line: &str) -> bool {
 }
 
 /// `None` if the text doesn't begin with the heading of such a table.
-pub fn read(text: &str) -> Option<Tables> {
+pub fn read(text: &str) -> Option<UsageTables> {
     text.trim_start().lines().next().filter(|first| is_heading(first))?;
-    let (mut tables, mut heading) = (Tables::default(), Vec::new());
+    let (mut tables, mut heading) = (UsageTables::default(), Vec::new());
     for line in text.trim_start().lines() {
         if is_heading(line) {
             heading = cells(line);
@@ -57,8 +57,8 @@ impl Row<'_> {
         self.cells.get(self.heading.iter().position(|name| *name == column)?).copied()
     }
 
-    fn usage(&self) -> Option<Usage> {
-        Some(Usage {
+    fn usage(&self) -> Option<MeasuredUsage> {
+        Some(MeasuredUsage {
             is_of_node: self.heading.iter().any(|name| name.contains('%')),
             namespace: self.get("NAMESPACE").map(str::to_owned),
             name: self.get("POD").or(self.get("NAME"))?.to_owned(),
@@ -91,7 +91,7 @@ impl Row<'_> {
 }
 
 /// The usage in a kubelet's `/stats/summary`, which support bundles have.
-pub fn of_summary(summary: &Value) -> Vec<Usage> {
+pub fn of_summary(summary: &Value) -> Vec<MeasuredUsage> {
     let amounts = |container: &Value| {
         let cpu = Quantity::from_milli(container["cpu"]["usageNanoCores"].as_i64()? / 1_000_000);
         Some((cpu, Quantity::from_bytes(container["memory"]["workingSetBytes"].as_i64()?)))
@@ -105,19 +105,19 @@ pub fn of_summary(summary: &Value) -> Vec<Usage> {
 }
 
 /// The usage in a `PodMetrics` object.
-pub fn of_metrics(pod: &Value) -> Vec<Usage> {
+pub fn of_metrics(pod: &Value) -> Vec<MeasuredUsage> {
     of_containers(&pod["metadata"], pod, |container| {
         let amount = |resource: &str| Quantity::parse(container["usage"][resource].as_str()?);
         amount("cpu").zip(amount("memory"))
     })
 }
 
-fn of_containers(meta: &Value, pod: &Value, amounts: fn(&Value) -> Option<(Quantity, Quantity)>) -> Vec<Usage> {
+fn of_containers(meta: &Value, pod: &Value, amounts: fn(&Value) -> Option<(Quantity, Quantity)>) -> Vec<MeasuredUsage> {
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let usage = |container: &Value| {
         let (cpu, memory) = amounts(container)?;
         let (namespace, name) = (text(&meta["namespace"]), text(&meta["name"])?);
-        Some(Usage { is_of_node: false, namespace, name, container: text(&container["name"]), cpu, memory })
+        Some(MeasuredUsage { is_of_node: false, namespace, name, container: text(&container["name"]), cpu, memory })
     };
     pod["containers"].as_array().into_iter().flatten().filter_map(usage).collect()
 }

@@ -37,7 +37,7 @@ pub struct Stamps {
 }
 
 impl Stamps {
-    pub fn of(kind: Option<Kind>, object: &Value) -> Stamps {
+    pub fn read(kind: Option<Kind>, object: &Value) -> Stamps {
         let created = seconds(&object["metadata"]["creationTimestamp"]);
         let is_too_old = kind == Some(Kind::Pod) && created.is_some_and(|created| created < EPOCH_UNIX_SECONDS);
         let is_known = kind.is_some_and(|kind| kind.number().is_some() || kind.name() == "Event");
@@ -71,7 +71,7 @@ pub struct Clock {
 }
 
 impl Clock {
-    pub fn of(mut stamps: impl Iterator<Item = Stamps> + Clone) -> Clock {
+    pub fn from_stamps(mut stamps: impl Iterator<Item = Stamps> + Clone) -> Clock {
         let unix_seconds = stamps.clone().filter_map(|stamps| stamps.latest).max().unwrap_or(EPOCH_UNIX_SECONDS);
         Clock { unix_seconds, is_moved: unix_seconds < EPOCH_UNIX_SECONDS || stamps.any(|stamps| stamps.is_too_old) }
     }

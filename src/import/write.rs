@@ -9,10 +9,10 @@ use clustersim_objects::{Object, Pod, PodSpec, Shared};
 use rayon::prelude::*;
 use serde_json::{Map, Value, json};
 
-use super::state::State;
+use super::state::ImportState;
 
 /// The parts of the scenario besides the objects.
-pub struct Settings<'a> {
+pub struct ScenarioSettings<'a> {
     pub name: &'a str,
     pub description: &'a str,
     pub images: Map<String, Value>,
@@ -21,7 +21,7 @@ pub struct Settings<'a> {
     pub autoscaling: Map<String, Value>,
 }
 
-pub fn scenario(state: &State, settings: Settings, syntax: Syntax) -> String {
+pub fn scenario(state: &ImportState, settings: ScenarioSettings, syntax: Syntax) -> String {
     // A dump doesn't show where the control plane runs, so no lost zone may hit it.
     let cluster = json!({
         "kubernetesVersion": release(state),
@@ -56,7 +56,7 @@ pub fn scenario(state: &State, settings: Settings, syntax: Syntax) -> String {
 }
 
 /// The simulated release that is nearest to that of the newest kubelet.
-fn release(state: &State) -> &'static str {
+fn release(state: &ImportState) -> &'static str {
     let minor = |version: &str| version.split('.').nth(1)?.parse::<u32>().ok();
     let newest =
         state.nodes().filter_map(|node| minor(node.status.rest.get("nodeInfo")?["kubeletVersion"].as_str()?)).max();
@@ -65,7 +65,7 @@ fn release(state: &State) -> &'static str {
 }
 
 /// Each object as JSON. A pod with the spec of an earlier one only names that pod.
-fn objects(state: &State) -> Vec<String> {
+fn objects(state: &ImportState) -> Vec<String> {
     let mut first: clustersim_base::Map<(&Name, &Shared<PodSpec>), &Name> = clustersim_base::Map::default();
     let with_earlier = |object| {
         let earlier =

@@ -74,7 +74,7 @@ impl Addresses {
     }
 
     /// The address and port on which an actor listens.
-    pub fn of(&self, actor: Address) -> SocketAddrV4 {
+    pub fn socket_of(&self, actor: Address) -> SocketAddrV4 {
         let number = self.number(actor);
         let first = if self.on_network && !matches!(actor, Address::Traffic(_)) { 10 } else { 127 };
         let ip = Ipv4Addr::new(first, self.block, (NODES_MAX + number / ROW) as u8, (number % ROW + 1) as u8);
@@ -115,8 +115,8 @@ mod tests {
     fn actors_and_pods_have_their_own_loopback_addresses() {
         let kubelet = |n| (Address::Kubelet(NodeId(n)), MachineId(n + 1));
         let addresses = Addresses::new(77, vec![(Address::Etcd(Member(1)), MachineId(0)), kubelet(0), kubelet(1)]);
-        assert_eq!(addresses.of(Address::Etcd(Member(1))).to_string(), "127.77.200.1:20000");
-        assert_eq!(addresses.of(Address::Kubelet(NodeId(1))).to_string(), "127.77.200.3:20000");
+        assert_eq!(addresses.socket_of(Address::Etcd(Member(1))).to_string(), "127.77.200.1:20000");
+        assert_eq!(addresses.socket_of(Address::Kubelet(NodeId(1))).to_string(), "127.77.200.3:20000");
         let pod = addresses.pod(NodeId(1), 0);
         assert_eq!(pod.to_string(), "127.77.1.1");
         assert_eq!(addresses.machine_of_pod(pod), Some(MachineId(2)));

@@ -12,7 +12,7 @@ use super::control::ToChild;
 
 /// An input for the actor, as it is written to the journal.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Arrival {
+pub enum ActorInput {
     Accepted(Conn, Address),
     Opened(Conn),
     Refused(Conn),
@@ -25,21 +25,21 @@ pub enum Arrival {
 }
 
 /// An arrival with its cause.
-pub type Caused = (Cause, Arrival);
+pub type Caused = (Cause, ActorInput);
 
-impl Arrival {
+impl ActorInput {
     /// Converts the arrival to an engine event for the actor `to`.
     pub fn event(self, to: Address) -> Event {
         match self {
-            Arrival::Accepted(conn, from) => Event::input(to, Input::Accepted(conn, from)),
-            Arrival::Opened(conn) => Event::input(to, Input::Opened(conn)),
-            Arrival::Refused(conn) => Event::input(to, Input::Refused(conn)),
-            Arrival::Data(conn, message) => Event::data(to, conn, message),
-            Arrival::Closed(conn, reason) => Event::input(to, Input::Closed(conn, reason)),
-            Arrival::Blocked(conn) => Event::input(to, Input::Blocked(conn)),
-            Arrival::Writable(conn) => Event::input(to, Input::Writable(conn)),
-            Arrival::Synced(id) => Event::input(to, Input::Synced(id)),
-            Arrival::Container(event) => Event::input(to, Input::Container(event)),
+            ActorInput::Accepted(conn, from) => Event::input(to, Input::Accepted(conn, from)),
+            ActorInput::Opened(conn) => Event::input(to, Input::Opened(conn)),
+            ActorInput::Refused(conn) => Event::input(to, Input::Refused(conn)),
+            ActorInput::Data(conn, message) => Event::data(to, conn, message),
+            ActorInput::Closed(conn, reason) => Event::input(to, Input::Closed(conn, reason)),
+            ActorInput::Blocked(conn) => Event::input(to, Input::Blocked(conn)),
+            ActorInput::Writable(conn) => Event::input(to, Input::Writable(conn)),
+            ActorInput::Synced(id) => Event::input(to, Input::Synced(id)),
+            ActorInput::Container(event) => Event::input(to, Input::Container(event)),
         }
     }
 }
@@ -64,7 +64,7 @@ impl InboxSender {
         (InboxSender(sender), inbox)
     }
 
-    pub fn send(&self, cause: Cause, arrival: Arrival) {
+    pub fn send(&self, cause: Cause, arrival: ActorInput) {
         // Sending fails only when the process is exiting, so errors are ignored.
         let _ = self.0.send(InboxMessage::Arrival((cause, arrival)));
     }

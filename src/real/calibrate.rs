@@ -29,13 +29,13 @@ use clustersim_simulator::engine::plan::{Behaviour, Plan};
 use clustersim_simulator::models::distribution::Distribution;
 
 use super::addresses::Addresses;
-use super::clock::{Clock, monotonic, unix_seconds};
+use super::clock::{MonotonicClock, monotonic, unix_seconds};
 use super::control::{FromChild, Setup};
-use super::docker::engine::{Engine, Labels};
+use super::docker::engine::{DockerEngine, Labels};
 use super::docker::image;
 use super::folder::Folder;
 use super::payload::PAYLOAD;
-use super::runtime::{Kind, Notice, Runtime};
+use super::runtime::{Runtime, RuntimeKind, RuntimeNotice};
 use super::{frame, interrupt, supervisor, threads};
 
 /// The rounds to measure, as (pods at once, number of rounds). About 20 samples of a single pod put
@@ -65,18 +65,18 @@ const STUBBORN: &str = "stubborn";
 
 /// Reports progress: the number of finished steps, the number of all steps and the name of the
 /// current step.
-pub type Progress<'a> = &'a mut dyn FnMut(usize, usize, &str);
+pub type CalibrationProgress<'a> = &'a mut dyn FnMut(usize, usize, &str);
 
 /// Measures this machine. `program` is the `sim` that runs as the payload. `scenario` is the
 /// resolved text of any scenario with a workload `web` of payloads, and `plan` is its plan. `quick`
 /// takes only a few samples, with at most four pods at once.
 pub fn measure(
     program: &Path,
-    kind: &Kind,
+    kind: &RuntimeKind,
     scenario: &str,
     plan: &Plan,
     quick: bool,
-    progress: Progress,
+    progress: CalibrationProgress,
 ) -> io::Result<Profile> {
     let (rounds, kills): (&[_], &[_]) = if quick { (&QUICK, &QUICK) } else { (&ROUNDS, &KILLS) };
     let folder = Folder::claim()?;
@@ -99,8 +99,8 @@ pub fn measure(
     profile.process_start = sorted(measure_process_starts(program, scenario, &folder)?);
     step("image")?;
     let mut engine_version = None;
-    if let Kind::Docker(socket) = kind {
-        let engine = Engine::connect(socket)?;
+    if let RuntimeKind::Docker(socket) = kind {
+        let engine = DockerEngine::connect(socket)?;
         profile.unpack = sorted(measure_unpacking(&engine, program, &folder)?);
         engine_version = Some(engine.version.clone());
     }
@@ -167,12 +167,12 @@ pub fn load_milli() -> u64 {
 /// A container runtime that is being measured, with the notices that it sends.
 struct Bench {
     runtime: Box<dyn Runtime>,
-    notices: Receiver<Notice>,
+    notices: Receiver<RuntimeNotice>,
     pods: u64,
 }
 
 impl Bench {
-    fn new(program: &Path, kind: &Kind, plan: &Plan, folder: &Folder) -> io::Result<Bench> {
+    fn new(program: &Path, kind: &RuntimeKind, plan: &Plan, folder: &Folder) -> io::Result<Bench> {
         let mut plan = plan.clone();
         let behaviour = |stops_after: Duration| Behaviour {
             stops_after: Some(Distribution::Constant(stops_after)),
@@ -185,7 +185,7 @@ impl Bench {
             // Sending fails only when the measurement is over, so errors are ignored.
             let _ = sender.send(notice);
         });
-        let clock = Clock { anchor: monotonic(), start: plan.start };
+        let clock = MonotonicClock { anchor: monotonic(), start: plan.start };
         let addresses = Addresses::new(folder.block(), vec![(Address::Kubelet(NodeId(0)), MachineId(0))]);
         let plan = Arc::new(plan);
         let runtime =
@@ -338,7 +338,7 @@ fn measure_process_starts(program: &Path, scenario: &str, folder: &Folder) -> io
     Ok(samples)
 }
 
-fn measure_unpacking(engine: &Engine, program: &Path, folder: &Folder) -> io::Result<Samples> {
+fn measure_unpacking(engine: &DockerEngine, program: &Path, folder: &Folder) -> io::Result<Samples> {
     let labels = Labels::new(folder, u128::from(monotonic()));
     let rootfs = image::rootfs(program, &std::fs::read_to_string("/proc/self/maps")?)?;
     let mut samples = Vec::new();

@@ -9,7 +9,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 use super::calibrate::first_number;
 use super::role;
-use super::runtime::Kind;
+use super::runtime::RuntimeKind;
 
 /// Memory of a component's process: three times the amount measured in a small cluster.
 const COMPONENT_BYTES: u64 = 48 << 20;
@@ -61,11 +61,11 @@ fn needs(plan: &Plan) -> Needs {
 
 /// Returns why this machine can't hold a run of the plan, or `None` if it can. `meminfo` is the
 /// text of `/proc/meminfo`. `open_files` is the number of files that this process may open.
-pub fn lacks(plan: &Plan, kind: &Kind, meminfo: &str, open_files: u64) -> Option<String> {
+pub fn lacks(plan: &Plan, kind: &RuntimeKind, meminfo: &str, open_files: u64) -> Option<String> {
     let Needs { components, pods } = needs(plan);
     let a_pod = match kind {
-        Kind::Process => PAYLOAD_BYTES,
-        Kind::Docker(_) => PAYLOAD_BYTES + DOCKER_POD_BYTES,
+        RuntimeKind::Process => PAYLOAD_BYTES,
+        RuntimeKind::Docker(_) => PAYLOAD_BYTES + DOCKER_POD_BYTES,
     };
     let bytes = components * COMPONENT_BYTES + pods.saturating_mul(a_pod);
     let available = first_number(meminfo, "MemAvailable:") * 1024;
@@ -85,7 +85,7 @@ pub fn lacks(plan: &Plan, kind: &Kind, meminfo: &str, open_files: u64) -> Option
             "{components} processes and up to {pods} pods need about {files} open files, and this user may have {open_files} (ulimit -Hn)"
         ));
     }
-    let on_bridge = matches!(kind, Kind::Docker(_)) && pods > BRIDGE_PORTS;
+    let on_bridge = matches!(kind, RuntimeKind::Docker(_)) && pods > BRIDGE_PORTS;
     on_bridge.then(|| {
         format!("up to {pods} pods exist at once, and the bridge for Docker containers has only {BRIDGE_PORTS} ports")
     })

@@ -17,7 +17,7 @@ use super::threads;
 
 /// The limits of a container. `None` means unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Limits {
+pub struct CgroupLimits {
     pub cpu_milli: Option<u64>,
     pub memory_bytes: Option<u64>,
 }
@@ -30,7 +30,7 @@ pub const PERIOD_MICROS: u64 = 100_000;
 /// (`pkg/kubelet/cm/helpers_linux.go`, MinQuotaPeriod). The kernel's maximum is 2^44 - 1 (MAX_BW).
 const QUOTA_MICROS: (u64, u64) = (1000, (1 << 44) - 1);
 
-impl Limits {
+impl CgroupLimits {
     /// The CPU time per period in microseconds, within the range that the kernel accepts.
     pub fn quota_micros(&self) -> Option<u64> {
         let (least, most) = QUOTA_MICROS;
@@ -40,7 +40,7 @@ impl Limits {
 
 /// The control groups of a run. They are removed when this value is dropped.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Groups {
+pub struct RunCgroups {
     folders: Vec<PathBuf>,
     version: u8,
 }
@@ -48,7 +48,7 @@ pub struct Groups {
 /// The control group of a container. It is removed when this value is dropped, unless it still
 /// contains processes.
 #[derive(Debug)]
-pub struct Group {
+pub struct ContainerCgroup {
     folders: Vec<PathBuf>,
     version: u8,
 }
@@ -62,9 +62,9 @@ fn name(block: u8) -> String {
     format!("clustersim-{}-{block}", nix::unistd::getuid())
 }
 
-impl Groups {
+impl RunCgroups {
     /// Creates the run's folders below `root`. Returns `None` if that is not permitted.
-    pub fn make(root: &Path, block: u8) -> Option<Groups> {
+    pub fn make(root: &Path, block: u8) -> Option<RunCgroups> {
         remove(root, block);
         let groups = if root.join("cgroup.controllers").exists() {
             // Both controllers must already be enabled here. The root group belongs to the machine,
@@ -74,9 +74,9 @@ impl Groups {
             if !["cpu", "memory"].into_iter().all(enabled) {
                 return None;
             }
-            Groups { folders: vec![root.join(name(block))], version: 2 }
+            RunCgroups { folders: vec![root.join(name(block))], version: 2 }
         } else {
-            Groups {
+            RunCgroups {
                 folders: ["cpu", "memory"].map(|controller| root.join(controller).join(name(block))).into(),
                 version: 1,
             }
@@ -92,9 +92,11 @@ impl Groups {
     }
 
     /// Creates a group with these limits.
-    pub fn group(&self, name: &str, limits: Limits) -> io::Result<Group> {
-        let group =
-            Group { folders: self.folders.iter().map(|folder| folder.join(name)).collect(), version: self.version };
+    pub fn group(&self, name: &str, limits: CgroupLimits) -> io::Result<ContainerCgroup> {
+        let group = ContainerCgroup {
+            folders: self.folders.iter().map(|folder| folder.join(name)).collect(),
+            version: self.version,
+        };
         for folder in &group.folders {
             fs::create_dir(folder)?;
         }
@@ -126,7 +128,7 @@ impl Groups {
     }
 }
 
-impl Drop for Groups {
+impl Drop for RunCgroups {
     fn drop(&mut self) {
         for folder in &self.folders {
             remove_below(folder);
@@ -134,7 +136,7 @@ impl Drop for Groups {
     }
 }
 
-impl Group {
+impl ContainerCgroup {
     /// Adds a process to the group. Processes that it starts later belong to the group, too.
     pub fn add(&self, pid: i32) -> io::Result<()> {
         self.folders.iter().try_for_each(|folder| fs::write(folder.join("cgroup.procs"), pid.to_string()))
@@ -151,7 +153,7 @@ impl Group {
     }
 }
 
-impl Drop for Group {
+impl Drop for ContainerCgroup {
     fn drop(&mut self) {
         for folder in &self.folders {
             // This fails if the group still contains processes. It is then removed at the end of
@@ -201,7 +203,7 @@ fn remove_below(folder: &Path) {
 mod tests {
     use super::*;
 
-    const LIMITS: Limits = Limits { cpu_milli: Some(500), memory_bytes: Some(64 << 20) };
+    const LIMITS: CgroupLimits = CgroupLimits { cpu_milli: Some(500), memory_bytes: Some(64 << 20) };
 
     fn read(path: PathBuf) -> String {
         fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
@@ -213,7 +215,7 @@ mod tests {
         for controller in ["cpu", "memory"] {
             fs::create_dir(root.path().join(controller)).expect("the controller's folder can be created");
         }
-        let groups = Groups::make(root.path(), 70).expect("groups can be created");
+        let groups = RunCgroups::make(root.path(), 70).expect("groups can be created");
         assert_eq!(left(root.path()), [70]);
         let group = groups.group("one", LIMITS).expect("a group can be created");
         group.add(4711).expect("a process can be added");
@@ -235,10 +237,10 @@ mod tests {
         fs::write(root.path().join("cgroup.controllers"), "cpu memory").expect("the kernel's file can be written");
         let controllers = root.path().join("cgroup.subtree_control");
         fs::write(&controllers, "cpuset memory\n").expect("the kernel's file can be written");
-        assert_eq!(Groups::make(root.path(), 70), None, "the root group does not enable the cpu controller");
+        assert_eq!(RunCgroups::make(root.path(), 70), None, "the root group does not enable the cpu controller");
         assert_eq!(left(root.path()), Vec::<u8>::new());
         fs::write(&controllers, "cpu memory\n").expect("the kernel's file can be written");
-        let groups = Groups::make(root.path(), 70).expect("groups can be created");
+        let groups = RunCgroups::make(root.path(), 70).expect("groups can be created");
         assert_eq!(read(controllers), "cpu memory\n", "the root group is unchanged");
         assert_eq!(read(root.path().join(name(70)).join("cgroup.subtree_control")), "+cpu +memory");
         let group = groups.group("one", LIMITS).expect("a group can be created");
@@ -254,16 +256,16 @@ mod tests {
 
     #[test]
     fn quotas_are_within_the_range_that_the_kernel_accepts() {
-        let quota = |milli| Limits { cpu_milli: Some(milli), ..LIMITS }.quota_micros();
+        let quota = |milli| CgroupLimits { cpu_milli: Some(milli), ..LIMITS }.quota_micros();
         assert_eq!([500, 10, 9, 0, 64_000].map(quota), [50_000, 1000, 1000, 1000, 6_400_000].map(Some));
         assert_eq!(quota(u64::MAX), Some((1 << 44) - 1));
-        assert_eq!(Limits::default().quota_micros(), None);
+        assert_eq!(CgroupLimits::default().quota_micros(), None);
     }
 
     #[test]
     fn without_controllers_there_are_no_groups() {
         let root = tempfile::tempdir().expect("a temporary folder can be created");
-        assert_eq!(Groups::make(root.path(), 70), None, "there are no controllers");
+        assert_eq!(RunCgroups::make(root.path(), 70), None, "there are no controllers");
         assert_eq!(left(root.path()), Vec::<u8>::new());
     }
 }

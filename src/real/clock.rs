@@ -18,13 +18,13 @@ pub fn unix_seconds() -> u64 {
 
 /// Converts CLOCK_MONOTONIC to the plan's time.
 #[derive(Clone, Copy, Debug)]
-pub struct Clock {
+pub struct MonotonicClock {
     /// CLOCK_MONOTONIC at the plan's start, in nanoseconds.
     pub anchor: u64,
     pub start: Time,
 }
 
-impl Clock {
+impl MonotonicClock {
     /// Returns the plan's time. Before the anchor, this is the plan's start.
     pub fn now(self) -> Time {
         self.start + Duration::from_nanos(monotonic().saturating_sub(self.anchor))

@@ -31,7 +31,7 @@ pub struct Setup {
 
 /// The links between machines that are cut or slow.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Links {
+pub struct FaultyLinks {
     pub cuts: Vec<Cut>,
     pub slow: Vec<SlowLink>,
 }
@@ -84,7 +84,7 @@ pub enum ToChild {
     /// nanoseconds. The actor starts at `begins`, or at once if that time has passed.
     Go { anchor: u64, begins: Time },
     /// All links that are cut or slow from now on.
-    Links(Links),
+    Links(FaultyLinks),
     /// The current faults of the disk of the process's machine.
     Disk(DiskTrouble),
     /// An event from the container runtime.

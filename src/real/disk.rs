@@ -22,7 +22,7 @@ use clustersim_base::{Cause, Stream};
 use clustersim_protocol::wire::{DiskOp, DiskRecord};
 use clustersim_simulator::host::prepare::compacted;
 
-use super::arrival::{Arrival, InboxSender};
+use super::arrival::{ActorInput, InboxSender};
 use super::control::DiskTrouble;
 use super::{frame, threads};
 
@@ -121,7 +121,7 @@ fn serve(
             DiskOp::Sync(id) => {
                 file.sync_data()?;
                 faults.delay_sync(&mut slow);
-                inbox.send(cause, Arrival::Synced(id));
+                inbox.send(cause, ActorInput::Synced(id));
             }
             // A torn record was removed when the log was opened.
             DiskOp::Repair => {}
@@ -153,7 +153,7 @@ fn rewrite(path: &Path, records: Vec<DiskRecord>) -> io::Result<(File, u64)> {
 fn framed(record: &DiskRecord, checksum: &mut u64) -> Vec<u8> {
     let body = postcard::to_allocvec(record).expect("a record can be encoded");
     *checksum = stable_hash(&(*checksum, &body[..]));
-    frame::of(&(*checksum, body))
+    frame::encode(&(*checksum, body))
 }
 
 /// The contents of a log file.
@@ -242,7 +242,7 @@ mod tests {
             log.perform(Cause::NONE, DiskOp::Write(record), &sender);
         }
         log.perform(Cause::NONE, DiskOp::Sync(SyncId(1)), &sender);
-        assert!(matches!(inbox.recv(), Ok(InboxMessage::Arrival((_, Arrival::Synced(SyncId(1)))))));
+        assert!(matches!(inbox.recv(), Ok(InboxMessage::Arrival((_, ActorInput::Synced(SyncId(1)))))));
     }
 
     #[test]
@@ -304,7 +304,7 @@ mod tests {
         log.perform(Cause::NONE, DiskOp::Sync(SyncId(1)), &sender);
         assert!(inbox.recv_timeout(std::time::Duration::from_millis(100)).is_err(), "a sync ended on a stalled disk");
         faults.set(DiskTrouble::default());
-        assert!(matches!(inbox.recv(), Ok(InboxMessage::Arrival((_, Arrival::Synced(SyncId(1)))))));
+        assert!(matches!(inbox.recv(), Ok(InboxMessage::Arrival((_, ActorInput::Synced(SyncId(1)))))));
     }
 
     #[test]

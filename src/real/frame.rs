@@ -37,7 +37,7 @@ pub fn read(from: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
 }
 
 /// Encodes a value as a complete frame.
-pub fn of(value: &impl Serialize) -> Vec<u8> {
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
     let mut frame = postcard::to_extend(value, vec![0; 4]).expect("every message between processes can be encoded");
     let length = u32::try_from(frame.len() - 4).expect("a frame is shorter than 4 GiB");
     frame[..4].copy_from_slice(&length.to_le_bytes());
@@ -45,7 +45,7 @@ pub fn of(value: &impl Serialize) -> Vec<u8> {
 }
 
 pub fn write(to: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
-    to.write_all(&of(value))
+    to.write_all(&encode(value))
 }
 
 /// Decodes the body of a frame.
@@ -64,8 +64,8 @@ mod tests {
 
     #[test]
     fn frames_can_be_read_back_and_a_torn_frame_is_an_error() {
-        let mut bytes = of(&(7u32, "seven".to_owned()));
-        bytes.extend(of(&(8u32, "eight".to_owned())));
+        let mut bytes = encode(&(7u32, "seven".to_owned()));
+        bytes.extend(encode(&(8u32, "eight".to_owned())));
         let mut from = &bytes[..];
         assert_eq!(next::<(u32, String)>(&mut from).expect("a frame can be read"), Some((7, "seven".to_owned())));
         assert_eq!(next::<(u32, String)>(&mut from).expect("a frame can be read"), Some((8, "eight".to_owned())));

@@ -12,7 +12,7 @@ use clustersim_protocol::wire::{CloseReason, Conn, HttpResponse, Message};
 use clustersim_simulator::models::network::{RETRANSMISSION, SYN_RETRANSMISSION};
 
 use super::addresses::SERVICE_PORT;
-use super::arrival::{Arrival, InboxSender};
+use super::arrival::{ActorInput, InboxSender};
 
 /// Timeout for connecting, for the answer, and for a connection on which the client sends no
 /// request (client-go's dialer).
@@ -67,17 +67,17 @@ pub fn run_request(
 ) {
     let report = |arrival| inbox.send(cause, arrival);
     if !pass(SYN_RETRANSMISSION, TIMEOUT) {
-        return report(Arrival::Closed(conn, CloseReason::TimedOut));
+        return report(ActorInput::Closed(conn, CloseReason::TimedOut));
     }
     let mut stream = match connect(pod, SERVICE_PORT, TIMEOUT) {
         Ok(stream) => stream,
         Err(error) if error.kind() == io::ErrorKind::TimedOut => {
-            return report(Arrival::Closed(conn, CloseReason::TimedOut));
+            return report(ActorInput::Closed(conn, CloseReason::TimedOut));
         }
-        Err(_) => return report(Arrival::Refused(conn)),
+        Err(_) => return report(ActorInput::Refused(conn)),
     };
     *orders.stream.lock().expect("no thread panics while it holds this lock") = stream.try_clone().ok();
-    report(Arrival::Opened(conn));
+    report(ActorInput::Opened(conn));
     // The client has closed the connection or has sent no request, or the link is cut.
     if orders.requested.recv_timeout(TIMEOUT).is_err() || !pass(RETRANSMISSION, TIMEOUT) {
         return;
@@ -85,11 +85,11 @@ pub fn run_request(
     let answered = ask(&mut stream, "/", TIMEOUT);
     // If the link has been cut, the answer arrives only after the cut.
     if !pass(RETRANSMISSION, TIMEOUT) {
-        return report(Arrival::Closed(conn, CloseReason::TimedOut));
+        return report(ActorInput::Closed(conn, CloseReason::TimedOut));
     }
     match answered {
-        Ok(200) => report(Arrival::Data(conn, Message::HttpResponse(HttpResponse::Ok))),
-        _ => report(Arrival::Closed(conn, CloseReason::Reset)),
+        Ok(200) => report(ActorInput::Data(conn, Message::HttpResponse(HttpResponse::Ok))),
+        _ => report(ActorInput::Closed(conn, CloseReason::Reset)),
     }
 }
 

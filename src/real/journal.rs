@@ -48,7 +48,7 @@ impl Journal {
     /// Writes an entry and returns its arrivals. The actor may see them only after this.
     pub fn turn(&mut self, reached: Time, arrivals: Vec<Caused>) -> io::Result<Vec<Caused>> {
         let line = Line::Turn { effects: std::mem::take(&mut self.effects), reached, arrivals };
-        self.file.write_all(&frame::of(&line))?;
+        self.file.write_all(&frame::encode(&line))?;
         let Line::Turn { arrivals, .. } = line else { unreachable!("the entry was created above") };
         Ok(arrivals)
     }
@@ -59,11 +59,11 @@ impl Journal {
 }
 
 /// Reads a journal. If the process was killed while it wrote the last entry, that entry is ignored.
-pub struct Reader(BufReader<File>);
+pub struct JournalReader(BufReader<File>);
 
-impl Reader {
-    pub fn open(path: &Path) -> io::Result<Reader> {
-        Ok(Reader(BufReader::new(File::open(path)?)))
+impl JournalReader {
+    pub fn open(path: &Path) -> io::Result<JournalReader> {
+        Ok(JournalReader(BufReader::new(File::open(path)?)))
     }
 
     pub fn read(&mut self) -> io::Result<Option<Line>> {

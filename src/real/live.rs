@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use clustersim_base::{Cause, Incarnation, Time};
 use clustersim_protocol::wire::{Address, Boot, Conn, Effect, Input, NetOp};
 use clustersim_simulator::engine::plan::Fault;
-use clustersim_simulator::engine::run::event::{Event, HostEvent, Pending};
+use clustersim_simulator::engine::run::event::{Event, HostEvent, QueuedEvent};
 use clustersim_simulator::engine::{Host, Queue};
 
-use super::arrival::{Arrival, Caused};
+use super::arrival::{ActorInput, Caused};
 
 /// The environment of a [`LiveHost`].
 pub trait Backend {
@@ -46,23 +46,23 @@ impl<B: Backend> Host for LiveHost<B> {
         let (reached, arrivals) = self.backend.wait(deadline);
         for (cause, arrival) in arrivals {
             match &arrival {
-                Arrival::Accepted(conn, _) => {
+                ActorInput::Accepted(conn, _) => {
                     self.open.insert(*conn);
                 }
-                Arrival::Opened(conn) if self.dialling.remove(conn) => {
+                ActorInput::Opened(conn) if self.dialling.remove(conn) => {
                     self.open.insert(*conn);
                 }
                 // The actor has closed the connection before it was established.
-                Arrival::Opened(conn) => {
+                ActorInput::Opened(conn) => {
                     self.backend.perform(reached, cause, Effect::Net(NetOp::Close(*conn)));
                     continue;
                 }
-                Arrival::Refused(conn) => {
+                ActorInput::Refused(conn) => {
                     self.dialling.remove(conn);
                 }
                 _ => {}
             }
-            queue.push(reached, Pending::any(arrival.event(self.actor), cause));
+            queue.push(reached, QueuedEvent::any(arrival.event(self.actor), cause));
         }
         reached
     }
@@ -78,7 +78,7 @@ impl<B: Backend> Host for LiveHost<B> {
                 self.dialling.remove(conn);
             }
             // The computation has already taken real time, so its result is available now.
-            Effect::Compute(id, _) => queue.push(now, Pending::any(Event::input(from, Input::Done(*id)), cause)),
+            Effect::Compute(id, _) => queue.push(now, QueuedEvent::any(Event::input(from, Input::Done(*id)), cause)),
             _ => {}
         }
         self.backend.perform(now, cause, effect);

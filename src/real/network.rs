@@ -45,7 +45,7 @@ const NETEM: &str = "netem";
 
 /// The mechanism that cuts and delays links between machines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Wanted {
+pub enum LinkMechanism {
     /// The kernel if it can create the network, otherwise the transport.
     #[default]
     Auto,
@@ -57,12 +57,12 @@ pub enum Wanted {
 /// The mechanisms that have cut and delayed links, as texts for the report. The texts also say why
 /// the kernel was not used.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub struct Means {
+pub struct LinkMeans {
     pub cuts: String,
     pub delays: String,
 }
 
-impl Means {
+impl LinkMeans {
     /// Records that the transport has delayed a link because netem does not support its latency.
     pub fn delays_by_transport(&mut self) {
         if self.delays == NETEM {
@@ -75,8 +75,8 @@ impl Means {
     }
 
     /// The texts for a run in which the transport cuts and delays all links. `why` is the reason.
-    pub fn transport(why: &str) -> Means {
-        Means { cuts: format!("our own transport ({why})"), delays: "our own transport".to_owned() }
+    pub fn transport(why: &str) -> LinkMeans {
+        LinkMeans { cuts: format!("our own transport ({why})"), delays: "our own transport".to_owned() }
     }
 }
 
@@ -144,7 +144,7 @@ struct Machine {
 }
 
 /// The network of a run, with the current cuts and slow links.
-pub struct Network {
+pub struct KernelNetwork {
     hub: Namespace,
     machines: Vec<Machine>,
     /// Why the kernel can't delay packets. `None` if it can.
@@ -163,7 +163,7 @@ struct Cuts {
 
 impl Cuts {
     /// Decides how to make each cut. Cuts of machines that are not in `machines` are ignored.
-    fn of(cuts: &[(MachineId, MachineId)], machines: &BTreeSet<MachineId>) -> Cuts {
+    fn new(cuts: &[(MachineId, MachineId)], machines: &BTreeSet<MachineId>) -> Cuts {
         let cuts: BTreeSet<_> =
             cuts.iter().copied().filter(|(from, to)| machines.contains(from) && machines.contains(to)).collect();
         let alone = |machine: &MachineId| {
@@ -182,10 +182,10 @@ fn link_address(machine: MachineId) -> String {
     format!("02:00:00:{high:02x}:{middle:02x}:{low:02x}")
 }
 
-impl Network {
+impl KernelNetwork {
     /// Creates the network for the machines of these actors. Clients of services are not on it,
     /// because they use loopback.
-    pub fn make(addresses: &Addresses) -> io::Result<Network> {
+    pub fn make(addresses: &Addresses) -> io::Result<KernelNetwork> {
         if !nix::unistd::geteuid().is_root() {
             return Err(io::Error::other("only root can create network namespaces"));
         }
@@ -197,10 +197,10 @@ impl Network {
         let mut machines = Vec::new();
         for id in ids {
             let on_it = addresses.places().iter().filter(|(actor, machine)| *machine == id && is_on_network(*actor));
-            let addresses = on_it.map(|(actor, _)| *addresses.of(*actor).ip()).collect();
+            let addresses = on_it.map(|(actor, _)| *addresses.socket_of(*actor).ip()).collect();
             machines.push(Machine { id, namespace: Namespace::new()?, addresses, has_classes: false });
         }
-        let mut network = Network { hub, machines, no_netem: None, cuts: Cuts::default(), slow: Vec::new() };
+        let mut network = KernelNetwork { hub, machines, no_netem: None, cuts: Cuts::default(), slow: Vec::new() };
         network.connect_machines()?;
         network.no_netem = network.try_netem().err().map(|error| error.to_string());
         Ok(network)
@@ -248,17 +248,17 @@ impl Network {
         Some(machine.namespace.path())
     }
 
-    pub fn means(&self) -> Means {
+    pub fn means(&self) -> LinkMeans {
         let delays = match &self.no_netem {
             None => NETEM.to_owned(),
             Some(why) => format!("our own transport (no netem: {why})"),
         };
-        Means { cuts: "veth and a network namespace a machine".to_owned(), delays }
+        LinkMeans { cuts: "veth and a network namespace a machine".to_owned(), delays }
     }
 
     /// Whether the kernel can make this slow link.
     pub fn delays(&self, link: &SlowLink) -> bool {
-        self.no_netem.is_none() && Delay::of(link).is_some()
+        self.no_netem.is_none() && Delay::from_link(link).is_some()
     }
 
     /// Simulates a power loss: the machine gets a new namespace, so data that its sockets have not
@@ -282,7 +282,7 @@ impl Network {
     fn delays_from(&self, from: MachineId, slow: &[SlowLink]) -> Vec<(&[Ipv4Addr], Delay)> {
         let delay = |to: &Machine| {
             let those = slow.iter().filter(|link| link.from.contains(&from) && link.to.contains(&to.id));
-            those.filter_map(Delay::of).fold(Delay::NONE, Delay::and)
+            those.filter_map(Delay::from_link).fold(Delay::NONE, Delay::and)
         };
         self.machines.iter().filter(|to| to.id != from).map(|to| (&to.addresses[..], delay(to))).collect()
     }
@@ -303,9 +303,9 @@ impl Network {
     }
 
     /// Replaces all cuts and slow links. The kernel must support each slow link
-    /// ([`Network::delays`]).
+    /// ([`KernelNetwork::delays`]).
     pub fn set(&mut self, cuts: &[(MachineId, MachineId)], slow: Vec<SlowLink>) -> io::Result<()> {
-        let wanted = Cuts::of(cuts, &self.machines.iter().map(|machine| machine.id).collect());
+        let wanted = Cuts::new(cuts, &self.machines.iter().map(|machine| machine.id).collect());
         // Make new cuts before removing old ones. Otherwise a machine that was cut off from all
         // others could briefly reach one from which it is still cut off.
         let ports = |machines: Vec<&MachineId>, state| {
@@ -336,25 +336,28 @@ impl Network {
 
 /// Checks whether the kernel can create such a network. The error contains the reason if it can't.
 pub fn can_create() -> io::Result<()> {
-    Network::make(&Addresses::new(0, vec![(Address::Etcd(Member(1)), MachineId(0))]).on_network()).map(drop)
+    KernelNetwork::make(&Addresses::new(0, vec![(Address::Etcd(Member(1)), MachineId(0))]).on_network()).map(drop)
 }
 
 /// Creates the network if it is wanted and possible. Also returns the mechanisms for the report,
 /// and the addresses on which the actors must listen.
-pub fn create(wanted: Wanted, addresses: Addresses) -> io::Result<(Option<Network>, Means, Addresses)> {
-    if wanted == Wanted::Transport {
-        return Ok((None, Means::transport("as asked for"), addresses));
+pub fn create(
+    wanted: LinkMechanism,
+    addresses: Addresses,
+) -> io::Result<(Option<KernelNetwork>, LinkMeans, Addresses)> {
+    if wanted == LinkMechanism::Transport {
+        return Ok((None, LinkMeans::transport("as asked for"), addresses));
     }
     let networked = addresses.clone().on_network();
-    match Network::make(&networked) {
+    match KernelNetwork::make(&networked) {
         Ok(network) => {
             let means = network.means();
             Ok((Some(network), means, networked))
         }
-        Err(error) if wanted == Wanted::Kernel => {
+        Err(error) if wanted == LinkMechanism::Kernel => {
             Err(io::Error::other(format!("cannot create a network between the machines: {error}")))
         }
-        Err(error) => Ok((None, Means::transport(&error.to_string()), addresses)),
+        Err(error) => Ok((None, LinkMeans::transport(&error.to_string()), addresses)),
     }
 }
 
@@ -389,7 +392,7 @@ impl Delay {
     const NONE: Delay = Delay { base: Duration::ZERO, jitter: Duration::ZERO, loss: 0.0 };
 
     /// Returns `None` if netem does not support the distribution of the latency.
-    fn of(link: &SlowLink) -> Option<Delay> {
+    fn from_link(link: &SlowLink) -> Option<Delay> {
         let (low, high) = match link.latency {
             Distribution::Constant(latency) => (latency, latency),
             Distribution::Uniform { low, high } => (low, high),
@@ -457,7 +460,7 @@ mod tests {
 
     fn cuts(pairs: &[(u32, u32)]) -> Cuts {
         let pairs: Vec<_> = pairs.iter().map(|(from, to)| (MachineId(*from), MachineId(*to))).collect();
-        Cuts::of(&pairs, &(0..3).map(MachineId).collect())
+        Cuts::new(&pairs, &(0..3).map(MachineId).collect())
     }
 
     #[test]
@@ -480,8 +483,9 @@ mod tests {
     #[test]
     fn slow_links_become_tc_commands() {
         let millis = Duration::from_millis;
-        let constant = Delay::of(&slow(Distribution::Constant(millis(50)), 0.25)).expect("netem supports this latency");
-        let uniform = Delay::of(&slow(Distribution::Uniform { low: millis(10), high: millis(30) }, 0.0))
+        let constant =
+            Delay::from_link(&slow(Distribution::Constant(millis(50)), 0.25)).expect("netem supports this latency");
+        let uniform = Delay::from_link(&slow(Distribution::Uniform { low: millis(10), high: millis(30) }, 0.0))
             .expect("netem supports this latency");
         let (first, second) =
             ([Ipv4Addr::new(10, 77, 200, 1), Ipv4Addr::new(10, 77, 200, 2)], [Ipv4Addr::new(10, 77, 200, 3)]);
@@ -500,17 +504,17 @@ filter add dev eth0 parent 1: protocol ip u32 match ip dst 10.77.200.3/32 flowid
         let change = "qdisc change dev eth0 parent 1:b handle b: netem delay 0us loss 0% limit 100000\n";
         assert_eq!(change_classes(&slow_now, &[(&first, constant), (&second, Delay::NONE)]), change);
         let exponential = Distribution::Exponential { mean: millis(5) };
-        assert_eq!(Delay::of(&slow(exponential, 0.0)), None);
+        assert_eq!(Delay::from_link(&slow(exponential, 0.0)), None);
     }
 
     /// Whether a machine gets an answer from the address `to`. The kernel drops packets until it
     /// has found a neighbour again, so one attempt is not enough.
-    fn reaches(network: &Network, from: usize, to: std::net::SocketAddrV4) -> bool {
+    fn reaches(network: &KernelNetwork, from: usize, to: std::net::SocketAddrV4) -> bool {
         (0..4).any(|_| answers(network, from, to))
     }
 
     /// Whether an answer comes within 200 ms.
-    fn answers(network: &Network, from: usize, to: std::net::SocketAddrV4) -> bool {
+    fn answers(network: &KernelNetwork, from: usize, to: std::net::SocketAddrV4) -> bool {
         let namespace = &network.machines[from].namespace;
         threads::in_temporary_thread(|| {
             setns(&namespace.0, CloneFlags::CLONE_NEWNET).expect("root can enter the namespace");
@@ -530,15 +534,17 @@ filter add dev eth0 parent 1: protocol ip u32 match ip dst 10.77.200.3/32 flowid
         Addresses::new(77, (0..3).map(|n| (Address::Kubelet(NodeId(n)), MachineId(n))).collect()).on_network()
     }
 
-    fn connected_pairs(network: &Network) -> Vec<(usize, u32)> {
+    fn connected_pairs(network: &KernelNetwork) -> Vec<(usize, u32)> {
         let pairs = (0..3).flat_map(|from| (0..3).map(move |to| (from, to))).filter(|&(from, to)| from != to as usize);
-        pairs.filter(|&(from, to)| reaches(network, from, addresses().of(Address::Kubelet(NodeId(to))))).collect()
+        pairs
+            .filter(|&(from, to)| reaches(network, from, addresses().socket_of(Address::Kubelet(NodeId(to)))))
+            .collect()
     }
 
     #[test]
     #[ignore = "needs root, for network namespaces"]
     fn machines_reach_each_other_unless_their_link_is_cut() {
-        let mut network = Network::make(&addresses()).expect("root can create a network");
+        let mut network = KernelNetwork::make(&addresses()).expect("root can create a network");
         let pair = |from, to| (MachineId(from), MachineId(to));
         let all = [(0, 1), (0, 2), (1, 0), (1, 2), (2, 0), (2, 1)];
         assert_eq!(connected_pairs(&network), all);
@@ -560,7 +566,7 @@ filter add dev eth0 parent 1: protocol ip u32 match ip dst 10.77.200.3/32 flowid
     #[test]
     #[ignore = "needs root, and a kernel with netem"]
     fn netem_delays_one_direction_of_a_link() {
-        let mut network = Network::make(&addresses()).expect("root can create a network");
+        let mut network = KernelNetwork::make(&addresses()).expect("root can create a network");
         let late = slow(Distribution::Constant(Duration::from_millis(400)), 0.0);
         assert!(network.delays(&late), "{:?}", network.means());
         network.set(&[], vec![late]).expect("cuts and delays can be set");

@@ -23,7 +23,7 @@ use super::threads;
 
 /// The behaviour of a payload from its start to its exit.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Behaviour {
+pub struct PayloadBehaviour {
     /// The address on which it listens: that of the pod, or 0 for all addresses.
     pub ip: u32,
     /// The container's index in its pod.
@@ -40,7 +40,7 @@ pub struct Behaviour {
 pub const RUNNING: &str = "running\n";
 /// The name of the payload's image in manifests.
 pub const PAYLOAD: &str = "payload";
-/// The first line on the standard input of a sandbox. Other payloads receive a [`Behaviour`].
+/// The first line on the standard input of a sandbox. Other payloads receive a [`PayloadBehaviour`].
 pub const SANDBOX: &str = "sandbox\n";
 /// The order to use up the memory, until the kernel kills the process.
 pub const EXHAUST: &str = "exhaust";
@@ -76,7 +76,7 @@ pub fn run() -> io::Result<()> {
     if line == SANDBOX {
         follow_orders();
     }
-    let behaviour: Behaviour = serde_json::from_str(&line)?;
+    let behaviour: PayloadBehaviour = serde_json::from_str(&line)?;
     let mut signals = SigSet::empty();
     signals.add(Signal::SIGTERM);
     // Threads inherit blocked signals. SIGTERM is blocked before any thread starts, so that only
@@ -123,7 +123,7 @@ fn exhaust() {
     std::hint::black_box(&taken);
 }
 
-fn serve(behaviour: &Behaviour) -> io::Result<()> {
+fn serve(behaviour: &PayloadBehaviour) -> io::Result<()> {
     let ip = Ipv4Addr::from(behaviour.ip);
     let times: Arc<[Span]> = behaviour.service_times.iter().copied().map(span).collect();
     let health = TcpListener::bind(SocketAddrV4::new(ip, HEALTH_PORT + behaviour.index))?;

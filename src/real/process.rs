@@ -32,10 +32,10 @@ use nix::unistd::Pid;
 
 use super::addresses::{Addresses, HEALTH_PORT};
 use super::calibrate::first_number;
-use super::cgroup::{self, Group, Groups, Limits};
-use super::clock::Clock;
+use super::cgroup::{self, CgroupLimits, ContainerCgroup, RunCgroups};
+use super::clock::MonotonicClock;
 use super::payload::{EXHAUST, RUNNING};
-use super::runtime::{self, Answer, ContainerStats, Notice, Notices, Runtime, Specs};
+use super::runtime::{self, Answer, ContainerStats, Notices, Runtime, RuntimeNotice, Specs};
 use super::{http, threads};
 
 struct Container {
@@ -53,7 +53,7 @@ struct Process {
     orders: Option<ChildStdin>,
     started_at: Time,
     /// The control group, if the container has limits.
-    group: Option<Group>,
+    group: Option<ContainerCgroup>,
 }
 
 impl Process {
@@ -73,7 +73,7 @@ impl Process {
 pub struct ProcessRuntime {
     program: PathBuf,
     plan: Arc<Plan>,
-    clock: Clock,
+    clock: MonotonicClock,
     addresses: Addresses,
     workloads: Workloads,
     service_times: Stream,
@@ -85,7 +85,7 @@ pub struct ProcessRuntime {
     /// Number of processes started so far.
     started: u64,
     specs: Specs,
-    groups: Option<Groups>,
+    groups: Option<RunCgroups>,
     /// Whether the user has been warned that containers run without their limits.
     warned: bool,
 }
@@ -95,7 +95,7 @@ impl ProcessRuntime {
     pub fn new(
         program: PathBuf,
         plan: Arc<Plan>,
-        clock: Clock,
+        clock: MonotonicClock,
         addresses: Addresses,
         notices: Notices,
     ) -> ProcessRuntime {
@@ -104,8 +104,8 @@ impl ProcessRuntime {
             program,
             workloads: Workloads::new(seed, plan.behaviours.clone()),
             service_times: seed.stream("requests served"),
-            specs: Specs::of(&plan),
-            groups: Groups::make(cgroup::root(), addresses.block()),
+            specs: Specs::from_plan(&plan),
+            groups: RunCgroups::make(cgroup::root(), addresses.block()),
             plan,
             clock,
             addresses,
@@ -179,7 +179,7 @@ impl ProcessRuntime {
         );
         self.started += 1;
         let limits = self.specs.limits(&sandbox.identity, id.index);
-        let limited = self.groups.as_ref().filter(|_| limits != Limits::default());
+        let limited = self.groups.as_ref().filter(|_| limits != CgroupLimits::default());
         let group = limited.and_then(|groups| {
             let made = groups.group(&self.started.to_string(), limits);
             if let Err(error) = &made
@@ -219,11 +219,11 @@ impl ProcessRuntime {
         threads::spawn(move || {
             let mut line = String::new();
             if BufReader::new(output).read_line(&mut line).is_ok() && line == RUNNING {
-                notices(Notice::Running(id.clone()));
+                notices(RuntimeNotice::Running(id.clone()));
             }
             // An error means that the main thread has already killed and reaped the process.
             let _ = waitid(Id::Pid(pid), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT);
-            notices(Notice::Ended(id));
+            notices(RuntimeNotice::Ended(id));
         });
         Ok(())
     }
@@ -244,7 +244,7 @@ impl ProcessRuntime {
         let (notices, id) = (self.notices.clone(), id.clone());
         threads::spawn(move || {
             threads::pause(Span::from_nanos(grace.nanos()));
-            notices(Notice::GraceOver(id));
+            notices(RuntimeNotice::GraceOver(id));
         });
         None
     }
@@ -285,7 +285,7 @@ impl ProcessRuntime {
 }
 
 impl Runtime for ProcessRuntime {
-    fn set_clock(&mut self, clock: Clock) {
+    fn set_clock(&mut self, clock: MonotonicClock) {
         self.clock = clock;
     }
 
@@ -350,22 +350,22 @@ impl Runtime for ProcessRuntime {
                     // its state at any time.
                     let event =
                         ContainerEvent::Probed { container, probe, success, holds_until: Time::ZERO, hindrance: None };
-                    notices(Notice::Answer(Answer { node, asked: Some(asked), cause, event }));
+                    notices(RuntimeNotice::Answer(Answer { node, asked: Some(asked), cause, event }));
                 });
             }
         }
     }
 
-    fn notice(&mut self, notice: Notice, answers: &mut Vec<Answer>) {
+    fn notice(&mut self, notice: RuntimeNotice, answers: &mut Vec<Answer>) {
         match notice {
-            Notice::Answer(answer) => answers.push(answer),
-            Notice::Running(id) => {
+            RuntimeNotice::Answer(answer) => answers.push(answer),
+            RuntimeNotice::Running(id) => {
                 let Some(container) = self.containers.get_mut(&id) else { return };
                 let Some(asked) = container.starting.take() else { return };
                 let event = ContainerEvent::Started { container: id, result: Ok(()) };
                 answers.push(Answer { node: container.node, asked: Some(asked), cause: container.cause, event });
             }
-            Notice::Ended(id) => {
+            RuntimeNotice::Ended(id) => {
                 if let Some(container) = self.containers.get_mut(&id)
                     && let Some(asked) = container.starting.take()
                 {
@@ -374,7 +374,7 @@ impl Runtime for ProcessRuntime {
                 }
                 answers.extend(self.reap(&id));
             }
-            Notice::GraceOver(id) => self.signal(&id, Signal::SIGKILL),
+            RuntimeNotice::GraceOver(id) => self.signal(&id, Signal::SIGKILL),
         }
     }
 

@@ -9,7 +9,7 @@ use clustersim_simulator::engine::plan::Plan;
 
 use super::arrival::Caused;
 use super::control::Setup;
-use super::journal::{self, Line, Reader};
+use super::journal::{self, JournalReader, Line};
 use super::live::Backend;
 use super::role;
 
@@ -30,12 +30,12 @@ pub struct Beginning {
     pub setup: Setup,
     at: Time,
     disk: Vec<DiskRecord>,
-    reader: Reader,
+    reader: JournalReader,
 }
 
 /// Opens a journal and reads its first entry.
 pub fn open(path: &std::path::Path) -> io::Result<Beginning> {
-    let mut reader = Reader::open(path)?;
+    let mut reader = JournalReader::open(path)?;
     match reader.read() {
         Ok(Some(Line::Begin { setup, at, disk })) => Ok(Beginning { setup: *setup, at, disk, reader }),
         Err(error) if error.kind() != io::ErrorKind::InvalidData => Err(error),
@@ -85,7 +85,7 @@ impl Replayed {
 
 /// A backend that takes all inputs from a journal and compares the effects with it.
 struct JournalBackend {
-    reader: Reader,
+    reader: JournalReader,
     /// The effects since the previous entry: a digest, and a text for messages.
     made: Vec<(Digest, String)>,
     outcome: Option<Digest>,

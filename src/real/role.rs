@@ -16,8 +16,8 @@ use nix::sys::signal::Signal;
 use nix::unistd::getppid;
 
 use super::addresses::Addresses;
-use super::arrival::{Arrival, Caused, InboxMessage, InboxSender};
-use super::clock::Clock;
+use super::arrival::{ActorInput, Caused, InboxMessage, InboxSender};
+use super::clock::MonotonicClock;
 use super::control::{DiskTrouble, FromChild, Lag, Setup, ToChild};
 use super::disk::Log;
 use super::journal::{self, Journal, Line};
@@ -109,7 +109,7 @@ pub fn run(setup: Setup, plan: Plan, mut input: impl Read + Send + 'static, mut 
     let mut disk_now = DiskTrouble::default();
     let (clock, begins) = loop {
         match frame::next(&mut input)? {
-            Some(ToChild::Go { anchor, begins }) => break (Clock { anchor, start: plan.start }, begins),
+            Some(ToChild::Go { anchor, begins }) => break (MonotonicClock { anchor, start: plan.start }, begins),
             Some(ToChild::Links(links)) => transport.set_links(links),
             Some(ToChild::Disk(now)) => disk_now = now,
             Some(_) => {}
@@ -196,7 +196,7 @@ pub fn run(setup: Setup, plan: Plan, mut input: impl Read + Send + 'static, mut 
 
 /// The real environment of an actor.
 struct LiveBackend<W> {
-    clock: Clock,
+    clock: MonotonicClock,
     inbox: Receiver<InboxMessage>,
     inbox_sender: InboxSender,
     transport: Transport,
@@ -217,7 +217,7 @@ impl<W: Write> LiveBackend<W> {
         match message {
             InboxMessage::Arrival(arrival) => arrivals.push(arrival),
             InboxMessage::Control(ToChild::Container(cause, event)) => {
-                arrivals.push((cause, Arrival::Container(event)))
+                arrivals.push((cause, ActorInput::Container(event)))
             }
             InboxMessage::Control(ToChild::Endpoints(cause, change)) => {
                 self.transport.endpoints(self.clock.now(), cause, change)

@@ -22,24 +22,24 @@ use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, Containe
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::models::workload::{Role, Workloads};
 
-use super::cgroup::Limits;
-use super::clock::Clock;
-use super::payload::Behaviour;
+use super::cgroup::CgroupLimits;
+use super::clock::MonotonicClock;
+use super::payload::PayloadBehaviour;
 
 /// The container runtime that a run uses.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub enum Kind {
+pub enum RuntimeKind {
     #[default]
     Process,
     /// The Docker Engine that listens on this socket.
     Docker(PathBuf),
 }
 
-impl Kind {
+impl RuntimeKind {
     pub fn name(&self) -> &'static str {
         match self {
-            Kind::Process => "process",
-            Kind::Docker(_) => "docker",
+            RuntimeKind::Process => "process",
+            RuntimeKind::Docker(_) => "docker",
         }
     }
 }
@@ -52,7 +52,7 @@ pub struct Specs(BTreeMap<(Name, Name), Shared<PodSpec>>);
 impl Specs {
     /// Collects the specs from all manifests that the plan applies. If two manifests have the same
     /// name, the later one is used.
-    pub fn of(plan: &Plan) -> Specs {
+    pub fn from_plan(plan: &Plan) -> Specs {
         let mut specs = BTreeMap::new();
         for object in plan.manifests() {
             let Some(spec) = object.pod_spec().cloned() else { continue };
@@ -80,10 +80,10 @@ impl Specs {
         })
     }
 
-    pub fn limits(&self, identity: &PodIdentity, index: u16) -> Limits {
+    pub fn limits(&self, identity: &PodIdentity, index: u16) -> CgroupLimits {
         let limits = self.container(identity, index).map(|container| container.resources.limits).unwrap_or_default();
         let limit = |resource: &str| limits.get(resource).copied();
-        Limits {
+        CgroupLimits {
             cpu_milli: limit("cpu").and_then(|quantity| u64::try_from(quantity.milli_value()).ok()),
             memory_bytes: limit("memory").and_then(|quantity| u64::try_from(quantity.value()).ok()),
         }
@@ -103,7 +103,7 @@ pub fn payload_behaviour(
     ip: PodIp,
     id: &ContainerId,
     init: bool,
-) -> Behaviour {
+) -> PayloadBehaviour {
     let container = specs.container(identity, id.index).unwrap_or_default();
     let name =
         workloads.behaviour(&identity.namespace, &identity.workload).entry(&container.name, &container.image).clone();
@@ -111,7 +111,7 @@ pub fn payload_behaviour(
     let script = commands.map(|commands| workloads.script(identity, &name, init, commands));
     let drawn =
         workloads.life(identity, Role { index: id.index, name: &name, init, script: script.as_deref() }, id.attempt);
-    Behaviour {
+    PayloadBehaviour {
         ip: ip.0,
         index: id.index,
         ready_after: drawn.ready_after,
@@ -154,7 +154,7 @@ pub struct Answer {
 /// A message from one of the runtime's own threads. The supervisor's main loop passes it to the
 /// runtime, so that only one thread changes the runtime's state.
 #[derive(Debug)]
-pub enum Notice {
+pub enum RuntimeNotice {
     /// The process of a container has started.
     Running(ContainerId),
     /// The process of a container has ended and can be reaped.
@@ -176,19 +176,19 @@ pub struct ContainerStats {
 }
 
 /// The function by which the runtime's threads send notices.
-pub type Notices = Arc<dyn Fn(Notice) + Send + Sync>;
+pub type Notices = Arc<dyn Fn(RuntimeNotice) + Send + Sync>;
 
 /// A container runtime for all nodes of a run.
 pub trait Runtime {
     /// Sets the clock. The supervisor calls this when it knows the start of the run.
-    fn set_clock(&mut self, clock: Clock);
+    fn set_clock(&mut self, clock: MonotonicClock);
 
     /// Carries out an operation for a kubelet. The result is added to `answers`, or a notice
     /// reports it later.
     fn request(&mut self, node: NodeId, asked: Incarnation, cause: Cause, op: ContainerOp, answers: &mut Vec<Answer>);
 
     /// Handles a message from one of the runtime's own threads.
-    fn notice(&mut self, notice: Notice, answers: &mut Vec<Answer>);
+    fn notice(&mut self, notice: RuntimeNotice, answers: &mut Vec<Answer>);
 
     /// The node loses power: its containers and sandboxes are removed, and their exits are not
     /// reported.

@@ -25,15 +25,15 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::addresses::{ACTORS_MAX, Addresses, NODES_MAX};
-use super::clock::{Clock, monotonic};
+use super::clock::{MonotonicClock, monotonic};
 use super::control::{Cut, FromChild, Lag, Setup, SlowLink, ToChild};
 use super::docker::DockerRuntime;
-use super::docker::engine::{Engine, Labels};
+use super::docker::engine::{DockerEngine, Labels};
 use super::folder::Folder;
 use super::merge::merge_facts;
-use super::network::{self, Means, Network};
+use super::network::{self, KernelNetwork, LinkMeans};
 use super::process::ProcessRuntime;
-use super::runtime::{Answer, ContainerStats, Kind, Notice, Notices, Runtime, Specs};
+use super::runtime::{Answer, ContainerStats, Notices, Runtime, RuntimeKind, RuntimeNotice, Specs};
 use super::{capacity, frame, interrupt, role, threads};
 use crate::effects::effect;
 
@@ -45,9 +45,9 @@ pub struct Options {
     /// If it is `None`, they are deleted.
     pub journals: Option<PathBuf>,
     /// The runtime that runs the containers.
-    pub runtime: Kind,
+    pub runtime: RuntimeKind,
     /// The mechanism that cuts and delays the links between machines.
-    pub links: network::Wanted,
+    pub links: network::LinkMechanism,
 }
 
 impl Default for Options {
@@ -56,20 +56,20 @@ impl Default for Options {
         Options {
             program: "/proc/self/exe".into(),
             journals: None,
-            runtime: Kind::Process,
-            links: network::Wanted::Auto,
+            runtime: RuntimeKind::Process,
+            links: network::LinkMechanism::Auto,
         }
     }
 }
 
 /// The result of a run.
 #[derive(Clone, Debug)]
-pub struct Outcome {
+pub struct RealOutcome {
     pub record: Record,
     /// How late each process was woken.
     pub lags: BTreeMap<Address, Lag>,
     /// The mechanisms that cut and delayed links between machines.
-    pub links: Means,
+    pub links: LinkMeans,
     /// The resource usage of the containers that were running at the end of the run.
     pub stats: Vec<ContainerStats>,
     /// Problems with the run itself, for example a crashed process. If there are any, the results
@@ -91,7 +91,7 @@ const INTERRUPT_CHECK: Span = Span::from_secs(1);
 /// How long processes may take to exit when they are asked to.
 const END_TIMEOUT: Span = Span::from_secs(5);
 
-/// The entry of [`Outcome::troubles`] for an interrupted run.
+/// The entry of [`RealOutcome::troubles`] for an interrupted run.
 pub const INTERRUPTED: &str = "interrupted";
 
 /// Lists everything in a plan that a real run does not support.
@@ -131,7 +131,7 @@ pub fn unsupported(plan: &Plan) -> Vec<String> {
     if actors > ACTORS_MAX {
         why.push(format!("{actors} processes are too many: a real run has addresses for {ACTORS_MAX}"));
     }
-    let specs = Specs::of(plan);
+    let specs = Specs::from_plan(plan);
     for fault in &plan.faults {
         let needs_pods =
             |lookup: &Lookup| lookup.choose.is_some() || lookup.of.iter().any(|of| matches!(of, LookupOf::Pods(_)));
@@ -151,7 +151,7 @@ pub fn run(
     mut plan: Plan,
     options: &Options,
     progress: &mut dyn FnMut(clustersim_base::Duration),
-) -> io::Result<Outcome> {
+) -> io::Result<RealOutcome> {
     let meminfo = fs::read_to_string("/proc/meminfo")?;
     if let Some(lack) = capacity::lacks(&plan, &options.runtime, &meminfo, capacity::raise_open_files()?) {
         return Err(io::Error::other(lack));
@@ -195,11 +195,11 @@ enum Incoming {
         process: usize,
         life: Incarnation,
     },
-    Runtime(Notice),
+    Runtime(RuntimeNotice),
 }
 
 /// The process of an actor, across all its incarnations.
-pub(crate) struct Process {
+pub(crate) struct ActorProcess {
     pub(crate) address: Address,
     pub(crate) machine: MachineId,
     pub(crate) life: Incarnation,
@@ -215,11 +215,11 @@ pub(crate) struct Process {
     still: Vec<usize>,
 }
 
-impl Process {
+impl ActorProcess {
     pub(crate) fn send(&self, message: &ToChild) {
         if let Some((_, frames)) = &self.child {
             // If the process has ended, the end of its output reports that.
-            let _ = frames.send(frame::of(message));
+            let _ = frames.send(frame::encode(message));
         }
     }
 
@@ -248,18 +248,18 @@ pub(crate) struct Supervisor {
     block: u8,
     token: u128,
     addresses: Addresses,
-    clock: Clock,
+    clock: MonotonicClock,
     incoming: Receiver<Incoming>,
     sender: Sender<Incoming>,
-    pub(crate) processes: Vec<Process>,
+    pub(crate) processes: Vec<ActorProcess>,
     pub(crate) runtime: Box<dyn Runtime>,
     /// The faults that have begun and not ended, with resolved targets, indexed by fault number.
     active_faults: Vec<Option<FaultPlan>>,
     /// The facts that record the beginnings of the faults, indexed by fault number.
     pub(crate) fault_facts: Vec<Cause>,
     fault_infos: Vec<FaultInfo>,
-    network: Option<Network>,
-    means: Means,
+    network: Option<KernelNetwork>,
+    means: LinkMeans,
     /// The cuts by active faults, each with its fault's number. The next fields have the same form.
     cuts: Vec<(usize, Cut)>,
     slow_links: Vec<(usize, SlowLink)>,
@@ -292,7 +292,7 @@ impl Supervisor {
         let places = role::places(&plan);
         let (network, means, addresses) =
             network::create(options.links, Addresses::new(folder.block(), places.clone()))?;
-        let process = |(address, machine): (Address, MachineId)| Process {
+        let process = |(address, machine): (Address, MachineId)| ActorProcess {
             address,
             machine,
             life: Incarnation(0),
@@ -309,7 +309,7 @@ impl Supervisor {
             let _ = notice_sender.send(Incoming::Runtime(notice));
         });
         let anchor = monotonic() + START_TIMEOUT.as_nanos() as u64;
-        let clock = Clock { anchor, start: plan.start };
+        let clock = MonotonicClock { anchor, start: plan.start };
         let token = token()?;
         let runtime = made(&options.runtime, &options.program, &plan, clock, &addresses, folder, token, notices)?;
         let mut run = Supervisor {
@@ -610,11 +610,11 @@ impl Supervisor {
         if self.troubles.is_empty() {
             self.stats = self.runtime.stats();
         }
-        self.processes.iter_mut().for_each(Process::kill);
+        self.processes.iter_mut().for_each(ActorProcess::kill);
         self.runtime.end();
     }
 
-    fn outcome(&mut self) -> Outcome {
+    fn outcome(&mut self) -> RealOutcome {
         let plan = &self.plan;
         let facts = merge_facts(std::mem::take(&mut self.facts));
         let record = Record {
@@ -638,17 +638,17 @@ impl Supervisor {
         };
         let (lags, links, stats) =
             (std::mem::take(&mut self.lags), self.means.clone(), std::mem::take(&mut self.stats));
-        Outcome { record, lags, links, stats, troubles: std::mem::take(&mut self.troubles) }
+        RealOutcome { record, lags, links, stats, troubles: std::mem::take(&mut self.troubles) }
     }
 }
 
 /// Creates the container runtime of a run, and removes the leftovers of earlier runs from it.
 #[expect(clippy::too_many_arguments, reason = "a runtime needs most of a run's state")]
 pub(super) fn made(
-    kind: &Kind,
+    kind: &RuntimeKind,
     program: &Path,
     plan: &Arc<Plan>,
-    clock: Clock,
+    clock: MonotonicClock,
     addresses: &Addresses,
     folder: &Folder,
     token: u128,
@@ -656,9 +656,11 @@ pub(super) fn made(
 ) -> io::Result<Box<dyn Runtime>> {
     let addresses = addresses.clone();
     Ok(match kind {
-        Kind::Process => Box::new(ProcessRuntime::new(program.to_owned(), Arc::clone(plan), clock, addresses, notices)),
-        Kind::Docker(socket) => {
-            let engine = Engine::connect(socket)?;
+        RuntimeKind::Process => {
+            Box::new(ProcessRuntime::new(program.to_owned(), Arc::clone(plan), clock, addresses, notices))
+        }
+        RuntimeKind::Docker(socket) => {
+            let engine = DockerEngine::connect(socket)?;
             let labels = Labels::new(folder, token);
             engine.clean(|block| block == folder.block() || Folder::is_dead(block))?;
             Box::new(DockerRuntime::new(engine, program, labels, plan, clock, addresses, notices)?)
@@ -668,7 +670,7 @@ pub(super) fn made(
 
 impl Drop for Supervisor {
     fn drop(&mut self) {
-        self.processes.iter_mut().for_each(Process::kill);
+        self.processes.iter_mut().for_each(ActorProcess::kill);
     }
 }
 

@@ -35,9 +35,9 @@ use nix::sys::socket::{setsockopt, sockopt::TcpUserTimeout};
 use serde::{Deserialize, Serialize};
 
 use super::addresses::Addresses;
-use super::arrival::{Arrival, InboxSender};
+use super::arrival::{ActorInput, InboxSender};
 use super::clock::monotonic;
-use super::control::{By, Cut, Links, SlowLink};
+use super::control::{By, Cut, FaultyLinks, SlowLink};
 use super::{frame, http, threads};
 
 /// Timeout of a dial, as in the simulator (net.Dialer of client-go and etcd).
@@ -242,7 +242,7 @@ impl Transport {
 
     /// Starts to accept connections. Before this, dials are refused, as if the actor did not run.
     pub fn listen(&self) -> io::Result<()> {
-        let listener = TcpListener::bind(self.shared.addresses.of(self.shared.me))?;
+        let listener = TcpListener::bind(self.shared.addresses.socket_of(self.shared.me))?;
         let accepting = Arc::clone(&self.shared);
         threads::spawn(move || {
             for stream in listener.incoming().flatten() {
@@ -253,7 +253,7 @@ impl Transport {
         Ok(())
     }
 
-    pub fn set_links(&self, links: Links) {
+    pub fn set_links(&self, links: FaultyLinks) {
         lock(&self.shared.slow).0 = links.slow;
         *lock(&self.shared.cuts) = links.cuts;
         self.shared.changed.notify_all();
@@ -277,7 +277,7 @@ impl Transport {
                 let (choice, why) = table.choose(ip, stream);
                 match choice {
                     Choice::Pod(pod) => Some((pod, why.or(cause))),
-                    Choice::Refused => return shared.report(why.or(cause), Arrival::Refused(conn)),
+                    Choice::Refused => return shared.report(why.or(cause), ActorInput::Refused(conn)),
                 }
             }
             Address::Pod(pod) => Some((pod, cause)),
@@ -316,7 +316,7 @@ impl Transport {
         // The writing thread ends only when the connection is over, so an error is harmless.
         let _ = link.orders.send(Order::Data(cause, body, due));
         if queued > HIGH_MARK && !link.blocked.swap(true, Ordering::SeqCst) {
-            self.shared.report(cause, Arrival::Blocked(conn));
+            self.shared.report(cause, ActorInput::Blocked(conn));
         }
     }
 
@@ -332,7 +332,7 @@ impl Transport {
 }
 
 impl Shared {
-    fn report(&self, cause: Cause, arrival: Arrival) {
+    fn report(&self, cause: Cause, arrival: ActorInput) {
         self.inbox.send(cause, arrival);
     }
 
@@ -387,7 +387,7 @@ impl Shared {
         let conn = Conn(self.accepted.fetch_add(1, Ordering::SeqCst));
         let keep_alive = hello.peer.then_some(KeepAlive::ETCD_PEER);
         let peer = self.addresses.machine(hello.from);
-        self.establish(Cause::NONE, conn, stream, peer, keep_alive, Arrival::Accepted(conn, hello.from));
+        self.establish(Cause::NONE, conn, stream, peer, keep_alive, ActorInput::Accepted(conn, hello.from));
     }
 
     fn dial(self: Arc<Shared>, cause: Cause, conn: Conn, to: Address, keep_alive: KeepAlive) {
@@ -413,7 +413,7 @@ impl Shared {
                 if balanced {
                     continue;
                 }
-                return self.report(cause, Arrival::Closed(conn, CloseReason::TimedOut));
+                return self.report(cause, ActorInput::Closed(conn, CloseReason::TimedOut));
             }
             // A TCP connection needs one round trip.
             threads::pause(
@@ -422,20 +422,20 @@ impl Shared {
             );
             match self.connect(target, balanced, keep_alive == KeepAlive::ETCD_PEER) {
                 Ok(stream) => {
-                    return self.establish(cause, conn, stream, machine, Some(keep_alive), Arrival::Opened(conn));
+                    return self.establish(cause, conn, stream, machine, Some(keep_alive), ActorInput::Opened(conn));
                 }
                 Err(error) if error.kind() == io::ErrorKind::TimedOut && !balanced => {
-                    return self.report(cause, Arrival::Closed(conn, CloseReason::TimedOut));
+                    return self.report(cause, ActorInput::Closed(conn, CloseReason::TimedOut));
                 }
                 Err(_) => {}
             }
         }
-        self.report(cause, Arrival::Refused(conn));
+        self.report(cause, ActorInput::Refused(conn));
     }
 
     fn connect(&self, to: Address, asks_ready: bool, peer: bool) -> io::Result<TcpStream> {
         let timeout = if asks_ready { READY_TIMEOUT } else { DIAL_TIMEOUT };
-        let mut stream = TcpStream::connect_timeout(&self.addresses.of(to).into(), timeout)?;
+        let mut stream = TcpStream::connect_timeout(&self.addresses.socket_of(to).into(), timeout)?;
         frame::write(&mut stream, &Hello { token: self.token, from: self.me, to, asks_ready, peer })?;
         if asks_ready {
             stream.set_read_timeout(Some(READY_TIMEOUT))?;
@@ -453,9 +453,9 @@ impl Shared {
         stream: TcpStream,
         peer: MachineId,
         keep_alive: Option<KeepAlive>,
-        first: Arrival,
+        first: ActorInput,
     ) {
-        let Ok(own) = configure(&stream, keep_alive) else { return self.report(cause, Arrival::Refused(conn)) };
+        let Ok(own) = configure(&stream, keep_alive) else { return self.report(cause, ActorInput::Refused(conn)) };
         let (orders, ordered) = channel();
         let link = Arc::new(Link {
             conn,
@@ -479,7 +479,7 @@ impl Shared {
     fn end(&self, link: &Link, reason: CloseReason) {
         if !link.ended.swap(true, Ordering::SeqCst) {
             lock(&self.links).remove(&link.conn);
-            self.report(Cause::NONE, Arrival::Closed(link.conn, reason));
+            self.report(Cause::NONE, ActorInput::Closed(link.conn, reason));
         }
         let _ = link.stream.shutdown(Shutdown::Both);
         let _ = link.orders.send(Order::Close);
@@ -503,7 +503,7 @@ impl Shared {
             link.last_received.store(monotonic(), Ordering::SeqCst);
             match frame::value(&body) {
                 Ok(Frame::Data(cause, body)) => match codec::decode(&body) {
-                    Ok(message) => self.report(cause, Arrival::Data(link.conn, message)),
+                    Ok(message) => self.report(cause, ActorInput::Data(link.conn, message)),
                     Err(_) => break,
                 },
                 Ok(Frame::Ping) => {
@@ -568,19 +568,19 @@ impl Shared {
                 Order::Data(cause, body, due) => {
                     let length = body.len();
                     threads::pause(Span::from_nanos(due.saturating_sub(monotonic())));
-                    let sent = stream.write_all(&frame::of(&Frame::Data(cause, body)));
+                    let sent = stream.write_all(&frame::encode(&Frame::Data(cause, body)));
                     let left = link.queued.fetch_sub(length, Ordering::SeqCst) - length;
                     if left < LOW_MARK
                         && link.blocked.swap(false, Ordering::SeqCst)
                         && !link.ended.load(Ordering::SeqCst)
                     {
-                        self.report(cause, Arrival::Writable(link.conn));
+                        self.report(cause, ActorInput::Writable(link.conn));
                     }
                     sent
                 }
-                Order::Pong => stream.write_all(&frame::of(&Frame::Pong)),
+                Order::Pong => stream.write_all(&frame::encode(&Frame::Pong)),
                 Order::Close => {
-                    let _ = stream.write_all(&frame::of(&Frame::Fin));
+                    let _ = stream.write_all(&frame::encode(&Frame::Fin));
                     let _ = stream.shutdown(Shutdown::Write);
                     return;
                 }
@@ -612,7 +612,7 @@ impl Shared {
             return Ok(());
         }
         *last_ping = now;
-        (&link.stream).write_all(&frame::of(&Frame::Ping))
+        (&link.stream).write_all(&frame::encode(&Frame::Ping))
     }
 
     /// Ends the connection and returns true if the peer has been silent for too long. `waiting` is

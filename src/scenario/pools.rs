@@ -45,7 +45,7 @@ pub fn of<'n>(nodes: &[&'n NodePlan]) -> Vec<Pool<'n>> {
     let identifying = identifying_labels(&workers);
     let mut found: SortedMap<(&Name, Option<Shape>), Vec<&NodePlan>> = SortedMap::new();
     for node in workers {
-        let shape = (node.group == *UNLABELLED).then(|| Shape::of(node, &identifying));
+        let shape = (node.group == *UNLABELLED).then(|| Shape::new(node, &identifying));
         found.entry((&node.group, shape)).or_default().push(node);
     }
     let names: Vec<&str> = found.values().map(|nodes| usual_name(nodes[0])).collect();
@@ -67,7 +67,7 @@ fn usual_name(node: &NodePlan) -> &str {
 /// fewest open nodes, and is like the most common node there. `nodes` must not be empty.
 pub fn models<'n>(nodes: &[&'n NodePlan], count: usize, is_open: &dyn Fn(&Name) -> bool) -> Vec<&'n NodePlan> {
     let identifying = identifying_labels(nodes);
-    let shapes: Vec<Shape> = nodes.iter().map(|node| Shape::of(node, &identifying)).collect();
+    let shapes: Vec<Shape> = nodes.iter().map(|node| Shape::new(node, &identifying)).collect();
     let mut alike: SortedMap<&Shape, usize> = SortedMap::new();
     let mut zones: SortedMap<Vec<&Name>, Vec<(&NodePlan, &Shape)>> = SortedMap::new();
     for (node, shape) in nodes.iter().zip(&shapes) {
@@ -100,7 +100,7 @@ struct Shape<'n> {
 }
 
 impl<'n> Shape<'n> {
-    fn of(node: &'n NodePlan, identifying: &SortedSet<&Name>) -> Shape<'n> {
+    fn new(node: &'n NodePlan, identifying: &SortedSet<&Name>) -> Shape<'n> {
         let shape = &node.shape;
         // Machines of one type report slightly different memory, and disks grow.
         let size =

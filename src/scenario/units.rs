@@ -67,7 +67,7 @@ impl Unit {
     ];
 
     /// The unit of a schema, by its `format`. Schemas of plain numbers and texts have none.
-    pub fn of(schema: &serde_json::Value) -> Option<Unit> {
+    pub fn from_schema(schema: &serde_json::Value) -> Option<Unit> {
         let format = schema.get("format")?.as_str()?;
         Unit::ALL.into_iter().find(|unit| unit.format() == format)
     }

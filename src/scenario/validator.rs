@@ -115,7 +115,7 @@ impl<'a> Walker<'a> {
         if allowed.iter().any(fits) {
             return true;
         }
-        let expected = match Unit::of(schema) {
+        let expected = match Unit::from_schema(schema) {
             Some(unit) => unit.examples().to_owned(),
             None => {
                 let types = allowed.iter().filter(|name| **name != "null");
@@ -199,7 +199,7 @@ impl<'a> Walker<'a> {
     }
 
     fn unit(&mut self, node: &Node, text: &str, schema: &Json, path: &Path) {
-        let Some(unit) = Unit::of(schema) else { return };
+        let Some(unit) = Unit::from_schema(schema) else { return };
         if let Err(message) = unit.check(text) {
             let error = self.error(node, path, message).expecting(unit.examples());
             self.push(error);
@@ -211,7 +211,8 @@ impl<'a> Walker<'a> {
         let bound = |keyword: &str| schema.get(keyword).and_then(Json::as_str);
         let (Some(least), Some(most)) = (bound(MINIMUM), bound(MAXIMUM)) else { return };
         let branches = schema.get("anyOf").and_then(Json::as_array);
-        let Some(unit) = Unit::of(self.resolve(branches.and_then(|branches| branches.first()).unwrap_or(schema)))
+        let Some(unit) =
+            Unit::from_schema(self.resolve(branches.and_then(|branches| branches.first()).unwrap_or(schema)))
         else {
             return;
         };
@@ -317,7 +318,7 @@ impl<'a> Walker<'a> {
     fn variant_for(&self, text: &str, variants: &[(&str, &'a Json)]) -> Option<String> {
         let is_valid = |(name, branch): &&(&str, &'a Json)| {
             let field = branch.get("properties").and_then(|properties| properties.get(name));
-            field.and_then(|field| Unit::of(self.resolve(field))).is_some_and(|unit| unit.check(text).is_ok())
+            field.and_then(|field| Unit::from_schema(self.resolve(field))).is_some_and(|unit| unit.check(text).is_ok())
         };
         variants.iter().find(is_valid).map(|(name, _)| format!("{{ \"{name}\": \"{text}\" }}"))
     }

@@ -10,25 +10,25 @@ use clustersim_base::ranks::median;
 /// difference of medians lies completely outside [-d, d], *inconclusive* if the interval is wider
 /// than 4 d, and otherwise *confirmed*.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Verdict {
+pub enum Ruling {
     Confirmed,
     /// More runs are needed.
     Inconclusive,
     Refuted,
 }
 
-impl Verdict {
+impl Ruling {
     pub const fn name(self) -> &'static str {
         match self {
-            Verdict::Confirmed => "confirmed",
-            Verdict::Inconclusive => "inconclusive",
-            Verdict::Refuted => "refuted",
+            Ruling::Confirmed => "confirmed",
+            Ruling::Inconclusive => "inconclusive",
+            Ruling::Refuted => "refuted",
         }
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct Comparison {
+pub struct SampleComparison {
     /// The 99 % interval of the measured median minus the predicted one.
     pub interval: (i64, i64),
     pub tolerance: u64,
@@ -36,7 +36,7 @@ pub struct Comparison {
     /// large by chance, with Holm's correction ([`correct`]).
     pub distance: f64,
     pub p: f64,
-    pub verdict: Verdict,
+    pub verdict: Ruling,
 }
 
 /// Bootstrap resamples: 20 of them lie beyond each end of a 99 % interval.
@@ -52,7 +52,7 @@ pub fn compare(
     runs: (usize, usize),
     part_milli: u64,
     least: u64,
-) -> Comparison {
+) -> SampleComparison {
     let part = u128::from(median(predicted)) * u128::from(part_milli) / 1000;
     let tolerance = u64::try_from(part).unwrap_or(u64::MAX).max(least);
     let mut stream = Seed(1).stream(&format!("bootstrap {name}"));
@@ -63,15 +63,15 @@ pub fn compare(
     // If fewer than four of five runs reach a milestone, their times don't represent all runs.
     let mostly = |reached: usize, runs: usize| reached * 5 >= runs * 4;
     let verdict = match (predicted.len(), measured.len()) {
-        (all, 0) if all == runs.0 => Verdict::Refuted,
-        (0, all) if all == runs.1 => Verdict::Refuted,
-        (0, _) | (_, 0) => Verdict::Inconclusive,
-        _ if interval.0 > d || interval.1 < -d => Verdict::Refuted,
-        _ if interval.1 - interval.0 > 4 * d => Verdict::Inconclusive,
-        (some, others) if mostly(some, runs.0) && mostly(others, runs.1) => Verdict::Confirmed,
-        _ => Verdict::Inconclusive,
+        (all, 0) if all == runs.0 => Ruling::Refuted,
+        (0, all) if all == runs.1 => Ruling::Refuted,
+        (0, _) | (_, 0) => Ruling::Inconclusive,
+        _ if interval.0 > d || interval.1 < -d => Ruling::Refuted,
+        _ if interval.1 - interval.0 > 4 * d => Ruling::Inconclusive,
+        (some, others) if mostly(some, runs.0) && mostly(others, runs.1) => Ruling::Confirmed,
+        _ => Ruling::Inconclusive,
     };
-    Comparison { interval, tolerance, distance, p, verdict }
+    SampleComparison { interval, tolerance, distance, p, verdict }
 }
 
 fn interval(predicted: &[u64], measured: &[u64], stream: &mut Stream) -> (i64, i64) {
@@ -139,7 +139,7 @@ pub fn correct(p: &mut [&mut f64]) {
 mod tests {
     use super::*;
 
-    fn verdict(predicted: &[u64], measured: &[u64]) -> Verdict {
+    fn verdict(predicted: &[u64], measured: &[u64]) -> Ruling {
         compare("x", predicted, measured, (predicted.len(), measured.len()), 100, 50_000).verdict
     }
 
@@ -147,14 +147,14 @@ mod tests {
     fn a_prediction_is_refuted_only_when_the_interval_is_wholly_outside() {
         let around =
             |centre: u64, spread: u64| -> Vec<u64> { (0..30).map(|n| centre + n * spread / 29 - spread / 2).collect() };
-        assert_eq!(verdict(&around(6_000_000, 100_000), &around(6_050_000, 100_000)), Verdict::Confirmed);
-        assert_eq!(verdict(&around(6_000_000, 100_000), &around(9_000_000, 100_000)), Verdict::Refuted);
-        assert_eq!(verdict(&around(6_000_000, 100_000), &around(6_000_000, 11_000_000)), Verdict::Inconclusive);
+        assert_eq!(verdict(&around(6_000_000, 100_000), &around(6_050_000, 100_000)), Ruling::Confirmed);
+        assert_eq!(verdict(&around(6_000_000, 100_000), &around(9_000_000, 100_000)), Ruling::Refuted);
+        assert_eq!(verdict(&around(6_000_000, 100_000), &around(6_000_000, 11_000_000)), Ruling::Inconclusive);
         assert_eq!(compare("x", &[45; 9], &[49; 9], (9, 9), 100, 1).tolerance, 4, "a tenth of a small count");
-        assert_eq!(compare("x", &[], &[1], (9, 1), 100, 1).verdict, Verdict::Refuted, "it was never predicted");
+        assert_eq!(compare("x", &[], &[1], (9, 1), 100, 1).verdict, Ruling::Refuted, "it was never predicted");
         assert_eq!(
             compare("x", &[5], &[5; 9], (9, 9), 100, 1).verdict,
-            Verdict::Inconclusive,
+            Ruling::Inconclusive,
             "one run of nine got that far"
         );
     }

@@ -11,8 +11,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use clustersim_base::random::Seed;
-use clustersim_real::docker::engine::Engine;
-use clustersim_real::journal::{Line, Reader};
+use clustersim_real::docker::engine::DockerEngine;
+use clustersim_real::journal::{JournalReader, Line};
 use clustersim_real::{cgroup, folder, frame};
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::plan::Starts;
@@ -64,7 +64,7 @@ fn a_cluster_starts_and_replaying_each_journal_gives_the_same_effects() {
         let replayed = sim(&["replay", journal.to_str().expect("a path in UTF-8")]);
         assert!(replayed.status.success(), "{}: {}", journal.display(), text(&replayed.stderr));
         assert!(text(&replayed.stdout).contains("to the end of the process"), "{}", text(&replayed.stdout));
-        let begin = Reader::open(&journal).expect("a journal").read().expect("a whole journal");
+        let begin = JournalReader::open(&journal).expect("a journal").read().expect("a whole journal");
         let Some(Line::Begin { setup, at, .. }) = begin else { panic!("{begin:?}") };
         // No process begins before its planned start.
         let resolved = Source { file: "scenario.json".into(), text: setup.scenario.into_bytes(), folder: None };
@@ -81,7 +81,7 @@ fn a_cluster_starts_and_replaying_each_journal_gives_the_same_effects() {
 
     // A changed journal is detected.
     let journal = folder.path().join("processes/etcd-1/journal-1");
-    let mut reader = Reader::open(&journal).expect("a journal");
+    let mut reader = JournalReader::open(&journal).expect("a journal");
     let mut changed = Vec::new();
     let mut victim = true;
     while let Some(mut line) = reader.read().expect("a whole journal") {
@@ -90,7 +90,7 @@ fn a_cluster_starts_and_replaying_each_journal_gives_the_same_effects() {
         {
             effect.0 ^= 1;
         }
-        changed.extend(frame::of(&line));
+        changed.extend(frame::encode(&line));
     }
     std::fs::write(&journal, changed).expect("the journal is writable");
     let replayed = sim(&["replay", journal.to_str().expect("a path in UTF-8")]);
@@ -245,11 +245,12 @@ fn killing_the_supervisor_ends_all_processes_even_frozen_ones() {
 }
 
 /// The Docker Engine at DOCKER_HOST or at the default socket.
-fn docker() -> Engine {
+fn docker() -> DockerEngine {
     #[expect(clippy::disallowed_methods, reason = "DOCKER_HOST names the socket of the Docker Engine")]
     let named = std::env::var("DOCKER_HOST").ok().and_then(|host| host.strip_prefix("unix://").map(str::to_owned));
     let socket = named.unwrap_or_else(|| "/var/run/docker.sock".to_owned());
-    Engine::connect(Path::new(&socket)).unwrap_or_else(|error| panic!("no Docker Engine answers at {socket}: {error}"))
+    DockerEngine::connect(Path::new(&socket))
+        .unwrap_or_else(|error| panic!("no Docker Engine answers at {socket}: {error}"))
 }
 
 #[test]
@@ -296,7 +297,7 @@ fn docker_containers_start_restart_after_a_crash_and_are_removed_at_the_end() {
 
 /// The block of addresses that a run used, from one of its journals.
 fn block_of_journal(journal: &Path) -> u8 {
-    match Reader::open(journal).expect("a journal").read().expect("a line") {
+    match JournalReader::open(journal).expect("a journal").read().expect("a line") {
         Some(Line::Begin { setup, .. }) => setup.block,
         other => panic!("a journal begins with its setup, not with {other:?}"),
     }
@@ -338,7 +339,7 @@ fn killed(millis: u64, runtime: &str) -> (Option<u8>, BTreeSet<(u32, String)>) {
 }
 
 /// Kills a run after `millis`, cleans up, and checks that nothing of it remains.
-fn kill_at(millis: u64, runtime: &str, engine: Option<&Engine>) {
+fn kill_at(millis: u64, runtime: &str, engine: Option<&DockerEngine>) {
     let (block, children) = killed(millis, runtime);
     let clean = sim(&["validate", "--clean"]);
     assert!(clean.status.success(), "{}", text(&clean.stderr));
@@ -399,7 +400,7 @@ fn a_run_removes_what_a_killed_run_with_another_runtime_left() {
         // By then containers run. Those of the process runtime are in control groups, if permitted.
         let (block, _) = killed(13_000, runtime);
         let block = block.expect("the run has a block");
-        let left = |engine: &Engine| {
+        let left = |engine: &DockerEngine| {
             let on_engine = engine.ours(None).expect("the engine answers").blocks().contains(&block);
             on_engine || cgroup::left(cgroup::root()).contains(&block)
         };

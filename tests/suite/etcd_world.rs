@@ -137,8 +137,9 @@ impl World {
 
     /// The leader with the highest term.
     pub fn leader(&self) -> Option<Member> {
-        let leading =
-            |&member: &Member| self.status(member).filter(|status| status.role == clustersim_etcd::raft::Role::Leader);
+        let leading = |&member: &Member| {
+            self.status(member).filter(|status| status.role == clustersim_etcd::raft::RaftRole::Leader)
+        };
         self.members()
             .into_iter()
             .filter(|member| leading(member).is_some())

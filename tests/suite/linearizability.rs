@@ -6,7 +6,7 @@ use std::path::Path;
 
 use clustersim_base::random::Seed;
 use clustersim_protocol::wire::history::HistoryEvent;
-use clustersim_simulator::engine::checks::linearizability::{BUDGET, Initial, Verdict, check};
+use clustersim_simulator::engine::checks::linearizability::{BUDGET, InitialContents, Linearizability, check};
 
 use crate::history_world::*;
 
@@ -28,10 +28,10 @@ fn the_checker_gives_two_hundred_known_verdicts() {
             *if known.linearizable { &mut possible } else { &mut impossible } += 1;
             let place = format!("{}: {}", path.file_name().unwrap().display(), known.title);
             let verdict = check(&known.history, &known.initial, BUDGET);
-            if matches!(verdict, Verdict::Linearizable { .. }) != known.linearizable {
+            if matches!(verdict, Linearizability::Linearizable { .. }) != known.linearizable {
                 writeln!(wrong, "{place}: {verdict:?}").unwrap();
             }
-            if let (Verdict::Violation { operation, text }, Some(at)) = (&verdict, known.at) {
+            if let (Linearizability::Violation { operation, text }, Some(at)) = (&verdict, known.at) {
                 let called = known
                     .history
                     .iter()
@@ -73,7 +73,7 @@ fn generated_histories_are_reproducible_from_their_seeds() {
         let mut history = simulate(&mut stream, &shape);
         if impossible < possible {
             mutate(&mut stream, &mut history);
-            if brute_force(&history, &Initial::new()) {
+            if brute_force(&history, &InitialContents::new()) {
                 continue;
             }
             impossible += 1;
@@ -109,11 +109,11 @@ fn the_checker_agrees_with_the_brute_force_checker() {
         for _ in 0..stream.below(5) {
             mutate(&mut stream, &mut history);
         }
-        let expected = brute_force(&history, &Initial::new());
+        let expected = brute_force(&history, &InitialContents::new());
         *if expected { &mut possible } else { &mut impossible } += 1;
-        let verdict = check(&history, &Initial::new(), BUDGET);
+        let verdict = check(&history, &InitialContents::new(), BUDGET);
         assert_eq!(
-            matches!(verdict, Verdict::Linearizable { .. }),
+            matches!(verdict, Linearizability::Linearizable { .. }),
             expected,
             "seed {seed}: {verdict:?}\n{}",
             write(&history)
@@ -145,8 +145,8 @@ fn the_effort_for_ten_thousand_operations_stays_within_the_budget() {
     {
         let mut stream = Seed(clients as u64).stream("long history");
         let history = simulate(&mut stream, &Shape { operations: 10_000, keys, clients, unknown, transactions });
-        match check(&history, &Initial::new(), BUDGET) {
-            Verdict::Linearizable { operations, explored } => {
+        match check(&history, &InitialContents::new(), BUDGET) {
+            Linearizability::Linearizable { operations, explored } => {
                 assert!(
                     operations > 9_000 && explored < BUDGET,
                     "{clients} clients, {keys} keys, {unknown} %: {explored}"
@@ -163,7 +163,7 @@ fn a_checker_that_exhausts_its_budget_reports_an_unknown_verdict() {
         &mut Seed(7).stream("budget"),
         &Shape { operations: 200, keys: 2, clients: 5, unknown: 20, transactions: 40 },
     );
-    let verdict = check(&history, &Initial::new(), 50);
-    assert!(matches!(verdict, Verdict::Unknown { explored } if explored >= 50), "{verdict:?}");
+    let verdict = check(&history, &InitialContents::new(), 50);
+    assert!(matches!(verdict, Linearizability::Unknown { explored } if explored >= 50), "{verdict:?}");
     assert!(verdict.violation().unwrap().contains("given up after 5"));
 }

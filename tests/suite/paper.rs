@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use clustersim_base::{Cause, Duration, Index, Term, Time};
-use clustersim_etcd::raft::{Raft, Ready, Role};
+use clustersim_etcd::raft::{Raft, RaftRole, Ready};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::raft::{
     Body, Configuration, ConfigurationChange, HardState, MemberChange, Message, Snapshot,
@@ -76,18 +76,18 @@ fn s5_1_a_smaller_term_is_updated_to_the_larger() {
 fn s5_1_a_leader_or_candidate_with_an_outdated_term_becomes_a_follower() {
     let mut leader = raft(1, &[1], 1, NOW);
     let (now, _) = elect(&mut leader, &[2, 3]);
-    assert_eq!(leader.role(), Role::Leader);
+    assert_eq!(leader.role(), RaftRole::Leader);
     tell(&mut leader, now, 2, 9, Body::AppendResponse { index: Index(1), rejected: None });
-    assert_eq!((leader.role(), leader.term()), (Role::Follower, Term(9)));
+    assert_eq!((leader.role(), leader.term()), (RaftRole::Follower, Term(9)));
 
     let mut candidate = raft(1, &[1], 1, NOW);
     let (now, _) = time_out(&mut candidate);
     for voter in [2, 3] {
         tell(&mut candidate, now, voter, 2, Body::PreVoteResponse { granted: true });
     }
-    assert_eq!(candidate.role(), Role::Candidate);
+    assert_eq!(candidate.role(), RaftRole::Candidate);
     tell(&mut candidate, now, 4, 3, Body::VoteResponse { granted: false });
-    assert_eq!((candidate.role(), candidate.term()), (Role::Follower, Term(3)));
+    assert_eq!((candidate.role(), candidate.term()), (RaftRole::Follower, Term(3)));
 }
 
 /// 5.1: "If a server receives a request with a stale term number, it rejects the request."
@@ -104,7 +104,7 @@ fn s5_1_a_request_with_a_stale_term_is_rejected() {
 /// 5.2: "When servers start up, they begin as followers."
 #[test]
 fn s5_2_servers_begin_as_followers() {
-    assert_eq!(raft(1, &[1, 2], 2, NOW).role(), Role::Follower);
+    assert_eq!(raft(1, &[1, 2], 2, NOW).role(), RaftRole::Follower);
 }
 
 /// 5.2: "A server remains in follower state as long as it receives valid RPCs from a leader or
@@ -117,7 +117,7 @@ fn s5_2_a_follower_that_receives_heartbeats_remains_a_follower() {
         tell(&mut follower, now, 2, 1, heartbeat());
         follower.tick(now);
         take(&mut follower, now);
-        assert_eq!(follower.role(), Role::Follower);
+        assert_eq!(follower.role(), RaftRole::Follower);
     }
 }
 
@@ -144,11 +144,11 @@ fn s5_2_leaders_send_periodic_heartbeats_to_all_followers() {
 fn s5_2_a_new_candidate_increments_its_term_votes_for_itself_and_requests_votes() {
     let mut follower = raft(1, &[1, 2], 2, NOW);
     let (now, asked) = time_out(&mut follower);
-    assert_eq!((follower.role(), follower.term(), follower.vote()), (Role::PreCandidate, Term(2), None));
+    assert_eq!((follower.role(), follower.term(), follower.vote()), (RaftRole::PreCandidate, Term(2), None));
     assert_eq!(receivers(&asked, |body| matches!(body, Body::PreVote { .. })), BTreeSet::from([2, 3, 4, 5]));
     tell(&mut follower, now, 2, 3, Body::PreVoteResponse { granted: true });
     let requests = tell(&mut follower, now, 3, 3, Body::PreVoteResponse { granted: true });
-    assert_eq!((follower.role(), follower.term(), follower.vote()), (Role::Candidate, Term(3), Some(Member(1))));
+    assert_eq!((follower.role(), follower.term(), follower.vote()), (RaftRole::Candidate, Term(3), Some(Member(1))));
     assert_eq!(receivers(&requests, |body| matches!(body, Body::Vote { .. })), BTreeSet::from([2, 3, 4, 5]));
 }
 
@@ -159,15 +159,15 @@ fn s5_2_a_candidate_wins_with_votes_of_a_majority_for_the_same_term() {
     let mut candidate = raft(1, &[1], 1, NOW);
     let (now, _) = time_out(&mut candidate);
     tell(&mut candidate, now, 2, 2, Body::PreVoteResponse { granted: true });
-    assert_eq!(candidate.role(), Role::PreCandidate, "two of five are no majority");
+    assert_eq!(candidate.role(), RaftRole::PreCandidate, "two of five are no majority");
     tell(&mut candidate, now, 3, 2, Body::PreVoteResponse { granted: true });
     tell(&mut candidate, now, 2, 2, Body::VoteResponse { granted: true });
     tell(&mut candidate, now, 2, 2, Body::VoteResponse { granted: true });
-    assert_eq!(candidate.role(), Role::Candidate, "a duplicate vote counts once");
+    assert_eq!(candidate.role(), RaftRole::Candidate, "a duplicate vote counts once");
     tell(&mut candidate, now, 3, 1, Body::VoteResponse { granted: true });
-    assert_eq!(candidate.role(), Role::Candidate, "a vote for an older term does not count");
+    assert_eq!(candidate.role(), RaftRole::Candidate, "a vote for an older term does not count");
     tell(&mut candidate, now, 4, 2, Body::VoteResponse { granted: true });
-    assert_eq!((candidate.role(), candidate.leader()), (Role::Leader, Some(Member(1))));
+    assert_eq!((candidate.role(), candidate.leader()), (RaftRole::Leader, Some(Member(1))));
 }
 
 /// 5.2: "Each server will vote for at most one candidate in a given term, on a
@@ -193,7 +193,7 @@ fn s5_2_a_server_votes_for_one_candidate_per_term_even_after_a_crash() {
 /// state."
 #[test]
 fn s5_2_a_candidate_follows_a_leader_of_its_term_or_a_later_one() {
-    for (term, role) in [(2, Role::Follower), (3, Role::Follower), (1, Role::Candidate)] {
+    for (term, role) in [(2, RaftRole::Follower), (3, RaftRole::Follower), (1, RaftRole::Candidate)] {
         let mut candidate = raft(1, &[1], 1, NOW);
         let (now, _) = time_out(&mut candidate);
         for voter in [2, 3] {
@@ -216,9 +216,9 @@ fn s5_2_a_split_vote_leads_to_a_new_term() {
     for (voter, granted) in [(2, true), (3, false)] {
         tell(&mut candidate, now, voter, 2, Body::VoteResponse { granted });
     }
-    assert_eq!(candidate.role(), Role::Candidate);
+    assert_eq!(candidate.role(), RaftRole::Candidate);
     elect(&mut candidate, &[2, 3]);
-    assert_eq!((candidate.role(), candidate.term()), (Role::Leader, Term(3)));
+    assert_eq!((candidate.role(), candidate.term()), (RaftRole::Leader, Term(3)));
 }
 
 /// 5.2: "Raft uses randomized election timeouts to ensure that split votes are rare and that they
@@ -342,7 +342,7 @@ fn s5_3_a_leader_keeps_its_log_when_an_older_leader_appends() {
     let (now, _) = elect(&mut leader, &[2, 3]);
     let before = log(&leader);
     tell(&mut leader, now, 4, 2, append((1, 1), vec![entry(2, 1)], 2));
-    assert_eq!((log(&leader), leader.role()), (before, Role::Leader));
+    assert_eq!((log(&leader), leader.role()), (before, RaftRole::Leader));
 }
 
 /// 5.4.1: "the voter denies its vote if its own log is more up-to-date than that of the candidate.

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use clustersim_tools::sweep::{self, Summary, Sweep, SweepError, resume};
+use clustersim_tools::sweep::{self, Sweep, SweepError, SweepSummary, resume};
 
 use crate::program::{SIM, sim, text};
 
@@ -31,7 +31,7 @@ fn planned(vary: &[&str], more: &[&str]) -> Sweep {
 /// Runs a whole sweep and returns the contents of its files.
 fn whole(plan: &Sweep, folder: &Path, jobs: usize) -> Vec<Vec<u8>> {
     let results = sweep::run(plan, folder, jobs, "this build", &mut |_| true).unwrap_or_else(|error| panic!("{error}"));
-    sweep::write_all(&results, &Summary::new(&results), folder, true).unwrap();
+    sweep::write_all(&results, &SweepSummary::new(&results), folder, true).unwrap();
     let mut names: Vec<String> =
         fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     names.sort();

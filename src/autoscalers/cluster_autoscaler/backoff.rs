@@ -6,9 +6,9 @@ use super::{Config, just_after};
 
 /// The last failure of a group, and the length of the pause after it.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Backoff(Option<(Time, Duration)>);
+pub struct GroupBackoff(Option<(Time, Duration)>);
 
-impl Backoff {
+impl GroupBackoff {
     /// Begins a pause and returns its length. A failure during a pause does not double it.
     pub fn fail(&mut self, now: Time, config: &Config) -> Duration {
         let lasts = match self.0.filter(|(at, _)| now <= *at + config.node_group_backoff_reset_timeout) {

@@ -64,13 +64,13 @@ fn is_close(a: i64, b: i64, ratio: f64) -> bool {
 
 /// The number of machines that a group has, and the most that it may have.
 #[derive(Clone, Copy, Debug)]
-pub struct Size {
+pub struct GroupSize {
     pub now: usize,
     pub max: usize,
 }
 
 /// How many of the new nodes each group gets. Each node goes to the smallest group with room.
-pub fn divide(groups: &[Size], nodes: usize) -> Vec<usize> {
+pub fn divide(groups: &[GroupSize], nodes: usize) -> Vec<usize> {
     let mut added = vec![0; groups.len()];
     for _ in 0..nodes {
         let open = (0..groups.len()).filter(|&at| groups[at].now + added[at] < groups[at].max);

@@ -6,8 +6,8 @@ use clustersim_base::{Cause, Time};
 use clustersim_objects::{Key, Kind, Node, Object, Pod};
 use clustersim_protocol::client::Change;
 
-use super::members::{History, Phase};
-use super::unneeded::{Usage, Verdict};
+use super::members::{GroupHistory, MachinePhase};
+use super::unneeded::{CachedEligibility, Removability};
 use super::{ClusterAutoscaler, template};
 use crate::{Context, is_unschedulable};
 
@@ -49,8 +49,8 @@ impl ClusterAutoscaler {
 
     /// A new process knows no timers and no back-offs.
     fn lose_memory(&mut self) {
-        self.histories.fill(History::default());
-        self.members.values_mut().for_each(|member| (member.verdict, member.stay) = (Verdict::Open, None));
+        self.histories.fill(GroupHistory::default());
+        self.members.values_mut().for_each(|member| (member.verdict, member.stay) = (Removability::Open, None));
     }
 
     fn follow_pod(&mut self, now: Time, change: &Change, [old, new]: [Option<&Pod>; 2]) -> bool {
@@ -75,7 +75,7 @@ impl ClusterAutoscaler {
                 self.room_made_by = change.cause;
             }
             if let Some(member) = self.members.get_mut(node) {
-                member.usage = Usage::UNKNOWN;
+                member.usage = CachedEligibility::UNKNOWN;
                 if frees && member.is_registered() && !member.verdict.is_unneeded() {
                     member.cause = change.cause;
                 }
@@ -107,14 +107,14 @@ impl ClusterAutoscaler {
             self.room_made_by = change.cause;
         }
         let Some(member) = self.members.get_mut(name) else { return true };
-        member.usage = Usage::UNKNOWN;
+        member.usage = CachedEligibility::UNKNOWN;
         if member.is_awaited() && new.is_some_and(Node::has_joined) {
-            member.phase = Phase::Registered;
+            member.phase = MachinePhase::Registered;
             self.deleted.remove(name);
         } else if let (true, Some(old), None) = (member.is_registered(), old, new) {
             // The machine still runs, so the autoscaler takes it for one that is starting.
-            member.phase = Phase::Awaited { since: now, expected: Arc::new(template::like(old)) };
-            (member.verdict, member.has_soft_taint, member.cause) = (Verdict::Open, false, change.cause);
+            member.phase = MachinePhase::Awaited { since: now, expected: Arc::new(template::like(old)) };
+            (member.verdict, member.has_soft_taint, member.cause) = (Removability::Open, false, change.cause);
             self.deleted.insert(name.clone());
         } else if member.is_registered() && before != after && change.cause != Cause::NONE {
             member.cause = change.cause;

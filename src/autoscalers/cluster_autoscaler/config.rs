@@ -126,7 +126,7 @@ pub struct Config {
 
 impl Config {
     /// The defaults of a release (upstream `config/flags/flags.go`), without groups.
-    pub fn of(release: Release) -> Config {
+    pub fn defaults_of(release: Release) -> Config {
         Config {
             groups: Vec::new(),
             priorities: Priorities::default(),

@@ -18,7 +18,7 @@ pub fn estimate(
     fit: &mut Fit,
     cache: &Cache,
 ) -> Vec<Vec<PodInfo>> {
-    let room = Amounts::of(&template.status.allocatable);
+    let room = Amounts::from_list(&template.status.allocatable);
     let size = |class: &[PodInfo]| {
         let wanted = &class[0].shape.requests;
         wanted.cpu as f64 / room.cpu.max(1) as f64 + wanted.memory as f64 / room.memory.max(1) as f64
@@ -26,7 +26,7 @@ pub fn estimate(
     let mut classes = classes.to_vec();
     classes.order_by(|a, b| size(b).total_cmp(&size(a)));
     let mark = fit.mark();
-    let mut packing = Packing { fit, added: Vec::new(), next: 0, positions: Map::default(), pods: Vec::new() };
+    let mut packing = NewNodes { fit, added: Vec::new(), next: 0, positions: Map::default(), pods: Vec::new() };
     for class in classes {
         let mut pods = class.iter().peekable();
         while let Some(pod) = pods.peek()
@@ -45,7 +45,7 @@ pub fn estimate(
     packing.pods
 }
 
-struct Packing<'a> {
+struct NewNodes<'a> {
     fit: &'a mut Fit,
     /// The new nodes. Only the last one can be empty.
     added: Vec<Name>,
@@ -56,7 +56,7 @@ struct Packing<'a> {
     pods: Vec<Vec<PodInfo>>,
 }
 
-impl Packing<'_> {
+impl NewNodes<'_> {
     fn place(&mut self, pod: &PodInfo, node: Name) {
         self.fit.place(pod, &node);
         let at = *self.positions.entry(node).or_insert(self.pods.len());

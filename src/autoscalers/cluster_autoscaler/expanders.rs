@@ -43,7 +43,7 @@ impl Priorities {
     }
 
     /// The highest priority whose pattern matches a part of the name.
-    pub fn of(&self, group: &str) -> Option<i64> {
+    pub fn highest_for(&self, group: &str) -> Option<i64> {
         self.0.iter().filter(|(_, pattern)| pattern.is_match(group)).map(|(priority, _)| *priority).max()
     }
 }
@@ -81,7 +81,7 @@ impl Expander {
             Expander::MostPods => Some(-(option.pods as f64)),
             Expander::LeastNodes => Some(*nodes as f64),
             Expander::Price => Some(overpayment(option)? * misfit(option, cluster_size)),
-            Expander::Priority => priorities.of(&option.group).map(|priority| -(priority as f64)),
+            Expander::Priority => priorities.highest_for(&option.group).map(|priority| -(priority as f64)),
         }
     }
 }

@@ -9,20 +9,20 @@ use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::scaling::{Refusal, Removal, Scaling, Stay};
 
-use super::backoff::Backoff;
-use super::totals::Capacity;
-use super::unneeded::{Usage, Verdict};
+use super::backoff::GroupBackoff;
+use super::totals::TotalCapacity;
+use super::unneeded::{CachedEligibility, Removability};
 use super::{ClusterAutoscaler, just_after, template};
 use crate::Context;
 
 /// A machine of a group.
-pub struct Member {
+pub struct GroupMachine {
     /// The position of the group in the configuration.
     pub group: usize,
     pub zone: Name,
-    pub phase: Phase,
-    pub usage: Usage,
-    pub verdict: Verdict,
+    pub phase: MachinePhase,
+    pub usage: CachedEligibility,
+    pub verdict: Removability,
     /// The order, or else the last change that could have made the node unneeded.
     pub cause: Cause,
     pub has_soft_taint: bool,
@@ -30,7 +30,7 @@ pub struct Member {
     pub stay: Option<Stay>,
 }
 
-pub enum Phase {
+pub enum MachinePhase {
     /// The autoscaler counts on a node like `expected`, which may differ from the real one.
     Awaited {
         since: Time,
@@ -44,17 +44,17 @@ pub enum Phase {
     Interrupted,
 }
 
-impl Member {
+impl GroupMachine {
     pub fn is_registered(&self) -> bool {
-        matches!(self.phase, Phase::Registered)
+        matches!(self.phase, MachinePhase::Registered)
     }
 
     pub fn is_awaited(&self) -> bool {
-        matches!(self.phase, Phase::Awaited { .. })
+        matches!(self.phase, MachinePhase::Awaited { .. })
     }
 
     pub fn is_going(&self) -> bool {
-        matches!(self.phase, Phase::Removing { .. } | Phase::Interrupted)
+        matches!(self.phase, MachinePhase::Removing { .. } | MachinePhase::Interrupted)
     }
 
     /// Records why the node stays, if the reason is new.
@@ -70,8 +70,8 @@ impl Member {
 
 /// What the autoscaler remembers about a group.
 #[derive(Clone, Default)]
-pub struct History {
-    pub backoff: Backoff,
+pub struct GroupHistory {
+    pub backoff: GroupBackoff,
     /// The cloud's answer, if the last failure was a refusal.
     pub refusal: Option<Refusal>,
     /// The last scale-up, removal and failed removal.
@@ -82,7 +82,7 @@ pub struct History {
 
 /// The numbers of a group's machines.
 #[derive(Clone, Copy, Default)]
-pub struct Census {
+pub struct GroupCensus {
     pub size: usize,
     pub registered: usize,
     pub unready: usize,
@@ -95,17 +95,17 @@ impl ClusterAutoscaler {
         let Some(instance) = cx.cloud.instances().get(name) else { return };
         let Some(group) = self.config.groups.iter().position(|it| instance.owner == Some(it.owner())) else { return };
         let phase = if cx.cache.node(name).is_some_and(|node| node.has_joined() || !node.is_ready()) {
-            Phase::Registered
+            MachinePhase::Registered
         } else {
             let expected = expected.unwrap_or_else(|| Arc::new(template::like(&instance.node)));
-            Phase::Awaited { since: cx.now, expected }
+            MachinePhase::Awaited { since: cx.now, expected }
         };
-        self.members.entry(name.clone()).or_insert(Member {
+        self.members.entry(name.clone()).or_insert(GroupMachine {
             group,
             zone: instance.offering.zone.clone(),
             phase,
-            usage: Usage::UNKNOWN,
-            verdict: Verdict::Open,
+            usage: CachedEligibility::UNKNOWN,
+            verdict: Removability::Open,
             cause: instance.cause,
             has_soft_taint: false,
             stay: None,
@@ -117,12 +117,12 @@ impl ClusterAutoscaler {
     pub(super) fn give_up_on_late_machines(&mut self, cx: &mut Context<'_>) {
         let mut late = Vec::new();
         for (name, member) in self.members.iter_mut() {
-            let Phase::Awaited { since, .. } = member.phase else { continue };
+            let MachinePhase::Awaited { since, .. } = member.phase else { continue };
             let limit = just_after(since + self.config.max_node_provision_time);
             if cx.now < limit {
                 self.schedule.look_at(limit);
             } else if !cx.planted.has(Bug::LostMachineKept) {
-                member.phase = Phase::Registered;
+                member.phase = MachinePhase::Registered;
                 late.push((name.clone(), member.group, member.cause));
             }
         }
@@ -150,8 +150,8 @@ impl ClusterAutoscaler {
     }
 
     /// The numbers of each group.
-    pub(super) fn census(&self) -> Vec<Census> {
-        let mut census = vec![Census::default(); self.config.groups.len()];
+    pub(super) fn census(&self) -> Vec<GroupCensus> {
+        let mut census = vec![GroupCensus::default(); self.config.groups.len()];
         for member in self.members.values() {
             let group = &mut census[member.group];
             group.size += 1;
@@ -167,14 +167,14 @@ impl ClusterAutoscaler {
     /// Nodes that are starting or going don't count as not Ready.
     pub(super) fn is_cluster_healthy(&self, cx: &Context<'_>) -> bool {
         let counts = |name: &&Name| {
-            cx.cloud.instances().contains_key(*name) && self.members.get(*name).is_none_or(Member::is_registered)
+            cx.cloud.instances().contains_key(*name) && self.members.get(*name).is_none_or(GroupMachine::is_registered)
         };
         self.config.is_healthy(self.unready.iter().filter(counts).count(), cx.fit.snapshot().nodes().len())
     }
 }
 
 /// The capacity of all machines for which `counts` holds, in a group or not.
-pub fn capacity(cx: &Context<'_>, counts: &dyn Fn(&str) -> bool) -> Capacity {
+pub fn capacity(cx: &Context<'_>, counts: &dyn Fn(&str) -> bool) -> TotalCapacity {
     let machines = cx.cloud.instances().iter().filter(|(name, _)| counts(name));
-    machines.map(|(_, it)| Capacity::of(&it.node)).fold(Capacity::default(), Capacity::plus)
+    machines.map(|(_, it)| TotalCapacity::of_node(&it.node)).fold(TotalCapacity::default(), TotalCapacity::plus)
 }

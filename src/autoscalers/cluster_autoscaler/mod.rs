@@ -32,13 +32,13 @@ use clustersim_objects::{Key, Kind};
 use clustersim_protocol::client::Change;
 use clustersim_protocol::wire::scaling::{NoNode, Stay};
 pub use config::{Config, Group, GroupOptions, Release};
-use members::{History, Member};
+use members::{GroupHistory, GroupMachine};
 use placer::Placer;
 pub use removal::{DELETION_CANDIDATE, TO_BE_DELETED};
-use schedule::Schedule;
-use unneeded::{Usage, Verdict};
+use schedule::PassSchedule;
+use unneeded::{CachedEligibility, Removability};
 
-use crate::{CloudEvent, Context, Notice, Policy};
+use crate::{CloudEvent, Context, Policy, ScalingNotice};
 
 /// Upstream's timeouts expire after their end, not at it. That often costs one more pass.
 fn just_after(at: Time) -> Time {
@@ -49,11 +49,11 @@ fn just_after(at: Time) -> Time {
 pub struct ClusterAutoscaler {
     config: Config,
     stream: Stream,
-    schedule: Schedule,
+    schedule: PassSchedule,
     /// The machines of all groups, by the names of their nodes.
-    members: SortedMap<Name, Member>,
+    members: SortedMap<Name, GroupMachine>,
     /// One for each group.
-    histories: Vec<History>,
+    histories: Vec<GroupHistory>,
     /// The nodes that are not Ready, in a group or not.
     unready: SortedSet<Name>,
     /// The members whose Nodes a client has deleted.
@@ -81,9 +81,9 @@ impl ClusterAutoscaler {
     pub fn new(config: Config, stream: Stream) -> ClusterAutoscaler {
         ClusterAutoscaler {
             stream,
-            schedule: Schedule::new(Time::NEVER, &config),
+            schedule: PassSchedule::new(Time::NEVER, &config),
             members: SortedMap::new(),
-            histories: vec![History::default(); config.groups.len()],
+            histories: vec![GroupHistory::default(); config.groups.len()],
             unready: SortedSet::new(),
             deleted: SortedSet::new(),
             gone: SortedSet::new(),
@@ -102,7 +102,7 @@ impl ClusterAutoscaler {
     /// Gives all nodes the same reason to stay. Their waits begin anew afterwards.
     fn keep_all(&mut self, why: &Stay, cx: &mut Context<'_>) {
         for (name, member) in self.members.iter_mut().filter(|(_, member)| !member.is_going()) {
-            member.verdict = Verdict::Open;
+            member.verdict = Removability::Open;
             member.stays(name, why.clone(), cx);
         }
     }
@@ -141,25 +141,25 @@ impl Policy for ClusterAutoscaler {
         self.follow(change, cx);
     }
 
-    fn noticed(&mut self, notice: &Notice, cx: &mut Context<'_>) {
+    fn noticed(&mut self, notice: &ScalingNotice, cx: &mut Context<'_>) {
         match notice {
-            Notice::Cloud(CloudEvent::Ordered(node)) => self.adopt(node, None, cx),
-            Notice::Cloud(CloudEvent::Interrupted { node, .. }) if self.config.termination_handler => {
+            ScalingNotice::Cloud(CloudEvent::Ordered(node)) => self.adopt(node, None, cx),
+            ScalingNotice::Cloud(CloudEvent::Interrupted { node, .. }) if self.config.termination_handler => {
                 self.drain_interrupted(node, cx);
             }
-            Notice::Cloud(CloudEvent::Interrupted { .. }) => return,
-            Notice::Cloud(CloudEvent::Gone { node, .. }) => {
+            ScalingNotice::Cloud(CloudEvent::Interrupted { .. }) => return,
+            ScalingNotice::Cloud(CloudEvent::Gone { node, .. }) => {
                 self.members.remove(node);
                 self.deleted.remove(node);
                 self.gone.insert(node.clone());
             }
-            Notice::DrainFailed(node) => self.drain_failed(node, cx),
+            ScalingNotice::DrainFailed(node) => self.drain_failed(node, cx),
         }
         self.note_change(cx.now);
     }
 
     fn start(&mut self, cx: &mut Context<'_>) {
-        self.schedule = Schedule::new(self.stream.instant(cx.now, self.config.scan_interval), &self.config);
+        self.schedule = PassSchedule::new(self.stream.instant(cx.now, self.config.scan_interval), &self.config);
         cx.cloud.instances().keys().for_each(|name| self.adopt(name, None, cx));
         cx.cache.list(Kind::Pod).for_each(|(key, stored)| self.index_pod(key, stored.object.as_pod()));
         for node in cx.cache.list(Kind::Node).filter_map(|(_, stored)| stored.object.as_node()) {
@@ -184,7 +184,7 @@ impl Policy for ClusterAutoscaler {
         self.schedule.begin_pass(cx.now);
         if self.config.polls {
             self.note_change(cx.now);
-            self.members.values_mut().for_each(|member| member.usage = Usage::UNKNOWN);
+            self.members.values_mut().for_each(|member| member.usage = CachedEligibility::UNKNOWN);
         }
         self.gone.retain(|node| cx.cache.node(node).is_some());
         self.give_up_on_late_machines(cx);

@@ -9,8 +9,8 @@ use clustersim_scheduler::PodInfo;
 
 use super::ClusterAutoscaler;
 use super::blockers::must_move;
-use super::members::Phase;
-use super::unneeded::Usage;
+use super::members::MachinePhase;
+use super::unneeded::CachedEligibility;
 use crate::Context;
 use crate::catalog::GPU;
 
@@ -62,7 +62,7 @@ impl ClusterAutoscaler {
             return Vec::new();
         }
         for (name, member) in &self.members {
-            if let Phase::Awaited { expected, .. } = &member.phase {
+            if let MachinePhase::Awaited { expected, .. } = &member.phase {
                 cx.fit.set_node(name, expected);
                 cx.fit.add_daemons(name, cx.cache);
             }
@@ -100,7 +100,7 @@ impl ClusterAutoscaler {
     fn take_pods_of_going_nodes(&self, cx: &mut Context<'_>) -> Vec<PodInfo> {
         let mut pods = Vec::new();
         for (name, member) in self.members.iter().filter(|(_, member)| member.is_going()) {
-            if let (Phase::Removing { .. }, Some(node)) = (&member.phase, cx.fit.node(name)) {
+            if let (MachinePhase::Removing { .. }, Some(node)) = (&member.phase, cx.fit.node(name)) {
                 let returns = |pod: &Pod| must_move(pod) && pod.meta.controller().is_some();
                 pods.extend(node.pods.iter().filter(|pod| cx.cache.pod(&pod.key).is_some_and(returns)).cloned());
             }
@@ -139,7 +139,7 @@ impl ClusterAutoscaler {
                 }
             }
             member => {
-                member.into_iter().for_each(|member| member.usage = Usage::WithGuests);
+                member.into_iter().for_each(|member| member.usage = CachedEligibility::WithGuests);
                 refuse(pod, NoNode::HasRoom(node.clone()), cx);
             }
         }

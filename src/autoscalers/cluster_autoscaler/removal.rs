@@ -8,8 +8,8 @@ use clustersim_protocol::wire::scaling::Removal;
 
 use super::ClusterAutoscaler;
 use super::blockers::{is_daemon, must_move};
-use super::members::Phase;
-use super::unneeded::Verdict;
+use super::members::MachinePhase;
+use super::unneeded::Removability;
 use crate::{Context, DrainRules, NodeEdit, PodRule};
 
 pub const TO_BE_DELETED: &str = "ToBeDeletedByClusterAutoscaler";
@@ -82,7 +82,7 @@ impl ClusterAutoscaler {
         if let Some(node) = cx.cache.get(&Key::node(name)) {
             cx.event(ObjectEvent::normal(node, "ScaleDown", "marked the node as toBeDeleted/unschedulable"));
         }
-        (member.phase, member.verdict, member.stay) = (Phase::Removing { is_empty }, Verdict::Open, None);
+        (member.phase, member.verdict, member.stay) = (MachinePhase::Removing { is_empty }, Removability::Open, None);
         // Expected anywhere else, the pods could end the wait of another unneeded node.
         for (pod, _) in cx.cache.pods_on(name) {
             if let Some(node) = self.moves.node_of(pod) {
@@ -103,7 +103,7 @@ impl ClusterAutoscaler {
 
     pub(super) fn drain_failed(&mut self, name: &Name, cx: &mut Context<'_>) {
         let Some(member) = self.members.get_mut(name) else { return };
-        member.phase = Phase::Registered;
+        member.phase = MachinePhase::Registered;
         self.histories[member.group].failed_to_shrink = Some(cx.now);
         self.release(name, cx);
         if let Some(node) = cx.cache.get(&Key::node(name)) {
@@ -114,7 +114,7 @@ impl ClusterAutoscaler {
     /// The work of a termination handler after a spot notice.
     pub(super) fn drain_interrupted(&mut self, name: &Name, cx: &mut Context<'_>) {
         let Some(member) = self.members.get_mut(name).filter(|member| member.is_registered()) else { return };
-        (member.phase, member.verdict) = (Phase::Interrupted, Verdict::Open);
+        (member.phase, member.verdict) = (MachinePhase::Interrupted, Removability::Open);
         let rules = DrainRules {
             delay: Duration::ZERO,
             rule: |pod| if crate::is_of_daemon_set(pod) { PodRule::Leave } else { PodRule::Evict { wave: 0 } },
@@ -135,7 +135,7 @@ impl ClusterAutoscaler {
         let Some(member) = self.members.get_mut(name).filter(|member| member.is_registered()) else { return };
         if let Some(taint) = node.taint(DELETION_CANDIDATE, TaintEffect::PreferNoSchedule) {
             member.has_soft_taint = true;
-            member.verdict = Verdict::Unneeded { since: time_of(taint).map_or(cx.now, |at| at.min(cx.now)) };
+            member.verdict = Removability::Unneeded { since: time_of(taint).map_or(cx.now, |at| at.min(cx.now)) };
         }
         if node.taint(TO_BE_DELETED, TaintEffect::NoSchedule).is_some() {
             let group = member.group;

@@ -3,9 +3,9 @@
 use clustersim_base::{Duration, Order, Time};
 use clustersim_protocol::wire::scaling::Stay;
 
-use super::members::{self, Census, History, Phase};
+use super::members::{self, GroupCensus, GroupHistory, MachinePhase};
 use super::parallelism::{self, Deletions, Due};
-use super::totals::Capacity;
+use super::totals::TotalCapacity;
 use super::unneeded::{Effort, Unneeded};
 use super::{ClusterAutoscaler, just_after};
 use crate::Context;
@@ -46,7 +46,7 @@ impl ClusterAutoscaler {
             true => &self.histories[node.group..=node.group],
             false => &self.histories[..],
         };
-        let last = |event: fn(&History) -> Option<Time>| histories.iter().filter_map(event).max();
+        let last = |event: fn(&GroupHistory) -> Option<Time>| histories.iter().filter_map(event).max();
         let delays = [
             (last(|it| it.grew), "scale-down-delay-after-add", config.scale_down_delay_after_add),
             (last(|it| it.shrank), "scale-down-delay-after-delete", config.scale_down_delay_after_delete),
@@ -58,12 +58,12 @@ impl ClusterAutoscaler {
 
     /// Drops the nodes that a group or the totals need, and those of an atomic group that can't go
     /// as a whole.
-    fn keep_minimums(&mut self, nodes: &mut Vec<Unneeded>, census: &[Census], cx: &mut Context<'_>) {
+    fn keep_minimums(&mut self, nodes: &mut Vec<Unneeded>, census: &[GroupCensus], cx: &mut Context<'_>) {
         let mut cluster = members::capacity(cx, &|node| !cx.is_going(node));
         let mut taken = vec![0; census.len()];
         nodes.retain(|node| {
-            let (min, Census { size, going, .. }) = (self.config.groups[node.group].min, census[node.group]);
-            let own = cx.cloud.instances().get(&node.name).map(|it| Capacity::of(&it.node));
+            let (min, GroupCensus { size, going, .. }) = (self.config.groups[node.group].min, census[node.group]);
+            let own = cx.cloud.instances().get(&node.name).map(|it| TotalCapacity::of_node(&it.node));
             let rest = cluster.minus(own.unwrap_or_default());
             let at_minimum = (size - going - taken[node.group] <= min).then_some(Stay::AtMinimum { size: min as u32 });
             if let Some(why) = at_minimum.or_else(|| self.config.totals.missed_by(rest).map(Stay::Setting)) {
@@ -86,7 +86,7 @@ impl ClusterAutoscaler {
     fn remove_within_budgets(&mut self, nodes: &[Unneeded], cx: &mut Context<'_>) {
         let mut running = Deletions::default();
         for member in self.members.values() {
-            if let Phase::Removing { is_empty } = member.phase {
+            if let MachinePhase::Removing { is_empty } = member.phase {
                 running.count(is_empty);
             }
         }

@@ -10,18 +10,18 @@ use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::scaling::{Need, NoNode, Refusal};
 use clustersim_scheduler::{Amounts, NodeInfo, PodInfo};
 
-use super::balance::{self, Size};
+use super::balance::{self, GroupSize};
 use super::changes::takes_pods;
 use super::expanders::{self, Expansion};
-use super::members::{self, Census};
-use super::totals::Capacity;
+use super::members::{self, GroupCensus};
+use super::totals::TotalCapacity;
 use super::{ClusterAutoscaler, estimator, template};
 use crate::{Context, Order};
 
 /// A group that may grow.
 struct Offer {
     group: usize,
-    size: Size,
+    size: GroupSize,
     /// How many of its nodes the cluster's totals allow.
     room: usize,
     /// A new node with the pods of its DaemonSets.
@@ -66,10 +66,10 @@ impl ClusterAutoscaler {
     fn limits(
         &mut self,
         at: usize,
-        census: Census,
-        cluster: Capacity,
+        census: GroupCensus,
+        cluster: TotalCapacity,
         cx: &Context<'_>,
-    ) -> Result<(Size, usize), NoNode> {
+    ) -> Result<(GroupSize, usize), NoNode> {
         let (config, group) = (&self.config, &self.config.groups[at]);
         let max = if cx.planted.has(Bug::GroupMaximumIgnored) { group.max * 2 } else { group.max };
         if census.size >= max {
@@ -83,11 +83,11 @@ impl ClusterAutoscaler {
             self.schedule.look_at(ends);
             return Err(NoNode::BackedOff);
         }
-        let node = Capacity::of(&group.node);
+        let node = TotalCapacity::of_node(&group.node);
         if group.is_atomic {
             config.totals.room(cluster, node.times(max - census.size)).map_err(NoNode::Limit)?;
         }
-        Ok((Size { now: census.size, max }, config.totals.room(cluster, node).map_err(NoNode::Limit)?))
+        Ok((GroupSize { now: census.size, max }, config.totals.room(cluster, node).map_err(NoNode::Limit)?))
     }
 
     fn zones(&self, group: usize) -> Zones {
@@ -117,7 +117,7 @@ impl ClusterAutoscaler {
     fn offer(
         &self,
         group: usize,
-        (size, room): (Size, usize),
+        (size, room): (GroupSize, usize),
         classes: &[Vec<PodInfo>],
         cx: &mut Context<'_>,
     ) -> Offer {
@@ -201,21 +201,21 @@ impl ClusterAutoscaler {
         Expansion {
             group: group.name.clone(),
             nodes: nodes.len(),
-            capacity: Amounts::of(&offers[0].node.node().status.capacity),
+            capacity: Amounts::from_list(&offers[0].node.node().status.capacity),
             price: cx.cloud.catalog().price(&group.offering(&group.zones[0])),
             pods: nodes.iter().map(Vec::len).sum(),
             requests,
         }
     }
 
-    fn carry_out(&mut self, Proposal { offers, nodes }: &Proposal, mut cluster: Capacity, cx: &mut Context<'_>) {
-        let sizes: Vec<Size> = offers.iter().map(|offer| offer.size).collect();
+    fn carry_out(&mut self, Proposal { offers, nodes }: &Proposal, mut cluster: TotalCapacity, cx: &mut Context<'_>) {
+        let sizes: Vec<GroupSize> = offers.iter().map(|offer| offer.size).collect();
         let count = nodes.iter().map(Vec::len).sum::<usize>() as u32;
         let (mut served, mut steps) = (0, Vec::new());
         for (offer, share) in offers.iter().zip(balance::divide(&sizes, nodes.len())) {
             let (expected, mut zones) = (Arc::new(offer.node.node().clone()), self.zones(offer.group));
             // A similar group may have larger nodes than the estimated one.
-            let each = Capacity::of(&self.config.groups[offer.group].node);
+            let each = TotalCapacity::of_node(&self.config.groups[offer.group].node);
             let (before, room) = (served, self.config.totals.room(cluster, each).unwrap_or(0));
             for pods in nodes.iter().skip(before).take(share.min(room)) {
                 let first = pods.first().unwrap_or(&nodes[0][0]);
@@ -230,7 +230,7 @@ impl ClusterAutoscaler {
                 (served, cluster) = (served + 1, cluster.plus(each));
             }
             if served > before {
-                let (name, Size { now, max }) = (&self.config.groups[offer.group].name, offer.size);
+                let (name, GroupSize { now, max }) = (&self.config.groups[offer.group].name, offer.size);
                 steps.push(format!("{{{name} {now}->{} (max: {max})}}", now + served - before));
             }
         }

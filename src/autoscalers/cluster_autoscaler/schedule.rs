@@ -7,7 +7,7 @@ use super::Config;
 /// The shortest time between two passes. It stands for the time that a pass takes (our choice).
 const PASS: Duration = Duration::from_secs(1);
 
-pub struct Schedule {
+pub struct PassSchedule {
     interval: Duration,
     is_frequent: bool,
     /// The earliest time of any pass, and of a periodic one.
@@ -16,10 +16,10 @@ pub struct Schedule {
     next: Time,
 }
 
-impl Schedule {
-    pub fn new(first: Time, config: &Config) -> Schedule {
+impl PassSchedule {
+    pub fn new(first: Time, config: &Config) -> PassSchedule {
         let (interval, is_frequent) = (config.scan_interval, config.frequent_loops_enabled);
-        Schedule { interval, is_frequent, earliest: Time::ZERO, tick: first, next: first }
+        PassSchedule { interval, is_frequent, earliest: Time::ZERO, tick: first, next: first }
     }
 
     pub fn next(&self) -> Time {

@@ -7,30 +7,30 @@ use clustersim_objects::Node;
 
 /// The capacity of some nodes.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Capacity {
+pub struct TotalCapacity {
     nodes: i64,
     cores: i64,
     bytes: i64,
 }
 
-impl Capacity {
-    pub fn of(node: &Node) -> Capacity {
+impl TotalCapacity {
+    pub fn of_node(node: &Node) -> TotalCapacity {
         let amount = |resource: &str| node.status.capacity.get(resource).map_or(0, |it| it.value());
-        Capacity { nodes: 1, cores: amount("cpu"), bytes: amount("memory") }
+        TotalCapacity { nodes: 1, cores: amount("cpu"), bytes: amount("memory") }
     }
 
-    pub fn plus(self, other: Capacity) -> Capacity {
+    pub fn plus(self, other: TotalCapacity) -> TotalCapacity {
         let (cores, bytes) = (self.cores.saturating_add(other.cores), self.bytes.saturating_add(other.bytes));
-        Capacity { nodes: self.nodes + other.nodes, cores, bytes }
+        TotalCapacity { nodes: self.nodes + other.nodes, cores, bytes }
     }
 
-    pub fn times(self, count: usize) -> Capacity {
+    pub fn times(self, count: usize) -> TotalCapacity {
         let [nodes, cores, bytes] = [self.nodes, self.cores, self.bytes].map(|it| it.saturating_mul(count as i64));
-        Capacity { nodes, cores, bytes }
+        TotalCapacity { nodes, cores, bytes }
     }
 
-    pub fn minus(self, other: Capacity) -> Capacity {
-        self.plus(Capacity { nodes: -other.nodes, cores: -other.cores, bytes: -other.bytes })
+    pub fn minus(self, other: TotalCapacity) -> TotalCapacity {
+        self.plus(TotalCapacity { nodes: -other.nodes, cores: -other.cores, bytes: -other.bytes })
     }
 }
 
@@ -44,7 +44,7 @@ pub struct Totals {
 
 impl Totals {
     /// How many such nodes a cluster can get, or the flag that allows none.
-    pub fn room(&self, cluster: Capacity, node: Capacity) -> Result<usize, Name> {
+    pub fn room(&self, cluster: TotalCapacity, node: TotalCapacity) -> Result<usize, Name> {
         let nodes = (self.nodes.end() - cluster.nodes) / node.nodes.max(1);
         let cores = (self.cores.end() - cluster.cores) / node.cores.max(1);
         let memory = (self.gibibytes.end().saturating_mul(1 << 30) - cluster.bytes) / node.bytes.max(1);
@@ -57,7 +57,7 @@ impl Totals {
     }
 
     /// The flag whose minimum a cluster does not reach.
-    pub fn missed_by(&self, cluster: Capacity) -> Option<Name> {
+    pub fn missed_by(&self, cluster: TotalCapacity) -> Option<Name> {
         if cluster.cores < *self.cores.start() {
             return Some(flag("cores-total", &self.cores));
         }

@@ -7,7 +7,7 @@ use clustersim_scheduler::PodInfo;
 
 use super::blockers::{blocker, must_move};
 use super::eligibility::{counts_until, ineligible};
-use super::members::{Census, Member};
+use super::members::{GroupCensus, GroupMachine};
 use super::{ClusterAutoscaler, Config};
 use crate::Context;
 
@@ -15,7 +15,7 @@ use crate::Context;
 const FIGURES_PERIOD: Duration = Duration::from_secs(300);
 
 /// The last result of [`ineligible`].
-pub enum Usage {
+pub enum CachedEligibility {
     Known {
         stay: Option<Stay>,
         until: Time,
@@ -24,12 +24,12 @@ pub enum Usage {
     WithGuests,
 }
 
-impl Usage {
-    pub const UNKNOWN: Usage = Usage::Known { stay: None, until: Time::ZERO };
+impl CachedEligibility {
+    pub const UNKNOWN: CachedEligibility = CachedEligibility::Known { stay: None, until: Time::ZERO };
 }
 
 /// The result of the last attempt to move a node's pods.
-pub enum Verdict {
+pub enum Removability {
     Open,
     /// `again` is the first periodic check that can have another result.
     Unremovable {
@@ -42,9 +42,9 @@ pub enum Verdict {
     },
 }
 
-impl Verdict {
+impl Removability {
     pub fn is_unneeded(&self) -> bool {
-        matches!(self, Verdict::Unneeded { .. })
+        matches!(self, Removability::Unneeded { .. })
     }
 }
 
@@ -65,10 +65,10 @@ pub struct Unneeded {
     pub effort: Effort,
 }
 
-impl Member {
+impl GroupMachine {
     /// Why the node is not idle, and when time alone can change that.
     fn busy(&mut self, name: &str, config: &Config, cx: &Context<'_>) -> (Option<Stay>, Time) {
-        if let Usage::Known { stay, until } = &self.usage
+        if let CachedEligibility::Known { stay, until } = &self.usage
             && cx.now < *until
         {
             return (stay.clone(), *until);
@@ -77,8 +77,8 @@ impl Member {
         let stay = ineligible(node, cx.now, &config.groups[self.group].options, config).map(Stay::from);
         let ends = node.pods.iter().map(|pod| counts_until(pod.pod()));
         let until = ends.filter(|end| cx.now < *end).fold(Time::NEVER, Time::min);
-        if let Usage::Known { .. } = std::mem::replace(&mut self.usage, Usage::UNKNOWN) {
-            self.usage = Usage::Known { stay: stay.clone(), until };
+        if let CachedEligibility::Known { .. } = std::mem::replace(&mut self.usage, CachedEligibility::UNKNOWN) {
+            self.usage = CachedEligibility::Known { stay: stay.clone(), until };
         } else if let Some(Stay::Utilized { .. }) = stay {
             // The figures of a trial are not recorded.
             let last = self.stay.clone().filter(|last| matches!(last, Stay::Utilized { .. }));
@@ -107,7 +107,7 @@ fn until_next_check(why: &Stay, config: &Config, cx: &Context<'_>) -> Stay {
 
 impl ClusterAutoscaler {
     /// Returns the unneeded nodes, and records why the others stay.
-    pub(super) fn find_unneeded(&mut self, census: &[Census], cx: &mut Context<'_>) -> Vec<Unneeded> {
+    pub(super) fn find_unneeded(&mut self, census: &[GroupCensus], cx: &mut Context<'_>) -> Vec<Unneeded> {
         let before = self.members.values().filter(|member| member.verdict.is_unneeded()).count();
         // The list grows by at most twice the number of nodes that can go at once.
         let most = before + 2 * self.config.max_scale_down_parallelism;
@@ -118,8 +118,8 @@ impl ClusterAutoscaler {
             let member = self.members.get_mut(&name).expect("a candidate is a member");
             match result {
                 Some(Ok(effort)) => {
-                    let since = if let Verdict::Unneeded { since } = member.verdict { since } else { cx.now };
-                    member.verdict = Verdict::Unneeded { since };
+                    let since = if let Removability::Unneeded { since } = member.verdict { since } else { cx.now };
+                    member.verdict = Removability::Unneeded { since };
                     unneeded.push(Unneeded { name, group: member.group, since, effort });
                 }
                 Some(Err((why, until))) => {
@@ -128,7 +128,7 @@ impl ClusterAutoscaler {
                     if let Stay::Pod { blocker: Blocker::Budget(budget), .. } = &why {
                         self.allowed_by.entry(budget.clone()).or_insert(Cause::NONE);
                     }
-                    member.verdict = Verdict::Unremovable { checked: cx.now, again, why: why.clone() };
+                    member.verdict = Removability::Unremovable { checked: cx.now, again, why: why.clone() };
                     member.stays(&name, why, cx);
                 }
                 None => {
@@ -141,7 +141,7 @@ impl ClusterAutoscaler {
     }
 
     /// The idle nodes that are due for a check: empty ones first, then those that were unneeded.
-    fn candidates(&mut self, census: &[Census], cx: &mut Context<'_>) -> Vec<Name> {
+    fn candidates(&mut self, census: &[GroupCensus], cx: &mut Context<'_>) -> Vec<Name> {
         let (config, has_changes) = (&self.config, std::mem::take(&mut self.has_changes));
         let records_figures = self.figures_due <= cx.now;
         if records_figures {
@@ -157,9 +157,9 @@ impl ClusterAutoscaler {
             }
             let (mut stay, until) = member.busy(name, config, cx);
             self.schedule.look_at(until);
-            let (min, Census { size, going, .. }) = (config.groups[member.group].min, census[member.group]);
+            let (min, GroupCensus { size, going, .. }) = (config.groups[member.group].min, census[member.group]);
             stay = stay.or((size - going <= min).then_some(Stay::AtMinimum { size: min as u32 }));
-            if let Verdict::Unremovable { checked, again, why } = &mut member.verdict {
+            if let Removability::Unremovable { checked, again, why } = &mut member.verdict {
                 if has_changes {
                     *again = next_check(cx.now, *checked, config).min(*again);
                 }
@@ -174,7 +174,7 @@ impl ClusterAutoscaler {
                         _ => None,
                     };
                     member.cause = cause.filter(|cause| *cause != Cause::NONE).unwrap_or(member.cause);
-                    member.verdict = Verdict::Open;
+                    member.verdict = Removability::Open;
                 }
             }
             let Some(stay) = stay else {
@@ -183,7 +183,7 @@ impl ClusterAutoscaler {
                 continue;
             };
             if member.verdict.is_unneeded() {
-                member.verdict = Verdict::Open;
+                member.verdict = Removability::Open;
             }
             match (&member.stay, &stay) {
                 (Some(old @ Stay::Utilized { .. }), Stay::Utilized { .. }) if !records_figures && *old != stay => {
@@ -214,7 +214,7 @@ impl ClusterAutoscaler {
         for info in &pods {
             let Some(pod) = cx.cache.pod(&info.key).filter(|pod| must_move(pod)) else { continue };
             let left = |key: &Key, allowed: u64| allowed.saturating_sub(disrupted.get(key).copied().unwrap_or(0));
-            let budgets = cx.budgets.of(pod, cx.cache).into_iter();
+            let budgets = cx.budgets.selecting(pod, cx.cache).into_iter();
             let budgets: Vec<_> = budgets.map(|(key, it)| (key, left(key, it.status.disruptions_allowed))).collect();
             if let Some((blocker, until)) = blocker(pod, &budgets, cx.now, &self.config) {
                 return Err((Stay::Pod { pod: info.key.clone(), blocker }, until));

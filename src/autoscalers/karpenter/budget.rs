@@ -14,7 +14,7 @@ use super::pool::{duration, texts};
 
 /// An entry of `spec.disruption.budgets`.
 #[derive(Clone, Debug)]
-pub struct Budget {
+pub struct NodeBudget {
     nodes: IntOrPercent,
     /// `None`: all reasons.
     reasons: Option<Vec<Name>>,
@@ -41,12 +41,12 @@ pub fn unix(at: Time) -> i64 {
     EPOCH_UNIX_SECONDS + at.since(Time::ZERO).as_secs() as i64
 }
 
-impl Budget {
-    pub fn read(written: &Value) -> Budget {
+impl NodeBudget {
+    pub fn read(written: &Value) -> NodeBudget {
         let nodes = written["nodes"].as_str().unwrap_or("10%");
         let count = written["nodes"].as_i64().or_else(|| nodes.parse().ok());
         let (schedule, lasts) = (written["schedule"].as_str(), duration(&written["duration"]));
-        Budget {
+        NodeBudget {
             nodes: count.map_or_else(|| IntOrPercent::String(nodes.into()), IntOrPercent::Int),
             reasons: written["reasons"].is_array().then(|| texts(&written["reasons"])),
             window: (schedule.is_some() || lasts.is_some())
@@ -73,7 +73,7 @@ impl Budget {
 
 /// How many of a pool's nodes may be disrupted at once for a reason. `None`: no limit. An error if
 /// any budget is not valid; Karpenter then disrupts no node.
-pub fn allowed(budgets: &[Budget], now: i64, nodes: u64, why: Removal) -> Result<Option<u64>, String> {
+pub fn allowed(budgets: &[NodeBudget], now: i64, nodes: u64, why: Removal) -> Result<Option<u64>, String> {
     let mut least = None;
     for budget in budgets {
         if !budget.is_active(now)? {

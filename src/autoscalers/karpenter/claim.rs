@@ -7,7 +7,7 @@ use clustersim_protocol::wire::scaling::{CapacityType, NoNode, Price};
 use clustersim_scheduler::Amounts;
 
 use super::market::Market;
-use super::offers::{Choice, Offer, Offers};
+use super::offers::{Offer, OfferSet, Offers};
 
 /// An order names at most this many instance types (upstream `MaxInstanceTypes`).
 const TYPES_MAX: usize = 600;
@@ -18,7 +18,7 @@ pub struct Claim {
     /// The index in [`Market::pools`].
     pub pool: usize,
     /// The offers that labels and limits allow. Some of them may be too small.
-    pub choice: Choice,
+    pub choice: OfferSet,
     /// The offer whose labels the scheduler's filters see.
     pub shown: Offer,
     pub pods: usize,
@@ -31,12 +31,12 @@ impl Claim {
     /// A claim without pods. `left` is the rest of each limit of the pool.
     pub fn new(pool: usize, offers: &Offers, left: &[i64]) -> Claim {
         let sizes = offers.sizes.iter().map(|size| size.usage.iter().zip(left).all(|(used, left)| used <= left));
-        let choice = Choice { sizes: sizes.collect(), sites: vec![true; offers.sites.len()] };
+        let choice = OfferSet { sizes: sizes.collect(), sites: vec![true; offers.sites.len()] };
         Claim { pool, choice, shown: Offer { size: 0, site: 0 }, pods: 0, load: Amounts::default(), smallest: 0 }
     }
 
     /// The smallest size that holds one more pod, which accepts these offers.
-    pub fn size_with(&self, offers: &Offers, requests: &Amounts, accepted: &Choice) -> Option<usize> {
+    pub fn size_with(&self, offers: &Offers, requests: &Amounts, accepted: &OfferSet) -> Option<usize> {
         let mut load = self.load.clone();
         load.add(requests, 1);
         let suits = |size: usize| {
@@ -51,7 +51,7 @@ impl Claim {
     }
 
     /// Adds a pod. `size` is the result of [`Claim::size_with`].
-    pub fn add(&mut self, requests: &Amounts, accepted: &Choice, size: usize) {
+    pub fn add(&mut self, requests: &Amounts, accepted: &OfferSet, size: usize) {
         self.load.add(requests, 1);
         self.choice.narrow(accepted);
         (self.pods, self.smallest) = (self.pods + 1, size);
@@ -110,7 +110,7 @@ impl Claim {
 }
 
 /// Why no new node among these offers holds a pod.
-pub fn why_none(market: &Market, pool: usize, left: &[i64], requests: &Amounts, accepted: &Choice) -> NoNode {
+pub fn why_none(market: &Market, pool: usize, left: &[i64], requests: &Amounts, accepted: &OfferSet) -> NoNode {
     let offers = &market.pools[pool];
     let holds = |size: &usize| accepted.sizes[*size] && offers.sizes[*size].holds(requests, 1);
     let mut sizes: Vec<usize> = (0..offers.sizes.len()).filter(holds).collect();

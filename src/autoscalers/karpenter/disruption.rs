@@ -6,10 +6,10 @@ use clustersim_objects::Key;
 use clustersim_protocol::wire::scaling::{Need, Removal, Stay};
 
 use super::fleet::{Phase, limits_left};
-use super::hosts::Hosts;
-use super::packing::Place;
+use super::hosts::HostNodes;
+use super::packing::PodPlace;
 use super::pods::{DISRUPTED, Tenants, disrupted};
-use super::survey::{Command, Findings, Method, Survey, Target};
+use super::survey::{Command, DisruptionSurvey, Method, MoveTarget, SurveyFindings};
 use super::{Karpenter, Timer, budget, events};
 use crate::{Context, NodeEdit};
 
@@ -26,7 +26,7 @@ const AT_ONCE: Duration = Duration::from_millis(1);
 const REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The state of the loop.
-pub struct Disruption {
+pub struct DisruptionLoop {
     /// The next pass that may find something.
     pub due: Time,
     /// The loop passes at this time, and once per period after it.
@@ -47,7 +47,7 @@ pub struct Replacing {
     gives_up: Time,
 }
 
-impl Disruption {
+impl DisruptionLoop {
     /// Asks for the first pass from this time on.
     pub fn wake(&mut self, at: Time) {
         self.due = self.due.min(at.next_tick(self.phase, PERIOD));
@@ -86,20 +86,25 @@ impl Karpenter {
     }
 
     /// Validates a proposed command, or else tries the methods after it.
-    fn survey(&mut self, proposed: Option<&Command>, draw: usize, cx: &mut Context<'_>) -> (Option<Command>, Findings) {
+    fn survey(
+        &mut self,
+        proposed: Option<&Command>,
+        draw: usize,
+        cx: &mut Context<'_>,
+    ) -> (Option<Command>, SurveyFindings) {
         for (name, member) in self.fleet.iter_mut().filter(|(_, it)| it.tenants.is_none() && !it.is_going()) {
-            member.tenants = Some(Tenants::of(name, &self.market, cx));
+            member.tenants = Some(Tenants::on_node(name, &self.market, cx));
         }
         let mark = cx.fit.mark();
-        let (mut hosts, mut expected) = (Hosts::new(&self.fleet, &self.market, cx), SortedSet::new());
+        let (mut hosts, mut expected) = (HostNodes::new(&self.fleet, &self.market, cx), SortedSet::new());
         let (waiting, packing) = self.pack_waiting(&mut hosts, draw, cx);
         for ((pod, _), place) in waiting.iter().zip(packing.places) {
-            if let Place::Host(host) = place {
+            if let PodPlace::Host(host) = place {
                 hosts.reserve(host, pod, cx.fit);
                 expected.insert(host);
             }
         }
-        let mut survey = Survey {
+        let mut survey = DisruptionSurvey {
             now: cx.now,
             market: &self.market,
             fleet: &self.fleet,
@@ -110,7 +115,7 @@ impl Karpenter {
             draw,
             spot_to_spot: self.config.spot_to_spot,
             planted: cx.planted,
-            found: Findings { stays: Vec::new(), verdicts: Vec::new(), holds_until: Time::NEVER },
+            found: SurveyFindings { stays: Vec::new(), verdicts: Vec::new(), holds_until: Time::NEVER },
         };
         let all = survey.candidates(&expected, &self.exhausted);
         let mut methods = Method::ALL.into_iter().filter(|method| proposed.is_none_or(|it| it.method < *method));
@@ -121,7 +126,7 @@ impl Karpenter {
         (command, found)
     }
 
-    fn report(&mut self, found: Findings, proposed: &[Name], cx: &mut Context<'_>) {
+    fn report(&mut self, found: SurveyFindings, proposed: &[Name], cx: &mut Context<'_>) {
         for (name, verdict) in found.verdicts {
             self.fleet.entry(name).and_modify(|member| member.verdict = Some(verdict));
         }
@@ -149,8 +154,8 @@ impl Karpenter {
         }
         for (pod, target) in &command.moves {
             match target {
-                Target::Node(node) => self.nominate(pod, node, cx.now),
-                Target::Claim(at) => self.nominate(pod, &new[*at], cx.now),
+                MoveTarget::Node(node) => self.nominate(pod, node, cx.now),
+                MoveTarget::Claim(at) => self.nominate(pod, &new[*at], cx.now),
             }
         }
         let (cause, gives_up) = (cx.out.cause(), cx.now + REPLACEMENT_TIMEOUT);
@@ -181,7 +186,9 @@ impl Karpenter {
                 self.timers.remove(&(command.gives_up, Timer::Replacements, node.clone()));
             }
             for name in &command.old {
-                let Some(member) = self.fleet.get_mut(name).filter(|it| it.phase != Phase::Drains) else { continue };
+                let Some(member) = self.fleet.get_mut(name).filter(|it| it.phase != Phase::Drains) else {
+                    continue;
+                };
                 cx.out.because(command.cause);
                 if is_ready {
                     let message = format!("Disrupting Node: {}", budget::reason(command.why));

@@ -1,4 +1,4 @@
-//! The machines of all NodePools. A [`Member`] has the state that upstream keeps in a NodeClaim.
+//! The machines of all NodePools. A [`PoolMachine`] has the state that upstream keeps in a NodeClaim.
 
 use std::rc::Rc;
 
@@ -21,7 +21,7 @@ const EPHEMERAL_TAINTS: [&str; 4] =
     [NOT_READY, UNREACHABLE, "node.cloudprovider.kubernetes.io/uninitialized", UNREGISTERED];
 
 /// The members by the names of their nodes.
-pub type Fleet = SortedMap<Name, Member>;
+pub type PoolMachines = SortedMap<Name, PoolMachine>;
 
 /// How far the removal of a node has come.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub enum Phase {
     Drains,
 }
 
-pub struct Member {
+pub struct PoolMachine {
     pub instance: Instance,
     pub pool_name: Name,
     /// The index in [`Market::pools`], if the pool exists.
@@ -62,9 +62,9 @@ pub struct Member {
     pub reported: Option<Stay>,
 }
 
-impl Member {
-    pub fn new(instance: Instance, pool_name: Name, origin: Option<Rc<NodePool>>) -> Member {
-        Member {
+impl PoolMachine {
+    pub fn new(instance: Instance, pool_name: Name, origin: Option<Rc<NodePool>>) -> PoolMachine {
+        PoolMachine {
             cause: instance.cause,
             instance,
             pool_name,
@@ -128,7 +128,7 @@ impl Member {
 }
 
 /// The rest of each limit, for each pool. As upstream, the nodes that go don't count.
-pub fn limits_left(fleet: &Fleet, market: &Market, planted: Planted) -> Vec<Vec<i64>> {
+pub fn limits_left(fleet: &PoolMachines, market: &Market, planted: Planted) -> Vec<Vec<i64>> {
     let limits = market.pools.iter().map(|offers| offers.pool.limits.iter().map(|it| it.1.milli_value()).collect());
     let mut left: Vec<Vec<i64>> = limits.collect();
     for member in fleet.values().filter(|member| !member.is_going() && !planted.has(Bug::PoolLimitIgnored)) {

@@ -4,45 +4,45 @@ use clustersim_base::{Map, Name, Order};
 use clustersim_objects::{Kind, Node};
 use clustersim_scheduler::{PodInfo, Slot};
 
-use super::fleet::Fleet;
-use super::market::{Attempt, Market, Mover};
+use super::fleet::PoolMachines;
+use super::market::{Market, Mover, PlacementAttempt};
 use crate::{Context, Fit};
 
 /// Free milli-CPU, memory and pods. This only spares most nodes the scheduler's filters.
 #[derive(Clone, Copy)]
-struct Room(i64, i64, i64);
+struct FreeRoom(i64, i64, i64);
 
-impl Room {
-    fn holds(self, attempt: &Attempt) -> bool {
+impl FreeRoom {
+    fn holds(self, attempt: &PlacementAttempt) -> bool {
         attempt.requests.cpu <= self.0 && attempt.requests.memory <= self.1 && self.2 > 0
     }
 }
 
-pub struct Host {
+pub struct HostNode {
     pub name: Name,
     pub is_initialized: bool,
     /// Its `consolidateAfter` has not passed, so consolidation moves no pod to it.
     pub is_settling: bool,
     slot: Slot,
-    left: Room,
+    left: FreeRoom,
 }
 
 /// The nodes in the order in which Karpenter tries them: initialised ones first, then by name.
 #[derive(Default)]
-pub struct Hosts {
-    pub all: Vec<Host>,
+pub struct HostNodes {
+    pub all: Vec<HostNode>,
     /// The room of each host before the current trial.
-    rooms: Vec<Room>,
+    rooms: Vec<FreeRoom>,
     changed: Vec<usize>,
-    /// By [`Attempt::id`]: the hosts that had room, and whether the filters that read only the node
+    /// By [`PlacementAttempt::id`]: the hosts that had room, and whether the filters that read only the node
     /// accept them, once that is known.
     roomy: Map<u32, Vec<(u32, Option<bool>)>>,
 }
 
-impl Hosts {
+impl HostNodes {
     /// Changes `cx.fit` to the cluster as it will be: without the nodes that go, and with those
     /// that come.
-    pub fn new(fleet: &Fleet, market: &Market, cx: &mut Context<'_>) -> Hosts {
+    pub fn new(fleet: &PoolMachines, market: &Market, cx: &mut Context<'_>) -> HostNodes {
         let mut names = Vec::with_capacity(fleet.len());
         for (name, member) in fleet {
             if member.is_going() {
@@ -66,15 +66,15 @@ impl Hosts {
         let host = |(name, is_initialized, is_settling): (&Name, bool, bool)| {
             let node = cx.fit.node(name)?;
             let (all, used) = (&node.allocatable, &node.requested);
-            let left = Room(
+            let left = FreeRoom(
                 (all.cpu - used.cpu).max(0),
                 (all.memory - used.memory).max(0),
                 node.allowed_pods - node.pod_count,
             );
-            Some(Host { name: name.clone(), is_initialized, is_settling, slot: node.slot, left })
+            Some(HostNode { name: name.clone(), is_initialized, is_settling, slot: node.slot, left })
         };
-        let all: Vec<Host> = names.into_iter().filter_map(host).collect();
-        Hosts { rooms: all.iter().map(|host| host.left).collect(), all, changed: Vec::new(), roomy: Map::default() }
+        let all: Vec<HostNode> = names.into_iter().filter_map(host).collect();
+        HostNodes { rooms: all.iter().map(|host| host.left).collect(), all, changed: Vec::new(), roomy: Map::default() }
     }
 
     pub fn position(&self, name: &Name) -> Option<usize> {
@@ -86,7 +86,7 @@ impl Hosts {
     pub fn first(
         &mut self,
         pod: &PodInfo,
-        attempt: &Attempt,
+        attempt: &PlacementAttempt,
         wish: Option<usize>,
         spares_settling: bool,
         fit: &Fit,
@@ -103,7 +103,7 @@ impl Hosts {
     }
 
     /// The first host for a consolidated pod, if its volumes and the other pods did not matter.
-    pub fn first_roughly(&mut self, pod: &PodInfo, attempt: &Attempt, fit: &mut Fit) -> Option<usize> {
+    pub fn first_roughly(&mut self, pod: &PodInfo, attempt: &PlacementAttempt, fit: &mut Fit) -> Option<usize> {
         let roomy = self.roomy.entry(attempt.id).or_insert_with(|| with_room(&self.rooms, attempt));
         for rank in 0..roomy.len() {
             let at = roomy[rank].0 as usize;
@@ -111,7 +111,7 @@ impl Hosts {
                 continue;
             }
             if roomy[rank].1.is_none() {
-                let pod = attempt.of(pod, fit);
+                let pod = attempt.applied_to(pod, fit);
                 let filters = fit.filters(&pod);
                 // Preparing the filters costs as much as asking them about dozens of nodes.
                 for (at, is_accepted) in roomy[rank..].iter_mut().take(32) {
@@ -126,15 +126,15 @@ impl Hosts {
         None
     }
 
-    pub fn take(&mut self, at: usize, attempt: &Attempt) {
-        let Room(cpu, memory, pods) = self.all[at].left;
-        self.all[at].left = Room(cpu - attempt.requests.cpu, memory - attempt.requests.memory, pods - 1);
+    pub fn take(&mut self, at: usize, attempt: &PlacementAttempt) {
+        let FreeRoom(cpu, memory, pods) = self.all[at].left;
+        self.all[at].left = FreeRoom(cpu - attempt.requests.cpu, memory - attempt.requests.memory, pods - 1);
         self.changed.push(at);
     }
 
     /// Leaves a host out of the current trial.
     pub fn close(&mut self, at: usize) {
-        self.all[at].left = Room(0, 0, 0);
+        self.all[at].left = FreeRoom(0, 0, 0);
         self.changed.push(at);
     }
 
@@ -151,12 +151,12 @@ impl Hosts {
     }
 }
 
-impl Host {
-    fn is_open(&self, attempt: &Attempt, spares_settling: bool) -> bool {
+impl HostNode {
+    fn is_open(&self, attempt: &PlacementAttempt, spares_settling: bool) -> bool {
         self.left.holds(attempt) && !(spares_settling && self.is_settling)
     }
 }
 
-fn with_room(rooms: &[Room], attempt: &Attempt) -> Vec<(u32, Option<bool>)> {
+fn with_room(rooms: &[FreeRoom], attempt: &PlacementAttempt) -> Vec<(u32, Option<bool>)> {
     rooms.iter().zip(0..).filter(|(room, _)| room.holds(attempt)).map(|(_, at)| (at, None)).collect()
 }

@@ -8,7 +8,7 @@ use clustersim_base::{Cause, Duration, Name, Time};
 use clustersim_objects::{Kind, Node, TaintEffect};
 use clustersim_protocol::wire::scaling::{Owner, Removal, Stay};
 
-use super::fleet::{Member, Phase, UNREGISTERED};
+use super::fleet::{Phase, PoolMachine, UNREGISTERED};
 use super::offers::add_aliases;
 use super::pods::{DISRUPTED, DO_NOT_DISRUPT, disrupted, drain_rule};
 use super::pool::{HASH, HASH_VERSION, NodePool};
@@ -33,7 +33,7 @@ impl Karpenter {
     pub(super) fn adopt(&mut self, name: &Name, origin: Option<Rc<NodePool>>, cx: &mut Context<'_>) {
         let Some(instance) = cx.cloud.instances().get(name).filter(|_| !self.fleet.contains_key(name)) else { return };
         let Some(Owner::Pool(pool)) = &instance.owner else { return };
-        let mut member = Member::new(instance.clone(), pool.clone(), origin);
+        let mut member = PoolMachine::new(instance.clone(), pool.clone(), origin);
         if cx.cache.node(name).is_none() {
             self.timers.insert((cx.now + REGISTRATION_TIMEOUT, Timer::Registration, name.clone()), member.cause);
             member.report(name, Stay::NotInitialized, cx);
@@ -128,7 +128,9 @@ impl Karpenter {
 
     /// Drains a node, and returns its machine.
     pub(super) fn terminate(&mut self, name: &Name, why: Removal, cx: &mut Context<'_>) {
-        let Some(member) = self.fleet.get_mut(name).filter(|member| member.phase != Phase::Drains) else { return };
+        let Some(member) = self.fleet.get_mut(name).filter(|member| member.phase != Phase::Drains) else {
+            return;
+        };
         member.phase = Phase::Drains;
         if cx.cache.node(name).is_none() {
             return cx.cloud.give_back(cx.now, name, why, cx.out);

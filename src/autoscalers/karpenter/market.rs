@@ -11,7 +11,7 @@ use clustersim_protocol::client::Cache;
 use clustersim_protocol::wire::scaling::{NoNode, Offering, Refusal};
 use clustersim_scheduler::{Amounts, PodInfo};
 
-use super::offers::{Choice, Offer, Offers};
+use super::offers::{Offer, OfferSet, Offers};
 use super::pool::NodePool;
 use super::preferences;
 use crate::catalog::Catalog;
@@ -35,18 +35,18 @@ pub struct Market {
     /// The requests of the newest pod of each DaemonSet. Admission may have changed them.
     pub daemon_requests: Map<Name, Amounts>,
     ignores_preferences: bool,
-    attempts: RefCell<Map<Shared<PodSpec>, Rc<[Attempt]>>>,
+    attempts: RefCell<Map<Shared<PodSpec>, Rc<[PlacementAttempt]>>>,
 }
 
 /// A pod that needs a node.
 #[derive(Clone)]
 pub struct Mover {
     pub info: PodInfo,
-    pub attempts: Rc<[Attempt]>,
+    pub attempts: Rc<[PlacementAttempt]>,
 }
 
 /// A pod's spec with some of its preferences as requirements.
-pub struct Attempt {
+pub struct PlacementAttempt {
     spec: Shared<PodSpec>,
     pub requests: Amounts,
     /// Equal for attempts that ask the same of a node, apart from its other pods.
@@ -55,7 +55,7 @@ pub struct Attempt {
     minds_soft_taints: bool,
     pub topology_keys: Vec<Name>,
     /// For each pool: the offers whose labels and taints the pod accepts.
-    pub choices: Vec<Result<Choice, NoNode>>,
+    pub choices: Vec<Result<OfferSet, NoNode>>,
     /// One offer for each domain of topology, with the index of its pool.
     pub domains: Vec<(usize, Offer)>,
 }
@@ -69,9 +69,9 @@ impl Mover {
     }
 }
 
-impl Attempt {
+impl PlacementAttempt {
     /// The pod with this spec.
-    pub fn of(&self, pod: &PodInfo, fit: &mut Fit) -> PodInfo {
+    pub fn applied_to(&self, pod: &PodInfo, fit: &mut Fit) -> PodInfo {
         if self.spec == pod.pod().spec {
             return pod.clone();
         }
@@ -120,7 +120,7 @@ impl Market {
         let mut daemons = Vec::new();
         for set in sets {
             let (spec, seen) = (&*set.spec.template.spec, self.daemon_requests.get(&set.meta.uid).cloned());
-            daemons.push((spec, seen.unwrap_or_else(|| Amounts::of(&spec.requests()))));
+            daemons.push((spec, seen.unwrap_or_else(|| Amounts::from_list(&spec.requests()))));
         }
         let objects = cache.list(Kind::node_pool()).map(|(_, it)| &it.object).filter(|it| !it.meta().is_deleting());
         let pools = objects.filter_map(|object| NodePool::of(object));
@@ -137,7 +137,7 @@ impl Market {
     pub fn learn(&mut self, pod: &Pod) -> bool {
         let spec = &pod.spec;
         if let Some(set) = pod.meta.controller().filter(|_| is_of_daemon_set(pod)) {
-            let requests = Amounts::of(&spec.requests());
+            let requests = Amounts::from_list(&spec.requests());
             return self.daemon_requests.insert(set.uid.clone(), requests.clone()) != Some(requests);
         }
         let mut is_new = false;
@@ -163,14 +163,14 @@ impl Market {
         Mover { info, attempts }
     }
 
-    fn attempts_of(&self, pod: &PodInfo, fit: &mut Fit) -> Rc<[Attempt]> {
+    fn attempts_of(&self, pod: &PodInfo, fit: &mut Fit) -> Rc<[PlacementAttempt]> {
         let mut specs = preferences::attempts(&pod.pod().spec, self.ignores_preferences);
         let mut taints = self.pools.iter().flat_map(|offers| &offers.pool.template.taints);
         let has_soft_taints = taints.any(|taint| taint.effect == TaintEffect::PreferNoSchedule);
         specs.extend(specs.last().filter(|_| has_soft_taints).cloned());
         let mut attempts = Vec::new();
         for (number, spec) in specs.iter().enumerate() {
-            let mut attempt = Attempt {
+            let mut attempt = PlacementAttempt {
                 spec: spec.clone(),
                 requests: pod.shape.requests.clone(),
                 id: 0,
@@ -179,7 +179,7 @@ impl Market {
                 choices: Vec::new(),
                 domains: Vec::new(),
             };
-            attempt.id = attempt.of(pod, fit).shape.requirements_id;
+            attempt.id = attempt.applied_to(pod, fit).shape.requirements_id;
             self.pools.iter().for_each(|offers| attempt.add_pool(offers));
             attempts.push(attempt);
         }

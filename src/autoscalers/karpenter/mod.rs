@@ -33,15 +33,15 @@ use clustersim_base::{Cause, Duration, Name, SortedMap, SortedSet, Stream, Time,
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_protocol::client::Change;
 use clustersim_protocol::wire::scaling::{Owner, Refusal, Removal};
-use disruption::Disruption;
-use fleet::Fleet;
+use disruption::DisruptionLoop;
+use fleet::PoolMachines;
 use market::Market;
 pub use offers::{Offers, unoffered};
 pub use pool::{Consolidation, NodePool, is_of_provider};
 use provisioning::Provisioning;
-pub use savings::{Weight, balance};
+pub use savings::{PriceAndCost, balance};
 
-use crate::{CloudEvent, Context, NodeEdit, Notice, Policy, is_of_daemon_set, is_unschedulable};
+use crate::{CloudEvent, Context, NodeEdit, Policy, ScalingNotice, is_of_daemon_set, is_unschedulable};
 
 /// A machine whose node has not registered after this time is returned (upstream
 /// `nodeclaim/lifecycle/liveness.go`).
@@ -99,7 +99,7 @@ pub struct Karpenter {
     market: Market,
     /// Whether the market has to be rebuilt before the next decision.
     is_stale: bool,
-    fleet: Fleet,
+    fleet: PoolMachines,
     /// The number of machines that have been ordered.
     orders: u64,
     /// The PodDisruptionBudgets that allow no disruption.
@@ -109,7 +109,7 @@ pub struct Karpenter {
     /// While nodes are kept: those that have expired.
     kept: Option<Vec<(Name, Cause)>>,
     provisioning: Provisioning,
-    disruption: Disruption,
+    disruption: DisruptionLoop,
 }
 
 impl Karpenter {
@@ -120,13 +120,13 @@ impl Karpenter {
             seed: stream.next_u64(),
             stream,
             is_stale: false,
-            fleet: Fleet::new(),
+            fleet: PoolMachines::new(),
             orders: 0,
             exhausted: SortedSet::new(),
             timers: SortedMap::new(),
             kept: None,
             provisioning: Provisioning::default(),
-            disruption: Disruption {
+            disruption: DisruptionLoop {
                 due: Time::NEVER,
                 phase: Time::ZERO,
                 proposed: None,
@@ -267,10 +267,10 @@ impl Policy for Karpenter {
         }
     }
 
-    fn noticed(&mut self, notice: &Notice, cx: &mut Context<'_>) {
+    fn noticed(&mut self, notice: &ScalingNotice, cx: &mut Context<'_>) {
         match notice {
-            Notice::Cloud(CloudEvent::Ordered(node)) => self.adopt(node, None, cx),
-            Notice::Cloud(CloudEvent::Interrupted { node, .. }) => {
+            ScalingNotice::Cloud(CloudEvent::Ordered(node)) => self.adopt(node, None, cx),
+            ScalingNotice::Cloud(CloudEvent::Interrupted { node, .. }) => {
                 let Some(member) = self.fleet.get(node).filter(|_| self.config.interruption_queue) else { return };
                 let until = self.market.sell_out(cx.now, vec![(member.instance.offering.clone(), Refusal::NoCapacity)]);
                 self.timers.insert((until, Timer::Restock, Name::default()), cx.out.cause());
@@ -278,7 +278,7 @@ impl Policy for Karpenter {
                 events::warning(&Key::node(node), "SpotInterrupted", message, cx);
                 self.remove_soon(node, Removal::Interrupted, cx);
             }
-            Notice::Cloud(CloudEvent::Gone { node, .. }) => {
+            ScalingNotice::Cloud(CloudEvent::Gone { node, .. }) => {
                 let Some(member) = self.fleet.remove(node) else { return };
                 if member.is_registered {
                     cx.edit(node, NodeEdit::Finalizer(lifecycle::FINALIZER.into(), false));
@@ -287,7 +287,7 @@ impl Policy for Karpenter {
                 self.reconsider(cx);
             }
             // Karpenter's drains don't give up.
-            Notice::DrainFailed(_) => {}
+            ScalingNotice::DrainFailed(_) => {}
         }
     }
 

@@ -1,4 +1,4 @@
-//! The nodes that one NodePool can order: each is a [`Size`] at a [`Site`]. Every label belongs to
+//! The nodes that one NodePool can order: each is a [`OfferedSize`] at a [`OfferedSite`]. Every label belongs to
 //! one of the two, so a requirement narrows one list and leaves the other alone.
 
 use std::rc::Rc;
@@ -28,7 +28,7 @@ const ALIASES: [(&str, &str); 5] = [
 const SITES_MAX: usize = 4096;
 
 /// An instance type that the pool allows.
-pub struct Size {
+pub struct OfferedSize {
     pub kind: InstanceType,
     /// The resources and the number of pods that DaemonSets leave.
     room: Amounts,
@@ -39,7 +39,7 @@ pub struct Size {
 
 /// A zone, a capacity type, and a value for each of the pool's own labels.
 #[derive(Clone)]
-pub struct Site {
+pub struct OfferedSite {
     pub zone: Name,
     pub capacity_type: CapacityType,
     pub(super) labels: Labels,
@@ -56,7 +56,7 @@ pub(super) struct Offer {
 
 /// A part of the offers: all chosen sizes at all chosen sites.
 #[derive(Clone)]
-pub(super) struct Choice {
+pub(super) struct OfferSet {
     pub sizes: Vec<bool>,
     pub sites: Vec<bool>,
 }
@@ -65,9 +65,9 @@ pub(super) struct Choice {
 pub struct Offers {
     pub pool: Rc<NodePool>,
     /// The smallest first.
-    pub sizes: Vec<Size>,
+    pub sizes: Vec<OfferedSize>,
     /// Spot first.
-    pub sites: Vec<Site>,
+    pub sites: Vec<OfferedSite>,
     /// The label whose requirement leaves nothing to order.
     pub conflict: Option<Name>,
     /// The labels in requirements that the catalogue does not have. Karpenter chooses their values.
@@ -77,7 +77,7 @@ pub struct Offers {
     pub(super) boundless: Shared<ResourceList>,
 }
 
-impl Size {
+impl OfferedSize {
     pub(super) fn holds(&self, load: &Amounts, pods: usize) -> bool {
         let room = &self.room;
         load.cpu <= room.cpu
@@ -88,12 +88,12 @@ impl Size {
     }
 }
 
-impl Choice {
+impl OfferSet {
     pub fn has(&self, offer: Offer) -> bool {
         self.sizes[offer.size] && self.sites[offer.site]
     }
 
-    pub fn narrow(&mut self, other: &Choice) {
+    pub fn narrow(&mut self, other: &OfferSet) {
         self.sizes.iter_mut().zip(&other.sizes).for_each(|(own, other)| *own &= other);
         self.sites.iter_mut().zip(&other.sites).for_each(|(own, other)| *own &= other);
     }
@@ -121,7 +121,7 @@ pub fn unoffered(requirement: &Requirement, catalog: &Catalog) -> Vec<Name> {
 
 impl Offers {
     /// The first resource of which none of these sizes has enough.
-    pub(super) fn lacking(&self, requests: &Amounts, accepted: &Choice) -> Option<Name> {
+    pub(super) fn lacking(&self, requests: &Amounts, accepted: &OfferSet) -> Option<Name> {
         let lacks = |amount: &dyn Fn(&Amounts) -> i64| {
             self.sizes.iter().zip(&accepted.sizes).all(|(size, is)| !is || amount(&size.room) < amount(requests))
         };
@@ -138,8 +138,8 @@ impl Offers {
             add_aliases(&mut kind.labels);
             labels_of_sizes.extend(kind.labels.keys().cloned());
             let (room, pods) =
-                (Amounts::of(&kind.allocatable), kind.allocatable.get("pods").map_or(0, |it| it.value()));
-            sizes.push(Size { usage: pool.usage(&kind.capacity), kind, room, pods });
+                (Amounts::from_list(&kind.allocatable), kind.allocatable.get("pods").map_or(0, |it| it.value()));
+            sizes.push(OfferedSize { usage: pool.usage(&kind.capacity), kind, room, pods });
         }
         sizes.order_by_key(|size| (size.room.cpu, size.room.memory));
         for capacity_type in [CapacityType::Spot, CapacityType::OnDemand] {
@@ -149,7 +149,7 @@ impl Offers {
                 labels.insert(NODE_POOL.into(), pool.name.clone());
                 labels.insert("karpenter.sh/registered".into(), "true".into());
                 add_aliases(&mut labels);
-                sites.push(Site { zone: zone.clone(), capacity_type, labels, available: Vec::new() });
+                sites.push(OfferedSite { zone: zone.clone(), capacity_type, labels, available: Vec::new() });
             }
         }
         let labels_of_sites: SortedSet<Name> = sites.iter().flat_map(|site| site.labels.keys().cloned()).collect();
@@ -239,11 +239,11 @@ impl Offers {
     }
 
     /// The offers that meet these requirements, or the label that leaves none.
-    pub(super) fn matching(&self, requirements: &[Requirement]) -> Result<Choice, Name> {
+    pub(super) fn matching(&self, requirements: &[Requirement]) -> Result<OfferSet, Name> {
         if let Some(label) = &self.conflict {
             return Err(label.clone());
         }
-        let mut choice = Choice { sizes: vec![true; self.sizes.len()], sites: vec![true; self.sites.len()] };
+        let mut choice = OfferSet { sizes: vec![true; self.sizes.len()], sites: vec![true; self.sites.len()] };
         for requirement in requirements {
             self.keep(&mut choice, &requirement.key, &|labels| requirement.matches(labels));
             if !choice.sizes.contains(&true) || !choice.sites.contains(&true) {
@@ -254,12 +254,12 @@ impl Offers {
     }
 
     /// Keeps only the offers that agree with this one on a label.
-    pub(super) fn pin(&self, choice: &mut Choice, key: &str, offer: Offer) {
+    pub(super) fn pin(&self, choice: &mut OfferSet, key: &str, offer: Offer) {
         let value = self.sizes[offer.size].kind.labels.get(key).or_else(|| self.sites[offer.site].labels.get(key));
         self.keep(choice, key, &|labels| labels.get(key) == value);
     }
 
-    fn keep(&self, choice: &mut Choice, key: &str, matches: &dyn Fn(&Labels) -> bool) {
+    fn keep(&self, choice: &mut OfferSet, key: &str, matches: &dyn Fn(&Labels) -> bool) {
         if self.labels_of_sizes.contains(key) {
             choice.sizes.iter_mut().zip(&self.sizes).for_each(|(is, size)| *is = *is && matches(&size.kind.labels));
         } else {

@@ -12,9 +12,9 @@ use clustersim_protocol::wire::scaling::{NoNode, Owner};
 use clustersim_scheduler::{NodeInfo, PodInfo};
 
 use super::claim::{self, Claim};
-use super::hosts::Hosts;
-use super::market::{Attempt, Market, Mover};
-use super::offers::{Choice, Offer};
+use super::hosts::HostNodes;
+use super::market::{Market, Mover, PlacementAttempt};
+use super::offers::{Offer, OfferSet};
 use crate::Fit;
 
 /// Why pods are placed.
@@ -30,7 +30,7 @@ pub enum Purpose {
 
 /// Where a pod goes.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Place {
+pub enum PodPlace {
     Host(usize),
     Claim(usize),
     Nowhere(Vec<(Option<Owner>, NoNode)>),
@@ -39,16 +39,16 @@ pub enum Place {
 /// The result of a simulation.
 pub struct Packing {
     /// In the order of the pods.
-    pub places: Vec<Place>,
+    pub places: Vec<PodPlace>,
     pub claims: Vec<Claim>,
 }
 
 /// The input of a simulation, which leaves its pods in `hosts` and `fit`.
-pub struct Trial<'a> {
+pub struct PackingTrial<'a> {
     pub purpose: Purpose,
     pub market: &'a Market,
     pub cache: &'a Cache,
-    pub hosts: &'a mut Hosts,
+    pub hosts: &'a mut HostNodes,
     pub fit: &'a mut Fit,
     /// The rest of each limit, for each pool.
     pub left: Vec<Vec<i64>>,
@@ -57,7 +57,7 @@ pub struct Trial<'a> {
 }
 
 struct Packer<'a> {
-    trial: Trial<'a>,
+    trial: PackingTrial<'a>,
     claims: Vec<Claim>,
     /// The node of each claim in the [`Fit`].
     names: Vec<Name>,
@@ -68,22 +68,22 @@ struct Packer<'a> {
     needs_daemons: bool,
 }
 
-impl Trial<'_> {
+impl PackingTrial<'_> {
     /// Places the pods in their order. Each first tries the host that `wishes` has for it, if any.
     pub fn pack(self, pods: &[&Mover], wishes: &[Option<usize>]) -> Packing {
         let meets_daemons = |pod: &&Mover| pod.info.shape.has_pod_affinity || !pod.info.shape.ports.is_empty();
         let needs_daemons = self.purpose != Purpose::Estimate && pods.iter().any(meets_daemons);
         let (claims, names, order, probes) = Default::default();
         let mut packer = Packer { trial: self, claims, names, order, probes, needs_daemons };
-        let mut places: Vec<Place> =
+        let mut places: Vec<PodPlace> =
             pods.iter().enumerate().map(|(at, pod)| packer.place(pod, wishes.get(at).copied().flatten())).collect();
         // A pod may depend on one that comes after it.
-        let mut goes_on = places.iter().any(|place| !matches!(place, Place::Nowhere(_)));
+        let mut goes_on = places.iter().any(|place| !matches!(place, PodPlace::Nowhere(_)));
         while std::mem::take(&mut goes_on) {
             for (pod, place) in pods.iter().zip(&mut places) {
-                if matches!(place, Place::Nowhere(_)) && !pod.attempts[0].topology_keys.is_empty() {
+                if matches!(place, PodPlace::Nowhere(_)) && !pod.attempts[0].topology_keys.is_empty() {
                     *place = packer.place(pod, None);
-                    goes_on |= !matches!(place, Place::Nowhere(_));
+                    goes_on |= !matches!(place, PodPlace::Nowhere(_));
                 }
             }
         }
@@ -92,22 +92,22 @@ impl Trial<'_> {
 }
 
 impl Packer<'_> {
-    fn place(&mut self, pod: &Mover, wish: Option<usize>) -> Place {
+    fn place(&mut self, pod: &Mover, wish: Option<usize>) -> PodPlace {
         if self.trial.purpose == Purpose::Estimate {
             return pod
                 .attempts
                 .iter()
                 .find_map(|it| self.estimate(&pod.info, it))
-                .unwrap_or(Place::Nowhere(Vec::new()));
+                .unwrap_or(PodPlace::Nowhere(Vec::new()));
         }
         let place = pod.attempts.iter().find_map(|attempt| self.attempt(&pod.info, attempt, wish));
-        place.unwrap_or_else(|| Place::Nowhere(self.reasons(pod)))
+        place.unwrap_or_else(|| PodPlace::Nowhere(self.reasons(pod)))
     }
 
-    fn estimate(&mut self, pod: &PodInfo, attempt: &Attempt) -> Option<Place> {
+    fn estimate(&mut self, pod: &PodInfo, attempt: &PlacementAttempt) -> Option<PodPlace> {
         if let Some(host) = self.trial.hosts.first_roughly(pod, attempt, self.trial.fit) {
             self.trial.hosts.take(host, attempt);
-            return Some(Place::Host(host));
+            return Some(PodPlace::Host(host));
         }
         let pools = &self.trial.market.pools;
         let add = |claim: &mut Claim| {
@@ -117,23 +117,23 @@ impl Packer<'_> {
             Some(())
         };
         if let Some(at) = self.claims.iter_mut().rposition(|claim| add(claim).is_some()) {
-            return Some(Place::Claim(at));
+            return Some(PodPlace::Claim(at));
         }
         let mut new = (0..pools.len()).map(|pool| Claim::new(pool, &pools[pool], &self.trial.left[pool]));
         self.claims.push(new.find_map(|mut claim| add(&mut claim).map(|()| claim))?);
-        Some(Place::Claim(self.claims.len() - 1))
+        Some(PodPlace::Claim(self.claims.len() - 1))
     }
 
-    fn attempt(&mut self, pod: &PodInfo, attempt: &Attempt, wish: Option<usize>) -> Option<Place> {
-        let strict = attempt.of(pod, self.trial.fit);
+    fn attempt(&mut self, pod: &PodInfo, attempt: &PlacementAttempt, wish: Option<usize>) -> Option<PodPlace> {
+        let strict = attempt.applied_to(pod, self.trial.fit);
         if !attempt.topology_keys.is_empty() {
             self.add_probes(attempt);
         }
-        let Trial { hosts, fit, purpose, .. } = &mut self.trial;
+        let PackingTrial { hosts, fit, purpose, .. } = &mut self.trial;
         if let Some(host) = hosts.first(&strict, attempt, wish, *purpose == Purpose::Consolidation, fit) {
             hosts.take(host, attempt);
             fit.place(pod, &hosts.all[host].name);
-            return Some(Place::Host(host));
+            return Some(PodPlace::Host(host));
         }
         self.add_probes(attempt);
         let open = self.open_domains(&strict, attempt);
@@ -142,10 +142,10 @@ impl Packer<'_> {
         self.order.retain(|other| *other != at);
         let rank = self.order.partition_point(|other| self.claims[*other].pods < self.claims[at].pods);
         self.order.insert(rank, at);
-        Some(Place::Claim(at))
+        Some(PodPlace::Claim(at))
     }
 
-    fn add_probes(&mut self, attempt: &Attempt) {
+    fn add_probes(&mut self, attempt: &PlacementAttempt) {
         for domain in &attempt.domains {
             if !self.probes.contains_key(domain) {
                 let name = self.add_node(*domain);
@@ -177,7 +177,7 @@ impl Packer<'_> {
     }
 
     /// The domains in which the filters accept the pod on an empty node.
-    fn open_domains(&self, pod: &PodInfo, attempt: &Attempt) -> Vec<(usize, Offer)> {
+    fn open_domains(&self, pod: &PodInfo, attempt: &PlacementAttempt) -> Vec<(usize, Offer)> {
         let Ok(filters) = self.trial.fit.filters(pod) else { return Vec::new() };
         attempt.domains.iter().copied().filter(|domain| filters.accept(self.node(&self.probes[domain]))).collect()
     }
@@ -186,10 +186,10 @@ impl Packer<'_> {
     fn narrowed(
         &self,
         claim: &Claim,
-        attempt: &Attempt,
+        attempt: &PlacementAttempt,
         open: &[(usize, Offer)],
         shown: Offer,
-    ) -> Option<(Choice, usize)> {
+    ) -> Option<(OfferSet, usize)> {
         let offers = &self.trial.market.pools[claim.pool];
         let mut choice = at_open_sites(attempt.choices[claim.pool].as_ref().ok()?, claim.pool, open);
         choice.sites[shown.site] = true;
@@ -197,7 +197,7 @@ impl Packer<'_> {
         claim.size_with(offers, &attempt.requests, &choice).map(|size| (choice, size))
     }
 
-    fn join_claim(&mut self, pod: &PodInfo, attempt: &Attempt, open: &[(usize, Offer)]) -> Option<usize> {
+    fn join_claim(&mut self, pod: &PodInfo, attempt: &PlacementAttempt, open: &[(usize, Offer)]) -> Option<usize> {
         let mut from = 0;
         loop {
             let (rank, shown, (choice, size)) = self.next_claim(from, pod, attempt, open)?;
@@ -222,9 +222,9 @@ impl Packer<'_> {
         &self,
         from: usize,
         pod: &PodInfo,
-        attempt: &Attempt,
+        attempt: &PlacementAttempt,
         open: &[(usize, Offer)],
-    ) -> Option<(usize, Offer, (Choice, usize))> {
+    ) -> Option<(usize, Offer, (OfferSet, usize))> {
         let filters = self.trial.fit.filters(pod).ok()?;
         self.order.iter().enumerate().skip(from).find_map(|(rank, at)| {
             let claim = &self.claims[*at];
@@ -247,7 +247,7 @@ impl Packer<'_> {
         })
     }
 
-    fn new_claim(&mut self, attempt: &Attempt, open: &[(usize, Offer)]) -> Option<usize> {
+    fn new_claim(&mut self, attempt: &PlacementAttempt, open: &[(usize, Offer)]) -> Option<usize> {
         let market = self.trial.market;
         let claim = open.chunk_by(|one, other| one.0 == other.0).find_map(|domains| {
             let pool = domains[0].0;
@@ -276,11 +276,11 @@ impl Packer<'_> {
         let Some(attempt) = pod.attempts.last().filter(|_| !market.pools.is_empty()) else {
             return vec![(None, NoNode::NoOwner)];
         };
-        let pod = attempt.of(&pod.info, self.trial.fit);
+        let pod = attempt.applied_to(&pod.info, self.trial.fit);
         let open = self.open_domains(&pod, attempt);
-        let reason = |pool: usize, accepted: &Choice| {
+        let reason = |pool: usize, accepted: &OfferSet| {
             let why =
-                |choice: &Choice| claim::why_none(market, pool, &self.trial.left[pool], &attempt.requests, choice);
+                |choice: &OfferSet| claim::why_none(market, pool, &self.trial.left[pool], &attempt.requests, choice);
             let mut probes =
                 attempt.domains.iter().filter(|it| it.0 == pool).map(|it| self.node(&self.probes[it])).peekable();
             if open.iter().any(|it| it.0 == pool)
@@ -291,7 +291,7 @@ impl Packer<'_> {
             }
             NoNode::Unfit(self.trial.fit.reasons(&pod, &mut probes))
         };
-        let of_pool = |(pool, choice): (usize, &Result<Choice, NoNode>)| {
+        let of_pool = |(pool, choice): (usize, &Result<OfferSet, NoNode>)| {
             let owner = market.pools[pool].owner();
             (Some(owner), choice.as_ref().map_or_else(NoNode::clone, |accepted| reason(pool, accepted)))
         };
@@ -299,7 +299,7 @@ impl Packer<'_> {
     }
 }
 
-fn at_open_sites(accepted: &Choice, pool: usize, open: &[(usize, Offer)]) -> Choice {
+fn at_open_sites(accepted: &OfferSet, pool: usize, open: &[(usize, Offer)]) -> OfferSet {
     let mut choice = accepted.clone();
     choice.sites.fill(false);
     open.iter().filter(|it| it.0 == pool).for_each(|(_, offer)| choice.sites[offer.site] = true);
@@ -341,19 +341,19 @@ mod tests {
             (&["3", "3"], "", 4, r#"1 on c4, Limit("limits.cpu: 4")"#),
             (&["1"], r#""nodeSelector": {"disk": "ssd"}"#, 99, r#"Requirement("disk")"#),
         ] {
-            let (mut market, fit, hosts) = (Market::default(), &mut Fit::default(), &mut Hosts::default());
+            let (mut market, fit, hosts) = (Market::default(), &mut Fit::default(), &mut HostNodes::default());
             let pool = NodePool::read("main", &json!({"limits": {"cpu": cpu_limit}}));
             market.pools.push(Offers::new(pool.into(), &catalog, &Default::default()));
             let stored = test_pods(cores, rule).into_iter().map(|pod| Stored::new(Revision(1), Cause::NONE, pod));
             let pods: Vec<Mover> = stored.map(|pod| market.mover(&pod, fit)).collect();
             let (purpose, cache, left) = (Purpose::Provisioning, &Cache::default(), vec![vec![cpu_limit * 1000]]);
-            let trial = Trial { purpose, market: &market, cache, hosts, fit, left, draw: 0 };
+            let trial = PackingTrial { purpose, market: &market, cache, hosts, fit, left, draw: 0 };
             let Packing { places, claims } = trial.pack(&Vec::from_iter(&pods), &[]);
             let offers = &market.pools[0];
             let smallest = |claim: &Claim| &offers.sizes[claim.sizes(offers).next().unwrap().0].kind.name;
             let mut found = Vec::from_iter(claims.iter().map(|claim| format!("{} on {}", claim.pods, smallest(claim))));
             for place in places {
-                let Place::Nowhere(reasons) = place else { continue };
+                let PodPlace::Nowhere(reasons) = place else { continue };
                 found.push(format!("{:?}", reasons[0].1));
             }
             assert_eq!(found.join(", "), expected, "{cores:?} {rule}");

@@ -71,7 +71,7 @@ pub fn can_leave(pod: &Pod, cx: &Context<'_>) -> bool {
 
 /// The budgets that the eviction of a pod has to pass.
 fn guarding<'a>(pod: &Pod, cx: &Context<'a>) -> Vec<(&'a Key, &'a PodDisruptionBudget)> {
-    let budgets = cx.budgets.of(pod, cx.cache);
+    let budgets = cx.budgets.selecting(pod, cx.cache);
     let always = Some(UnhealthyPodEvictionPolicy::AlwaysAllow);
     let is_exempt =
         matches!(budgets[..], [(_, it)] if it.spec.unhealthy_pod_eviction_policy == always && !pod.is_ready());
@@ -102,7 +102,7 @@ pub struct Tenants {
 }
 
 impl Tenants {
-    pub fn of(node: &str, market: &Market, cx: &mut Context<'_>) -> Tenants {
+    pub fn on_node(node: &str, market: &Market, cx: &mut Context<'_>) -> Tenants {
         let mut tenants = Tenants { movers: Vec::new(), cost: NODE_COST, protected: None, budgets: Vec::new() };
         for (key, stored) in cx.cache.pods_on(node) {
             let Some(pod) = stored.object.as_pod() else { continue };

@@ -8,7 +8,7 @@ use clustersim_objects::selector::Operator;
 use clustersim_objects::{Kind, Labels, Object, Quantity, Requirement, Taint};
 use serde_json::Value;
 
-use super::budget::Budget;
+use super::budget::NodeBudget;
 
 /// The annotation with upstream's hash of a template. Only imported objects have it.
 pub const HASH: &str = "karpenter.sh/nodepool-hash";
@@ -31,7 +31,7 @@ pub struct NodePool {
     pub policy: Consolidation,
     /// `None`: never.
     pub consolidate_after: Option<Duration>,
-    pub budgets: Vec<Budget>,
+    pub budgets: Vec<NodeBudget>,
     /// Whether it has `replicas`, which needs a feature gate that is off by default.
     pub is_static: bool,
 }
@@ -94,8 +94,8 @@ impl NodePool {
             },
             consolidate_after: or_never(&disruption["consolidateAfter"], Duration::ZERO),
             budgets: match disruption["budgets"].as_array() {
-                Some(budgets) => budgets.iter().map(Budget::read).collect(),
-                None => vec![Budget::read(&Value::Null)],
+                Some(budgets) => budgets.iter().map(NodeBudget::read).collect(),
+                None => vec![NodeBudget::read(&Value::Null)],
             },
             is_static: !spec["replicas"].is_null(),
         }

@@ -6,9 +6,9 @@ use clustersim_protocol::wire::scaling::{Need, NoNode, Owner, Refusal};
 
 use super::claim::Claim;
 use super::fleet::limits_left;
-use super::hosts::Hosts;
+use super::hosts::HostNodes;
 use super::market::Mover;
-use super::packing::{Packing, Place, Purpose, Trial};
+use super::packing::{Packing, PackingTrial, PodPlace, Purpose};
 use super::{Config, Karpenter, Timer, events, pods};
 use crate::{Context, Order};
 
@@ -60,7 +60,7 @@ impl Karpenter {
     /// each pod with its cause. A pod keeps the node on which it is expected, if it still fits.
     pub(super) fn pack_waiting(
         &self,
-        hosts: &mut Hosts,
+        hosts: &mut HostNodes,
         draw: usize,
         cx: &mut Context<'_>,
     ) -> (Vec<(Mover, Cause)>, Packing) {
@@ -81,7 +81,7 @@ impl Karpenter {
         all.order_by(|one, other| one.0.is_none().cmp(&other.0.is_none()).then_with(|| one.1.0.order(&other.1.0)));
         let (wishes, waiting): (Vec<_>, Vec<_>) = all.into_iter().unzip();
         let (mark, left) = (cx.fit.mark(), limits_left(&self.fleet, &self.market, cx.planted));
-        let trial = Trial {
+        let trial = PackingTrial {
             purpose: Purpose::Provisioning,
             market: &self.market,
             cache: cx.cache,
@@ -98,7 +98,7 @@ impl Karpenter {
 
     pub(super) fn provision(&mut self, cx: &mut Context<'_>) {
         let (mark, draw) = (cx.fit.mark(), self.draw());
-        let mut hosts = Hosts::new(&self.fleet, &self.market, cx);
+        let mut hosts = HostNodes::new(&self.fleet, &self.market, cx);
         let (waiting, Packing { places, claims }) = self.pack_waiting(&mut hosts, draw, cx);
         cx.fit.undo(mark);
         self.provisioning = Provisioning { last: cx.now, ..Provisioning::default() };
@@ -107,14 +107,14 @@ impl Karpenter {
             let key = &pod.info.key;
             cx.out.because(*cause);
             let node = match place {
-                Place::Host(at) => Ok(hosts.all[at].name.clone()),
-                Place::Claim(at) => {
+                PodPlace::Host(at) => Ok(hosts.all[at].name.clone()),
+                PodPlace::Claim(at) => {
                     let (claim, first) = (&claims[at], key.clone());
                     let launch = || self.launch(claim, Need::Pods { first, count: claim.pods as u32 }, cx);
                     let node = launched[at].get_or_insert_with(launch).clone();
                     node.map_err(|why| vec![(Some(self.market.pools[claim.pool].owner()), NoNode::Refused(why))])
                 }
-                Place::Nowhere(reasons) => Err(reasons),
+                PodPlace::Nowhere(reasons) => Err(reasons),
             };
             has_failed |= node.is_err();
             self.tell(key, node, cx);

@@ -6,7 +6,7 @@ use clustersim_protocol::wire::scaling::{CapacityType, Price, Stay};
 
 use super::claim::Claim;
 use super::events::Setting;
-use super::fleet::Member;
+use super::fleet::PoolMachine;
 use super::market::Mover;
 use super::offers::Offers;
 
@@ -20,31 +20,31 @@ const SCORE_NEEDED: f64 = 0.5;
 #[derive(Clone, Copy)]
 pub struct Candidate<'a> {
     pub name: &'a Name,
-    pub member: &'a Member,
+    pub member: &'a PoolMachine,
     /// Its indexes in the fleet, among the pools, and among the hosts.
     pub rank: usize,
     pub pool: usize,
     pub host: usize,
-    pub weight: Weight,
+    pub weight: PriceAndCost,
     pub movers: &'a [Mover],
 }
 
 /// Dollars per hour beside a cost of disruption.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Weight {
+pub struct PriceAndCost {
     pub dollars: f64,
     pub cost: f64,
 }
 
-impl Weight {
+impl PriceAndCost {
     /// Consolidation tries the nodes with the highest ratio first.
     pub fn ratio(self) -> f64 {
         self.dollars / self.cost
     }
 }
 
-impl std::ops::AddAssign for Weight {
-    fn add_assign(&mut self, other: Weight) {
+impl std::ops::AddAssign for PriceAndCost {
+    fn add_assign(&mut self, other: PriceAndCost) {
         self.dollars += other.dollars;
         self.cost += other.cost;
     }
@@ -52,7 +52,7 @@ impl std::ops::AddAssign for Weight {
 
 /// The policy `Balanced`: compares the share of the pool's price that a move saves with the share
 /// of the pool that it disrupts.
-pub fn balance(moved: Weight, pool: Weight) -> Result<(), Stay> {
+pub fn balance(moved: PriceAndCost, pool: PriceAndCost) -> Result<(), Stay> {
     let score = if moved.dollars > 0.0 { (moved.dollars / pool.dollars) / (moved.cost / pool.cost) } else { 0.0 };
     // Half the price for the same pods is exactly the threshold, and must survive rounding.
     if score >= SCORE_NEEDED - 1e-9 {

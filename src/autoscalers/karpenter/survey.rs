@@ -11,13 +11,13 @@ use clustersim_protocol::wire::scaling::{Removal, Stay};
 use super::budget;
 use super::claim::Claim;
 use super::events::Setting;
-use super::fleet::{Fleet, Member};
-use super::hosts::Hosts;
+use super::fleet::{PoolMachine, PoolMachines};
+use super::hosts::HostNodes;
 use super::market::{Market, Mover};
-use super::packing::{Packing, Place, Purpose, Trial};
+use super::packing::{Packing, PackingTrial, PodPlace, Purpose};
 use super::pods::NODE_COST;
 use super::pool::Consolidation;
-use super::savings::{self, Candidate, Weight};
+use super::savings::{self, Candidate, PriceAndCost};
 use crate::Fit;
 
 /// The most nodes that one consolidation replaces.
@@ -50,35 +50,35 @@ pub struct Command {
     pub nodes: Vec<Name>,
     pub claims: Vec<Claim>,
     /// Where their pods would go.
-    pub moves: Vec<(Key, Target)>,
+    pub moves: Vec<(Key, MoveTarget)>,
 }
 
-pub enum Target {
+pub enum MoveTarget {
     Node(Name),
     Claim(usize),
 }
 
 /// The cluster during a pass.
-pub struct Survey<'a> {
+pub struct DisruptionSurvey<'a> {
     pub now: Time,
     pub market: &'a Market,
-    pub fleet: &'a Fleet,
+    pub fleet: &'a PoolMachines,
     pub cache: &'a Cache,
     pub fit: &'a mut Fit,
-    pub hosts: Hosts,
-    /// See [`Trial`].
+    pub hosts: HostNodes,
+    /// See [`PackingTrial`].
     pub left: Vec<Vec<i64>>,
     pub draw: usize,
     pub spot_to_spot: bool,
     pub planted: Planted,
-    pub found: Findings,
+    pub found: SurveyFindings,
 }
 
 /// What a pass finds besides its command.
-pub struct Findings {
+pub struct SurveyFindings {
     /// Why each node stays, in the order of the fleet. `None` if the pass has not come to it.
     pub stays: Vec<Option<Stay>>,
-    /// The new values of [`Member::verdict`].
+    /// The new values of [`PoolMachine::verdict`].
     pub verdicts: Vec<(Name, Stay)>,
     /// When the passing of time alone may change the result.
     pub holds_until: Time,
@@ -90,15 +90,15 @@ pub struct Candidates<'a> {
     empty: Vec<Candidate<'a>>,
     drifted: Vec<Candidate<'a>>,
     used: Vec<Candidate<'a>>,
-    pools: Vec<Tally>,
+    pools: Vec<PoolTally>,
 }
 
 #[derive(Clone, Default)]
-struct Tally {
+struct PoolTally {
     initialized: u64,
     /// The initialised nodes that are not Ready, or go.
     disrupted: u64,
-    weight: Weight,
+    weight: PriceAndCost,
 }
 
 /// A pool's budget for one reason.
@@ -108,11 +108,12 @@ struct Allowance {
     left: u64,
 }
 
-impl<'a> Survey<'a> {
+impl<'a> DisruptionSurvey<'a> {
     /// `expected` are the hosts on which pods are expected, and `exhausted` the
     /// PodDisruptionBudgets that allow no disruption.
     pub fn candidates(&mut self, expected: &SortedSet<usize>, exhausted: &SortedSet<Key>) -> Candidates<'a> {
-        let mut all = Candidates { pools: vec![Tally::default(); self.market.pools.len()], ..Candidates::default() };
+        let mut all =
+            Candidates { pools: vec![PoolTally::default(); self.market.pools.len()], ..Candidates::default() };
         for (rank, (name, member)) in self.fleet.iter().enumerate() {
             if member.is_settling(self.market, self.now) {
                 self.wake_at(member.consolidatable_at(self.market));
@@ -129,7 +130,7 @@ impl<'a> Survey<'a> {
 
     fn classify(
         &mut self,
-        (rank, name, member): (usize, &'a Name, &'a Member),
+        (rank, name, member): (usize, &'a Name, &'a PoolMachine),
         expected: &SortedSet<usize>,
         exhausted: &SortedSet<Key>,
         all: &mut Candidates<'a>,
@@ -140,7 +141,7 @@ impl<'a> Survey<'a> {
         tally.initialized += 1;
         tally.disrupted += u64::from(member.is_going() || !member.is_ready);
         let Some((host, tenants)) = self.hosts.position(name).zip(member.tenants.as_ref()) else { return Ok(()) };
-        let weight = Weight { dollars: member.instance.price.unwrap_or_default().dollars(), cost: tenants.cost };
+        let weight = PriceAndCost { dollars: member.instance.price.unwrap_or_default().dollars(), cost: tenants.cost };
         tally.weight += weight;
         if member.is_protected || settings.is_static {
             return Err(if member.is_protected { Setting::Annotation } else { Setting::Static }.stay());
@@ -178,7 +179,7 @@ impl<'a> Survey<'a> {
     }
 
     fn allowances(&self, all: &Candidates, method: Method) -> Vec<Allowance> {
-        let allowance = |(pool, tally): (usize, &Tally)| {
+        let allowance = |(pool, tally): (usize, &PoolTally)| {
             let budgets = &self.market.pools[pool].pool.budgets;
             let allowed = budget::allowed(budgets, budget::unix(self.now), tally.initialized, method.removal());
             let all =
@@ -209,7 +210,7 @@ impl<'a> Survey<'a> {
     pub fn find(&mut self, all: &Candidates<'a>, method: Method) -> Option<Command> {
         let allowances = self.allowances(all, method);
         let over_budget = |node: &Candidate| Stay::NodeBudget { allowed: allowances[node.pool].all as u32 };
-        let nodes = all.of(method);
+        let nodes = all.for_method(method);
         let allowed = self.within_budgets(nodes, &allowances);
         match method {
             Method::Empty => {
@@ -299,7 +300,7 @@ impl<'a> Survey<'a> {
         let saved_share = 1.0 - price / nodes.iter().map(|node| node.weight.dollars).sum::<f64>();
         for node in nodes.iter().filter(|node| self.market.pools[node.pool].pool.policy == Consolidation::Balanced) {
             node.member.instance.price.ok_or(Kept::By(Stay::UnknownPrice))?;
-            let mut moved = Weight::default();
+            let mut moved = PriceAndCost::default();
             nodes.iter().filter(|other| other.pool == node.pool).for_each(|other| moved += other.weight);
             moved.dollars *= saved_share;
             savings::balance(moved, all.pools[node.pool].weight).map_err(Kept::By)?;
@@ -326,11 +327,11 @@ impl<'a> Survey<'a> {
         }
         let (market, cache, draw) = (self.market, self.cache, self.draw);
         let packing =
-            Trial { purpose, market, cache, hosts: &mut self.hosts, fit: self.fit, left, draw }.pack(&pods, &[]);
+            PackingTrial { purpose, market, cache, hosts: &mut self.hosts, fit: self.fit, left, draw }.pack(&pods, &[]);
         self.hosts.undo();
         self.fit.undo(mark);
         for (pod, place) in pods.iter().zip(&packing.places) {
-            if let Place::Nowhere(reasons) = place {
+            if let PodPlace::Nowhere(reasons) = place {
                 let reasons = super::events::listed(reasons).into();
                 return Err(Kept::By(Stay::NoRoom { pod: pod.info.key.clone(), reasons }));
             }
@@ -347,9 +348,11 @@ impl<'a> Survey<'a> {
         let mut moves = Vec::new();
         for (pod, place) in pods.iter().zip(packing.places) {
             let target = match place {
-                Place::Host(at) if self.hosts.all[at].is_initialized => Target::Node(self.hosts.all[at].name.clone()),
-                Place::Claim(at) => Target::Claim(at),
-                Place::Host(_) | Place::Nowhere(_) => return Err(Kept::ForNow),
+                PodPlace::Host(at) if self.hosts.all[at].is_initialized => {
+                    MoveTarget::Node(self.hosts.all[at].name.clone())
+                }
+                PodPlace::Claim(at) => MoveTarget::Claim(at),
+                PodPlace::Host(_) | PodPlace::Nowhere(_) => return Err(Kept::ForNow),
             };
             moves.push((pod.info.key.clone(), target));
         }
@@ -361,7 +364,8 @@ impl<'a> Survey<'a> {
     pub fn validate(&mut self, all: &Candidates<'a>, earlier: &Command) -> Option<Command> {
         let method = earlier.method;
         let names: SortedSet<&Name> = earlier.nodes.iter().collect();
-        let nodes: Vec<Candidate> = all.of(method).iter().filter(|node| names.contains(node.name)).copied().collect();
+        let nodes: Vec<Candidate> =
+            all.for_method(method).iter().filter(|node| names.contains(node.name)).copied().collect();
         let nodes = self.within_budgets(&nodes, &self.allowances(all, method));
         if method == Method::Empty || nodes.len() < names.len() {
             return (method == Method::Empty && !nodes.is_empty()).then(|| deletion(method, &nodes));
@@ -393,7 +397,7 @@ impl<'a> Simulated<'a> {
     /// A pod that needs a new node. To keep a recorded reason, this is `last` if possible, and else
     /// the pod that free room reaches last.
     fn homeless(&self, last: Option<&Key>) -> Option<&'a Key> {
-        let all = self.pods.iter().zip(&self.packing.places).filter(|(_, place)| matches!(place, Place::Claim(_)));
+        let all = self.pods.iter().zip(&self.packing.places).filter(|(_, place)| matches!(place, PodPlace::Claim(_)));
         let mut keys = all.rev().map(|(pod, _)| &pod.info.key);
         keys.clone().find(|key| Some(*key) == last).or_else(|| keys.next())
     }
@@ -413,7 +417,7 @@ impl Kept {
 }
 
 impl<'a> Candidates<'a> {
-    fn of(&self, method: Method) -> &[Candidate<'a>] {
+    fn for_method(&self, method: Method) -> &[Candidate<'a>] {
         match method {
             Method::Empty => &self.empty,
             Method::Drift => &self.drifted,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// The state of `bench-cluster` at the start of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Start {
+pub enum ClusterStart {
     /// All workloads are placed and ready.
     Running,
     /// Everything is created, scheduled and started during the run. Clients may send 500 requests
@@ -17,10 +17,10 @@ pub enum Start {
     Empty,
 }
 
-impl Start {
+impl ClusterStart {
     /// The changes to the shipped scenario.
     pub fn sets(self) -> Vec<String> {
-        if self == Start::Running {
+        if self == ClusterStart::Running {
             return Vec::new();
         }
         let mut sets = vec!["initial=empty".to_owned(), "duration=15m".to_owned()];
@@ -35,8 +35,8 @@ impl Start {
 
 /// The figures of one size of `bench-cluster`.
 #[derive(Serialize, Deserialize)]
-pub struct Cluster {
-    pub start: Start,
+pub struct ClusterFigures {
+    pub start: ClusterStart,
     pub nodes: u32,
     pub pods: u32,
     pub virtual_seconds: u64,
@@ -51,15 +51,15 @@ pub struct Cluster {
 }
 
 /// Runs one size in a child process. If that fails, prints the reason and returns `None`.
-pub fn measure(nodes: u32, start: Start, sets: &[String]) -> Option<Cluster> {
+pub fn measure(nodes: u32, start: ClusterStart, sets: &[String]) -> Option<ClusterFigures> {
     let mut arguments = vec![format!("--child={nodes}")];
     arguments.extend(start.sets().iter().chain(sets).map(|set| format!("--set={set}")));
-    let measured = measure::in_child(&arguments, &[]).map(|cluster| Cluster { start, ..cluster });
+    let measured = measure::in_child(&arguments, &[]).map(|cluster| ClusterFigures { start, ..cluster });
     measured.inspect_err(|error| eprintln!("error: a cluster of {nodes} nodes: {error}")).ok()
 }
 
 /// Runs one size. The child process calls this.
-pub fn simulate(nodes: u32, sets: &[String]) -> Result<Cluster, Vec<clustersim_scenario::InputError>> {
+pub fn simulate(nodes: u32, sets: &[String]) -> Result<ClusterFigures, Vec<clustersim_scenario::InputError>> {
     let source = clustersim_scenario::find("bench-cluster").map_err(|error| vec![error])?;
     let mut all = vec![format!("cluster.nodes[0].count={nodes}"), format!("workload[0].copies={nodes}")];
     all.extend_from_slice(sets);
@@ -74,8 +74,8 @@ pub fn simulate(nodes: u32, sets: &[String]) -> Result<Cluster, Vec<clustersim_s
     for violation in &record.violations {
         eprintln!("error: an invariant is broken: {violation}");
     }
-    Ok(Cluster {
-        start: Start::Running,
+    Ok(ClusterFigures {
+        start: ClusterStart::Running,
         nodes,
         pods: nodes * 30,
         virtual_seconds,

@@ -7,7 +7,7 @@ use clustersim_simulator::host::sim;
 use serde::{Deserialize, Serialize};
 
 /// A variant of the shipped scenario `bench-etcd`.
-pub struct Size {
+pub struct EtcdVariant {
     pub name: &'static str,
     sets: &'static [&'static str],
     /// The number of runs. The fastest one counts.
@@ -15,14 +15,14 @@ pub struct Size {
 }
 
 /// In 29 virtual seconds the clients write about five million revisions of a million keys.
-pub const SIZES: [Size; 2] = [
-    Size { name: "10,000 keys", sets: &["duration=5s"], runs: 5 },
-    Size { name: "1,000,000 keys", sets: &["etcdClients[0].keys=1000000", "duration=29s"], runs: 1 },
+pub const SIZES: [EtcdVariant; 2] = [
+    EtcdVariant { name: "10,000 keys", sets: &["duration=5s"], runs: 5 },
+    EtcdVariant { name: "1,000,000 keys", sets: &["etcdClients[0].keys=1000000", "duration=29s"], runs: 1 },
 ];
 
 /// The figures of one size of `bench-etcd`.
 #[derive(Serialize, Deserialize)]
-pub struct Store {
+pub struct EtcdFigures {
     pub name: String,
     pub revisions: u64,
     /// From the scenario's text to the record, without reports. The best of the runs.
@@ -34,15 +34,15 @@ pub struct Store {
 }
 
 /// Runs one size in child processes. If one fails, prints the reason and returns `None`.
-pub fn measure(number: usize, quick: bool) -> Option<Store> {
+pub fn measure(number: usize, quick: bool) -> Option<EtcdFigures> {
     let size = &SIZES[number];
     let print_errors = |what: String| {
         eprintln!("error: bench-etcd with {}: {what}", size.name);
         None
     };
-    let mut best: Option<Store> = None;
+    let mut best: Option<EtcdFigures> = None;
     for _ in 0..if quick { 1 } else { size.runs } {
-        let store: Store = match measure::in_child(&[format!("--child-etcd={number}")], &[]) {
+        let store: EtcdFigures = match measure::in_child(&[format!("--child-etcd={number}")], &[]) {
             Ok(store) => store,
             Err(error) => return print_errors(error),
         };
@@ -54,7 +54,7 @@ pub fn measure(number: usize, quick: bool) -> Option<Store> {
 }
 
 /// Runs one size. The child process calls this.
-pub fn simulate(number: usize) -> Result<Store, Vec<clustersim_scenario::InputError>> {
+pub fn simulate(number: usize) -> Result<EtcdFigures, Vec<clustersim_scenario::InputError>> {
     let size = &SIZES[number];
     let source = clustersim_scenario::find("bench-etcd").map_err(|error| vec![error])?;
     let sets: Vec<String> = size.sets.iter().map(ToString::to_string).collect();
@@ -69,7 +69,7 @@ pub fn simulate(number: usize) -> Result<Store, Vec<clustersim_scenario::InputEr
     for violation in &record.violations {
         eprintln!("error: an invariant is broken: {violation}");
     }
-    Ok(Store {
+    Ok(EtcdFigures {
         name: size.name.to_owned(),
         revisions: record.counts.revisions,
         cpu_seconds,

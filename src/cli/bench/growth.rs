@@ -8,7 +8,7 @@ use clustersim_base::maths;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::work::{Cost, Work};
+use super::work::{BenchWork, MeasuredCost};
 
 const FACTOR: u64 = 10;
 /// The largest exponent that counts as linear.
@@ -17,7 +17,7 @@ const LINEAR: f64 = 1.1;
 /// A size of a run.
 #[derive(Clone, Copy, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Size {
+pub enum Dimension {
     /// Pods that come and go
     Pods,
     /// Idle nodes
@@ -40,55 +40,56 @@ pub enum Size {
     NodePools,
 }
 
-impl Size {
+impl Dimension {
     fn base(self) -> u64 {
         match self {
-            Size::Pods | Size::Steps | Size::Objects | Size::Workloads => 100,
-            Size::Nodes | Size::EtcdClients | Size::Watchers => 20,
-            Size::Time => 300,
-            Size::NodeGroups | Size::NodePools => 5,
+            Dimension::Pods | Dimension::Steps | Dimension::Objects | Dimension::Workloads => 100,
+            Dimension::Nodes | Dimension::EtcdClients | Dimension::Watchers => 20,
+            Dimension::Time => 300,
+            Dimension::NodeGroups | Dimension::NodePools => 5,
         }
     }
 
     /// A run that has `more` of this size than the smallest one.
-    fn work(self, more: u64) -> Work {
+    fn work(self, more: u64) -> BenchWork {
         let count = more + 1;
         let writers =
             |count: u64| json!({ "count": count, "rate": "10/s", "start": "3s", "mix": { "put": 1 }, "record": false });
-        let store = |clients: Value| Work::shipped("bench-etcd").set("duration", "8s").set("etcdClients", clients);
+        let store = |clients: Value| BenchWork::shipped("bench-etcd").set("duration", "8s").set("etcdClients", clients);
         // Each new node makes the scheduler try all waiting pods again, as in Kubernetes. A short
         // delay keeps that square out of the autoscalers' figures.
-        let scaled = |by| Work::autoscaled(by, count + 2, 3_600).set("cloud.joinDelay", json!({ "constant": "10s" }));
+        let scaled =
+            |by| BenchWork::autoscaled(by, count + 2, 3_600).set("cloud.joinDelay", json!({ "constant": "10s" }));
         match self {
-            Size::Pods => Work::trace(30, count, 600),
-            Size::Nodes => Work::idle(count, 600),
-            Size::Steps => {
+            Dimension::Pods => BenchWork::trace(30, count, 600),
+            Dimension::Nodes => BenchWork::idle(count, 600),
+            Dimension::Steps => {
                 let step = |nth: u64| {
                     let fields = json!({ "metadata": { "labels": { "step": nth.to_string() } } });
                     let patch = json!({ "kind": "Deployment", "name": "web-1", "fields": fields });
                     json!({ "at": format!("{}ms", 10_000 + nth * 500_000 / count), "patch": patch })
                 };
-                Work::cluster(3).without_faults().set("steps", (0..count).map(step).collect::<Value>())
+                BenchWork::cluster(3).without_faults().set("steps", (0..count).map(step).collect::<Value>())
             }
-            Size::Objects => {
+            Dimension::Objects => {
                 let manifest = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "map-{copy}" } });
-                Work::idle(3, 600)
+                BenchWork::idle(3, 600)
                     .set("initial", "empty")
                     .set("workload", json!([{ "copies": count, "manifest": manifest }]))
             }
-            Size::EtcdClients => store(json!([writers(count)])),
-            Size::Watchers => store(
+            Dimension::EtcdClients => store(json!([writers(count)])),
+            Dimension::Watchers => store(
                 json!([writers(10), { "count": count, "watch": true, "interval": "1s", "mix": { "serializableGet": 1 } }]),
             ),
-            Size::NodeGroups => scaled("clusterAutoscaler"),
-            Size::NodePools => scaled("karpenter"),
-            Size::Time => Work::idle(20, 300 + more),
-            Size::Workloads => Work::idle(count + 2, 60).set("workload", applications(count)),
+            Dimension::NodeGroups => scaled("clusterAutoscaler"),
+            Dimension::NodePools => scaled("karpenter"),
+            Dimension::Time => BenchWork::idle(20, 300 + more),
+            Dimension::Workloads => BenchWork::idle(count + 2, 60).set("workload", applications(count)),
         }
     }
 }
 
-/// The workload of [`Size::Workloads`]. All its objects share a namespace and select by labels.
+/// The workload of [`Dimension::Workloads`]. All its objects share a namespace and select by labels.
 fn applications(copies: u64) -> Value {
     let labels = json!({ "app": "web-{copy}" });
     let selector = json!({ "matchLabels": labels });
@@ -117,7 +118,7 @@ fn applications(copies: u64) -> Value {
 /// The growth with one size. An exponent is `None` if the base value added nothing.
 #[derive(Serialize)]
 struct Exponents {
-    size: Size,
+    size: Dimension,
     base: u64,
     /// Includes counted renewals.
     events: Option<f64>,
@@ -125,7 +126,7 @@ struct Exponents {
     /// Also `None` unless the base value doubles the time. A smaller difference may be noise.
     cpu_seconds: Option<f64>,
     /// At 0, 1 and 10 times the base value.
-    costs: [Cost; 3],
+    costs: [MeasuredCost; 3],
 }
 
 impl Exponents {
@@ -146,18 +147,18 @@ pub struct Growth {
 
 impl Growth {
     /// Measures the `named` sizes, or all if there is none.
-    pub fn measure(named: &[Size]) -> Result<Growth, String> {
-        let measure = |&size: &Size| {
+    pub fn measure(named: &[Dimension]) -> Result<Growth, String> {
+        let measure = |&size: &Dimension| {
             let [none, one, ten] = [0, 1, FACTOR].map(|times| size.work(times * size.base()).measure());
             let costs = [none?, one?, ten?];
-            let of = |value: fn(&Cost) -> f64| exponent(costs.each_ref().map(value));
+            let of = |value: fn(&MeasuredCost) -> f64| exponent(costs.each_ref().map(value));
             let events = of(|cost| (cost.events + cost.counted_renewals) as f64);
             let messages = of(|cost| cost.messages as f64);
             let is_measurable = costs[1].cpu_seconds >= 2.0 * costs[0].cpu_seconds;
             let cpu_seconds = of(|cost| cost.cpu_seconds).filter(|_| is_measurable);
             Ok(Exponents { size, base: size.base(), events, messages, cpu_seconds, costs })
         };
-        let sizes = if named.is_empty() { Size::value_variants() } else { named };
+        let sizes = if named.is_empty() { Dimension::value_variants() } else { named };
         Ok(Growth { sizes: sizes.iter().map(measure).collect::<Result<_, String>>()? })
     }
 

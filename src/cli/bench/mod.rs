@@ -13,7 +13,7 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use cluster::Start;
+use cluster::ClusterStart;
 use clustersim_base::Duration;
 use clustersim_bench::{engine, measure, queue, scheduling};
 use clustersim_report::files::write_whole;
@@ -51,7 +51,7 @@ pub struct Bench {
     /// all rows, which takes about half an hour.
     #[arg(long, value_name = "ROW", num_args = 0.., value_delimiter = ',')]
     #[arg(conflicts_with_all = ["cluster", "set", "scheduling", "growth"])]
-    suite: Option<Vec<suite::Row>>,
+    suite: Option<Vec<suite::SuiteRow>>,
     /// With --suite: divide the numbers of nodes, pods and seeds by N. --quick means 10.
     #[arg(long, value_name = "N", requires = "suite", conflicts_with = "quick")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
@@ -63,7 +63,7 @@ pub struct Bench {
     /// events and messages grow. Exits with status 1 if one is above 1.1. Default: all sizes.
     #[arg(long, value_name = "SIZE", num_args = 0.., value_delimiter = ',')]
     #[arg(conflicts_with_all = ["cluster", "set", "scheduling", "quick", "shrink", "exact"])]
-    growth: Option<Vec<growth::Size>>,
+    growth: Option<Vec<growth::Dimension>>,
     /// Measure `sim serve`: its start, a reset, and requests per CPU second.
     #[arg(long, conflicts_with_all = ["cluster", "set", "picture", "scheduling", "suite", "growth"])]
     serve: bool,
@@ -104,9 +104,9 @@ struct Figures {
     calibration_reads: f64,
     queue: Vec<queue::Hold>,
     engine: Vec<engine::Rate>,
-    scheduling: Vec<scheduling::Rate>,
-    stores: Vec<etcd::Store>,
-    clusters: Vec<cluster::Cluster>,
+    scheduling: Vec<scheduling::SchedulingRate>,
+    stores: Vec<etcd::EtcdFigures>,
+    clusters: Vec<cluster::ClusterFigures>,
     recorded: &'static [Recorded],
 }
 
@@ -161,7 +161,7 @@ impl Bench {
             return tell(etcd::simulate(number));
         }
         if self.child_work {
-            return match serde_json::from_reader::<_, work::Work>(std::io::stdin().lock()) {
+            return match serde_json::from_reader::<_, work::BenchWork>(std::io::stdin().lock()) {
                 Ok(work) => tell(work.simulate()),
                 Err(error) => {
                     eprintln!("error: standard input: {error}");
@@ -176,7 +176,7 @@ impl Bench {
             eprintln!("warning: this is a debug build: its figures don't apply to a release build");
         }
         if self.serve {
-            return self.print(serve::Served::measure(self.quick), serve::Served::table, |_| true);
+            return self.print(serve::ServeFigures::measure(self.quick), serve::ServeFigures::table, |_| true);
         }
         if let Some(rows) = &self.suite {
             let shrink = self.shrink.unwrap_or(if self.quick { 10 } else { 1 });
@@ -214,7 +214,7 @@ impl Bench {
         if held(&figures) { Outcome::Held } else { Outcome::Failed }
     }
 
-    fn clusters(&self) -> Vec<(Start, u32)> {
+    fn clusters(&self) -> Vec<(ClusterStart, u32)> {
         let sizes = match (self.cluster.as_slice(), self.quick) {
             _ if self.scheduling => &[],
             ([], true) => &[100][..],
@@ -222,7 +222,7 @@ impl Bench {
             (sizes, _) => sizes,
         };
         let all = |start| sizes.iter().filter(|nodes| **nodes > 0).map(move |nodes| (start, *nodes));
-        all(Start::Running).chain(all(Start::Empty)).collect()
+        all(ClusterStart::Running).chain(all(ClusterStart::Empty)).collect()
     }
 
     /// The number of etcd clusters to measure.
@@ -277,8 +277,8 @@ impl Bench {
             etcd::measure(number, quick)
         };
         let stores = (0..self.stores()).filter_map(store).collect();
-        let cluster = |(start, nodes): (Start, u32)| {
-            let begins = if start == Start::Running { "that runs at the start" } else { "that is brought up" };
+        let cluster = |(start, nodes): (ClusterStart, u32)| {
+            let begins = if start == ClusterStart::Running { "that runs at the start" } else { "that is brought up" };
             step(&format!("a cluster of {nodes} nodes and {} pods {begins}", nodes * 30));
             cluster::measure(nodes, start, &self.set)
         };
@@ -318,7 +318,7 @@ impl Figures {
                 "\nbench-etcd, 3 members, 1,000 clients    revisions    CPU s  writes/CPU s  peak MiB  bytes/revision  held"
             )?;
         }
-        for etcd::Store { name, revisions, cpu_seconds, peak_bytes, held, .. } in &self.stores {
+        for etcd::EtcdFigures { name, revisions, cpu_seconds, peak_bytes, held, .. } in &self.stores {
             let (rate, peak) = (*revisions as f64 / cpu_seconds, *peak_bytes as f64 / f64::from(1 << 20));
             let (each, held) = (*peak_bytes as f64 / (*revisions).max(1) as f64, if *held { "yes" } else { "no" });
             writeln!(
@@ -334,7 +334,7 @@ impl Figures {
         }
         for one in &self.clusters {
             let events = one.events as f64 / 1e6;
-            let start = if one.start == Start::Running { "running" } else { "empty" };
+            let start = if one.start == ClusterStart::Running { "running" } else { "empty" };
             let (nodes, pods, seconds, cpu) = (one.nodes, one.pods, one.virtual_seconds, one.cpu_seconds);
             let (rate, peak, held) =
                 (events / cpu, one.peak_bytes as f64 / f64::from(1 << 20), if one.held { "yes" } else { "no" });
@@ -373,7 +373,7 @@ impl Figures {
 
     fn write_scheduling(&self, text: &mut String) -> std::fmt::Result {
         writeln!(text, "scheduling, all nodes scored              nodes   pods/CPU s   kube-scheduler   ratio")?;
-        for scheduling::Rate { nodes, pods, rate, recorded } in &self.scheduling {
+        for scheduling::SchedulingRate { nodes, pods, rate, recorded } in &self.scheduling {
             let (recorded, ratio) = match recorded {
                 None => ("-".to_owned(), "-".to_owned()),
                 Some(recorded) => (format!("{recorded:.0}"), format!("{:.0}", rate / recorded)),

@@ -5,15 +5,15 @@ use clustersim_base::maths::{ln, pow};
 use clustersim_base::words::grouped;
 use clustersim_canvas::{Canvas, Colour, MARGIN, Swatch, WIDTH, palette};
 
-use super::cluster::{Cluster, Start};
+use super::cluster::{ClusterFigures, ClusterStart};
 
 const HEIGHT: f64 = 720.0;
 const TOP: f64 = 180.0;
 const BOTTOM: f64 = 630.0;
 const PANEL: f64 = 650.0;
-const SERIES: [(Start, Colour, &str); 2] = [
-    (Start::Running, palette::BLUE, "running from the start"),
-    (Start::Empty, palette::ORANGE, "brought up from nothing"),
+const SERIES: [(ClusterStart, Colour, &str); 2] = [
+    (ClusterStart::Running, palette::BLUE, "running from the start"),
+    (ClusterStart::Empty, palette::ORANGE, "brought up from nothing"),
 ];
 
 /// A logarithmic axis between two powers of ten.
@@ -56,7 +56,7 @@ fn number(value: f64) -> String {
     decimals.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
-pub fn draw(clusters: &[Cluster]) -> Canvas {
+pub fn draw(clusters: &[ClusterFigures]) -> Canvas {
     let mut canvas = Canvas::new(WIDTH, HEIGHT);
     canvas.text(MARGIN, 40.0, "Time and memory against the size of a cluster").size(32.0).bold().draw();
     let about = "bench-cluster: the whole control plane, 30 pods per node, one node lost; logarithmic axes";
@@ -71,7 +71,7 @@ pub fn draw(clusters: &[Cluster]) -> Canvas {
     canvas
 }
 
-fn panel(canvas: &mut Canvas, left: f64, title: &str, clusters: &[Cluster], value: fn(&Cluster) -> f64) {
+fn panel(canvas: &mut Canvas, left: f64, title: &str, clusters: &[ClusterFigures], value: fn(&ClusterFigures) -> f64) {
     let right = left + PANEL;
     let across = Axis::new(clusters.iter().map(|cluster| f64::from(cluster.nodes)), (left, right));
     let up = Axis::new(clusters.iter().map(value), (BOTTOM, TOP));
@@ -87,19 +87,19 @@ fn panel(canvas: &mut Canvas, left: f64, title: &str, clusters: &[Cluster], valu
         canvas.text(left - 12.0, y, &text).size(19.0).colour(palette::SUBTLE).right().draw();
     }
     for (start, colour, _) in SERIES {
-        let mut own: Vec<&Cluster> = clusters.iter().filter(|cluster| cluster.start == start).collect();
+        let mut own: Vec<&ClusterFigures> = clusters.iter().filter(|cluster| cluster.start == start).collect();
         own.order_by_key(|cluster| cluster.nodes);
-        let point = |cluster: &&Cluster| (across.pixel(f64::from(cluster.nodes)), up.pixel(value(cluster)));
+        let point = |cluster: &&ClusterFigures| (across.pixel(f64::from(cluster.nodes)), up.pixel(value(cluster)));
         let points: Vec<(f64, f64)> = own.iter().map(point).collect();
         canvas.line(&points, colour, 2.5);
         for (cluster, (x, y)) in own.into_iter().zip(points) {
             canvas.rect(x - 5.0, y - 5.0, x + 5.0, y + 5.0, colour);
             let text = number(value(cluster));
             match start {
-                Start::Running => canvas.text(x + 9.0, (y + 15.0).min(BOTTOM - 12.0), &text).size(18.0).draw(),
+                ClusterStart::Running => canvas.text(x + 9.0, (y + 15.0).min(BOTTOM - 12.0), &text).size(18.0).draw(),
                 // The first label would overlap the axis labels.
-                Start::Empty if x < left + 20.0 => canvas.text(x + 4.0, y - 30.0, &text).size(18.0).draw(),
-                Start::Empty => canvas.text(x + 6.0, y - 20.0, &text).size(18.0).centre().draw(),
+                ClusterStart::Empty if x < left + 20.0 => canvas.text(x + 4.0, y - 30.0, &text).size(18.0).draw(),
+                ClusterStart::Empty => canvas.text(x + 6.0, y - 20.0, &text).size(18.0).centre().draw(),
             };
         }
     }

@@ -28,7 +28,7 @@ const POD: &str = r#"{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "N
 
 /// The best figures of several runs.
 #[derive(Serialize)]
-pub struct Served {
+pub struct ServeFigures {
     /// Wall time from starting the process until the list of nodes has arrived.
     first_answer_seconds: f64,
     /// Wall time of a reset and a list of nodes.
@@ -39,13 +39,13 @@ pub struct Served {
     watch_events: f64,
 }
 
-impl Served {
-    pub fn measure(quick: bool) -> Result<Served, String> {
+impl ServeFigures {
+    pub fn measure(quick: bool) -> Result<ServeFigures, String> {
         let (runs, share) = if quick { (1, 1) } else { (5, 10) };
-        let mut best = Served::once(share).map_err(|error| error.to_string())?;
+        let mut best = ServeFigures::once(share).map_err(|error| error.to_string())?;
         for _ in 1..runs {
-            let next = Served::once(share).map_err(|error| error.to_string())?;
-            best = Served {
+            let next = ServeFigures::once(share).map_err(|error| error.to_string())?;
+            best = ServeFigures {
                 first_answer_seconds: best.first_answer_seconds.min(next.first_answer_seconds),
                 reset_seconds: best.reset_seconds.min(next.reset_seconds),
                 gets: best.gets.max(next.gets),
@@ -57,7 +57,7 @@ impl Served {
     }
 
     /// `share` is the number of tenths of the work to do.
-    fn once(share: u32) -> io::Result<Served> {
+    fn once(share: u32) -> io::Result<ServeFigures> {
         let began = Instant::now();
         let (server, mut client) = Server::start(&[])?;
         send(&mut client, "GET", NODES, "")?;
@@ -73,7 +73,7 @@ impl Served {
         let rate = |count: u32, work: Work| {
             cpu_seconds(count, work).map(|seconds| f64::from(count) / (seconds - idle).max(1e-3))
         };
-        Ok(Served {
+        Ok(ServeFigures {
             first_answer_seconds,
             reset_seconds,
             gets: rate(1_000 * share, get)?,

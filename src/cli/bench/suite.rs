@@ -4,12 +4,12 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 use super::name_of;
-use super::work::{Cost, Work};
+use super::work::{BenchWork, MeasuredCost};
 
 /// A row of the suite.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Row {
+pub enum SuiteRow {
     /// 1,000 nodes, 100,000 pods come and go in 12,000 s
     Trace,
     /// 1,000 nodes idle for an hour
@@ -48,23 +48,23 @@ impl std::fmt::Display for Figure {
     }
 }
 
-impl Row {
+impl SuiteRow {
     /// The work with its nodes, pods and seeds divided by `shrink`.
-    fn work(self, shrink: u64) -> Work {
+    fn work(self, shrink: u64) -> BenchWork {
         // A cluster that loses a node needs others for its pods.
         let part = |count: u64| (count / shrink).max(3);
         match self {
-            Row::Trace => Work::trace(part(1_000), part(100_000), 12_000),
-            Row::Placement => Row::Trace.work(shrink).with_scheduler_alone(),
-            Row::Pools => Work::autoscaled("karpenter", part(500), 86_400),
-            Row::Groups => Work::autoscaled("clusterAutoscaler", part(500), 86_400),
-            Row::Idle => Work::idle(part(1_000), 3_600),
-            Row::Running => Work::cluster(part(5_000)),
-            Row::Day => Work::day(part(5_000)),
-            Row::BringUp => Work::brought_up(part(5_000)),
-            Row::Huge => Work::brought_up(part(50_000)),
-            Row::Small => Work::shipped("node-failure").with_summary(),
-            Row::Seeds => Work::shipped("etcd-chaos").with_seeds(part(10_000)),
+            SuiteRow::Trace => BenchWork::trace(part(1_000), part(100_000), 12_000),
+            SuiteRow::Placement => SuiteRow::Trace.work(shrink).with_scheduler_alone(),
+            SuiteRow::Pools => BenchWork::autoscaled("karpenter", part(500), 86_400),
+            SuiteRow::Groups => BenchWork::autoscaled("clusterAutoscaler", part(500), 86_400),
+            SuiteRow::Idle => BenchWork::idle(part(1_000), 3_600),
+            SuiteRow::Running => BenchWork::cluster(part(5_000)),
+            SuiteRow::Day => BenchWork::day(part(5_000)),
+            SuiteRow::BringUp => BenchWork::brought_up(part(5_000)),
+            SuiteRow::Huge => BenchWork::brought_up(part(50_000)),
+            SuiteRow::Small => BenchWork::shipped("node-failure").with_summary(),
+            SuiteRow::Seeds => BenchWork::shipped("etcd-chaos").with_seeds(part(10_000)),
         }
     }
 
@@ -72,17 +72,17 @@ impl Row {
     /// `must`, as the reference.
     fn references(self) -> (Option<Figure>, [Figure; 2]) {
         let figures = match self {
-            Row::Trace => [(274.0, Some(1.1)), (40.0, Some(0.7)), (25.0, Some(0.5))],
-            Row::Idle => [(12.0, None), (0.7, None), (0.2, None)],
-            Row::Running => [(18.0, Some(1.5)), (8.0, Some(1.0)), (5.0, None)],
-            Row::Day => [(1_400.0, None), (60.0, Some(2.0)), (45.0, None)],
-            Row::BringUp => [(79.0, Some(2.8)), (45.0, Some(1.8)), (30.0, None)],
-            Row::Huge => [(1_150.0, Some(28.0)), (400.0, Some(16.0)), (300.0, None)],
-            Row::Small => [(0.09, None), (0.05, None), (0.02, None)],
-            Row::Seeds => [(690.0, None), (560.0, None), (300.0, None)],
-            Row::Pools | Row::Groups => return (None, [Figure { cpu_seconds: 30.0, gigabytes: None }; 2]),
+            SuiteRow::Trace => [(274.0, Some(1.1)), (40.0, Some(0.7)), (25.0, Some(0.5))],
+            SuiteRow::Idle => [(12.0, None), (0.7, None), (0.2, None)],
+            SuiteRow::Running => [(18.0, Some(1.5)), (8.0, Some(1.0)), (5.0, None)],
+            SuiteRow::Day => [(1_400.0, None), (60.0, Some(2.0)), (45.0, None)],
+            SuiteRow::BringUp => [(79.0, Some(2.8)), (45.0, Some(1.8)), (30.0, None)],
+            SuiteRow::Huge => [(1_150.0, Some(28.0)), (400.0, Some(16.0)), (300.0, None)],
+            SuiteRow::Small => [(0.09, None), (0.05, None), (0.02, None)],
+            SuiteRow::Seeds => [(690.0, None), (560.0, None), (300.0, None)],
+            SuiteRow::Pools | SuiteRow::Groups => return (None, [Figure { cpu_seconds: 30.0, gigabytes: None }; 2]),
             // The first release could only simulate the whole cluster.
-            Row::Placement => [(274.0, Some(1.1)), (6.0, None), (6.0, None)],
+            SuiteRow::Placement => [(274.0, Some(1.1)), (6.0, None), (6.0, None)],
         };
         let [first, goals @ ..] = figures.map(|(cpu_seconds, gigabytes)| Figure { cpu_seconds, gigabytes });
         (Some(first), goals)
@@ -96,13 +96,13 @@ impl Row {
 /// A row with its cost.
 #[derive(Serialize)]
 struct MeasuredRow {
-    row: Row,
+    row: SuiteRow,
     /// `None` if that release could not do the work.
     first_release: Option<Figure>,
     must: Figure,
     aim: Figure,
     /// `None` if the row was left out for lack of memory.
-    measured: Option<Cost>,
+    measured: Option<MeasuredCost>,
 }
 
 /// The measured rows.
@@ -114,9 +114,9 @@ pub struct Suite {
 
 impl Suite {
     /// Measures the `named` rows. Without any, measures all that surely fit into memory.
-    pub fn measure(named: &[Row], shrink: u64, exact: bool) -> Result<Suite, String> {
+    pub fn measure(named: &[SuiteRow], shrink: u64, exact: bool) -> Result<Suite, String> {
         let mut rows = Vec::new();
-        for &row in if named.is_empty() { Row::value_variants() } else { named } {
+        for &row in if named.is_empty() { SuiteRow::value_variants() } else { named } {
             let (first_release, [must, aim]) = row.references();
             let needed = first_release.unwrap_or(must).gigabytes.unwrap_or(0.0) * 1e9 / shrink as f64;
             let fits = crate::memory::available().is_none_or(|available| available as f64 >= needed);

@@ -15,14 +15,14 @@ use clustersim_simulator::host::sim;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::cluster::Start;
+use super::cluster::ClusterStart;
 
 /// The pods of each Deployment of `bench-cluster`, which has one Deployment per node.
 const PODS_PER_NODE: u64 = 30;
 
 /// One or more runs of a shipped scenario.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Work {
+pub struct BenchWork {
     scenario: String,
     /// As for `--set`.
     sets: Vec<String>,
@@ -38,9 +38,9 @@ pub struct Work {
     pub exact: bool,
 }
 
-/// The cost of a [`Work`], from the scenario's text to the records.
+/// The cost of a [`BenchWork`], from the scenario's text to the records.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Cost {
+pub struct MeasuredCost {
     pub cpu_seconds: f64,
     pub peak_bytes: u64,
     pub events: u64,
@@ -53,9 +53,9 @@ pub struct Cost {
     pub digest: String,
 }
 
-impl Work {
-    pub fn shipped(scenario: &str) -> Work {
-        Work {
+impl BenchWork {
+    pub fn shipped(scenario: &str) -> BenchWork {
+        BenchWork {
             scenario: scenario.to_owned(),
             sets: Vec::new(),
             arrivals: 0,
@@ -66,52 +66,52 @@ impl Work {
         }
     }
 
-    pub fn set(mut self, path: &str, value: impl std::fmt::Display) -> Work {
+    pub fn set(mut self, path: &str, value: impl std::fmt::Display) -> BenchWork {
         self.sets.push(format!("{path}={value}"));
         self
     }
 
-    pub fn with_seeds(self, seeds: u64) -> Work {
-        Work { seeds: Some(seeds), ..self }
+    pub fn with_seeds(self, seeds: u64) -> BenchWork {
+        BenchWork { seeds: Some(seeds), ..self }
     }
 
-    pub fn with_summary(self) -> Work {
-        Work { summarises: true, ..self }
+    pub fn with_summary(self) -> BenchWork {
+        BenchWork { summarises: true, ..self }
     }
 
-    pub fn with_scheduler_alone(self) -> Work {
-        Work { scheduler_alone: true, ..self }
+    pub fn with_scheduler_alone(self) -> BenchWork {
+        BenchWork { scheduler_alone: true, ..self }
     }
 
     /// A running cluster with 30 pods per node that loses a node.
-    pub fn cluster(nodes: u64) -> Work {
-        Work::shipped("bench-cluster").set("cluster.nodes[0].count", nodes).set("workload[0].copies", nodes)
+    pub fn cluster(nodes: u64) -> BenchWork {
+        BenchWork::shipped("bench-cluster").set("cluster.nodes[0].count", nodes).set("workload[0].copies", nodes)
     }
 
-    pub fn without_faults(self) -> Work {
+    pub fn without_faults(self) -> BenchWork {
         self.set("faults", "[]").set("expectations", "[]")
     }
 
     /// The same cluster, created during the run: 500 pods per second, and ten more minutes.
-    pub fn brought_up(nodes: u64) -> Work {
-        let mut work = Work::cluster(nodes);
-        work.sets.extend(Start::Empty.sets());
+    pub fn brought_up(nodes: u64) -> BenchWork {
+        let mut work = BenchWork::cluster(nodes);
+        work.sets.extend(ClusterStart::Empty.sets());
         work.set("duration", format!("{}s", 600 + nodes * PODS_PER_NODE / 500))
     }
 
-    pub fn idle(nodes: u64, seconds: u64) -> Work {
-        Work::cluster(nodes).without_faults().set("workload", "[]").set("duration", format!("{seconds}s"))
+    pub fn idle(nodes: u64, seconds: u64) -> BenchWork {
+        BenchWork::cluster(nodes).without_faults().set("workload", "[]").set("duration", format!("{seconds}s"))
     }
 
     /// A day in which 1 % of the Deployments get a new image each hour.
-    pub fn day(nodes: u64) -> Work {
+    pub fn day(nodes: u64) -> BenchWork {
         let rollouts = (nodes * 24).div_ceil(100);
         let step = |nth: u64| {
             let image = json!({ "workload": format!("web-{}", nth + 1), "container": "nginx", "image": "nginx:1.30" });
             json!({ "at": format!("{}s", 30 + nth * 86_400 / rollouts), "setImage": image })
         };
         let image = json!({ "size": "70M", "preloaded": true });
-        Work::cluster(nodes)
+        BenchWork::cluster(nodes)
             .without_faults()
             .set("duration", "24h")
             .set("cluster.images.list", json!({ "nginx:1.29": image, "nginx:1.30": image }))
@@ -121,7 +121,7 @@ impl Work {
     /// Twenty pods per node under an autoscaler, as `autoscaling.use` names it. One by one,
     /// the Deployments lose 60 % of their pods in the first half of the run, and get them back in
     /// the second.
-    pub fn autoscaled(autoscaler: &str, nodes: u64, seconds: u64) -> Work {
+    pub fn autoscaled(autoscaler: &str, nodes: u64, seconds: u64) -> BenchWork {
         let step = |nth: u64| {
             let scale =
                 json!({ "workload": format!("web-{}", nth % nodes + 1), "replicas": if nth < nodes { 8 } else { 20 } });
@@ -133,7 +133,7 @@ impl Work {
         let template = json!({ "metadata": { "labels": labels }, "spec": { "containers": [container] } });
         let spec = json!({ "replicas": 20, "selector": { "matchLabels": labels }, "template": template });
         let web = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "web-{copy}" }, "spec": spec });
-        Work::shipped("autoscalers-day")
+        BenchWork::shipped("autoscalers-day")
             .without_faults()
             .set("duration", format!("{seconds}s"))
             .set("autoscaling.use", autoscaler)
@@ -147,36 +147,36 @@ impl Work {
 
     /// Pods without a controller arrive at random in the first five sixths of the run. Each runs
     /// for 1 to 15 % of the run's duration.
-    pub fn trace(nodes: u64, pods: u64, seconds: u64) -> Work {
+    pub fn trace(nodes: u64, pods: u64, seconds: u64) -> BenchWork {
         let requests = json!({ "cpu": "1", "memory": "2Gi" });
         let container = json!({ "name": "main", "image": "nginx:1.29", "resources": { "requests": requests } });
         let spec = json!({ "restartPolicy": "Never", "containers": [container] });
         let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "task" }, "spec": spec });
         let runs =
             json!({ "uniform": { "low": format!("{}ms", seconds * 10), "high": format!("{}ms", seconds * 150) } });
-        Work { arrivals: pods, ..Work::idle(nodes, seconds) }
+        BenchWork { arrivals: pods, ..BenchWork::idle(nodes, seconds) }
             .set("workload", json!([{ "manifest": pod }]))
             .set("behaviours", json!({ "task": { "exitsAfter": runs } }))
     }
 
     /// Runs the work in a child process, so that the peak of memory is its own.
-    pub fn measure(&self) -> Result<Cost, String> {
+    pub fn measure(&self) -> Result<MeasuredCost, String> {
         measure::in_child(&["--child-work".to_owned()], &serde_json::to_vec(self).expect("work can be written"))
     }
 
     /// Runs the work in this process.
-    pub fn simulate(&self) -> Result<Cost, Vec<InputError>> {
-        let (mut cost, mut result) = (Cost { held: true, ..Cost::default() }, Ok(()));
+    pub fn simulate(&self) -> Result<MeasuredCost, Vec<InputError>> {
+        let (mut cost, mut result) = (MeasuredCost { held: true, ..MeasuredCost::default() }, Ok(()));
         let cpu_seconds = measure::time(|| {
             result = match self.seeds {
                 None => self.add_run(&mut cost),
                 Some(seeds) => (0..seeds).try_for_each(|seed| self.clone().set("seed", seed).add_run(&mut cost)),
             };
         });
-        result.map(|()| Cost { cpu_seconds, peak_bytes: measure::peak_memory(), ..cost })
+        result.map(|()| MeasuredCost { cpu_seconds, peak_bytes: measure::peak_memory(), ..cost })
     }
 
-    fn add_run(&self, cost: &mut Cost) -> Result<(), Vec<InputError>> {
+    fn add_run(&self, cost: &mut MeasuredCost) -> Result<(), Vec<InputError>> {
         let source = clustersim_scenario::find(&self.scenario).map_err(|error| vec![error])?;
         let mut plan = clustersim_scenario::load(&source, &self.sets)?.plan;
         if self.arrivals > 0 {

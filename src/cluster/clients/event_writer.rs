@@ -28,7 +28,7 @@ const RETRY: Duration = Duration::from_secs(10);
 pub const EVENT: Kind = Kind::of_data("Event");
 
 #[derive(Debug)]
-enum Token {
+enum EventRequest {
     Write { key: Key, object: Arc<Object>, creates: bool },
     Delete(Key),
 }
@@ -36,7 +36,7 @@ enum Token {
 /// The client. It shares its process with another one, so [`EventWriter::handle`] returns the
 /// inputs that are not its own.
 pub struct EventWriter {
-    session: Session<Token>,
+    session: Session<EventRequest>,
     /// The newest version of each object that waits, and their order.
     unwritten: Map<Key, Arc<Object>>,
     queue: VecDeque<Key>,
@@ -126,7 +126,7 @@ impl EventWriter {
                 self.expire(key.clone(), None);
                 let revision = self.session.cache().get(&key).map(|stored| stored.revision);
                 let options = DeleteOptions { revision, ..DeleteOptions::default() };
-                self.session.send(now, 0, Verb::Delete { key: key.clone(), options }, Token::Delete(key), out);
+                self.session.send(now, 0, Verb::Delete { key: key.clone(), options }, EventRequest::Delete(key), out);
             } else if let Some(key) = self.queue.pop_front() {
                 let object = self.unwritten.remove(&key).expect("a queued object has a version");
                 let creates = self.session.cache().get(&key).is_none();
@@ -143,10 +143,10 @@ impl EventWriter {
             false => Verb::Patch { key: key.clone(), patch: Patch::Merge(object.to_json()), part: Part::Main },
         };
         self.writing.insert(key.clone());
-        self.session.send(now, 0, verb, Token::Write { key, object, creates }, out);
+        self.session.send(now, 0, verb, EventRequest::Write { key, object, creates }, out);
     }
 
-    fn answered(&mut self, now: Time, token: Token, error: Option<ApiError>, out: &mut Outbox) {
+    fn answered(&mut self, now: Time, token: EventRequest, error: Option<ApiError>, out: &mut Outbox) {
         // A refusal is final, for example that of a namespace that is being deleted.
         let reason = error.map(|error| error.reason);
         let may_pass = reason.is_some_and(|it| {
@@ -156,12 +156,12 @@ impl EventWriter {
             self.paused_until = now + RETRY;
         }
         match token {
-            Token::Delete(key) => {
+            EventRequest::Delete(key) => {
                 if may_pass && self.session.cache().get(&key).is_some() && !self.expiry.contains_key(&key) {
                     self.expire(key, Some(now));
                 }
             }
-            Token::Write { key, object, creates } => {
+            EventRequest::Write { key, object, creates } => {
                 if reason == Some(if creates { Reason::AlreadyExists } else { Reason::NotFound }) {
                     return self.send_write(now, key, object, !creates, out);
                 }

@@ -14,12 +14,12 @@ use clustersim_protocol::wire::api::Verb;
 use clustersim_protocol::wire::fact::Fact;
 use clustersim_protocol::wire::{ApiError, ObjectEvent, Work};
 
-use super::{Answers, Ask, Controller, CountedRenewal, Items, Requests, SteadyState, SyncResult};
+use super::{Answers, Controller, CountedRenewal, Items, Requests, SteadyState, SyncAction, SyncResult};
 
 /// A command of a controller to the manager. The manager answers each `Send` with
 /// [`ErasedController::answer`] and each `Compute` with [`ErasedController::computed`].
 #[derive(Debug)]
-pub(super) enum Command {
+pub(super) enum ManagerCommand {
     /// Send a request. `number` is its index among the requests of this worker's current step.
     Send { worker: usize, number: usize, verb: Verb, cause: CommandCause },
     /// Record a fact.
@@ -82,7 +82,7 @@ pub(super) trait ErasedController {
 
     /// Continues the syncs whose requests have been answered, and gives queued items to idle
     /// workers.
-    fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<Command>);
+    fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<ManagerCommand>);
 
     /// The answer to a `Send` command.
     fn answer(&mut self, worker: usize, number: usize, result: Result<Reply, ApiError>);
@@ -156,7 +156,7 @@ impl<C: Controller + 'static> Adapter<C> {
         (item, cause): (C::Item, Cause),
         outcome: SyncResult<C::Progress>,
         mut requests: Requests<C::Item>,
-        commands: &mut Vec<Command>,
+        commands: &mut Vec<ManagerCommand>,
     ) {
         let awaiting = matches!(outcome, SyncResult::Await(_));
         assert!(
@@ -169,8 +169,8 @@ impl<C: Controller + 'static> Adapter<C> {
         let mut number = 0;
         for ask in requests.asks.drain(..) {
             match ask {
-                Ask::Request(verb, own) => {
-                    commands.push(Command::Send {
+                SyncAction::Request(verb, own) => {
+                    commands.push(ManagerCommand::Send {
                         worker,
                         number,
                         verb,
@@ -178,19 +178,19 @@ impl<C: Controller + 'static> Adapter<C> {
                     });
                     number += 1;
                 }
-                Ask::Record(fact, own) => {
-                    commands.push(Command::Record { fact, cause: own.map_or(default, CommandCause::Known) });
+                SyncAction::Record(fact, own) => {
+                    commands.push(ManagerCommand::Record { fact, cause: own.map_or(default, CommandCause::Known) });
                     default = CommandCause::LastRecorded;
                 }
             }
         }
         for event in requests.events.drain(..) {
-            commands.push(Command::Event { source: self.event_source.clone(), event });
+            commands.push(ManagerCommand::Event { source: self.event_source.clone(), event });
         }
-        commands.extend(requests.recounts.differences.into_iter().map(Command::Violation));
+        commands.extend(requests.recounts.differences.into_iter().map(ManagerCommand::Violation));
         let mut outstanding = number;
         if let Some(work) = requests.work.take() {
-            commands.push(Command::Compute { worker, work, cause });
+            commands.push(ManagerCommand::Compute { worker, work, cause });
             outstanding += 1;
         }
         std::mem::swap(&mut self.items, &mut requests.items);
@@ -283,7 +283,7 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
         self.controller.leases_renewed(renewals, cause);
     }
 
-    fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<Command>) {
+    fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<ManagerCommand>) {
         loop {
             let mut requests = Requests { planted: self.planted, ..Requests::default() };
             requests.recounts.are_reported = self.reports_recounts;

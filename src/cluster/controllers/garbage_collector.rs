@@ -39,7 +39,7 @@ pub struct GarbageCollector {
 
 /// The request that the sync of an object is waiting for.
 #[derive(Debug)]
-pub enum Progress {
+pub enum GcWait {
     /// The live read of the object itself.
     Object,
     /// The live reads of the object's owners, and the kinds that were known then.
@@ -54,7 +54,7 @@ pub enum Progress {
 
 /// The decision about an object, given the state of its owners.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Decision {
+pub enum CollectionDecision {
     Keep,
     /// Remove the references to these owners.
     Release(Vec<Uid>),
@@ -63,7 +63,7 @@ pub enum Decision {
 
 /// The state of an owner.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Owner {
+pub enum OwnerState {
     /// The owner exists and is not waiting for its dependents.
     Solid,
     /// The owner is being deleted in the foreground and waits for its dependents.
@@ -73,19 +73,19 @@ pub enum Owner {
 
 /// Decides what to do with an object (`attemptToDeleteItem`). `has_dependents`: the object itself
 /// owns other objects.
-pub fn decide(object: &Meta, owners: &[(Uid, Owner)], has_dependents: bool) -> Decision {
-    let is = |wanted: Owner| owners.iter().filter(move |(_, owner)| *owner == wanted);
+pub fn decide(object: &Meta, owners: &[(Uid, OwnerState)], has_dependents: bool) -> CollectionDecision {
+    let is = |wanted: OwnerState| owners.iter().filter(move |(_, owner)| *owner == wanted);
     if owners.is_empty() {
-        return Decision::Keep;
+        return CollectionDecision::Keep;
     }
-    if is(Owner::Solid).next().is_some() {
+    if is(OwnerState::Solid).next().is_some() {
         let gone: Vec<Uid> =
-            owners.iter().filter(|(_, owner)| *owner != Owner::Solid).map(|(uid, _)| uid.clone()).collect();
-        return if gone.is_empty() { Decision::Keep } else { Decision::Release(gone) };
+            owners.iter().filter(|(_, owner)| *owner != OwnerState::Solid).map(|(uid, _)| uid.clone()).collect();
+        return if gone.is_empty() { CollectionDecision::Keep } else { CollectionDecision::Release(gone) };
     }
     let has = |finalizer: &str| object.finalizers.iter().any(|present| *present == *finalizer);
-    Decision::Delete(match () {
-        () if is(Owner::Waiting).next().is_some() && has_dependents => Propagation::Foreground,
+    CollectionDecision::Delete(match () {
+        () if is(OwnerState::Waiting).next().is_some() && has_dependents => Propagation::Foreground,
         () if has(ORPHAN) => Propagation::Orphan,
         () if has(FOREGROUND) => Propagation::Foreground,
         () => Propagation::Background,
@@ -158,7 +158,7 @@ impl GarbageCollector {
     }
 
     /// Handles an owner that is being deleted and has one of this controller's finalizers.
-    fn deleting_owner(&mut self, stored: &Stored, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn deleting_owner(&mut self, stored: &Stored, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<GcWait> {
         let meta = stored.object.meta();
         if has_finalizer(meta, ORPHAN) {
             let dependents: Vec<&Stored> = self.dependents_of(&meta.uid).filter_map(|key| cache.get(key)).collect();
@@ -167,9 +167,9 @@ impl GarbageCollector {
             }
             if dependents.is_empty() {
                 out.send(without_finalizer(stored, ORPHAN));
-                return SyncResult::Await(Progress::Last);
+                return SyncResult::Await(GcWait::Last);
             }
-            return SyncResult::Await(Progress::Releasing);
+            return SyncResult::Await(GcWait::Releasing);
         }
         let blocks = |dependent: &Stored| {
             let references = &dependent.object.meta().owner_references;
@@ -177,7 +177,7 @@ impl GarbageCollector {
         };
         if !self.dependents_of(&meta.uid).filter_map(|key| cache.get(key)).any(blocks) {
             out.send(without_finalizer(stored, FOREGROUND));
-            return SyncResult::Await(Progress::Last);
+            return SyncResult::Await(GcWait::Last);
         }
         if !self.remaining.contains_key(&meta.uid) {
             let is_there = |key: &&Key| cache.get(key).is_some_and(|stored| !stored.object.meta().is_deleting());
@@ -218,7 +218,7 @@ fn waits_for_this_controller(object: &Object) -> bool {
 
 impl Controller for GarbageCollector {
     type Item = Key;
-    type Progress = Progress;
+    type Progress = GcWait;
 
     /// A deletion takes two requests (k/k `cmd/kube-controller-manager/app/core.go`,
     /// `startGarbageCollectorController`).
@@ -312,7 +312,7 @@ impl Controller for GarbageCollector {
         }
     }
 
-    fn reconcile(&mut self, _now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, _now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<GcWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         if waits_for_this_controller(&stored.object) {
             return self.deleting_owner(stored, cache, out);
@@ -322,20 +322,20 @@ impl Controller for GarbageCollector {
             return SyncResult::Done;
         }
         out.send(Verb::Get { key: key.clone(), fresh: true });
-        SyncResult::Await(Progress::Object)
+        SyncResult::Await(GcWait::Object)
     }
 
     fn resume(
         &mut self,
         _now: Time,
         key: &Key,
-        progress: Progress,
+        progress: GcWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<GcWait> {
         match progress {
-            Progress::Object => match answers.object(0) {
+            GcWait::Object => match answers.object(0) {
                 Some(live) => {
                     let meta = live.object.meta();
                     let owners: Vec<Key> = meta
@@ -349,59 +349,59 @@ impl Controller for GarbageCollector {
                     for owner in owners {
                         out.send(Verb::Get { key: owner, fresh: true });
                     }
-                    SyncResult::Await(Progress::Owners(live.clone(), self.kinds.clone()))
+                    SyncResult::Await(GcWait::Owners(live.clone(), self.kinds.clone()))
                 }
                 None if answers.failed_with(0, Reason::NotFound) => SyncResult::Done,
                 None => SyncResult::Retry,
             },
-            Progress::Owners(live, kinds) => {
+            GcWait::Owners(live, kinds) => {
                 let meta = live.object.meta();
                 let (mut owners, mut number) = (SortedMap::new(), 0);
                 for reference in &meta.owner_references {
                     let found = match owner_key(&kinds, reference, &meta.namespace) {
-                        None => Owner::Solid,
+                        None => OwnerState::Solid,
                         Some(_) => {
                             number += 1;
                             match (answers.object(number - 1), answers.failed_with(number - 1, Reason::NotFound)) {
                                 (None, false) => return SyncResult::Retry,
-                                (None, true) => Owner::Absent,
-                                (Some(owner), _) if owner.object.meta().uid != reference.uid => Owner::Absent,
-                                (Some(owner), _) if waits_in_foreground(owner.object.meta()) => Owner::Waiting,
-                                (Some(_), _) => Owner::Solid,
+                                (None, true) => OwnerState::Absent,
+                                (Some(owner), _) if owner.object.meta().uid != reference.uid => OwnerState::Absent,
+                                (Some(owner), _) if waits_in_foreground(owner.object.meta()) => OwnerState::Waiting,
+                                (Some(_), _) => OwnerState::Solid,
                             }
                         }
                     };
                     owners.insert(reference.uid.clone(), found);
                 }
-                let owners: Vec<(Uid, Owner)> = owners.into_iter().collect();
+                let owners: Vec<(Uid, OwnerState)> = owners.into_iter().collect();
                 let dependents: Vec<&Stored> = self.dependents_of(&meta.uid).filter_map(|key| cache.get(key)).collect();
-                let waits = |owner: &Owner| *owner == Owner::Waiting;
+                let waits = |owner: &OwnerState| *owner == OwnerState::Waiting;
                 let blocks = meta.owner_references.iter().any(|owner| owner.block_owner_deletion);
                 // Owners and dependents may form a circle, in which each waits for the others.
                 if blocks
-                    && owners.iter().all(|(_, owner)| *owner != Owner::Solid)
+                    && owners.iter().all(|(_, owner)| *owner != OwnerState::Solid)
                     && owners.iter().any(|(_, owner)| waits(owner))
                     && dependents.iter().any(|dependent| waits_in_foreground(dependent.object.meta()))
                 {
                     out.send(rewrite(&live, |meta| {
                         meta.owner_references.iter_mut().for_each(|owner| owner.block_owner_deletion = false)
                     }));
-                    return SyncResult::Await(Progress::Unblocking);
+                    return SyncResult::Await(GcWait::Unblocking);
                 }
                 let decision = match decide(meta, &owners, !dependents.is_empty()) {
-                    Decision::Release(_) if out.planted.has(Bug::LivingOwnerIgnored) => {
-                        Decision::Delete(Propagation::Background)
+                    CollectionDecision::Release(_) if out.planted.has(Bug::LivingOwnerIgnored) => {
+                        CollectionDecision::Delete(Propagation::Background)
                     }
                     decision => decision,
                 };
                 match decision {
-                    Decision::Keep => return SyncResult::Done,
-                    Decision::Release(gone) => {
+                    CollectionDecision::Keep => return SyncResult::Done,
+                    CollectionDecision::Release(gone) => {
                         out.send(rewrite(&live, |meta| {
                             meta.owner_references.retain(|owner| !gone.contains(&owner.uid))
                         }));
                     }
-                    Decision::Delete(propagation) => {
+                    CollectionDecision::Delete(propagation) => {
                         let uid = Some(meta.uid.clone());
                         let options = DeleteOptions {
                             uid,
@@ -412,19 +412,19 @@ impl Controller for GarbageCollector {
                         out.send(Verb::Delete { key: key.clone(), options });
                     }
                 }
-                SyncResult::Await(Progress::Last)
+                SyncResult::Await(GcWait::Last)
             }
-            Progress::Releasing => match (answers.all_ok_or_gone(), cache.get(key)) {
+            GcWait::Releasing => match (answers.all_ok_or_gone(), cache.get(key)) {
                 (true, Some(stored)) => {
                     out.send(without_finalizer(stored, ORPHAN));
-                    SyncResult::Await(Progress::Last)
+                    SyncResult::Await(GcWait::Last)
                 }
                 (true, None) => SyncResult::Done,
                 (false, _) => SyncResult::Retry,
             },
             // Decide again with the new version of the object.
-            Progress::Unblocking => SyncResult::Retry,
-            Progress::Last => answers.last(),
+            GcWait::Unblocking => SyncResult::Retry,
+            GcWait::Last => answers.last(),
         }
     }
 }

@@ -15,7 +15,7 @@ use clustersim_protocol::wire::api::{Part, Verb};
 pub const REVISION_LABEL: &str = "controller-revision-hash";
 
 /// The workload whose templates are recorded.
-pub struct Owner<'a> {
+pub struct RevisionOwner<'a> {
     pub kind: Kind,
     pub meta: &'a Meta,
     pub template: &'a PodTemplate,
@@ -41,7 +41,7 @@ fn order(revision: &ControllerRevision) -> impl Ord + '_ {
 
 /// Returns the revision to write so that the newest one has the workload's template, and whether it
 /// already exists with a lower number. `None` if the newest revision has the template.
-pub fn missing(owner: &Owner, revisions: &[ControllerRevision]) -> Option<(ControllerRevision, bool)> {
+pub fn missing(owner: &RevisionOwner, revisions: &[ControllerRevision]) -> Option<(ControllerRevision, bool)> {
     let is_equal = |revision: &&ControllerRevision| revision.template() == owner.template;
     if revisions.last().filter(is_equal).is_some() {
         return None;
@@ -63,7 +63,7 @@ pub fn write((revision, exists): (ControllerRevision, bool)) -> Verb {
 }
 
 /// A new revision with the workload's template. Its name is `OWNER-HASH`.
-pub fn new(owner: &Owner, number: u64) -> ControllerRevision {
+pub fn new(owner: &RevisionOwner, number: u64) -> ControllerRevision {
     let text = serde_json::to_vec(owner.template).expect("a template has string keys and finite numbers");
     let hash = safe_encode(fnv32a(&text));
     let mut meta = Meta {

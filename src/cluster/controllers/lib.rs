@@ -355,7 +355,7 @@ impl<I> Items<I> {
 
 /// A request or a fact of a sync. [`Requests`] explains which cause applies if it is `None`.
 #[derive(Debug)]
-pub enum Ask {
+pub enum SyncAction {
     Request(Verb, Option<Cause>),
     Record(Fact, Option<Cause>),
 }
@@ -366,7 +366,7 @@ pub enum Ask {
 /// A request or fact without its own cause gets the last fact of this step as its cause, or else
 /// the item's cause.
 pub struct Requests<I> {
-    pub asks: Vec<Ask>,
+    pub asks: Vec<SyncAction>,
     /// See [`Requests::event`].
     pub events: Vec<ObjectEvent>,
     sent: usize,
@@ -405,7 +405,7 @@ impl<I> Requests<I> {
     }
 
     fn push(&mut self, verb: Verb, cause: Option<Cause>) -> usize {
-        self.asks.push(Ask::Request(verb, cause));
+        self.asks.push(SyncAction::Request(verb, cause));
         self.sent += 1;
         self.sent - 1
     }
@@ -418,12 +418,12 @@ impl<I> Requests<I> {
     /// Records a fact. It becomes the cause of the later requests and facts of this step that have
     /// no cause of their own.
     pub fn record(&mut self, fact: Fact) {
-        self.asks.push(Ask::Record(fact, None));
+        self.asks.push(SyncAction::Record(fact, None));
     }
 
     /// Records a fact with another cause than the item's.
     pub fn record_because(&mut self, fact: Fact, cause: Cause) {
-        self.asks.push(Ask::Record(fact, Some(cause)));
+        self.asks.push(SyncAction::Record(fact, Some(cause)));
     }
 
     /// Reports an event about an object, for `kubectl get events` and `kubectl describe`. Its

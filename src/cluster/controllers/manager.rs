@@ -25,7 +25,7 @@ use clustersim_protocol::wire::api::{Body, Scope};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, Outbox, Replica, WorkId};
 
-use super::adapter::{Command, CommandCause, ErasedController};
+use super::adapter::{CommandCause, ErasedController, ManagerCommand};
 use super::{Config, registry};
 
 /// A replica of the controller manager.
@@ -91,7 +91,7 @@ struct Leading {
     synced: bool,
     /// Set in the first leader of a run: determines where its loops are in their periods.
     phases: Option<Seed>,
-    commands: Vec<Command>,
+    commands: Vec<ManagerCommand>,
     /// See [`Manager::take_violations`].
     violations: Vec<String>,
 }
@@ -481,17 +481,17 @@ impl Leading {
                 CommandCause::LastRecorded => recorded,
             };
             match command {
-                Command::Send { worker, number, verb, cause } => {
+                ManagerCommand::Send { worker, number, verb, cause } => {
                     out.because(known(cause));
                     self.session.send(now, *limiter, verb, Token { controller: at, worker, number }, out);
                 }
-                Command::Record { fact, cause } => {
+                ManagerCommand::Record { fact, cause } => {
                     out.because(known(cause));
                     recorded = out.record(fact);
                 }
-                Command::Event { source, event } => out.event(source, event),
-                Command::Violation(violation) => self.violations.push(violation),
-                Command::Compute { worker, work, cause } => {
+                ManagerCommand::Event { source, event } => out.event(source, event),
+                ManagerCommand::Violation(violation) => self.violations.push(violation),
+                ManagerCommand::Compute { worker, work, cause } => {
                     out.because(cause);
                     self.work.insert(out.compute(work), (at, worker));
                 }

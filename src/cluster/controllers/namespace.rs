@@ -66,7 +66,7 @@ struct Content {
 
 /// The request that a sync is waiting for.
 #[derive(Debug)]
-pub enum Progress {
+pub enum DeletionWait {
     /// The live read of the namespace.
     Namespace,
     /// The list of a kind's objects before their deletion.
@@ -97,10 +97,10 @@ impl NamespaceController {
     }
 
     /// Lists the objects of the pass's kind, or ends the pass after the last kind.
-    fn next_kind(&self, now: Time, mut pass: Box<Pass>, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn next_kind(&self, now: Time, mut pass: Box<Pass>, out: &mut Requests<Key>) -> SyncResult<DeletionWait> {
         if pass.nth < pass.kinds.len() && !pass.result.has_pods {
             out.send(self.list(&pass));
-            return SyncResult::Await(Progress::Listing(pass));
+            return SyncResult::Await(DeletionWait::Listing(pass));
         }
         let mut changed = namespace_in(&pass.namespace).clone();
         if !pass.result.set_conditions(&mut changed, now) {
@@ -109,7 +109,7 @@ impl NamespaceController {
         let object = Arc::new(changed.into());
         out.send(Verb::Update { object, part: Part::Status, revision: Some(pass.namespace.revision) });
         pass.to_delete.clear();
-        SyncResult::Await(Progress::Status(pass))
+        SyncResult::Await(DeletionWait::Status(pass))
     }
 
     fn list(&self, pass: &Pass) -> Verb {
@@ -118,22 +118,22 @@ impl NamespaceController {
     }
 
     /// Deletes the next object of the kind. After the last one, lists those that are left.
-    fn delete_next(&self, mut pass: Box<Pass>, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn delete_next(&self, mut pass: Box<Pass>, out: &mut Requests<Key>) -> SyncResult<DeletionWait> {
         match pass.to_delete.pop() {
             Some(key) => {
                 out.send(Verb::Delete { key, options: DeleteOptions::default() });
-                SyncResult::Await(Progress::Deleting(pass))
+                SyncResult::Await(DeletionWait::Deleting(pass))
             }
             None => {
                 out.send(self.list(&pass));
-                SyncResult::Await(Progress::Verifying(pass))
+                SyncResult::Await(DeletionWait::Verifying(pass))
             }
         }
     }
 }
 
 /// Ends a pass: removes the finalizer, or comes back later.
-fn end(pass: &Pass, out: &mut Requests<Key>) -> SyncResult<Progress> {
+fn end(pass: &Pass, out: &mut Requests<Key>) -> SyncResult<DeletionWait> {
     if !pass.result.errors.is_empty() {
         return SyncResult::Retry;
     }
@@ -145,7 +145,7 @@ fn end(pass: &Pass, out: &mut Requests<Key>) -> SyncResult<Progress> {
     finalized.spec.finalizers.retain(|finalizer| *finalizer != *KUBERNETES);
     let object = Arc::new(finalized.into());
     out.send(Verb::Update { object, part: Part::Finalize, revision: Some(pass.namespace.revision) });
-    SyncResult::Await(Progress::Last)
+    SyncResult::Await(DeletionWait::Last)
 }
 
 fn namespace_in(stored: &Stored) -> &Namespace {
@@ -255,7 +255,7 @@ impl Content {
 
 impl Controller for NamespaceController {
     type Item = Key;
-    type Progress = Progress;
+    type Progress = DeletionWait;
 
     /// k/k `cmd/kube-controller-manager/app/core.go`, `startNamespaceController`
     const RATE_FACTORS: (u64, u64) = (20, 100);
@@ -282,25 +282,25 @@ impl Controller for NamespaceController {
         }
     }
 
-    fn reconcile(&mut self, _now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, _now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<DeletionWait> {
         if cache.get(key).is_none() {
             return SyncResult::Done;
         }
         out.send(Verb::Get { key: key.clone(), fresh: true });
-        SyncResult::Await(Progress::Namespace)
+        SyncResult::Await(DeletionWait::Namespace)
     }
 
     fn resume(
         &mut self,
         now: Time,
         key: &Key,
-        progress: Progress,
+        progress: DeletionWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<DeletionWait> {
         match progress {
-            Progress::Namespace => {
+            DeletionWait::Namespace => {
                 let Some(live) = answers.object(0) else { return answers.last() };
                 let namespace = namespace_in(live);
                 if !namespace.meta.is_deleting() || namespace.spec.finalizers.is_empty() {
@@ -320,7 +320,7 @@ impl Controller for NamespaceController {
                     out,
                 )
             }
-            Progress::Listing(mut pass) => {
+            DeletionWait::Listing(mut pass) => {
                 let Ok(Reply::List { items, .. }) = answers.get(0) else { return SyncResult::Retry };
                 if items.is_empty() {
                     pass.nth += 1;
@@ -341,15 +341,15 @@ impl Controller for NamespaceController {
                 }
                 self.delete_next(pass, out)
             }
-            Progress::Deleting(pass) if answers.all_ok_or_gone() => self.delete_next(pass, out),
-            Progress::Deleting(_) => SyncResult::Retry,
-            Progress::Verifying(mut pass) => {
+            DeletionWait::Deleting(pass) if answers.all_ok_or_gone() => self.delete_next(pass, out),
+            DeletionWait::Deleting(_) => SyncResult::Retry,
+            DeletionWait::Verifying(mut pass) => {
                 let Ok(Reply::List { items, .. }) = answers.get(0) else { return SyncResult::Retry };
                 pass.result.add(pass.kinds[pass.nth], key.name(), items, pass.estimate);
                 pass.nth += 1;
                 self.next_kind(now, pass, out)
             }
-            Progress::Status(mut pass) => match answers.object(0) {
+            DeletionWait::Status(mut pass) => match answers.object(0) {
                 Some(updated) => {
                     pass.namespace = updated.clone();
                     end(&pass, out)
@@ -357,7 +357,7 @@ impl Controller for NamespaceController {
                 None if answers.failed_with(0, Reason::NotFound) => SyncResult::Done,
                 None => SyncResult::Retry,
             },
-            Progress::Last => answers.last(),
+            DeletionWait::Last => answers.last(),
         }
     }
 }

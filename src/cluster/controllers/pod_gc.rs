@@ -52,7 +52,7 @@ struct TerminalPod {
 
 /// The state of a pass that waits for answers.
 #[derive(Debug)]
-pub enum Progress {
+pub enum PodGcWait {
     /// Reads these nodes, which the cache doesn't have.
     Confirming(Vec<Name>),
     /// Marks these pods as failed before it deletes them.
@@ -148,7 +148,7 @@ impl PodGarbageCollector {
         node.and_then(|node| self.deletions.get(node)).copied().unwrap_or(stored.because())
     }
 
-    fn finish(&self, out: &mut Requests<Pass>) -> SyncResult<Progress> {
+    fn finish(&self, out: &mut Requests<Pass>) -> SyncResult<PodGcWait> {
         out.enqueue_after(Pass, self.period);
         SyncResult::Done
     }
@@ -160,7 +160,7 @@ impl PodGarbageCollector {
         pods: Vec<(Key, Option<&'static str>)>,
         cache: &Cache,
         out: &mut Requests<Pass>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<PodGcWait> {
         if pods.is_empty() {
             return self.finish(out);
         }
@@ -172,17 +172,17 @@ impl PodGarbageCollector {
             }
         }
         let keys: Vec<Key> = pods.into_iter().map(|(key, _)| key).collect();
-        if out.sent() > 0 { SyncResult::Await(Progress::Failing(keys)) } else { self.delete(keys, cache, out) }
+        if out.sent() > 0 { SyncResult::Await(PodGcWait::Failing(keys)) } else { self.delete(keys, cache, out) }
     }
 
-    fn delete(&self, pods: Vec<Key>, cache: &Cache, out: &mut Requests<Pass>) -> SyncResult<Progress> {
+    fn delete(&self, pods: Vec<Key>, cache: &Cache, out: &mut Requests<Pass>) -> SyncResult<PodGcWait> {
         for key in pods {
             let Some(stored) = cache.get(&key) else { continue };
             let uid = Some(stored.object.meta().uid.clone());
             let options = DeleteOptions { grace_period_seconds: Some(0), uid, ..DeleteOptions::default() };
             out.send_because(Verb::Delete { key, options }, self.because(stored));
         }
-        if out.sent() > 0 { SyncResult::Await(Progress::Deleting) } else { self.finish(out) }
+        if out.sent() > 0 { SyncResult::Await(PodGcWait::Deleting) } else { self.finish(out) }
     }
 }
 
@@ -213,7 +213,7 @@ fn fail((now, because): (Time, Cause), key: &Key, pod: &Pod, message: &'static s
 
 impl Controller for PodGarbageCollector {
     type Item = Pass;
-    type Progress = Progress;
+    type Progress = PodGcWait;
 
     fn name(&self) -> &'static str {
         "pod-garbage-collector-controller"
@@ -242,7 +242,7 @@ impl Controller for PodGarbageCollector {
         self.pod_changed(&change.key, old, new);
     }
 
-    fn reconcile(&mut self, now: Time, _item: &Pass, cache: &Cache, out: &mut Requests<Pass>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, _item: &Pass, cache: &Cache, out: &mut Requests<Pass>) -> SyncResult<PodGcWait> {
         let nodes = self.absent_long_enough(now, cache);
         if nodes.is_empty() {
             return self.remove(now, self.collect(&[], cache), cache, out);
@@ -250,27 +250,27 @@ impl Controller for PodGarbageCollector {
         for node in &nodes {
             out.send(Verb::Get { key: Key::node(node), fresh: true });
         }
-        SyncResult::Await(Progress::Confirming(nodes))
+        SyncResult::Await(PodGcWait::Confirming(nodes))
     }
 
     fn resume(
         &mut self,
         now: Time,
         _item: &Pass,
-        progress: Progress,
+        progress: PodGcWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Pass>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<PodGcWait> {
         match progress {
-            Progress::Confirming(nodes) => {
+            PodGcWait::Confirming(nodes) => {
                 let gone =
                     nodes.into_iter().enumerate().filter(|(number, _)| answers.failed_with(*number, Reason::NotFound));
                 let gone: Vec<Name> = gone.map(|(_, node)| node).collect();
                 self.remove(now, self.collect(&gone, cache), cache, out)
             }
-            Progress::Failing(pods) => self.delete(pods, cache, out),
-            Progress::Deleting => self.finish(out),
+            PodGcWait::Failing(pods) => self.delete(pods, cache, out),
+            PodGcWait::Deleting => self.finish(out),
         }
     }
 }

@@ -54,7 +54,7 @@ struct Timer {
 /// The request that an eviction is waiting for: first the pod is read, then its `DisruptionTarget`
 /// condition is set, then it is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
+pub enum EvictWait {
     Read,
     ConditionSet,
     Deleted,
@@ -143,7 +143,7 @@ impl TaintEvictionController {
         items.add(Item::Node(change.key.clone()));
     }
 
-    fn evict(&mut self, now: Time, key: &Key, out: &mut Requests<Item>) -> SyncResult<Progress> {
+    fn evict(&mut self, now: Time, key: &Key, out: &mut Requests<Item>) -> SyncResult<EvictWait> {
         match self.timers.get(key) {
             // The timer was cancelled.
             None => SyncResult::Done,
@@ -156,7 +156,7 @@ impl TaintEvictionController {
                     out.event(event("Marking for deletion", key));
                 }
                 out.send(Verb::Get { key: key.clone(), fresh: true });
-                SyncResult::Await(Progress::Read)
+                SyncResult::Await(EvictWait::Read)
             }
         }
     }
@@ -171,7 +171,7 @@ fn event(what: &str, pod: &Key) -> ObjectEvent {
 
 impl Controller for TaintEvictionController {
     type Item = Item;
-    type Progress = Progress;
+    type Progress = EvictWait;
 
     fn name(&self) -> &'static str {
         "taint-eviction-controller"
@@ -203,7 +203,7 @@ impl Controller for TaintEvictionController {
         }
     }
 
-    fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<EvictWait> {
         match item {
             Item::Evict(key) => return self.evict(now, key, out),
             Item::Node(node) => {
@@ -227,26 +227,26 @@ impl Controller for TaintEvictionController {
         &mut self,
         now: Time,
         item: &Item,
-        progress: Progress,
+        progress: EvictWait,
         answers: &Answers,
         _cache: &Cache,
         out: &mut Requests<Item>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<EvictWait> {
         let Item::Evict(key) = item else { unreachable!("only evictions wait for answers, not {item:?}") };
-        if answers.get(0).is_ok() && progress != Progress::Deleted {
+        if answers.get(0).is_ok() && progress != EvictWait::Deleted {
             let next = match progress {
-                Progress::Read => {
+                EvictWait::Read => {
                     let condition = Condition {
                         message: "Taint manager: deleting due to NoExecute taint".into(),
                         ..Condition::new("DisruptionTarget", true, "DeletionByTaintManager", now)
                     };
                     let patch = Patch::Condition { condition, nominated_node: None };
                     out.send(Verb::Patch { key: key.clone(), patch, part: Part::Status });
-                    Progress::ConditionSet
+                    EvictWait::ConditionSet
                 }
-                Progress::ConditionSet | Progress::Deleted => {
+                EvictWait::ConditionSet | EvictWait::Deleted => {
                     out.send(Verb::Delete { key: key.clone(), options: DeleteOptions::default() });
-                    Progress::Deleted
+                    EvictWait::Deleted
                 }
             };
             return SyncResult::Await(next);

@@ -10,7 +10,7 @@ use clustersim_protocol::wire::api::{Part, Patch, Propagation, Reason, Verb};
 use clustersim_protocol::wire::fact::Fact;
 use clustersim_protocol::wire::{ApiError, ObjectEvent, Work};
 
-use super::adapter::{Command, ErasedController};
+use super::adapter::{ErasedController, ManagerCommand};
 
 /// The store, the controllers under test, and everything that they have requested and recorded.
 pub struct World {
@@ -127,18 +127,18 @@ impl World {
                 for command in commands {
                     busy = true;
                     match command {
-                        Command::Send { worker, number, verb, .. } => {
+                        ManagerCommand::Send { worker, number, verb, .. } => {
                             self.requests.push((self.now, verb.clone()));
                             let result = self.answer(verb);
                             self.controllers[at].answer(worker, number, result);
                         }
-                        Command::Record { fact, .. } => self.facts.push((self.now, fact)),
-                        Command::Event { event, .. } => self.events.push(event),
-                        Command::Violation(violation) => panic!("{violation}"),
-                        Command::Compute { worker, work: Work::MonitorPass { .. }, .. } => {
+                        ManagerCommand::Record { fact, .. } => self.facts.push((self.now, fact)),
+                        ManagerCommand::Event { event, .. } => self.events.push(event),
+                        ManagerCommand::Violation(violation) => panic!("{violation}"),
+                        ManagerCommand::Compute { worker, work: Work::MonitorPass { .. }, .. } => {
                             self.working.push((self.now + self.work, at, worker));
                         }
-                        Command::Compute { work, .. } => panic!("no controller requests {work:?}"),
+                        ManagerCommand::Compute { work, .. } => panic!("no controller requests {work:?}"),
                     }
                 }
             }

@@ -13,7 +13,7 @@ pub struct TtlAfterFinishedController {
 
 /// The request that a sync is waiting for.
 #[derive(Debug)]
-pub enum Progress {
+pub enum TtlWait {
     /// The live read of the Job, whose time to live may have been changed.
     Reading,
     Deleting,
@@ -27,7 +27,7 @@ impl TtlAfterFinishedController {
 
 impl Controller for TtlAfterFinishedController {
     type Item = Key;
-    type Progress = Progress;
+    type Progress = TtlWait;
 
     fn name(&self) -> &'static str {
         "ttl-after-finished-controller"
@@ -47,12 +47,12 @@ impl Controller for TtlAfterFinishedController {
         }
     }
 
-    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<TtlWait> {
         match cache.job(key).and_then(|job| time_left(job, now)) {
             None => SyncResult::Done,
             Some(Duration::ZERO) => {
                 out.send(Verb::Get { key: key.clone(), fresh: true });
-                SyncResult::Await(Progress::Reading)
+                SyncResult::Await(TtlWait::Reading)
             }
             Some(left) => {
                 out.enqueue_after(key.clone(), left);
@@ -65,14 +65,14 @@ impl Controller for TtlAfterFinishedController {
         &mut self,
         now: Time,
         key: &Key,
-        progress: Progress,
+        progress: TtlWait,
         answers: &Answers,
         _cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<TtlWait> {
         let live = match progress {
-            Progress::Reading => answers.object(0).and_then(|live| live.object.as_job()),
-            Progress::Deleting => None,
+            TtlWait::Reading => answers.object(0).and_then(|live| live.object.as_job()),
+            TtlWait::Deleting => None,
         };
         let Some(live) = live else { return answers.last() };
         if time_left(live, now) != Some(Duration::ZERO) {
@@ -81,7 +81,7 @@ impl Controller for TtlAfterFinishedController {
         let uid = Some(live.meta.uid.clone());
         let options = DeleteOptions { uid, propagation: Propagation::Foreground, ..DeleteOptions::default() };
         out.send(Verb::Delete { key: key.clone(), options });
-        SyncResult::Await(Progress::Deleting)
+        SyncResult::Await(TtlWait::Deleting)
     }
 }
 

@@ -38,13 +38,13 @@ use clustersim_protocol::wire::raft::{self as raft_wire, Configuration, HardStat
 use clustersim_protocol::wire::{Actor, Address, Conn, EtcdMessage, Fact, Input, Member, Outbox, What, fact::Subject};
 pub use database::Database;
 use forward::Forwards;
-use leases::Leases;
+use leases::LeaseExpiries;
 use membership::LeaderMove;
-use peers::Link;
+use peers::PeerLink;
 use requests::{Proposals, Reads};
 
 use super::Config;
-use super::raft::{self, Persist, Raft, Ready, Role, RoleChange};
+use super::raft::{self, Persist, Raft, RaftRole, Ready, RoleChange};
 use super::store::Store;
 use super::watch::{Notice, Watchers};
 
@@ -100,11 +100,11 @@ struct Running {
     /// The log has been truncated up to this entry.
     released: Index,
     revision_entries: VecDeque<Index>,
-    leases: Leases,
+    leases: LeaseExpiries,
     forwards: Forwards,
     /// When this member last proposed an alarm that has not been raised yet.
     alarm_proposed: Option<Time>,
-    links: Vec<Link>,
+    links: Vec<PeerLink>,
     /// Clients that wait for the leadership to move.
     moving: Vec<LeaderMove>,
     /// Configurations that took effect while this member was the leader and that have not been
@@ -145,7 +145,7 @@ struct Running {
 /// The state of a member that samples and invariant checks read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MemberStatus {
-    pub role: Role,
+    pub role: RaftRole,
     pub term: Term,
     pub leader: Option<Member>,
     pub commit: Index,
@@ -197,7 +197,7 @@ impl EtcdMember {
 
     /// The database, which survives the end of the process.
     pub fn into_database(self) -> Option<Box<Database>> {
-        self.running.filter(|running| running.keeps_database).map(|running| Box::new(Database::of(running)))
+        self.running.filter(|running| running.keeps_database).map(|running| Box::new(Database::from_running(running)))
     }
 
     /// The disk contents of each member in a cluster that is already running when the run starts.
@@ -282,7 +282,7 @@ impl Running {
             // 5 s for queueing and the disk, plus two election timeouts (etcd
             // `server/config/config.go`, `ReqTimeout`).
             proposals: Proposals::new(me, incarnation, Duration::from_secs(5) + config.election_timeout * 2),
-            leases: Leases::new(config.clone()),
+            leases: LeaseExpiries::new(config.clone()),
             forwards: Forwards::new(incarnation),
             alarm_proposed: None,
             store: Store::new().with(config.planted),
@@ -391,7 +391,7 @@ impl Running {
             .min(self.reads.deadline())
             .min(self.lease_deadline())
             .min(self.forwards.deadline())
-            .min(self.links.iter().map(Link::deadline).min().unwrap_or(Time::NEVER))
+            .min(self.links.iter().map(PeerLink::deadline).min().unwrap_or(Time::NEVER))
             .min(self.watch_pass)
             .min(self.heartbeats_due)
             .min(if self.watchers.is_empty() { Time::NEVER } else { self.next_progress.min(self.leaderless_limit()) })
@@ -492,7 +492,7 @@ impl Running {
     /// Records when the leader's new entries were appended.
     fn note_appended(&mut self) {
         let last = self.raft.last_index();
-        if self.raft.role() != Role::Leader {
+        if self.raft.role() != RaftRole::Leader {
             self.appended.clear();
         } else if last > self.appended_to {
             self.appended.push_back((self.appended_to.next(), last, self.now));
@@ -512,17 +512,17 @@ impl Running {
                 what: What::Silent { of: Subject::Actor(Address::Etcd(of)), since },
             };
             let what = match change.to {
-                Role::Follower => {
+                RaftRole::Follower => {
                     for &of in &change.silent {
                         out.record(silent(of, self.config.election_timeout));
                     }
                     What::BecameFollower { term: change.term }
                 }
                 // Record an election only once, however many attempts and steps it has.
-                Role::PreCandidate | Role::Candidate if change.term == self.candidate_for => continue,
-                Role::PreCandidate | Role::Candidate => {
+                RaftRole::PreCandidate | RaftRole::Candidate if change.term == self.candidate_for => continue,
+                RaftRole::PreCandidate | RaftRole::Candidate => {
                     self.candidate_for = change.term;
-                    if let (Some(leader), Role::Follower) = (change.leader_before, change.from) {
+                    if let (Some(leader), RaftRole::Follower) = (change.leader_before, change.from) {
                         let (at, cause) = self.heard;
                         out.because(cause);
                         out.record(silent(leader, self.now - at));
@@ -531,14 +531,14 @@ impl Running {
                     }
                     What::BecameCandidate { term: change.term }
                 }
-                Role::Leader => What::BecameLeader { term: change.term },
+                RaftRole::Leader => What::BecameLeader { term: change.term },
             };
             fact = out.record(Fact { subject: me.clone(), what });
-            if matches!(change.to, Role::PreCandidate | Role::Candidate) {
+            if matches!(change.to, RaftRole::PreCandidate | RaftRole::Candidate) {
                 self.candidacy = fact;
             }
             match change.to {
-                Role::Leader => self.leases.lead(&self.store, self.now),
+                RaftRole::Leader => self.leases.lead(&self.store, self.now),
                 _ => self.leases.follow(),
             }
         }

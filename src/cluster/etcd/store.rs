@@ -28,8 +28,8 @@ use clustersim_protocol::wire::etcd::{Alarm, EtcdError, KeyValue, LeaseId, Store
 use counted::CountedRevisions;
 pub use counted::Rewrites;
 use hashbrown::HashTable;
-use keys::{Slot, Version, Versions};
-use leases::Leases;
+use keys::{KeySlot, KeyVersions, Version};
+use leases::StoredLeases;
 pub use txn::{Answered, put_bytes, validate};
 
 /// The revision of an empty store (etcd `server/storage/mvcc/kvstore.go`).
@@ -44,11 +44,11 @@ pub struct Store {
     compacted: Revision,
     /// The versions of all keys. Each key has a slot there; `by_key` and `ordered` map keys to
     /// slots.
-    versions: Versions,
+    versions: KeyVersions,
     free: Vec<u32>,
     by_key: HashTable<u32>,
     ordered: LazyOrder<StoreKey, u32>,
-    leases: Leases,
+    leases: StoredLeases,
     alarms: SortedSet<(Member, Alarm)>,
     /// The sum of the hashes of all changes ever made. Because it is a sum, the hash of an earlier
     /// revision can be computed by subtraction.
@@ -87,11 +87,11 @@ impl Store {
         Store {
             revision: FIRST_REVISION,
             compacted: Revision::ZERO,
-            versions: Versions::default(),
+            versions: KeyVersions::default(),
             free: Vec::new(),
             by_key: HashTable::new(),
             ordered: LazyOrder::default(),
-            leases: Leases::default(),
+            leases: StoredLeases::default(),
             alarms: SortedSet::new(),
             hash: 0,
             bytes_in_use: 0,
@@ -205,7 +205,7 @@ impl Store {
     }
 
     /// Converts a version to the pair that clients see.
-    fn pair(&self, slot: &Slot, version: &Version) -> KeyValue {
+    fn pair(&self, slot: &KeySlot, version: &Version) -> KeyValue {
         KeyValue {
             key: slot.key.clone(),
             value: version.value.clone(),
@@ -245,7 +245,7 @@ impl Store {
                 slot
             }
             None => {
-                slots.push(Slot::new(key.clone()));
+                slots.push(KeySlot::new(key.clone()));
                 slots.len() as u32 - 1
             }
         };

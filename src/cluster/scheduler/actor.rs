@@ -49,7 +49,7 @@ enum Token {
     FailedCycle,
     /// Any other patch of a pod's status.
     Condition,
-    Victim(evicting::Eviction),
+    Victim(evicting::VictimRequest),
     /// An update of a volume or claim of this pod. The UID distinguishes the pod from an earlier
     /// one with the same name.
     Volumes(Key, Uid),
@@ -289,7 +289,7 @@ impl Scheduler {
             return;
         };
         out.because(queued.cause);
-        let percentage = self.profiles.of(queued.info.spec()).and_then(Profile::percentage_of_nodes_to_score);
+        let percentage = self.profiles.profile_for(queued.info.spec()).and_then(Profile::percentage_of_nodes_to_score);
         self.sampling.percentage = percentage.unwrap_or(self.config.percentage_of_nodes_to_score);
         let nodes = self.sampling.enough(self.snapshot.nodes().len()) as u32;
         self.cycle = Some((out.compute(Work::SchedulingCycle { nodes }), Some(queued)));
@@ -304,7 +304,7 @@ impl Scheduler {
         let Some((_, Some(queued))) = self.cycle.take() else { return };
         out.because(queued.cause);
         self.record_explanation(&queued.info, out);
-        let profile = self.profiles.of(queued.info.spec()).expect("a queued pod has a scheduler profile");
+        let profile = self.profiles.profile_for(queued.info.spec()).expect("a queued pod has a scheduler profile");
         match decide(profile, &queued.info, &self.snapshot, &mut self.sampling, &mut self.ties) {
             Decision::Node(slot) => {
                 let node = self.snapshot.nodes().info(slot).name.clone();
@@ -331,7 +331,8 @@ impl Scheduler {
         let asked = |explained: &Explained| {
             explained.namespace == *info.namespace() && info.key.name().starts_with(explained.prefix.as_str())
         };
-        let (true, Some(profile)) = (self.config.explained.as_ref().is_some_and(asked), self.profiles.of(info.spec()))
+        let (true, Some(profile)) =
+            (self.config.explained.as_ref().is_some_and(asked), self.profiles.profile_for(info.spec()))
         else {
             return;
         };
@@ -521,7 +522,7 @@ impl Scheduler {
                 }
                 Some(_) => {}
             }
-        } else if is_pending(pod) && self.profiles.of(&pod.spec).is_some() {
+        } else if is_pending(pod) && self.profiles.profile_for(&pod.spec).is_some() {
             // Status updates of an assumed pod don't matter.
             if self.assumed.contains_key(key) {
                 return;

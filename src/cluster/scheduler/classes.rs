@@ -32,7 +32,7 @@ pub struct Term {
 }
 
 impl Term {
-    fn of(term: &PodAffinityTerm, owner_namespace: &Name) -> Term {
+    fn resolve(term: &PodAffinityTerm, owner_namespace: &Name) -> Term {
         let own = term.namespaces.is_empty() && term.namespace_selector.is_none();
         Term {
             topology_key: term.topology_key.clone(),
@@ -77,18 +77,18 @@ pub struct Terms {
 }
 
 impl Terms {
-    pub fn of(affinity: Option<&Affinity>, namespace: &Name) -> Terms {
+    pub fn resolve(affinity: Option<&Affinity>, namespace: &Name) -> Terms {
         let mut terms = Terms::default();
         let Some(affinity) = affinity else { return terms };
         let stanza =
             |affinity: &Option<PodAffinity>, required: &mut Vec<Term>, preferred: &mut Vec<(i64, Term)>, sign: i64| {
                 if let Some(affinity) = affinity {
-                    required.extend(affinity.required.iter().map(|term| Term::of(term, namespace)));
+                    required.extend(affinity.required.iter().map(|term| Term::resolve(term, namespace)));
                     preferred.extend(
                         affinity
                             .preferred
                             .iter()
-                            .map(|term| (sign * term.weight, Term::of(&term.pod_affinity_term, namespace))),
+                            .map(|term| (sign * term.weight, Term::resolve(&term.pod_affinity_term, namespace))),
                     );
                 }
             };
@@ -128,7 +128,7 @@ pub struct ClassKey {
 }
 
 impl ClassKey {
-    pub fn of(pod: &Pod, has_pod_affinity: bool) -> ClassKey {
+    pub fn new(pod: &Pod, has_pod_affinity: bool) -> ClassKey {
         ClassKey {
             namespace: pod.meta.namespace.clone(),
             labels: pod.meta.labels.clone(),
@@ -149,7 +149,7 @@ impl ClassKey {
 
 /// A class of pods, with the number of its pods on each node.
 #[derive(Debug)]
-pub struct Class {
+pub struct PodClass {
     pub key: ClassKey,
     /// Affinity terms. `None` if the pods have no affinity or anti-affinity to other pods.
     pub terms: Option<Terms>,
@@ -164,7 +164,7 @@ pub type ClassId = u32;
 /// All classes with at least one pod.
 #[derive(Default)]
 pub struct Classes {
-    classes: Vec<Class>,
+    classes: Vec<PodClass>,
     by_key: Map<ClassKey, ClassId>,
     /// Without the merged classes.
     by_label: LabelIndex<ClassId>,
@@ -178,13 +178,13 @@ pub struct Classes {
 impl Classes {
     /// The classes in a namespace that the selector may match. Contains all matching classes and
     /// possibly others.
-    pub fn candidates(&self, namespace: &Name, selector: &LabelSelector) -> impl Iterator<Item = &Class> {
+    pub fn candidates(&self, namespace: &Name, selector: &LabelSelector) -> impl Iterator<Item = &PodClass> {
         self.by_label.candidates(namespace, selector.required()).map(|id| &self.classes[*id as usize])
     }
 
     /// Like [`Classes::candidates`], but with merged classes if the selector can't tell their pods
     /// apart.
-    pub fn merged_candidates(&self, namespace: &Name, selector: &LabelSelector) -> impl Iterator<Item = &Class> {
+    pub fn merged_candidates(&self, namespace: &Name, selector: &LabelSelector) -> impl Iterator<Item = &PodClass> {
         let mut labels = selector.match_labels.keys().chain(selector.match_expressions.iter().map(|it| &it.key));
         let is_individual = labels.any(|label| INDIVIDUAL.contains(&label.as_str()));
         let index = if is_individual { &self.by_label } else { &self.merged_by_label };
@@ -193,7 +193,7 @@ impl Classes {
 
     /// The classes that a term of the pod to be placed may match, each once. For a term with a
     /// namespace selector, these are all classes.
-    pub fn candidates_of(&self, term: &Term) -> Vec<&Class> {
+    pub fn candidates_of(&self, term: &Term) -> Vec<&PodClass> {
         let Some(selector) = &term.selector else { return Vec::new() };
         if term.namespace_selector.is_some() {
             return self.classes.iter().filter(|class| !class.nodes.is_empty() && !class.key.is_merged).collect();
@@ -202,7 +202,7 @@ impl Classes {
     }
 
     /// The classes with a term that may match a pod, each once and with all its terms.
-    pub fn with_terms_about(&self, namespace: &Name, labels: &Labels) -> impl Iterator<Item = (&Class, &Terms)> {
+    pub fn with_terms_about(&self, namespace: &Name, labels: &Labels) -> impl Iterator<Item = (&PodClass, &Terms)> {
         let ids =
             [namespace.as_str(), ANY_NAMESPACE].into_iter().flat_map(|place| self.by_term.candidates(place, labels));
         let classes = ids.copied().collect::<SortedSet<ClassId>>().into_iter().map(|id| &self.classes[id as usize]);
@@ -215,11 +215,11 @@ impl Classes {
     }
 
     pub fn add(&mut self, pod: &Pod, has_pod_affinity: bool, slot: Slot) -> ClassId {
-        let key = ClassKey::of(pod, has_pod_affinity);
+        let key = ClassKey::new(pod, has_pod_affinity);
         let id = self.by_key.get(&key).copied().unwrap_or_else(|| {
             let merged =
                 key.merged().map(|key| self.by_key.get(&key).copied().unwrap_or_else(|| self.create(key, None, None)));
-            let terms = has_pod_affinity.then(|| Terms::of(pod.spec.affinity.as_ref(), &pod.meta.namespace));
+            let terms = has_pod_affinity.then(|| Terms::resolve(pod.spec.affinity.as_ref(), &pod.meta.namespace));
             self.create(key, terms, merged)
         });
         for id in self.classes[id as usize].merged.into_iter().chain([id]) {
@@ -239,7 +239,7 @@ impl Classes {
         for (namespace, selector) in terms.iter().flat_map(Terms::selectors) {
             self.by_term.insert(namespace, selector.required(), &id);
         }
-        let class = Class { key: key.clone(), terms, nodes: SortedMap::new(), merged };
+        let class = PodClass { key: key.clone(), terms, nodes: SortedMap::new(), merged };
         if id as usize == self.classes.len() {
             self.classes.push(class);
         } else {

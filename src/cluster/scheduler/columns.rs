@@ -11,8 +11,8 @@ use super::nodes::{NodeInfo, Slot};
 pub struct Columns {
     /// Whether the slot has a Node object.
     pub exists: Vec<bool>,
-    pub cpu: Vec<Resource>,
-    pub memory: Vec<Resource>,
+    pub cpu: Vec<NodeResource>,
+    pub memory: Vec<NodeResource>,
     /// How many more pods the node allows.
     pub free_pods: Vec<i64>,
     pub unschedulable: Vec<bool>,
@@ -23,7 +23,7 @@ pub struct Columns {
 
 /// CPU or memory of a node, in milli-CPU or bytes.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct Resource {
+pub struct NodeResource {
     pub allocatable: i64,
     pub requested: i64,
     /// Like `requested`, but with default values for containers without requests.
@@ -36,8 +36,8 @@ impl Columns {
             self.taint_sets.push(Vec::new());
         }
         self.exists.resize(slots, false);
-        self.cpu.resize(slots, Resource::default());
-        self.memory.resize(slots, Resource::default());
+        self.cpu.resize(slots, NodeResource::default());
+        self.memory.resize(slots, NodeResource::default());
         self.free_pods.resize(slots, 0);
         self.unschedulable.resize(slots, false);
         self.taints.resize(slots, 0);
@@ -53,9 +53,9 @@ impl Columns {
         let at = info.slot.index();
         let (allocatable, requested) = (&info.allocatable, &info.requested);
         self.exists[at] = info.object.is_some();
-        self.cpu[at] = Resource { allocatable: allocatable.cpu, requested: requested.cpu, nonzero: info.nonzero.0 };
+        self.cpu[at] = NodeResource { allocatable: allocatable.cpu, requested: requested.cpu, nonzero: info.nonzero.0 };
         self.memory[at] =
-            Resource { allocatable: allocatable.memory, requested: requested.memory, nonzero: info.nonzero.1 };
+            NodeResource { allocatable: allocatable.memory, requested: requested.memory, nonzero: info.nonzero.1 };
         self.free_pods[at] = info.allowed_pods - info.pod_count;
     }
 
@@ -77,7 +77,7 @@ impl Columns {
 
 /// The values of one node label, encoded as small numbers.
 #[derive(Clone)]
-pub struct Topology {
+pub struct TopologyColumn {
     key: Name,
     /// The value of each node, by slot. 0 if the node does not have the label or does not exist.
     values: Vec<u32>,
@@ -88,9 +88,9 @@ pub struct Topology {
     labelled: usize,
 }
 
-impl Topology {
-    pub fn new(key: &Name) -> Topology {
-        Topology { key: key.clone(), values: Vec::new(), numbers: Map::default(), nodes: vec![0], labelled: 0 }
+impl TopologyColumn {
+    pub fn new(key: &Name) -> TopologyColumn {
+        TopologyColumn { key: key.clone(), values: Vec::new(), numbers: Map::default(), nodes: vec![0], labelled: 0 }
     }
 
     pub fn key(&self) -> &Name {

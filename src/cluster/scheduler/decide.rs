@@ -10,8 +10,8 @@ use super::plugins::{Cycle, PluginSet, Score};
 use super::pods::PodInfo;
 use super::preemption::{self, Nomination, Preemption};
 use super::profile::Profile;
-use super::refusal::Refusal;
-use super::ring::Sample;
+use super::refusal::NodeRejections;
+use super::ring::NodeSample;
 use super::snapshot::Snapshot;
 use super::tables::{Raw, Table};
 
@@ -89,7 +89,7 @@ pub fn decide(
         let message = "no nodes available to schedule pods".into();
         return Decision::Unschedulable(Failure { plugins: PluginSet::default(), message, nominated: Nominated::Kept });
     }
-    let mut filters = match Filters::of(profile, cycle) {
+    let mut filters = match Filters::prepare(profile, cycle) {
         Ok(filters) => filters,
         Err(rejection) => {
             let mut plugins = PluginSet::default();
@@ -122,7 +122,7 @@ pub fn decide(
             let scorers = scorers(profile, cycle, &feasible, known);
             let totals_of = |nodes: &[Slot]| totals(&scorers, nodes, known, table);
             let mut exceptions = Vec::new();
-            if let Some(sample) = sample.filter(|_| Sample::has_few_zones(table))
+            if let Some(sample) = sample.filter(|_| NodeSample::has_few_zones(table))
                 && scorers.iter().all(|scorer| scorer.score.is_by_zone(table, &mut exceptions))
             {
                 return Decision::Node(sample.choose(table, &exceptions, totals_of, ties));
@@ -246,7 +246,7 @@ fn totals(scorers: &[Scorer<'_>], nodes: &[Slot], known: Option<&Table>, table: 
 /// Collects the reasons why no node is feasible, and tries preemption.
 fn fail(profile: &Profile, filters: &mut Filters<'_>, known: Option<&Table>, ties: &mut Stream) -> Failure {
     let decisive = known.filter(|_| filters.are_all_of_node());
-    let mut collect = || Refusal::of(filters.cycle.snapshot.nodes().len(), &filters.rejections(known));
+    let mut collect = || NodeRejections::new(filters.cycle.snapshot.nodes().len(), &filters.rejections(known));
     let refusal = match decisive {
         Some(table) => table.refusal(collect),
         None => &collect(),
@@ -279,7 +279,7 @@ pub(super) fn event_message(message: &str) -> String {
 
 /// The message of a failed cycle: how many nodes were rejected for each reason, and the result of
 /// preemption.
-pub(super) fn message(refusal: &Refusal, preemption: Option<&Preemption>) -> Name {
+pub(super) fn message(refusal: &NodeRejections, preemption: Option<&Preemption>) -> Name {
     match preemption.map(post_filter_message) {
         Some(more) if !more.is_empty() => format!("{} {more}", refusal.message).into(),
         _ => refusal.message.as_str().into(),

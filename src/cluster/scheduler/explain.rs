@@ -11,12 +11,12 @@ use super::plugins::{Cycle, PluginId};
 use super::pods::PodInfo;
 use super::preemption::{self, Nomination, Preemption};
 use super::profile::Profile;
-use super::refusal::Refusal;
+use super::refusal::NodeRejections;
 use super::snapshot::Snapshot;
 
 /// Everything about a scheduling decision, for all nodes.
 #[derive(Clone, Debug, Default)]
-pub struct Explanation {
+pub struct CycleExplanation {
     /// Set if a plugin rejected the pod for all nodes at once.
     pub rejected_at_once: Option<Rejection>,
     /// The pod fits on the node to which it is nominated, which is the one in `best`. No other node
@@ -45,12 +45,12 @@ pub struct Explanation {
 
 /// Makes the decision for a pod. `offsets` determines where the search for preemption candidates
 /// starts if it does not check all nodes.
-pub fn explain(profile: &Profile, pod: &PodInfo, snapshot: &Snapshot, offsets: &mut Stream) -> Explanation {
+pub fn explain(profile: &Profile, pod: &PodInfo, snapshot: &Snapshot, offsets: &mut Stream) -> CycleExplanation {
     let cycle = Cycle { pod, snapshot };
     let table = snapshot.nodes();
-    let mut explanation = Explanation::default();
+    let mut explanation = CycleExplanation::default();
     let name = |slot: Slot| table.info(slot).name.clone();
-    let mut filters = match Filters::of(profile, cycle) {
+    let mut filters = match Filters::prepare(profile, cycle) {
         Ok(filters) => filters,
         Err(rejection) => {
             explanation.message = Name::from(message_at_once(table.len(), &rejection));
@@ -68,7 +68,7 @@ pub fn explain(profile: &Profile, pod: &PodInfo, snapshot: &Snapshot, offsets: &
     explanation.feasible = feasible.len();
     match feasible.as_slice() {
         [] => {
-            let refusal = Refusal::of(table.len(), &rejections);
+            let refusal = NodeRejections::new(table.len(), &rejections);
             let preemption = profile
                 .preemption()
                 .map(|limits| preemption::preempt(limits, &mut filters, &refusal.may_help, offsets));
@@ -88,7 +88,7 @@ pub fn explain(profile: &Profile, pod: &PodInfo, snapshot: &Snapshot, offsets: &
     explanation
 }
 
-fn score(profile: &Profile, cycle: Cycle<'_>, feasible: &[Slot], explanation: &mut Explanation) {
+fn score(profile: &Profile, cycle: Cycle<'_>, feasible: &[Slot], explanation: &mut CycleExplanation) {
     let table = cycle.snapshot.nodes();
     let name = |slot: &Slot| table.info(*slot).name.clone();
     let mut rows: Vec<Vec<i64>> = vec![Vec::new(); feasible.len()];

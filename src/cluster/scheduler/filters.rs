@@ -5,7 +5,7 @@
 use smallvec::smallvec;
 
 use super::nodes::{NodeInfo, Slot};
-use super::plugins::{Code, Cycle, Filter, PluginId, PreFilter, Reasons, Verdict};
+use super::plugins::{Code, Cycle, Filter, FitResult, PluginId, PreFilter, Reasons};
 use super::pods::PodInfo;
 use super::profile::Profile;
 use super::tables::Table;
@@ -39,7 +39,7 @@ struct Active<'a> {
 
 impl<'a> Filters<'a> {
     /// Runs PreFilter. Returns an error if a plugin rejects the pod for all nodes at once.
-    pub fn of(profile: &Profile, cycle: Cycle<'a>) -> Result<Filters<'a>, Rejection> {
+    pub fn prepare(profile: &Profile, cycle: Cycle<'a>) -> Result<Filters<'a>, Rejection> {
         let mut filters = Filters { cycle, active: Vec::with_capacity(8), narrowed: None, nominated: Vec::new() };
         for plugin in profile.filters() {
             let active = |filter| Active { plugin: plugin.id(), is_of_node: plugin.is_of_node(), filter };
@@ -177,8 +177,10 @@ impl<'a> Filters<'a> {
 
 fn first_of<'f, 'a: 'f>(filters: impl IntoIterator<Item = &'f Active<'a>>, node: &NodeInfo) -> Option<Rejection> {
     filters.into_iter().find_map(|Active { plugin, filter, .. }| match filter.verdict(node) {
-        Verdict::Fits => None,
-        Verdict::Rejected { code, reasons } => Some(Rejection { plugin: *plugin, code, reasons, in_pre_filter: false }),
+        FitResult::Fits => None,
+        FitResult::Rejected { code, reasons } => {
+            Some(Rejection { plugin: *plugin, code, reasons, in_pre_filter: false })
+        }
     })
 }
 

@@ -14,18 +14,18 @@
 use clustersim_objects::Key;
 
 use super::pods::Amounts;
-use super::policies::{Demand, Devices, GPU_RESOURCE, MOST_GPUS, Machine, Models, WHOLE_GPU};
+use super::policies::{Demand, Devices, FreeResources, GPU_RESOURCE, MOST_GPUS, Models, WHOLE_GPU};
 
 /// The GPUs of one node and their users.
 #[derive(Clone, Debug)]
 pub struct Gpus {
-    cards: Machine,
+    cards: FreeResources,
     taken: Vec<(Key, Demand, Devices)>,
 }
 
 impl Default for Gpus {
     fn default() -> Gpus {
-        Gpus { cards: Machine::new(0, 0, 0, 0, 0), taken: Vec::new() }
+        Gpus { cards: FreeResources::new(0, 0, 0, 0, 0), taken: Vec::new() }
     }
 }
 
@@ -37,7 +37,7 @@ impl Gpus {
         if count == self.cards.free().len() {
             return;
         }
-        self.cards = Machine::new(0, 0, 0, count, 0);
+        self.cards = FreeResources::new(0, 0, 0, count, 0);
         for (_, demand, devices) in &mut self.taken {
             *devices = take(&mut self.cards, demand);
         }
@@ -59,7 +59,7 @@ impl Gpus {
     }
 
     /// The machine's GPUs together with the other free resources of the node.
-    pub fn with(&self, cpu: (i64, i64), memory: (i64, i64), pods: i64, model: u8) -> Machine {
+    pub fn with(&self, cpu: (i64, i64), memory: (i64, i64), pods: i64, model: u8) -> FreeResources {
         self.cards.with_rest(cpu, memory, pods, model)
     }
 
@@ -70,7 +70,7 @@ impl Gpus {
 
 /// Assigns GPUs to a pod. The pod gets none if it does not fit. That can happen when a pod was
 /// bound without a check.
-fn take(cards: &mut Machine, demand: &Demand) -> Devices {
+fn take(cards: &mut FreeResources, demand: &Demand) -> Devices {
     let demand = only_gpus(demand);
     let devices =
         if cards.gpus_fit(&demand) { cards.devices(&demand, || cards.tightest(&demand)) } else { Devices::default() };

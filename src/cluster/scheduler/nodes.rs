@@ -12,10 +12,10 @@ use clustersim_objects::node::labels::{HOSTNAME, ZONE};
 use clustersim_objects::pod::HostPort;
 use clustersim_objects::{Key, Labels, Node, Object, Taint};
 
-use super::columns::{Columns, Topology};
+use super::columns::{Columns, TopologyColumn};
 use super::gpus::Gpus;
-use super::pods::{Amounts, PodInfo, Shape, normalized_image};
-use super::tables::Changes;
+use super::pods::{Amounts, PodInfo, PodShape, normalized_image};
+use super::tables::EpochChanges;
 
 /// Index of a node in one table. It is reused after the node and its pods are gone.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -114,7 +114,7 @@ impl NodeInfo {
     }
 
     /// Adds the requests of `times` pods, without listing the pods. Use -1 to subtract.
-    pub(super) fn account(&mut self, shape: &Shape, times: i64) {
+    pub(super) fn account(&mut self, shape: &PodShape, times: i64) {
         self.requested.add(&shape.requests, times);
         self.nonzero.0 += times * shape.nonzero.0;
         self.nonzero.1 += times * shape.nonzero.1;
@@ -145,9 +145,9 @@ pub struct NodeTable {
     positions: OnceCell<Vec<u32>>,
     count: usize,
     images: Map<Name, ImageInfo>,
-    topologies: Map<Name, Topology>,
+    topologies: Map<Name, TopologyColumn>,
     columns: Columns,
-    changes: Changes,
+    changes: EpochChanges,
 }
 
 impl Default for NodeTable {
@@ -163,7 +163,7 @@ impl Default for NodeTable {
             images: Map::default(),
             topologies: Map::default(),
             columns: Columns::default(),
-            changes: Changes::default(),
+            changes: EpochChanges::default(),
         };
         // The topology keys of the default spreading constraints, which most pods use.
         table.keep_topology(&Name::new(HOSTNAME));
@@ -195,7 +195,7 @@ impl NodeTable {
     }
 
     /// The column of the zone label.
-    pub fn zones(&self) -> &Topology {
+    pub fn zones(&self) -> &TopologyColumn {
         self.topology(ZONE).expect("every table has a column for zones")
     }
 
@@ -231,7 +231,7 @@ impl NodeTable {
         &self.columns
     }
 
-    pub fn changes(&self) -> &Changes {
+    pub fn changes(&self) -> &EpochChanges {
         &self.changes
     }
 
@@ -250,7 +250,7 @@ impl NodeTable {
     }
 
     /// The column of a topology key, if the table has one.
-    pub fn topology(&self, key: &str) -> Option<&Topology> {
+    pub fn topology(&self, key: &str) -> Option<&TopologyColumn> {
         self.topologies.get(key)
     }
 
@@ -263,8 +263,8 @@ impl NodeTable {
     }
 
     /// Computes the column of a topology key without adding it to the table.
-    pub fn build_topology(&self, key: &Name) -> Topology {
-        let mut topology = Topology::new(key);
+    pub fn build_topology(&self, key: &Name) -> TopologyColumn {
+        let mut topology = TopologyColumn::new(key);
         topology.resize(self.slots());
         for slot in self.order() {
             topology.set(*slot, Some(self.info(*slot).labels()));
@@ -308,7 +308,7 @@ impl NodeTable {
             topology.set(slot, Some(&node.meta.labels));
         }
         let info = &mut self.infos[slot.index()];
-        info.allocatable = Amounts::of(&node.status.allocatable);
+        info.allocatable = Amounts::from_list(&node.status.allocatable);
         info.gpus.set_node(&info.allocatable);
         info.allowed_pods = node.allocatable("pods");
         info.images = images;

@@ -68,7 +68,7 @@ pub fn place_all(
     let mut plain: Vec<(PodInfo, &Profile, usize)> = Vec::new();
     for alike in pods.chunk_by(|one, other| are_alike(pod_of(one), pod_of(other))).rev() {
         let info = snapshot.pod_info(&alike[0]);
-        let profile = profiles.of(info.spec()).filter(|profile| by_default[profile.number() as usize]);
+        let profile = profiles.profile_for(info.spec()).filter(|profile| by_default[profile.number() as usize]);
         let Some(profile) = profile.filter(|_| is_plain(&info)) else { break };
         plain.push((info, profile, alike.len()));
     }
@@ -79,7 +79,7 @@ pub fn place_all(
             placements.push(pod.node.clone());
             continue;
         }
-        let Some(profile) = profiles.of(&pod.spec) else {
+        let Some(profile) = profiles.profile_for(&pod.spec) else {
             placements.push(None);
             continue;
         };

@@ -65,7 +65,7 @@ pub fn demand_of_spec(spec: &PodSpec, models: &[Name]) -> Demand {
         Some(all.unwrap_or(0) | bit)
     });
     let models = accepted.map_or(Models::ANY, |accepted| Models { rank: 1, accepted });
-    Demand { models, ..demand_of(&Amounts::of(&spec.requests())) }
+    Demand { models, ..demand_of(&Amounts::from_list(&spec.requests())) }
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ pub struct Amounts {
 }
 
 impl Amounts {
-    pub fn of(list: &ResourceList) -> Amounts {
+    pub fn from_list(list: &ResourceList) -> Amounts {
         let mut amounts = Amounts::default();
         for (name, quantity) in list {
             match name.as_str() {
@@ -75,7 +75,7 @@ const DEFAULT_MEMORY: Quantity = Quantity::from_bytes(200 << 20);
 
 /// The properties that follow from the pod's spec alone.
 #[derive(Debug)]
-pub struct Shape {
+pub struct PodShape {
     pub requests: Amounts,
     /// CPU (milli-CPU) and memory (bytes) with default values for containers without requests.
     /// Nodes sum up these values.
@@ -110,7 +110,7 @@ pub struct NodeRequirements {
 }
 
 impl NodeRequirements {
-    fn of(spec: &PodSpec, shape: &Shape) -> NodeRequirements {
+    fn new(spec: &PodSpec, shape: &PodShape) -> NodeRequirements {
         NodeRequirements {
             requests: shape.requests.clone(),
             nonzero_for_score: shape.nonzero_for_score,
@@ -123,8 +123,8 @@ impl NodeRequirements {
     }
 }
 
-impl Shape {
-    fn of(spec: &PodSpec) -> Shape {
+impl PodShape {
+    fn from_spec(spec: &PodSpec) -> PodShape {
         let requests = spec.requests();
         let with_defaults = |spec: &PodSpec| {
             spec.requests_with(|container| {
@@ -139,7 +139,7 @@ impl Shape {
             Some(_) => with_defaults(&PodSpec { resources: None, ..spec.clone() }),
         };
         let cpu_and_memory = |list: &ResourceList| {
-            let amounts = Amounts::of(list);
+            let amounts = Amounts::from_list(list);
             (amounts.cpu, amounts.memory)
         };
         let nonzero_for_score = cpu_and_memory(&defaulted);
@@ -155,8 +155,8 @@ impl Shape {
             nonzero_for_score
         };
         let affinity = spec.affinity.as_ref();
-        Shape {
-            requests: Amounts::of(&requests),
+        PodShape {
+            requests: Amounts::from_list(&requests),
             nonzero,
             nonzero_for_score,
             ports: spec.host_ports(),
@@ -187,7 +187,7 @@ pub fn normalized_image(image: &Name) -> Name {
 /// The shapes of all known specs. Pods of the same template share one.
 #[derive(Default)]
 pub struct Shapes {
-    known: Map<Shared<PodSpec>, Arc<Shape>>,
+    known: Map<Shared<PodSpec>, Arc<PodShape>>,
     requirements: Map<NodeRequirements, u32>,
     next_requirements: u32,
 }
@@ -197,7 +197,7 @@ impl Shapes {
     /// decisions.
     const MAX_SPECS: usize = 65_536;
 
-    pub fn of(&mut self, spec: &Shared<PodSpec>) -> Arc<Shape> {
+    pub fn shape_for(&mut self, spec: &Shared<PodSpec>) -> Arc<PodShape> {
         if let Some(shape) = self.known.get(spec) {
             return shape.clone();
         }
@@ -205,9 +205,9 @@ impl Shapes {
             self.known.clear();
             self.requirements.clear();
         }
-        let mut shape = Shape::of(spec);
+        let mut shape = PodShape::from_spec(spec);
         let next = &mut self.next_requirements;
-        shape.requirements_id = *self.requirements.entry(NodeRequirements::of(spec, &shape)).or_insert_with(|| {
+        shape.requirements_id = *self.requirements.entry(NodeRequirements::new(spec, &shape)).or_insert_with(|| {
             *next += 1;
             *next
         });
@@ -225,7 +225,7 @@ pub struct PodInfo {
     /// CPU's cache.
     pub hash: u64,
     pub object: Arc<Object>,
-    pub shape: Arc<Shape>,
+    pub shape: Arc<PodShape>,
 }
 
 impl PodInfo {

@@ -48,7 +48,7 @@ impl CandidateLimits {
 
 /// A node that has room for the pod after the victims are evicted.
 #[derive(Clone, Debug)]
-pub struct Candidate {
+pub struct PreemptionCandidate {
     pub slot: Slot,
     /// The victims, highest priority first.
     pub victims: Vec<PodInfo>,
@@ -62,7 +62,7 @@ pub struct Preemption {
     /// The pod is allowed to preempt others.
     pub eligible: bool,
     /// The candidates in the order in which their nodes were checked.
-    pub candidates: Vec<Candidate>,
+    pub candidates: Vec<PreemptionCandidate>,
     /// Indexes of the candidates with the lowest cost. The scheduler chooses one of them at random.
     pub best: Vec<usize>,
     /// The message for the event. Empty if there is a candidate.
@@ -81,7 +81,7 @@ pub struct Nomination {
 impl Preemption {
     /// The nomination that results from choosing this candidate.
     pub fn nomination(&self, candidate: usize, filters: &Filters<'_>) -> Nomination {
-        let Candidate { slot, victims, .. } = &self.candidates[candidate];
+        let PreemptionCandidate { slot, victims, .. } = &self.candidates[candidate];
         let snapshot = filters.cycle.snapshot;
         let node = snapshot.nodes().info(*slot).name.clone();
         let priority = filters.cycle.pod.shape.priority;
@@ -106,7 +106,7 @@ pub fn preempt(
     let start = if enough < may_help.len() { offsets.index(may_help.len()) } else { 0 };
     let snapshot = filters.cycle.snapshot;
     let mut reasons: SortedMap<Text, u64> = SortedMap::new();
-    let mut candidates: Vec<Candidate> = Vec::new();
+    let mut candidates: Vec<PreemptionCandidate> = Vec::new();
     if snapshot.lowest_priority().is_some_and(|lowest| lowest < filters.cycle.pod.shape.priority) {
         for slot in may_help.iter().cycle().skip(start).take(may_help.len()) {
             if candidates.len() >= enough && candidates.iter().any(|candidate| candidate.violations == 0) {
@@ -170,7 +170,7 @@ fn is_being_preempted(pod: &Pod) -> bool {
 
 /// Determines the victims on one node (`SelectVictimsOnNode`), or the reasons why evictions don't
 /// help.
-fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<Candidate, Reasons> {
+fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<PreemptionCandidate, Reasons> {
     let cycle = filters.cycle;
     let mut lower_priority: Vec<PodInfo> =
         node.pods.iter().filter(|other| other.shape.priority < cycle.pod.shape.priority).cloned().collect();
@@ -201,7 +201,7 @@ fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<Candidate, Reas
             let violations = victims.len();
             victims.extend(reprieve(others));
             victims.order_by_key(importance);
-            Ok(Candidate { slot: node.slot, victims, violations })
+            Ok(PreemptionCandidate { slot: node.slot, victims, violations })
         }
     };
     let not_restored: Vec<&PodInfo> = match &outcome {
@@ -276,7 +276,7 @@ fn split_by_budget<'b>(
 /// violations, priority of the first victim, sum of priorities, number of victims, and the start
 /// time of the oldest victim with the highest priority. The sum raises each priority by 2^31, so
 /// that more victims always cost more.
-fn cost(candidate: &Candidate) -> (usize, i64, i64, usize, Reverse<Time>) {
+fn cost(candidate: &PreemptionCandidate) -> (usize, i64, i64, usize, Reverse<Time>) {
     let victims = &candidate.victims;
     let highest = victims[0].shape.priority;
     let sum = victims.iter().map(|victim| victim.shape.priority + (1 << 31)).sum();

@@ -144,7 +144,7 @@ impl Profiles {
     }
 
     /// The profile of a pod. `None` if the pod belongs to another scheduler.
-    pub fn of(&self, spec: &PodSpec) -> Option<&Profile> {
+    pub fn profile_for(&self, spec: &PodSpec) -> Option<&Profile> {
         let wanted = if spec.scheduler_name.is_empty() { DEFAULT_SCHEDULER } else { &spec.scheduler_name };
         self.0.iter().find(|profile| profile.name == *wanted)
     }

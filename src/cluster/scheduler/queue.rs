@@ -253,7 +253,7 @@ impl SchedulingQueue {
                 return false;
             }
             let cycle = Cycle { pod: &queued.info, snapshot };
-            let filters = || profiles.of(queued.info.spec()).map_or(&[] as &[_], |profile| profile.filters());
+            let filters = || profiles.profile_for(queued.info.spec()).map_or(&[] as &[_], |profile| profile.filters());
             queued.rejected_by.is_empty()
                 || filters().iter().any(|plugin| queued.rejected_by.contains(plugin.id()) && plugin.hint(&event, cycle))
         };

@@ -8,7 +8,7 @@ use super::nodes::Slot;
 use super::plugins::{Code, PluginSet};
 
 /// The rejections of all nodes.
-pub struct Refusal {
+pub struct NodeRejections {
     pub plugins: PluginSet,
     /// How many nodes were rejected for each reason.
     pub message: String,
@@ -16,9 +16,9 @@ pub struct Refusal {
     pub may_help: Vec<Slot>,
 }
 
-impl Refusal {
+impl NodeRejections {
     /// `rejections` are in the order of the table, which has this number of `nodes`.
-    pub fn of(nodes: usize, rejections: &[(Slot, Rejection)]) -> Refusal {
+    pub fn new(nodes: usize, rejections: &[(Slot, Rejection)]) -> NodeRejections {
         let mut plugins = PluginSet::default();
         rejections.iter().for_each(|(_, rejection)| plugins.insert(rejection.plugin));
         let mut reasons: SortedMap<Text, u64> = SortedMap::new();
@@ -28,7 +28,7 @@ impl Refusal {
             }
         }
         let resolvable = rejections.iter().filter(|(_, rejection)| rejection.code == Code::Unschedulable);
-        Refusal {
+        NodeRejections {
             plugins,
             message: failure_message(nodes, &reasons),
             may_help: resolvable.map(|(slot, _)| *slot).collect(),

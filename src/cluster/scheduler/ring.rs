@@ -24,7 +24,7 @@ pub struct Ring {
 }
 
 /// The nodes that a cycle checks: a piece of the ring.
-pub struct Sample {
+pub struct NodeSample {
     /// The position of the first node in [`NodeTable::order`].
     start: usize,
     piece: Ring,
@@ -46,7 +46,7 @@ impl Ring {
 
     /// Checks nodes from `start` on, until enough of them are feasible. Also returns the feasible
     /// nodes.
-    pub fn sample(&self, order: &[Slot], start: usize, enough: usize) -> (Sample, Vec<Slot>) {
+    pub fn sample(&self, order: &[Slot], start: usize, enough: usize) -> (NodeSample, Vec<Slot>) {
         let mut feasible = Vec::with_capacity(enough);
         let mut checked = 0;
         let chunks = |from: usize, to: usize| order[from..to].chunks(CHUNK).zip(self.sums[from..to].chunks(CHUNK));
@@ -77,7 +77,7 @@ impl Ring {
             sums: [&self.sums[start..end], &self.sums[..wrapped]].concat(),
             zones: [&self.zones[start..end], &self.zones[..wrapped]].concat(),
         };
-        (Sample { start, piece }, feasible)
+        (NodeSample { start, piece }, feasible)
     }
 
     fn nodes(&self) -> impl Iterator<Item = (i16, u16)> {
@@ -99,13 +99,13 @@ impl Ring {
     }
 }
 
-impl Sample {
+impl NodeSample {
     /// The number of nodes that were checked.
     pub fn checked(&self) -> usize {
         self.piece.sums.len()
     }
 
-    /// Whether [`Sample::choose`] is faster than scoring each node.
+    /// Whether [`NodeSample::choose`] is faster than scoring each node.
     pub fn has_few_zones(nodes: &NodeTable) -> bool {
         nodes.zones().len() <= MAX_ZONES
     }
@@ -119,7 +119,7 @@ impl Sample {
         totals: impl FnOnce(&[Slot]) -> Vec<i64>,
         ties: &mut Stream,
     ) -> Slot {
-        let Sample { start, mut piece } = self;
+        let NodeSample { start, mut piece } = self;
         let slot_at = |index: usize| nodes.order()[(start + index) % nodes.len()];
         // The indexes of the feasible exceptions, then of one node per zone.
         let mut scored = Vec::with_capacity(exceptions.len() + nodes.zones().len());

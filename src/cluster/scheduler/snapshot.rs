@@ -21,7 +21,7 @@ use super::classes::{ClassId, ClassKey, Classes, Terms};
 use super::nodes::{NodeTable, Slot};
 use super::pods::{PodInfo, Shapes};
 use super::profile::Profile;
-use super::tables::Tables;
+use super::tables::ResultTables;
 use super::volumes::{PodVolumes, Volumes};
 
 /// The controllers whose pods are spread by default, even without a Service (upstream
@@ -66,7 +66,7 @@ pub struct Snapshot {
     priorities: SortedMap<i64, u32>,
     volumes: Volumes,
     /// Results of plugins that later cycles can reuse.
-    tables: RefCell<Tables>,
+    tables: RefCell<ResultTables>,
 }
 
 impl Snapshot {
@@ -90,7 +90,7 @@ impl Snapshot {
         &self.nodes
     }
 
-    pub(super) fn tables(&self) -> RefMut<'_, Tables> {
+    pub(super) fn tables(&self) -> RefMut<'_, ResultTables> {
         self.tables.borrow_mut()
     }
 
@@ -127,12 +127,12 @@ impl Snapshot {
     /// The same for a pod whose key is at hand.
     pub fn keyed_pod_info(&mut self, key: Key, object: &Arc<Object>) -> PodInfo {
         let pod = object.as_pod().expect("the argument of pod_info is a Pod");
-        let shape = self.shapes.of(&pod.spec);
+        let shape = self.shapes.shape_for(&pod.spec);
         for constraint in &pod.spec.topology_spread_constraints {
             self.nodes.keep_topology(&constraint.topology_key);
         }
         if shape.has_pod_affinity {
-            for key in Terms::of(pod.spec.affinity.as_ref(), &pod.meta.namespace).topology_keys() {
+            for key in Terms::resolve(pod.spec.affinity.as_ref(), &pod.meta.namespace).topology_keys() {
                 self.nodes.keep_topology(key);
             }
         }
@@ -266,7 +266,7 @@ impl Snapshot {
         if let Some((placed, at)) = self.find(&info.key, hash) {
             let present = self.nodes.info(placed.slot);
             let known = &present.pods[at];
-            let class = |info: &PodInfo| ClassKey::of(info.pod(), info.shape.has_pod_affinity);
+            let class = |info: &PodInfo| ClassKey::new(info.pod(), info.shape.has_pod_affinity);
             if Arc::ptr_eq(&known.shape, &info.shape) && present.name == *node && class(known) == class(&info) {
                 if !super::preemption::ranks_the_same(known.pod(), info.pod()) {
                     self.nodes.renew_pod(placed.slot, at, info);

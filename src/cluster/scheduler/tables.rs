@@ -14,12 +14,12 @@ use clustersim_base::{Map, Order};
 use super::nodes::{NodeTable, Slot};
 use super::plugins::{Cycle, Filter, PluginId};
 use super::profile::Profile;
-use super::refusal::Refusal;
+use super::refusal::NodeRejections;
 use super::ring::Ring;
 
 /// The tables in use, by profile and requirements.
 #[derive(Default)]
-pub struct Tables {
+pub struct ResultTables {
     tables: Map<(u32, u32), Table>,
     /// Number of requests for a table so far.
     uses: u64,
@@ -39,7 +39,7 @@ pub struct Table {
     /// The [`NodeTable::image_value`] of each of the pod's images. It affects the scores of all
     /// nodes.
     images: Vec<Option<(i64, bool)>>,
-    /// Value of [`Tables::uses`] at the last use.
+    /// Value of [`ResultTables::uses`] at the last use.
     used: u64,
     /// Whether the node passes the filters.
     fits: Vec<bool>,
@@ -49,10 +49,10 @@ pub struct Table {
     raw: Vec<Raw>,
     /// A compact copy of `fits` and `sums`. `None` if a sum is too large for it.
     ring: Option<Ring>,
-    /// The value of [`Changes::orders`] that `ring` is based on.
+    /// The value of [`EpochChanges::orders`] that `ring` is based on.
     orders: u64,
     /// Why no node fits. Many pending pods fail one after the other while no node changes.
-    refusal: OnceCell<Refusal>,
+    refusal: OnceCell<NodeRejections>,
 }
 
 /// The raw scores of one plugin.
@@ -63,7 +63,7 @@ pub struct Raw {
     pub nonzero: usize,
 }
 
-impl Tables {
+impl ResultTables {
     /// The table for a pod, updated to the current state of the cluster. `filters` are the filters
     /// of the pod.
     pub fn get<'f, 'a: 'f>(
@@ -125,7 +125,7 @@ impl Table {
 
     /// Why the filters of the table reject all nodes. Calls `collect` once for each state of the
     /// nodes.
-    pub fn refusal(&self, collect: impl FnOnce() -> Refusal) -> &Refusal {
+    pub fn refusal(&self, collect: impl FnOnce() -> NodeRejections) -> &NodeRejections {
         self.refusal.get_or_init(collect)
     }
 
@@ -231,7 +231,7 @@ impl Table {
 
 /// The changes since the last epoch, from which tables are updated.
 #[derive(Default)]
-pub struct Changes {
+pub struct EpochChanges {
     /// Increases when all results must be computed again: a node was removed, or `slots` became
     /// too long.
     pub epoch: u64,
@@ -241,7 +241,7 @@ pub struct Changes {
     pub slots: Vec<Slot>,
 }
 
-impl Changes {
+impl EpochChanges {
     pub fn node(&mut self, slot: Slot, nodes: usize) {
         // Limits the memory. All tables are computed again once.
         if self.slots.len() > 4 * nodes + 4096 {

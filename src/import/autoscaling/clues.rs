@@ -20,19 +20,19 @@ const PROVIDERS: [(Provider, &str, &[&str]); 3] = [
 ];
 
 pub enum Clue {
-    Machine(Machine),
+    Machine(NodeClue),
     /// The groups in the Cluster Autoscaler's status.
     Status(Vec<Listed>),
     /// The patterns of the priority expander, each with its priority.
     Priorities(Vec<(i64, String)>),
-    ClusterAutoscaler(Program),
-    Karpenter(Program),
-    Claim(Claim),
-    Pool(Pool),
+    ClusterAutoscaler(ProgramClue),
+    Karpenter(ProgramClue),
+    Claim(NodeClaimClue),
+    Pool(PoolClue),
 }
 
 /// A Node.
-pub struct Machine {
+pub struct NodeClue {
     pub name: String,
     /// The value of its pool label.
     pub pool: Option<String>,
@@ -42,7 +42,7 @@ pub struct Machine {
 }
 
 /// The container of an autoscaler, in a Deployment or a pod.
-pub struct Program {
+pub struct ProgramClue {
     pub namespace: String,
     pub deployment: Option<String>,
     pub container: Value,
@@ -50,7 +50,7 @@ pub struct Program {
 }
 
 /// A NodeClaim that has a node.
-pub struct Claim {
+pub struct NodeClaimClue {
     pub node: String,
     /// `None` if the claim does not say.
     pub lifetime: Option<Duration>,
@@ -60,7 +60,7 @@ pub struct Claim {
 }
 
 /// A NodePool.
-pub struct Pool {
+pub struct PoolClue {
     pub name: String,
     pub is_ready: bool,
     /// Whether its node class is of a kind that only a Karpenter in the cluster serves.
@@ -72,7 +72,7 @@ const NEVER: Duration = Duration::from_secs(50 * 365 * 86_400);
 
 impl Clue {
     /// `kind` is `KIND.GROUP`.
-    pub fn of(kind: &str, object: &Value) -> Option<Clue> {
+    pub fn find(kind: &str, object: &Value) -> Option<Clue> {
         let name = object["metadata"]["name"].as_str()?;
         match kind {
             "Node" => Some(Clue::Machine(machine(name, object))),
@@ -83,7 +83,7 @@ impl Clue {
             "Deployment.apps" => program(object, &object["spec"]["template"]["spec"], Some(name)),
             "Pod" => program(object, &object["spec"], None),
             "NodeClaim.karpenter.sh" => Some(Clue::Claim(claim(object))),
-            "NodePool.karpenter.sh" => Some(Clue::Pool(Pool {
+            "NodePool.karpenter.sh" => Some(Clue::Pool(PoolClue {
                 name: name.to_owned(),
                 is_ready: condition(object, "Ready", "False").is_none(),
                 needs_program: object.text("spec.template.spec.nodeClassRef.kind") == "EC2NodeClass",
@@ -92,12 +92,12 @@ impl Clue {
         }
     }
 
-    pub fn machine(&self) -> Option<&Machine> {
+    pub fn machine(&self) -> Option<&NodeClue> {
         if let Clue::Machine(machine) = self { Some(machine) } else { None }
     }
 }
 
-impl Program {
+impl ProgramClue {
     /// The lowest rank has the settings that count: those of a Deployment with replicas.
     pub fn rank(&self) -> (bool, bool) {
         (self.deployment.is_none(), self.is_stopped)
@@ -111,14 +111,14 @@ impl Program {
     }
 }
 
-fn machine(name: &str, node: &Value) -> Machine {
+fn machine(name: &str, node: &Value) -> NodeClue {
     let label = |key: &str| node["metadata"]["labels"][key].as_str().map(str::to_owned);
     let labels = node.pairs("metadata.labels");
     let provider = PROVIDERS.iter().find(|(_, id, starts)| {
         node.text("spec.providerID").starts_with(id)
             || labels.iter().any(|(key, _)| starts.iter().any(|start| key.starts_with(start)))
     });
-    Machine {
+    NodeClue {
         name: name.to_owned(),
         pool: POOL_LABELS.into_iter().find_map(label),
         is_of_karpenter: label(NODE_POOL).is_some(),
@@ -137,7 +137,7 @@ fn program(object: &Value, spec: &Value, deployment: Option<&str>) -> Option<Clu
         let is_karpenter = ["karpenter", "karpenter-controller"].contains(&name)
             || (name == "controller" && path.ends_with("karpenter"))
             || container.list("env").iter().any(|variable| variable["name"] == "KARPENTER_SERVICE");
-        let program = || Program {
+        let program = || ProgramClue {
             namespace: object["metadata"]["namespace"].as_str().unwrap_or("default").to_owned(),
             deployment: deployment.map(str::to_owned),
             container: container.clone(),
@@ -154,13 +154,13 @@ fn condition<'a>(object: &'a Value, kind: &str, status: &str) -> Option<&'a Valu
     object.list("status.conditions").iter().find(|it| it["type"] == kind && it["status"] == status)
 }
 
-fn claim(claim: &Value) -> Claim {
+fn claim(claim: &Value) -> NodeClaimClue {
     let delay = || {
         let initialized = condition(claim, "Initialized", "True")?;
         let delay = seconds(&initialized["lastTransitionTime"])? - seconds(claim.at("metadata.creationTimestamp"))?;
         u64::try_from(delay).ok().map(Duration::from_secs)
     };
-    Claim {
+    NodeClaimClue {
         node: claim.text("status.nodeName").to_owned(),
         lifetime: lifetime(&claim["spec"]),
         delay: delay(),

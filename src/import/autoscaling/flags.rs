@@ -2,9 +2,9 @@
 
 use clustersim_objects::print::look::Look;
 
-use super::clues::Program;
+use super::clues::ProgramClue;
 
-impl Program {
+impl ProgramClue {
     /// The long flags without their dashes, each with its value. A flag without one has `true`.
     pub fn flags(&self) -> Vec<(String, String)> {
         let words = ["command", "args"].into_iter().flat_map(|field| self.container.list(field));

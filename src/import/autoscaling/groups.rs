@@ -12,7 +12,7 @@ use regex_lite::Regex;
 use serde_json::{Map, Value, json};
 
 use super::Recognition;
-use super::clues::{Clue, Machine, Program};
+use super::clues::{Clue, NodeClue, ProgramClue};
 use super::status::Listed;
 
 /// The beginnings of the flags that change no decision, or that give the groups.
@@ -29,11 +29,11 @@ const GKE_FLAGS: [(&str, &str); 3] =
 const MOST_NODES: u64 = 100_000;
 
 /// A group with its nodes.
-pub(super) struct Group<'a> {
+pub(super) struct FoundGroup<'a> {
     listed: Listed,
     /// Its name in the scenario.
     name: String,
-    nodes: Vec<&'a Machine>,
+    nodes: Vec<&'a NodeClue>,
 }
 
 impl<'a> Recognition<'a> {
@@ -51,7 +51,7 @@ impl<'a> Recognition<'a> {
             let finding = "no Cluster Autoscaler runs in the cluster, so this ConfigMap counts as outdated";
             return self.state.notes.add(finding, super::status::NAME);
         }
-        let flags = program.map(Program::flags).unwrap_or_default();
+        let flags = program.map(ProgramClue::flags).unwrap_or_default();
         let (listed, is_complete) = match status.filter(|groups| !groups.is_empty()) {
             Some(groups) => (groups.clone(), true),
             None => of_flags(&flags),
@@ -83,9 +83,9 @@ impl<'a> Recognition<'a> {
     }
 
     /// Gives each node to the group whose name fits best, and names the groups after their pools.
-    fn with_nodes(&mut self, listed: Vec<Listed>) -> Vec<Group<'a>> {
-        let group = |listed| Group { listed, name: String::new(), nodes: Vec::new() };
-        let mut groups: Vec<Group> = listed.into_iter().map(group).collect();
+    fn with_nodes(&mut self, listed: Vec<Listed>) -> Vec<FoundGroup<'a>> {
+        let group = |listed| FoundGroup { listed, name: String::new(), nodes: Vec::new() };
+        let mut groups: Vec<FoundGroup> = listed.into_iter().map(group).collect();
         for machine in self.machines.iter().filter(|machine| !machine.is_of_karpenter) {
             let fitting = groups.iter_mut().filter(|group| has(&group.listed, machine));
             let best = fitting.max_by_key(|group| (group.listed.size != Some(0), group.listed.name.len()));
@@ -108,7 +108,7 @@ impl<'a> Recognition<'a> {
     }
 
     /// Notes that no autoscaler manages the nodes outside of these groups and the NodePools.
-    pub(super) fn note_fixed_pools(&mut self, groups: &[Group]) {
+    pub(super) fn note_fixed_pools(&mut self, groups: &[FoundGroup]) {
         let scaled: SortedSet<&String> = groups.iter().flat_map(|it| &it.nodes).map(|node| &node.name).collect();
         let others = self.machines.iter().filter(|it| !it.is_of_karpenter && !scaled.contains(&it.name));
         let pools: SortedSet<Option<String>> = others.map(|machine| machine.pool.clone()).collect();
@@ -117,7 +117,7 @@ impl<'a> Recognition<'a> {
     }
 
     /// The entry of `groups`. `None` if no node shows what the group's machines are like.
-    fn written(&mut self, group: &Group, all: &[Group]) -> Option<(String, Value)> {
+    fn written(&mut self, group: &FoundGroup, all: &[FoundGroup]) -> Option<(String, Value)> {
         let max = group.listed.max.min(MOST_NODES);
         let Some(model) = model(group, all) else {
             self.state.knowledge.unknown_groups.extend((max > 0).then(|| (group.name.clone(), max)));
@@ -138,10 +138,10 @@ impl<'a> Recognition<'a> {
     }
 
     /// The fields for the Deployment, the version and the flags.
-    fn settings(&mut self, program: Option<&Program>, flags: &[(String, String)]) -> Map<String, Value> {
+    fn settings(&mut self, program: Option<&ProgramClue>, flags: &[(String, String)]) -> Map<String, Value> {
         let defaults = if program.is_none() && self.provider == Some(Provider::Gke) { &GKE_FLAGS[..] } else { &[] };
         let mut fields = Map::from_iter(program.and_then(|program| self.deployment(program)));
-        let version = program.and_then(Program::version).filter(|(major, _)| *major == 1);
+        let version = program.and_then(ProgramClue::version).filter(|(major, _)| *major == 1);
         fields.extend(version.map(|(major, minor)| ("version".to_owned(), json!(format!("{major}.{minor}")))));
         for (flag, value) in defaults.iter().copied().chain(flags.iter().map(|(flag, value)| (&**flag, &**value))) {
             match ClusterAutoscaler::field_of_flag(flag, value).filter(|(field, value)| is_valid(field, value)) {
@@ -161,7 +161,7 @@ impl<'a> Recognition<'a> {
     }
 
     /// The patterns match the cloud's names, so each group gets a pattern for its new name.
-    fn priorities(&mut self, groups: &[Group]) -> Value {
+    fn priorities(&mut self, groups: &[FoundGroup]) -> Value {
         let written = self.clues.iter().filter_map(|it| if let Clue::Priorities(all) = it { Some(all) } else { None });
         let patterns: Option<Vec<(i64, Regex)>> =
             written.flatten().map(|(priority, pattern)| Some((*priority, Regex::new(pattern).ok()?))).collect();
@@ -223,7 +223,7 @@ fn pool_in(name: &str) -> &str {
 }
 
 /// Whether the names show that a node belongs to a group.
-fn has(group: &Listed, node: &Machine) -> bool {
+fn has(group: &Listed, node: &NodeClue) -> bool {
     let name = short(group);
     let is_prefix = node.name.strip_prefix(name.strip_suffix("-grp").unwrap_or(name));
     is_prefix.is_some_and(|rest| rest.starts_with('-') || name.starts_with("aks"))
@@ -231,11 +231,11 @@ fn has(group: &Listed, node: &Machine) -> bool {
 }
 
 /// A node of the group, or for an empty group of GKE one of the same pool in another zone.
-fn model<'a>(group: &Group<'a>, all: &[Group<'a>]) -> Option<&'a Machine> {
-    let stem = |it: &Group| zone(&it.listed).and(short(&it.listed).rsplitn(3, '-').nth(2).map(str::to_owned));
+fn model<'a>(group: &FoundGroup<'a>, all: &[FoundGroup<'a>]) -> Option<&'a NodeClue> {
+    let stem = |it: &FoundGroup| zone(&it.listed).and(short(&it.listed).rsplitn(3, '-').nth(2).map(str::to_owned));
     group.nodes.first().copied().or_else(|| {
         let own = stem(group)?;
-        let siblings: Vec<&Group> = all.iter().filter(|other| stem(other).as_ref() == Some(&own)).collect();
+        let siblings: Vec<&FoundGroup> = all.iter().filter(|other| stem(other).as_ref() == Some(&own)).collect();
         // GKE shortens long names, so two pools may have the same stem.
         let zones: SortedSet<_> = siblings.iter().map(|other| zone(&other.listed)).collect();
         siblings.iter().find_map(|other| other.nodes.first().copied()).filter(|_| zones.len() == siblings.len())

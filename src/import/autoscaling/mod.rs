@@ -10,14 +10,14 @@ mod pools;
 mod status;
 
 pub use clues::Clue;
-use clues::{Machine, Program};
+use clues::{NodeClue, ProgramClue};
 use clustersim_autoscalers::catalog::Provider;
 pub use pools::is_node_pool;
 use serde_json::{Map, Value, json};
 
 use super::dump::Dump;
 use super::mask::Mask;
-use super::state::State;
+use super::state::ImportState;
 
 /// The fields of the scenario, which may be empty, and the lines of the summary.
 #[derive(Default)]
@@ -31,9 +31,9 @@ pub struct Recognised {
 struct Recognition<'a> {
     /// They have the real names, also with `--mask`.
     clues: Vec<&'a Clue>,
-    machines: Vec<&'a Machine>,
+    machines: Vec<&'a NodeClue>,
     provider: Option<Provider>,
-    state: &'a mut State,
+    state: &'a mut ImportState,
     mask: Option<Mask>,
     verbose: bool,
     found: Recognised,
@@ -45,7 +45,7 @@ pub fn provider(dump: &Dump) -> Option<Provider> {
 }
 
 /// `mask` has replaced the names in `state`.
-pub fn recognise(dump: &Dump, state: &mut State, mask: Option<Mask>, verbose: bool) -> Recognised {
+pub fn recognise(dump: &Dump, state: &mut ImportState, mask: Option<Mask>, verbose: bool) -> Recognised {
     let clues: Vec<&Clue> = dump.items.values().filter_map(|item| item.clue.as_deref()).collect();
     let (machines, provider) = (clues.iter().filter_map(|clue| clue.machine()).collect(), provider(dump));
     let mut work = Recognition { clues, machines, provider, state, mask, verbose, found: Recognised::default() };
@@ -72,7 +72,7 @@ impl Recognition<'_> {
     }
 
     /// The value of the field `deployment`.
-    fn deployment(&mut self, program: &Program) -> Option<(String, Value)> {
+    fn deployment(&mut self, program: &ProgramClue) -> Option<(String, Value)> {
         let (namespace, name) = (self.shown(&program.namespace), self.shown(program.deployment.as_ref()?));
         if program.is_stopped {
             self.state

@@ -10,7 +10,7 @@ use clustersim_simulator::engine::plan::imported::{KARPENTER, PoolTrouble};
 use serde_json::{Map, Value, json};
 
 use super::Recognition;
-use super::clues::{Claim, Clue, Program};
+use super::clues::{Clue, NodeClaimClue, ProgramClue};
 
 /// Karpenter gives up on a node after 15 minutes. A longer delay is a condition that was rewritten.
 const LONGEST_DELAY: Duration = Duration::from_secs(900);
@@ -52,7 +52,7 @@ impl Recognition<'_> {
         let clues = || self.clues.iter().copied();
         let programs = clues().filter_map(|it| if let Clue::Karpenter(it) = it { Some(it) } else { None });
         let program = programs.min_by_key(|program| program.rank());
-        let claims: Vec<&Claim> =
+        let claims: Vec<&NodeClaimClue> =
             clues().filter_map(|it| if let Clue::Claim(it) = it { Some(it) } else { None }).collect();
         let mut fields = program.map(|program| self.variables(program)).unwrap_or_default();
         self.state.knowledge.hidden_autoscalers.extend(program.is_none().then(|| KARPENTER.to_owned()));
@@ -81,7 +81,7 @@ impl Recognition<'_> {
         }
     }
 
-    fn variables(&mut self, program: &Program) -> Map<String, Value> {
+    fn variables(&mut self, program: &ProgramClue) -> Map<String, Value> {
         let (mut fields, flags) = (Map::from_iter(self.deployment(program)), program.flags());
         fields.insert("interruptionQueue".into(), json!(program.variable("INTERRUPTION_QUEUE").is_some()));
         for (name, field, read) in VARIABLES {
@@ -99,7 +99,7 @@ impl Recognition<'_> {
     }
 
     /// The lifetime of a claim's node, unless it is that of its NodePool.
-    fn own_lifetime(&mut self, claim: &Claim) -> Option<(String, Value)> {
+    fn own_lifetime(&mut self, claim: &NodeClaimClue) -> Option<(String, Value)> {
         let (node, lifetime) = (self.shown(&claim.node), claim.lifetime?);
         let pool = self.state.objects.get(&Key::node(&node))?.meta().label(NODE_POOL)?;
         let pool = self.state.objects.get(&Key::new(Kind::node_pool(), "", pool))?.to_json();
@@ -107,7 +107,7 @@ impl Recognition<'_> {
         (usual != Some(lifetime)).then(|| (node, json!(format_duration(lifetime))))
     }
 
-    fn join_delay(&mut self, claims: &[&Claim]) {
+    fn join_delay(&mut self, claims: &[&NodeClaimClue]) {
         let delays = claims.iter().filter_map(|claim| claim.delay);
         let mut delays: Vec<Duration> = delays.filter(|it| Duration::ZERO < *it && *it <= LONGEST_DELAY).collect();
         delays.order_by_key(|delay| *delay);

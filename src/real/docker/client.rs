@@ -37,7 +37,9 @@ pub enum Error {
 impl fmt::Display for Error {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Error::Status(status, message) => write!(out, "Docker responded with status code {status}: {message}"),
+            Error::Status(status, message) => {
+                write!(out, "Docker responded with status code {status}: {message}")
+            }
             Error::Stream(message) => write!(out, "Docker stream error: {message}"),
             Error::TimedOut => write!(out, "Timeout error"),
             Error::Io(error) => error.fmt(out),
@@ -63,11 +65,11 @@ pub enum Body<'a> {
 
 /// The parameters of a request, before they are escaped.
 type Query<'a> = &'a [(&'a str, &'a str)];
-/// The open connections of a client and its clones, or `None` after [`Client::close`].
+/// The open connections of a client and its clones, or `None` after [`DockerClient::close`].
 type Connections = Option<Vec<Weak<UnixStream>>>;
 
 #[derive(Clone)]
-pub struct Client {
+pub struct DockerClient {
     socket: PathBuf,
     /// The start of each path, such as `/v1.41`. Empty until the version is negotiated.
     prefix: String,
@@ -76,10 +78,10 @@ pub struct Client {
     connections: Arc<Mutex<Connections>>,
 }
 
-impl Client {
-    pub fn new(socket: &Path) -> Client {
+impl DockerClient {
+    pub fn new(socket: &Path) -> DockerClient {
         let connections = Arc::new(Mutex::new(Some(Vec::new())));
-        Client { socket: socket.to_owned(), prefix: String::new(), deadline: None, connections }
+        DockerClient { socket: socket.to_owned(), prefix: String::new(), deadline: None, connections }
     }
 
     /// Chooses the newest API version that both sides support, or the engine's oldest one if it has
@@ -97,8 +99,8 @@ impl Client {
     }
 
     /// Returns a client whose requests and streams all time out `limit` from now.
-    pub fn within(&self, limit: Span) -> Client {
-        Client { deadline: Some(after(limit)), ..self.clone() }
+    pub fn within(&self, limit: Span) -> DockerClient {
+        DockerClient { deadline: Some(after(limit)), ..self.clone() }
     }
 
     /// Ends all requests and streams of this client and its clones. Later requests fail.

@@ -12,7 +12,7 @@ use std::time::Duration as Span;
 use clustersim_base::digest::stable_hash;
 use serde_json::{Value, json};
 
-use super::client::{Body, Client, Error};
+use super::client::{Body, DockerClient, Error};
 use crate::folder::{self, Folder};
 use crate::threads;
 
@@ -30,8 +30,8 @@ pub(super) const CONTAINERS: &str = "/containers/json";
 const ANSWER_TIMEOUT: Span = Span::from_secs(5);
 
 /// A connection to Docker Engine. Dropping it ends all requests and streams that are still open.
-pub struct Engine {
-    pub(super) docker: Client,
+pub struct DockerEngine {
+    pub(super) docker: DockerClient,
     pub version: String,
 }
 
@@ -67,13 +67,13 @@ fn home() -> String {
 /// Containers, networks and images that runs have created, by id or image name. Each has the block
 /// of its run.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Found {
+pub struct Leftovers {
     pub containers: Vec<(String, u8)>,
     pub networks: Vec<(String, u8)>,
     pub images: Vec<(String, u8)>,
 }
 
-impl Found {
+impl Leftovers {
     pub fn blocks(&self) -> Vec<u8> {
         let mut blocks: Vec<u8> =
             [&self.containers, &self.networks, &self.images].into_iter().flatten().map(|(_, block)| *block).collect();
@@ -93,22 +93,22 @@ pub(super) fn elements(array: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// Lists the objects at `path` that have a label (`KEY=VALUE`), including stopped containers.
-pub(super) fn list(docker: &Client, path: &str, label: &str) -> Result<Value, Error> {
+pub(super) fn list(docker: &DockerClient, path: &str, label: &str) -> Result<Value, Error> {
     let all = if path == CONTAINERS { "true" } else { "false" };
     docker.get(path, &[("all", all), ("filters", &json!({ "label": [label] }).to_string())])
 }
 
 /// Removes a container with its volumes. Docker resumes a paused container to kill it.
-pub(super) fn remove_container(docker: &Client, name: &str) -> Result<Value, Error> {
+pub(super) fn remove_container(docker: &DockerClient, name: &str) -> Result<Value, Error> {
     docker.call("DELETE", &format!("/containers/{name}"), &[("force", "true"), ("v", "true")], Body::Empty)
 }
 
-impl Engine {
+impl DockerEngine {
     /// Connects to the Docker Engine at this socket. Fails if it does not answer within 5 s.
-    pub fn connect(socket: &Path) -> io::Result<Engine> {
-        let (mut docker, shown) = (Client::new(socket), socket.display());
+    pub fn connect(socket: &Path) -> io::Result<DockerEngine> {
+        let (mut docker, shown) = (DockerClient::new(socket), socket.display());
         match docker.negotiate(ANSWER_TIMEOUT) {
-            Ok(version) => Ok(Engine { docker, version }),
+            Ok(version) => Ok(DockerEngine { docker, version }),
             Err(Error::TimedOut) => {
                 Err(io::Error::new(io::ErrorKind::TimedOut, format!("Docker Engine does not answer at {shown}")))
             }
@@ -121,7 +121,7 @@ impl Engine {
 
     /// Returns everything that runs of this user on this machine have created. With `run`, returns
     /// only what that run has created.
-    pub fn ours(&self, run: Option<&str>) -> io::Result<Found> {
+    pub fn ours(&self, run: Option<&str>) -> io::Result<Leftovers> {
         let label = match run {
             Some(run) => format!("{RUN}={run}"),
             None => format!("{HOME}={}", home()),
@@ -139,7 +139,7 @@ impl Engine {
             }
             Ok(found)
         };
-        Ok(Found {
+        Ok(Leftovers {
             containers: find("containers", CONTAINERS)?,
             networks: find("networks", "/networks")?,
             images: find("images", "/images/json")?,
@@ -149,7 +149,7 @@ impl Engine {
     /// Removes the objects in `found` for whose block `which` returns true. Containers are removed
     /// first, because they use the networks and images. An object that no longer exists is not an
     /// error. After a failure the other objects are still removed, and the first error is returned.
-    pub fn remove(&self, found: &Found, which: impl Fn(u8) -> bool) -> io::Result<()> {
+    pub fn remove(&self, found: &Leftovers, which: impl Fn(u8) -> bool) -> io::Result<()> {
         let ids = |list: &[(String, u8)]| {
             list.iter().filter(|(_, block)| which(*block)).map(|(id, _)| id.clone()).collect::<Vec<_>>()
         };
@@ -208,7 +208,7 @@ impl Engine {
     }
 }
 
-impl Drop for Engine {
+impl Drop for DockerEngine {
     fn drop(&mut self) {
         self.docker.close();
     }

@@ -31,13 +31,13 @@ const BLOCK: usize = 512;
 pub fn rootfs(program: &Path, maps: &str) -> io::Result<Vec<u8>> {
     let binary = std::fs::read(program)?;
     let mut files: BTreeMap<String, Vec<u8>> = BTreeMap::new();
-    if let Some(interpreter) = Elf::of(&binary).and_then(|elf| elf.interpreter()) {
+    if let Some(interpreter) = Elf::parse(&binary).and_then(|elf| elf.interpreter()) {
         files.insert(interpreter.clone(), std::fs::read(&interpreter)?);
     }
     for path in mapped(maps) {
         let bytes = std::fs::read(path)?;
         // Only libraries have a DT_SONAME, so this skips all other mapped files.
-        if let Some(name) = Elf::of(&bytes).and_then(|elf| elf.soname()) {
+        if let Some(name) = Elf::parse(&bytes).and_then(|elf| elf.soname()) {
             files.insert(format!("{LIBRARIES}/{name}"), bytes);
         }
     }
@@ -101,7 +101,7 @@ struct Elf<'a> {
 }
 
 impl<'a> Elf<'a> {
-    fn of(bytes: &'a [u8]) -> Option<Elf<'a>> {
+    fn parse(bytes: &'a [u8]) -> Option<Elf<'a>> {
         // Class 2: 64 bits; data 1: little-endian.
         bytes.starts_with(b"\x7fELF\x02\x01").then_some(Elf { bytes })
     }
@@ -188,7 +188,7 @@ mod tests {
 
     #[test]
     fn a_file_that_is_not_elf_has_no_interpreter_and_no_soname() {
-        assert!(Elf::of(b"#!/bin/sh\n").is_none());
+        assert!(Elf::parse(b"#!/bin/sh\n").is_none());
         let cut = Elf { bytes: b"\x7fELF\x02\x01\0\0" };
         assert_eq!((cut.interpreter(), cut.soname()), (None, None));
         assert_eq!(

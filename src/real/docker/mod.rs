@@ -48,14 +48,14 @@ use clustersim_simulator::models::container_engine::KILLED;
 use clustersim_simulator::models::workload::Workloads;
 use serde_json::{Map, Value, json};
 
-use self::client::{Body, Client, Error};
-use self::engine::{CONTAINERS, Engine, Labels, RUN, elements};
+use self::client::{Body, DockerClient, Error};
+use self::engine::{CONTAINERS, DockerEngine, Labels, RUN, elements};
 use self::probe::network_probe;
 use super::addresses::{Addresses, HEALTH_PORT, SERVICE_PORT};
 use super::cgroup::PERIOD_MICROS;
-use super::clock::Clock;
+use super::clock::MonotonicClock;
 use super::payload::{PAYLOAD, SANDBOX};
-use super::runtime::{self, Answer, ContainerStats, Notice, Notices, Runtime, Specs};
+use super::runtime::{self, Answer, ContainerStats, Notices, Runtime, RuntimeNotice, Specs};
 use super::threads;
 
 /// The repository for the payload's images. The tag is the run's name.
@@ -93,7 +93,7 @@ impl Container {
 }
 
 struct State {
-    clock: Clock,
+    clock: MonotonicClock,
     sandboxes: BTreeMap<Uid, Sandbox>,
     containers: BTreeMap<ContainerId, Container>,
     /// Docker names of the containers in which the kernel has killed a process because of the
@@ -108,7 +108,7 @@ struct State {
 
 /// State that all tasks share.
 struct Shared {
-    docker: Client,
+    docker: DockerClient,
     labels: Labels,
     addresses: Addresses,
     images: Images,
@@ -120,7 +120,7 @@ struct Shared {
 /// Runs the containers of all nodes in Docker. Everything that the run has created there is removed
 /// when this value is dropped.
 pub struct DockerRuntime {
-    engine: Engine,
+    engine: DockerEngine,
     shared: Arc<Shared>,
 }
 
@@ -140,11 +140,11 @@ impl DockerRuntime {
     /// Imports the payload's image and creates the run's network. `program` is the `sim` that runs
     /// as the payload.
     pub fn new(
-        engine: Engine,
+        engine: DockerEngine,
         program: &Path,
         labels: Labels,
         plan: &Plan,
-        clock: Clock,
+        clock: MonotonicClock,
         addresses: Addresses,
         notices: Notices,
     ) -> io::Result<DockerRuntime> {
@@ -165,7 +165,7 @@ impl DockerRuntime {
             labels: labels.clone(),
             addresses,
             images: plan.images.clone(),
-            specs: Specs::of(plan),
+            specs: Specs::from_plan(plan),
             notices,
             state: Mutex::new(state),
         });
@@ -197,7 +197,7 @@ impl Shared {
     }
 
     fn answer(&self, node: NodeId, asked: Incarnation, cause: Cause, event: ContainerEvent) {
-        (self.notices)(Notice::Answer(Answer { node, asked: Some(asked), cause, event }));
+        (self.notices)(RuntimeNotice::Answer(Answer { node, asked: Some(asked), cause, event }));
     }
 
     /// Returns a container name that is unique within the run.
@@ -524,7 +524,7 @@ impl Shared {
         let event = ContainerEvent::Exited { container: id.clone(), exit };
         let answer = Answer { node: container.node, asked: None, cause: container.cause, event };
         drop(state);
-        (self.notices)(Notice::Answer(answer));
+        (self.notices)(RuntimeNotice::Answer(answer));
     }
 
     /// Stops a container. If it is not running, this returns its exit. Otherwise the exit is
@@ -553,7 +553,7 @@ fn containers(spec: &PodSpec) -> impl Iterator<Item = &Spec> {
 }
 
 impl Runtime for DockerRuntime {
-    fn set_clock(&mut self, clock: Clock) {
+    fn set_clock(&mut self, clock: MonotonicClock) {
         self.shared.lock().clock = clock;
     }
 
@@ -619,8 +619,8 @@ impl Runtime for DockerRuntime {
         }
     }
 
-    fn notice(&mut self, notice: Notice, answers: &mut Vec<Answer>) {
-        if let Notice::Answer(answer) = notice {
+    fn notice(&mut self, notice: RuntimeNotice, answers: &mut Vec<Answer>) {
+        if let RuntimeNotice::Answer(answer) = notice {
             answers.push(answer);
         }
     }

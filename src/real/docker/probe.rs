@@ -11,9 +11,9 @@ use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, ProbeKin
 use serde_json::json;
 
 use super::DockerRuntime;
-use super::client::{Body, Client, Error};
+use super::client::{Body, DockerClient, Error};
 use crate::addresses::HEALTH_PORT;
-use crate::runtime::{Answer, Notice};
+use crate::runtime::{Answer, RuntimeNotice};
 use crate::{http, threads};
 
 impl DockerRuntime {
@@ -52,21 +52,21 @@ impl DockerRuntime {
         }
         let check = match container.as_ref().filter(|_| !own).and_then(network_probe) {
             Some((_, check)) => check,
-            None => Check::HttpPath("/healthz".to_owned()),
+            None => NetworkProbe::HttpPath("/healthz".to_owned()),
         };
         let notices = Arc::clone(&self.shared.notices);
         threads::spawn(move || {
             let success = ip.is_some_and(|ip| match &check {
-                Check::HttpPath(path) => http::healthy(ip, port, path, limit),
-                Check::Connection => http::is_listening(ip, port, limit),
+                NetworkProbe::HttpPath(path) => http::healthy(ip, port, path, limit),
+                NetworkProbe::Connection => http::is_listening(ip, port, limit),
             });
-            notices(Notice::Answer(Answer { node, asked: Some(asked), cause, event: event(success) }));
+            notices(RuntimeNotice::Answer(Answer { node, asked: Some(asked), cause, event: event(success) }));
         });
     }
 }
 
 /// Runs the command of an exec probe. Returns whether it has exited with status 0.
-fn exec(docker: &Client, name: &str, command: &[String]) -> Result<bool, Error> {
+fn exec(docker: &DockerClient, name: &str, command: &[String]) -> Result<bool, Error> {
     let made = docker.call("POST", &format!("/containers/{name}/exec"), &[], Body::Json(json!({ "Cmd": command })))?;
     let path = format!("/exec/{}", made["Id"].as_str().unwrap_or_default());
     // The output is not attached. It is empty unless the command can't be started.
@@ -81,21 +81,21 @@ fn exec(docker: &Client, name: &str, command: &[String]) -> Result<bool, Error> 
 }
 
 /// What a probe over the network checks.
-pub(super) enum Check {
+pub(super) enum NetworkProbe {
     HttpPath(String),
     Connection,
 }
 
 /// Returns the port of a container's HTTP or TCP probe, and what to check there. Only one probe is
 /// used: the readiness probe, or else the liveness probe, or else the startup probe.
-pub(super) fn network_probe(container: &Spec) -> Option<(u16, Check)> {
+pub(super) fn network_probe(container: &Spec) -> Option<(u16, NetworkProbe)> {
     let probes = [&container.readiness_probe, &container.liveness_probe, &container.startup_probe];
     probes.into_iter().flatten().find_map(|probe| {
         let (action, check) = match (&probe.http_get, &probe.tcp_socket) {
             (Some(get), _) => {
-                (get, Check::HttpPath(get.get("path").and_then(|path| path.as_str()).unwrap_or("/").to_owned()))
+                (get, NetworkProbe::HttpPath(get.get("path").and_then(|path| path.as_str()).unwrap_or("/").to_owned()))
             }
-            (None, Some(tcp)) => (tcp, Check::Connection),
+            (None, Some(tcp)) => (tcp, NetworkProbe::Connection),
             (None, None) => return None,
         };
         let named =

@@ -30,7 +30,7 @@ impl DockerRuntime {
         let docker = self.shared.docker.within(PATIENCE);
         let answers = threads::for_all(&running, |(id, name)| {
             let stats = docker.get(&format!("/containers/{name}/stats"), &[("stream", "false"), ("one-shot", "true")]);
-            Some(of(id.clone(), &stats.ok()?))
+            Some(parse(id.clone(), &stats.ok()?))
         });
         answers.into_iter().flatten().collect()
     }
@@ -39,7 +39,7 @@ impl DockerRuntime {
 /// Converts Docker's statistics. The memory excludes inactive file pages, which the kernel reclaims
 /// first. `docker stats` and the kubelet's working set exclude them, too. The field is named
 /// `total_inactive_file` in cgroup version 1 and `inactive_file` in version 2.
-fn of(container: ContainerId, stats: &Value) -> ContainerStats {
+fn parse(container: ContainerId, stats: &Value) -> ContainerStats {
     let memory = &stats["memory_stats"];
     let usage = memory["usage"].as_u64().unwrap_or(0);
     let inactive = memory["stats"]["total_inactive_file"].as_u64().or(memory["stats"]["inactive_file"].as_u64());
@@ -65,12 +65,12 @@ mod tests {
                 "cpu_stats": { "cpu_usage": { "total_usage": 31_000_000u64 } },
                 "memory_stats": { "usage": 5_000_000u64, "stats": { name: 1_000_000u64, "inactive_file": 1_000_000u64 } },
             });
-            of(container.clone(), &text)
+            parse(container.clone(), &text)
         };
         let expected =
             ContainerStats { container: container.clone(), cpu: Duration::from_millis(31), memory_bytes: 4_000_000 };
         assert_eq!([converted("total_inactive_file"), converted("inactive_anon")], [expected.clone(), expected]);
-        let nothing = of(container.clone(), &Value::Null);
+        let nothing = parse(container.clone(), &Value::Null);
         assert_eq!(nothing, ContainerStats { container, cpu: Duration::ZERO, memory_bytes: 0 });
     }
 }

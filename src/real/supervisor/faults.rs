@@ -10,7 +10,7 @@ use clustersim_simulator::models::distribution::Distribution;
 use nix::sys::signal::Signal;
 
 use super::{CUT_HEARD, Supervisor};
-use crate::control::{By, Cut, DiskTrouble, Links, SlowLink, ToChild};
+use crate::control::{By, Cut, DiskTrouble, FaultyLinks, SlowLink, ToChild};
 use crate::effects::effect;
 use crate::threads;
 
@@ -177,11 +177,11 @@ impl Supervisor {
         self.update_links();
     }
 
-    pub(super) fn links(&self) -> Links {
+    pub(super) fn links(&self) -> FaultyLinks {
         let mut cuts: Vec<_> = self.cuts.iter().map(|(_, cut)| *cut).collect();
         cuts.sort();
         cuts.dedup();
-        Links { cuts, slow: self.slow_links.iter().map(|(_, link)| link.clone()).collect() }
+        FaultyLinks { cuts, slow: self.slow_links.iter().map(|(_, link)| link.clone()).collect() }
     }
 
     /// Makes the kernel and all processes apply the current cuts and slow links.

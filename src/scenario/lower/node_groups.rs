@@ -95,7 +95,7 @@ impl Lowering<'_> {
         catalog: &Catalog,
         owners: &mut SortedMap<Name, Owner>,
     ) -> Config {
-        let mut config = Config::of(self.autoscaler_release(written, cluster));
+        let mut config = Config::defaults_of(self.autoscaler_release(written, cluster));
         if catalog.provider == Provider::Aks && written.deployment.is_none() {
             (config.expander, config.skip_nodes_with_local_storage) = (vec![Expander::Random], false);
         }
@@ -177,7 +177,7 @@ impl Lowering<'_> {
             );
         }
         for group in &config.groups {
-            let lacks_priority = uses(Expander::Priority) && config.priorities.of(&group.name).is_none();
+            let lacks_priority = uses(Expander::Priority) && config.priorities.highest_for(&group.name).is_none();
             let lacks_price = uses(Expander::Price) && catalog.find(&group.instance_type).is_none();
             if let Some(what) = lacks_priority.then_some("priority").or(lacks_price.then_some("price")) {
                 let message = format!("the group {} has no {what}, so the expander chooses it last", group.name);

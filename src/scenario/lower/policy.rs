@@ -7,7 +7,7 @@ use clustersim_base::{Name, Order};
 use clustersim_objects::Quantity;
 use clustersim_scheduler::plugins::PluginId;
 use clustersim_scheduler::policies::{
-    self, Choice, Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Largest, MOST_GPUS, MOST_MODELS, Prospect, WHOLE_GPU,
+    self, Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Largest, MOST_GPUS, MOST_MODELS, PolicyMix, Prospect, WHOLE_GPU,
 };
 use clustersim_scheduler::{Part, PlacementPolicy, SCORES, demand_of_spec};
 
@@ -20,12 +20,12 @@ const MOST_EXPECTED: usize = 100_000;
 
 impl Lowering<'_> {
     /// The policy for a trace without a cluster.
-    pub fn study_policy(&mut self, written: Option<&file::Policy>) -> Choice {
+    pub fn study_policy(&mut self, written: Option<&file::Policy>) -> PolicyMix {
         let Some(written) = written else {
             self.error("policy", "a trace without a \"cluster\" needs a policy".to_owned(), |error| {
                 error.expecting("a field such as \"policy\": \"fgd\", or a \"cluster\"")
             });
-            return Choice(vec![(&policies::POLICIES[0], 1)]);
+            return PolicyMix(vec![(&policies::POLICIES[0], 1)]);
         };
         let mut parts = Vec::new();
         for (part, weight) in self.parts(written, &[]) {
@@ -36,7 +36,7 @@ impl Lowering<'_> {
         if parts.is_empty() {
             parts.push((&policies::POLICIES[0], 1));
         }
-        Choice(parts)
+        PolicyMix(parts)
     }
 
     /// The policy for the schedulers of a cluster, with the pods and nodes to expect.

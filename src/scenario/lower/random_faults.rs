@@ -340,7 +340,7 @@ impl Draft {
 fn hit_share(fault: &mut Fault, share: f64, stream: &mut Stream) {
     if let Some(machines) = fault.target_mut().machines_mut() {
         stream.shuffle(machines);
-        machines.truncate(Choice::Share(share).of(machines.len()));
+        machines.truncate(Choice::Share(share).count_among(machines.len()));
         machines.order();
     }
 }

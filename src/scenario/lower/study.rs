@@ -6,9 +6,9 @@ use clustersim_base::Order as _;
 use clustersim_base::digest::Digester;
 use clustersim_base::{Duration, Name};
 use clustersim_manifest::InputError;
-use clustersim_scheduler::policies::{Choice, Demand, MOST_MODELS, Machine, Models};
+use clustersim_scheduler::policies::{Demand, FreeResources, MOST_MODELS, Models, PolicyMix};
 use clustersim_scheduler::study::timed::FixedDelays;
-use clustersim_scheduler::study::{Arrival, Node, Order, Pod, Study};
+use clustersim_scheduler::study::{ArrivalOrder, Node, Pod, PodArrival, Study};
 use clustersim_simulator::engine::plan::{Expectation, Plan, Predicate, When};
 
 use super::trace::{NodeRow, PodRow, Text};
@@ -99,7 +99,7 @@ impl Lowering<'_> {
         }
     }
 
-    fn read_study(&mut self, trace: &Trace, policy: Choice, load_per_mille: u64) -> Option<Study> {
+    fn read_study(&mut self, trace: &Trace, policy: PolicyMix, load_per_mille: u64) -> Option<Study> {
         let Some(nodes_file) = &trace.nodes else {
             self.error("trace.nodes", "without a \"cluster\" the trace needs a file with nodes".to_owned(), |error| {
                 error.expecting("a field such as \"nodes\": \"openb/openb_node_list_gpu_node.csv.gz\"")
@@ -118,9 +118,9 @@ impl Lowering<'_> {
         let model = |name: &String| models.binary_search(name).unwrap_or(0) as u8;
         let node = |row: &NodeRow| Node {
             name: Name::new(&row.name),
-            empty: Machine::new(row.cpu, row.memory, PODS, row.gpus, model(&row.model)),
+            empty: FreeResources::new(row.cpu, row.memory, PODS, row.gpus, model(&row.model)),
         };
-        let accepted = Accepted::of(&pod_rows, &models);
+        let accepted = Accepted::new(&pod_rows, &models);
         let pod = |row: &PodRow| Pod {
             name: Name::new(&row.name),
             demand: Demand {
@@ -170,9 +170,9 @@ impl Lowering<'_> {
         models
     }
 
-    fn order(&mut self, text: &Text, pods: &[Pod], nodes: &[Node]) -> Option<Order> {
+    fn order(&mut self, text: &Text, pods: &[Pod], nodes: &[Node]) -> Option<ArrivalOrder> {
         let rows = self.trace_order(text, self.seed)?;
-        let mut order = Order::default();
+        let mut order = ArrivalOrder::default();
         let mut seen = vec![false; nodes.len()];
         for (place, is_node, name) in rows {
             let mut wrong =
@@ -187,7 +187,7 @@ impl Lowering<'_> {
                     Err(_) => wrong(format!("there is no node \"{}\" in the list of nodes", short(&name))),
                 }
             } else {
-                match Arrival::find(&name, |name| pods.binary_search_by(|pod| pod.name.as_str().cmp(name)).ok()) {
+                match PodArrival::find(&name, |name| pods.binary_search_by(|pod| pod.name.as_str().cmp(name)).ok()) {
                     Some(arrival) => order.pods.push(arrival),
                     None => wrong(format!("there is no pod \"{}\" in the list of pods", short(&name))),
                 }
@@ -284,7 +284,7 @@ pub struct Accepted<'m> {
 }
 
 impl<'m> Accepted<'m> {
-    pub fn of(pods: &[PodRow], models: &'m [String]) -> Accepted<'m> {
+    pub fn new(pods: &[PodRow], models: &'m [String]) -> Accepted<'m> {
         let mut written: Vec<String> = pods.iter().map(|pod| pod.models.clone()).chain([String::new()]).collect();
         written.order();
         written.dedup();

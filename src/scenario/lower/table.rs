@@ -12,7 +12,7 @@ use crate::gzip::unpacked;
 impl Lowering<'_> {
     /// The position of each wanted column; `None` if a required column is missing. Warns about
     /// columns whose names are probably misspelt, and about two columns with one name.
-    pub fn columns<const N: usize>(&mut self, table: &Table, wanted: [Wanted<'_>; N]) -> Option<[Option<usize>; N]> {
+    pub fn columns<const N: usize>(&mut self, table: &CsvTable, wanted: [Wanted<'_>; N]) -> Option<[Option<usize>; N]> {
         let found = wanted.map(|column| table.find(column.name));
         let mut complete = true;
         let mut renamed = Vec::new();
@@ -50,8 +50,8 @@ impl Lowering<'_> {
         complete.then_some(found)
     }
 
-    pub fn table(&mut self, text: &Text) -> Option<Table> {
-        match Table::read(text) {
+    pub fn table(&mut self, text: &Text) -> Option<CsvTable> {
+        match CsvTable::read(text) {
             Ok(table) => Some(table),
             Err(error) => {
                 self.errors.push(error);
@@ -94,14 +94,14 @@ impl<'a> Wanted<'a> {
 }
 
 /// A CSV file with a header.
-pub struct Table {
+pub struct CsvTable {
     pub shown: String,
     pub header: StringRecord,
     pub header_line: u32,
-    pub rows: Vec<Row>,
+    pub rows: Vec<CsvRow>,
 }
 
-pub struct Row {
+pub struct CsvRow {
     pub line: u32,
     pub fields: StringRecord,
 }
@@ -112,7 +112,7 @@ fn place(line: u32, fields: &StringRecord, position: usize) -> Place {
     Place { line, column: before as u32 + 1 }
 }
 
-impl Row {
+impl CsvRow {
     pub fn place(&self, position: usize) -> Place {
         place(self.line, &self.fields, position)
     }
@@ -146,8 +146,8 @@ fn plain(name: &str) -> String {
     name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
-impl Table {
-    fn read(text: &Text) -> Result<Table, InputError> {
+impl CsvTable {
+    fn read(text: &Text) -> Result<CsvTable, InputError> {
         let mut reader = csv::ReaderBuilder::new()
             .flexible(true)
             .has_headers(false)
@@ -161,20 +161,20 @@ impl Table {
             let is_blank = fields.iter().all(|field| field.trim().is_empty());
             let names_separator = rows.is_empty() && fields.get(0).is_some_and(|first| first.starts_with("sep="));
             if !is_blank && !names_separator {
-                rows.push(Row { line, fields });
+                rows.push(CsvRow { line, fields });
             }
         }
         if rows.is_empty() {
             let error = InputError::new(&text.shown, None, "", "the file is empty".to_owned());
             return Err(error.expecting("CSV with a header"));
         }
-        let Row { line: header_line, fields: header } = rows.remove(0);
+        let CsvRow { line: header_line, fields: header } = rows.remove(0);
         if let Some(row) = rows.iter().find(|row| row.fields.len() != header.len()) {
             let message = format!("the row has {} fields, but the header has {}", row.fields.len(), header.len());
             let error = InputError::new(&text.shown, Some(row.place(0)), "", message);
             return Err(error.expecting("the names of the columns in the first line"));
         }
-        Ok(Table { shown: text.shown.clone(), header, header_line, rows })
+        Ok(CsvTable { shown: text.shown.clone(), header, header_line, rows })
     }
 
     pub fn name(&self, position: usize) -> &str {

@@ -349,7 +349,7 @@ impl Lowering<'_> {
         nodes.order();
         let mut stream = self.random_stream("random nodes");
         stream.shuffle(&mut nodes);
-        nodes.truncate(choice.of(nodes.len()));
+        nodes.truncate(choice.count_among(nodes.len()));
         nodes.order();
         nodes
     }

@@ -10,7 +10,7 @@ use clustersim_base::{Duration, Order};
 use clustersim_manifest::{InputError, Node, Place, Step};
 use clustersim_scheduler::policies::{MOST_GPUS, WHOLE_GPU};
 
-use super::table::{Row, Table, Wanted, decimal, text_of};
+use super::table::{CsvRow, CsvTable, Wanted, decimal, text_of};
 use super::{Lowering, at, short};
 use crate::file::{NodeColumns, PodColumns, Trace, TraceFormat};
 use crate::shipped;
@@ -293,8 +293,8 @@ fn whole_number(text: &str) -> Option<i64> {
 
 /// Reads the fields of one row, and collects their errors.
 struct Reading<'t> {
-    table: &'t Table,
-    row: &'t Row,
+    table: &'t CsvTable,
+    row: &'t CsvRow,
     errors: Vec<InputError>,
 }
 

@@ -16,7 +16,7 @@ use clustersim_base::{Duration, Name, Order, SortedMap, Stream, Time};
 use clustersim_manifest::{Concern, InputError, Node, Path, Warning};
 use clustersim_objects::{Object, Quantity, validation};
 use clustersim_scheduler::policies::{Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Models, WHOLE_GPU};
-use clustersim_scheduler::study::{Arrival, Pod, draw};
+use clustersim_scheduler::study::{Pod, PodArrival, draw};
 use clustersim_simulator::engine::plan::{Action, Behaviour, Step};
 use clustersim_simulator::models::distribution::Distribution;
 use serde_json::json;
@@ -202,7 +202,7 @@ impl Lowering<'_> {
             let at = start + late.scale(1, speed);
             let left = pod.duration.map(|duration| duration.saturating_sub(gone));
             if at <= end && (gone == Duration::ZERO || left.is_none_or(|left| left > Duration::ZERO)) {
-                arrivals.push(Arriving { pod: Arrival { pod: row as u32, copy: None }, at, lasts: left });
+                arrivals.push(Arriving { pod: PodArrival { pod: row as u32, copy: None }, at, lasts: left });
             }
         }
         let mut timeless = rows.iter().filter(|pod| pod.arrival.is_none());
@@ -261,7 +261,7 @@ impl Lowering<'_> {
                 break;
             }
             let row = sorted[arrival.pod as usize];
-            arrivals.push(Arriving { pod: Arrival { pod: row as u32, ..arrival }, at, lasts: rows[row].duration });
+            arrivals.push(Arriving { pod: PodArrival { pod: row as u32, ..arrival }, at, lasts: rows[row].duration });
         }
         arrivals
     }
@@ -314,7 +314,7 @@ impl Lowering<'_> {
 /// A pod that arrives.
 struct Arriving {
     /// Its index is that of the pod's row.
-    pod: Arrival,
+    pod: PodArrival,
     at: Time,
     /// In the trace's time. `None`: until the end of the run.
     lasts: Option<Duration>,

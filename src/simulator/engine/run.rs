@@ -30,7 +30,7 @@ mod ties;
 
 use std::hash::{Hash, Hasher};
 
-pub use clock::Clock;
+pub use clock::MachineClock;
 use clustersim_base::digest::{Digester, StableHasher};
 use clustersim_base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Time};
 use clustersim_protocol::wire::container::ContainerOp;
@@ -42,13 +42,13 @@ pub use directory::Directory;
 pub use gate::Gate;
 use ties::Ties;
 
-use super::checks::history::History;
+use super::checks::history::StoreHistory;
 #[cfg(feature = "planted-bugs")]
 use super::checks::planted::{Bug, Planted};
 use super::checks::streams::Streams;
 use super::record::audit::Audit;
 use super::record::recorder::Recorder;
-use super::run::event::{Event, Life, Pending, Queue, Shape, push};
+use super::run::event::{Event, EventShape, LifeChange, Queue, QueuedEvent, push};
 use super::run::host::Host;
 use crate::engine::plan::{Fault, FaultPlan};
 
@@ -124,7 +124,7 @@ pub trait Actors {
 
     /// Runs the expensive checks at the end of each second. Called only with
     /// [`Options::check_full`].
-    fn check_full(&mut self, _history: &History, _recorder: &mut Recorder) {}
+    fn check_full(&mut self, _history: &StoreHistory, _recorder: &mut Recorder) {}
 
     /// Replaces the targets that a fault names by role, such as the leader of etcd, with those that
     /// have the role now.
@@ -165,16 +165,16 @@ struct Process {
     address: Address,
     incarnation: Incarnation,
     state: State,
-    clock: Clock,
+    clock: MachineClock,
     /// When the queued wake-up is due; `NEVER` if none is queued.
     armed: Time,
     /// Inputs that arrived while it was frozen.
-    waiting: Vec<Pending>,
+    waiting: Vec<QueuedEvent>,
 }
 
 impl Process {
     fn new(address: Address) -> Process {
-        let (incarnation, clock) = (Incarnation(0), Clock::default());
+        let (incarnation, clock) = (Incarnation(0), MachineClock::default());
         Process { address, incarnation, state: State::Down, clock, armed: Time::NEVER, waiting: Vec::new() }
     }
 }
@@ -204,7 +204,7 @@ pub struct Engine<A, H> {
     recent_trace: StableHasher,
     streams: Streams,
     /// Only with [`Options::check_full`].
-    history: Option<History>,
+    history: Option<StoreHistory>,
     /// Messages that a test alters on purpose.
     #[cfg(feature = "planted-bugs")]
     pub planted: Planted,
@@ -246,7 +246,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             trace: Digester::default(),
             recent_trace: StableHasher::default(),
             streams: Streams::new(options.check_full),
-            history: options.check_full.then(History::default),
+            history: options.check_full.then(StoreHistory::default),
             #[cfg(feature = "planted-bugs")]
             planted: Planted::default(),
             now: start,
@@ -258,16 +258,16 @@ impl<A: Actors, H: Host> Engine<A, H> {
             engine.out.omit_changes();
         }
         for (address, at) in processes {
-            engine.queue.push(*at, Pending::any(Event::Life(*address, Life::Start), Cause::NONE));
+            engine.queue.push(*at, QueuedEvent::any(Event::Life(*address, LifeChange::Start), Cause::NONE));
         }
         for (number, fault) in engine.faults.iter().enumerate() {
-            let event = |begins| Pending::any(Event::Fault { fault: number as u32, begins }, Cause::NONE);
+            let event = |begins| QueuedEvent::any(Event::Fault { fault: number as u32, begins }, Cause::NONE);
             engine.queue.push(fault.at.max(start), event(true));
             if let Some(until) = fault.until {
                 engine.queue.push(until.max(start), event(false));
             }
         }
-        engine.queue.push(start + Duration::from_secs(1), Pending::any(Event::Second, Cause::NONE));
+        engine.queue.push(start + Duration::from_secs(1), QueuedEvent::any(Event::Second, Cause::NONE));
         engine
     }
 
@@ -369,8 +369,8 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
     }
 
-    fn deliver(&mut self, pending: Pending) {
-        let Pending { event, incarnation, mut cause } = pending;
+    fn deliver(&mut self, pending: QueuedEvent) {
+        let QueuedEvent { event, incarnation, mut cause } = pending;
         let Some(address) = event.target() else {
             match event {
                 Event::Life(address, life) => self.life(address, life, cause),
@@ -390,7 +390,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         match process.state {
             State::Down => return,
             State::Frozen => {
-                process.waiting.push(Pending { event, incarnation: process.incarnation, cause });
+                process.waiting.push(QueuedEvent { event, incarnation: process.incarnation, cause });
                 return;
             }
             State::Up => {}
@@ -434,7 +434,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     #[inline(always)]
-    fn step(&mut self, index: usize, now: Time, event: Event, shape: Shape, cause: Cause) {
+    fn step(&mut self, index: usize, now: Time, event: Event, shape: EventShape, cause: Cause) {
         let address = self.processes[index].address;
         self.events += 1;
         (self.now, index as u64 | u64::from(shape.tag) << 32, shape.number).hash(&mut self.recent_trace);
@@ -596,7 +596,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     #[cold]
-    fn life(&mut self, address: Address, life: Life, cause: Cause) {
+    fn life(&mut self, address: Address, life: LifeChange, cause: Cause) {
         self.counting.life_changed(address);
         if let Address::Kubelet(node) = address {
             self.kubelet_life_changes(node, life);
@@ -604,7 +604,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         let index = self.directory.index(address);
         let process = &mut self.processes[index];
         match life {
-            Life::Start if process.state == State::Down && self.host.may_start(address) => {
+            LifeChange::Start if process.state == State::Down && self.host.may_start(address) => {
                 process.state = State::Up;
                 process.incarnation = process.incarnation.next();
                 process.armed = Time::NEVER;
@@ -620,7 +620,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 let shape = event.shape();
                 self.step(index, now, event, shape, cause);
             }
-            Life::Stop if process.state != State::Down => {
+            LifeChange::Stop if process.state != State::Down => {
                 process.state = State::Down;
                 process.waiting.clear();
                 self.actors.retire(address);
@@ -628,8 +628,8 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 self.host.stopped(self.now, address, cause, &mut self.queue);
                 self.record_fact(cause, Subject::Actor(address), What::Stopped);
             }
-            Life::Freeze if process.state == State::Up => process.state = State::Frozen,
-            Life::Thaw if process.state == State::Frozen => {
+            LifeChange::Freeze if process.state == State::Up => process.state = State::Frozen,
+            LifeChange::Thaw if process.state == State::Frozen => {
                 process.state = State::Up;
                 self.actors.resumed(self.now, address);
                 // Deliver the held-back inputs first, in their order. Timers run late, as after
@@ -644,7 +644,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 }
                 self.arm(index);
             }
-            Life::Start | Life::Stop | Life::Freeze | Life::Thaw => {}
+            LifeChange::Start | LifeChange::Stop | LifeChange::Freeze | LifeChange::Thaw => {}
         }
     }
 
@@ -715,7 +715,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.pass_event_objects();
         self.trace.number(std::mem::take(&mut self.recent_trace).finish());
         self.recorder.checkpoint(self.now, self.trace.digest());
-        self.queue.push(self.now + Duration::from_secs(1), Pending::any(Event::Second, Cause::NONE));
+        self.queue.push(self.now + Duration::from_secs(1), QueuedEvent::any(Event::Second, Cause::NONE));
     }
 
     /// The position in the run, for messages about broken invariants.

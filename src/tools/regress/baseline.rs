@@ -49,7 +49,7 @@ pub struct Baseline {
     pub scenario: String,
     /// The digest of the outcome, or `ignore`. May be edited.
     pub digest: String,
-    pub expectations: Vec<Expectation>,
+    pub expectations: Vec<RecordedExpectation>,
     pub violations: Vec<String>,
     pub figures: SortedMap<String, Option<Number>>,
     /// Whether `figures` includes the recovery from steps.
@@ -67,7 +67,7 @@ pub struct Baseline {
 /// An expectation and whether it held; `null` if the run ended too early to judge it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Expectation {
+pub struct RecordedExpectation {
     pub description: String,
     pub held: Option<bool>,
 }
@@ -92,8 +92,8 @@ pub enum Tolerance {
 impl Baseline {
     /// The baseline that a run gives. Tolerances, and whether the digest counts, are taken from the
     /// baseline `before`. `with_digest`: the digest counts in any case.
-    pub fn of(record: &Record, scenario: String, before: Option<&Baseline>, with_digest: bool) -> Baseline {
-        let held = |verdict: &clustersim_simulator::engine::record::Verdict| Expectation {
+    pub fn from_record(record: &Record, scenario: String, before: Option<&Baseline>, with_digest: bool) -> Baseline {
+        let held = |verdict: &clustersim_simulator::engine::record::Verdict| RecordedExpectation {
             description: verdict.description.to_string(),
             held: verdict.reached.then_some(verdict.held),
         };
@@ -127,7 +127,7 @@ impl Baseline {
             tolerance: before.map_or_else(calm, kept),
             figures,
             with_steps: ignored,
-            checkpoints: if ignored { Checkpoints::default() } else { Checkpoints::of(record, None) },
+            checkpoints: if ignored { Checkpoints::default() } else { Checkpoints::from_record(record, None) },
         }
     }
 
@@ -202,7 +202,7 @@ impl Baseline {
 
 impl Checkpoints {
     /// Takes checkpoints every `every` seconds or, without it, as often as the limit allows.
-    pub fn of(record: &Record, every: Option<u64>) -> Checkpoints {
+    pub fn from_record(record: &Record, every: Option<u64>) -> Checkpoints {
         let start = record.scenario.start;
         let length = record.checkpoints.last().map_or(0, |last| last.at.since(start).as_secs());
         let mut spacing = every.unwrap_or(1).max(1);
@@ -304,7 +304,7 @@ fn millionths(number: &Number) -> i64 {
 
 /// A figure that differs from the baseline.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Changed {
+pub struct ChangedFigure {
     pub name: String,
     pub was: Option<i64>,
     pub is: Option<i64>,
@@ -315,12 +315,12 @@ pub struct Changed {
 }
 
 /// All figures that differ. Those that only the baseline has come last.
-pub fn changed(baseline: &Baseline, figures: &[Figure]) -> Vec<Changed> {
+pub fn changed(baseline: &Baseline, figures: &[Figure]) -> Vec<ChangedFigure> {
     let row = |name: &str, was: Option<i64>, is: Option<i64>, unit: &'static str, known: bool| {
         let tolerance = baseline.tolerance(name);
-        Changed { name: name.to_owned(), was, is, unit, tolerance, tolerated: known && tolerance.allows(was, is) }
+        ChangedFigure { name: name.to_owned(), was, is, unit, tolerance, tolerated: known && tolerance.allows(was, is) }
     };
-    let mut rows: Vec<Changed> = figures
+    let mut rows: Vec<ChangedFigure> = figures
         .iter()
         .map(|figure| (figure, baseline.figure(&figure.name)))
         .filter(|(figure, was)| *was != Some(figure.value))

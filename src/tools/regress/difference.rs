@@ -12,17 +12,17 @@ use super::facts::Facts;
 const MOST_SHOWN: usize = 8;
 
 /// The result of comparing the facts of two runs.
-pub enum Search {
+pub enum DifferenceSearch {
     /// All facts are the same.
     Equal,
     /// The facts that both sides kept are the same, but one side did not keep all.
     Incomplete,
-    Difference(Box<Difference>),
+    Difference(Box<FirstDifference>),
 }
 
 /// The first difference between two runs. If there is neither `unworded` nor `worded`, they differ
 /// only in template hashes.
-pub struct Difference {
+pub struct FirstDifference {
     /// The first second with any difference, even in numbers that sentences don't show.
     pub second: u64,
     /// The first fact that differs in that second, if the sentences of that second are all the
@@ -51,13 +51,13 @@ pub struct Second {
 
 /// The facts that only one of the runs has.
 pub struct Side {
-    pub facts: Vec<Explained>,
+    pub facts: Vec<ExplainedFact>,
     /// The number of further facts.
     pub more: usize,
 }
 
 /// A fact with its causes.
-pub struct Explained {
+pub struct ExplainedFact {
     pub at: Duration,
     pub sentence: String,
     /// Each completes a sentence after "because". They go back to the first cause, or to one that
@@ -68,7 +68,7 @@ pub struct Explained {
 }
 
 /// Compares the facts of two runs.
-pub fn first(was: &Facts, is: &Facts) -> Search {
+pub fn first(was: &Facts, is: &Facts) -> DifferenceSearch {
     let shared = was.len().min(is.len());
     let differs = |index: usize| was.points[index].mark != is.points[index].mark;
     let is_renamed = |index: usize| {
@@ -81,17 +81,17 @@ pub fn first(was: &Facts, is: &Facts) -> Search {
     let parted = (renamed.unwrap_or(shared)..shared).find(|&index| differs(index) && !is_renamed(index));
     let Some(index) = parted.or((was.len() != is.len()).then_some(shared)) else {
         return match renamed {
-            _ if !(was.complete && is.complete) => Search::Incomplete,
-            None => Search::Equal,
+            _ if !(was.complete && is.complete) => DifferenceSearch::Incomplete,
+            None => DifferenceSearch::Equal,
             Some(index) => {
                 let second = second_at(was, is, index);
-                Search::Difference(Box::new(Difference { second, unworded: None, worded: None }))
+                DifferenceSearch::Difference(Box::new(FirstDifference { second, unworded: None, worded: None }))
             }
         };
     };
     let ends = |facts: &Facts| index >= facts.len() && !facts.complete;
     if ends(was) || ends(is) {
-        return Search::Incomplete;
+        return DifferenceSearch::Incomplete;
     }
     let second = second_at(was, is, index);
     let same_words =
@@ -108,7 +108,7 @@ pub fn first(was: &Facts, is: &Facts) -> Search {
         is: is.points[index].revision,
     });
     let worded = worded.map(|(second, index)| facts_of(was, is, second, index));
-    Search::Difference(Box::new(Difference { second, unworded, worded }))
+    DifferenceSearch::Difference(Box::new(FirstDifference { second, unworded, worded }))
 }
 
 /// The sentence of a fact as it is compared.
@@ -218,7 +218,7 @@ fn explained(facts: &Facts, indexes: &[usize], elsewhere: &SortedMap<String, Dur
             causes.push(format!("{}{see}", facts.reason(cause)));
         }
         let elsewhere = elsewhere.get(&words(facts, index)).copied();
-        Explained { at: facts.points[index].at, elsewhere, sentence: facts.sentence(index), causes }
+        ExplainedFact { at: facts.points[index].at, elsewhere, sentence: facts.sentence(index), causes }
     });
     Side { facts: facts.collect(), more: indexes.len().saturating_sub(MOST_SHOWN) }
 }

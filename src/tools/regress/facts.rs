@@ -72,7 +72,7 @@ struct Saved<'f> {
 }
 
 impl<'r> Facts<'r> {
-    pub fn of(record: &'r Record) -> Facts<'r> {
+    pub fn from_record(record: &'r Record) -> Facts<'r> {
         let start = record.scenario.start;
         let mut bytes = Vec::new();
         let mut point = |entry: &Entry| {

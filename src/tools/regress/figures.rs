@@ -23,7 +23,7 @@ pub struct Figure {
 /// All figures of a run that baselines have, in the order of reports. Baselines that compare
 /// the digest, and those of earlier versions, lack the recovery from steps.
 pub fn figures(record: &Record, with_steps: bool) -> Vec<Figure> {
-    let outcome = Outcome::of(record);
+    let outcome = Outcome::from_record(record);
     let mut recovery = figure::recovery_figures(std::slice::from_ref(&outcome));
     recovery.retain(|figure| with_steps || !matches!(figure.source, figure::Source::Step(_)));
     recovery.iter().map(|figure| measured(figure, &outcome)).chain(others(record)).collect()
@@ -39,7 +39,7 @@ pub fn measured(figure: &figure::Figure, outcome: &Outcome) -> Figure {
     Figure {
         name: figure.name(),
         words: format!("{source}{object}{}", figure.what.words()),
-        value: figure.of(outcome).map(|micros| i64::try_from(micros).unwrap_or(i64::MAX)),
+        value: figure.value_in(outcome).map(|micros| i64::try_from(micros).unwrap_or(i64::MAX)),
         unit: figure.what.unit(),
     }
 }

@@ -24,13 +24,13 @@ pub mod text;
 use std::path::{Path, PathBuf};
 
 pub use baseline::Baseline;
-use baseline::{Changed, Checkpoints, Expectation, changed, content};
+use baseline::{ChangedFigure, Checkpoints, RecordedExpectation, changed, content};
 use clustersim_base::Order;
 use clustersim_manifest::{InputError, Warning};
 use clustersim_report::ReportError;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
-use difference::{Search, Side};
+use difference::{DifferenceSearch, Side};
 use facts::Facts;
 use rayon::prelude::*;
 
@@ -63,7 +63,7 @@ impl Case {
 /// The result of comparing a run with its baseline.
 pub enum Check {
     Same,
-    Differs(Box<Changes>),
+    Differs(Box<BaselineChanges>),
     /// There is no baseline.
     Missing,
     /// The simulator panicked with this message, so there is no run.
@@ -90,10 +90,10 @@ pub struct Bless {
 }
 
 /// The differences between a run and its baseline.
-pub struct Changes {
+pub struct BaselineChanges {
     /// The scenario has changed, so the program need not be wrong.
     pub other_scenario: bool,
-    pub figures: Vec<Changed>,
+    pub figures: Vec<ChangedFigure>,
     pub expectations: Vec<ChangedExpectation>,
     /// Broken invariants that the baseline doesn't have.
     pub violations: Vec<String>,
@@ -115,7 +115,7 @@ pub struct ChangedExpectation {
 pub enum Divergence {
     /// Nowhere, or the baseline ignores the digest.
     None,
-    At(Box<difference::Difference>),
+    At(Box<difference::FirstDifference>),
     /// Between two checkpoints, in seconds. The baseline doesn't have the facts of that time, so
     /// only those of the run are given.
     Between {
@@ -234,18 +234,18 @@ pub fn run(
 }
 
 fn bless(case: &Case, record: &Record, baselines: &Path, bless: Bless) -> Result<Check, ReportError> {
-    let baseline = Baseline::of(record, case.content.clone(), case.baseline.as_ref(), bless.with_digest);
-    baseline.write(baselines, &Facts::of(record))?;
+    let baseline = Baseline::from_record(record, case.content.clone(), case.baseline.as_ref(), bless.with_digest);
+    baseline.write(baselines, &Facts::from_record(record))?;
     Ok(Check::Blessed { new: case.baseline.is_none(), changed: case.baseline.as_ref() != Some(&baseline) })
 }
 
 /// Compares a run with its baseline.
 fn check(case: &Case, record: &Record, baselines: &Path) -> Check {
     let Some(baseline) = &case.baseline else { return Check::Missing };
-    let now = Baseline::of(record, case.content.clone(), Some(baseline), false);
+    let now = Baseline::from_record(record, case.content.clone(), Some(baseline), false);
     let digest = (now.digest != baseline.digest).then(|| (baseline.digest.clone(), now.digest.clone()));
     let other_scenario = baseline.scenario != case.content && baseline.scenario != case.old_content;
-    let mut changes = Changes {
+    let mut changes = BaselineChanges {
         other_scenario,
         figures: changed(baseline, &figures::figures(record, baseline.with_steps)),
         expectations: expectations(baseline, &now.expectations, other_scenario, record),
@@ -273,7 +273,7 @@ fn check(case: &Case, record: &Record, baselines: &Path) -> Check {
 /// order, since another version of the program may describe them in other words.
 fn expectations(
     baseline: &Baseline,
-    now: &[Expectation],
+    now: &[RecordedExpectation],
     other_scenario: bool,
     record: &Record,
 ) -> Vec<ChangedExpectation> {
@@ -282,7 +282,7 @@ fn expectations(
     let in_order = (!other_scenario || are_same) && baseline.expectations.len() == now.len();
     let mut changed = Vec::new();
     for (place, is) in now.iter().enumerate() {
-        let is_same = |was: &&Expectation| record.expectations[place].is_named(&was.description);
+        let is_same = |was: &&RecordedExpectation| record.expectations[place].is_named(&was.description);
         let was = match in_order {
             true => baseline.expectations.get(place),
             false => baseline.expectations.iter().find(is_same),
@@ -293,7 +293,8 @@ fn expectations(
             changed.push(ChangedExpectation { description: is.description.clone(), was, is: Some(is.held), seen });
         }
     }
-    let is_gone = |was: &&Expectation| !in_order && !record.expectations.iter().any(|is| is.is_named(&was.description));
+    let is_gone =
+        |was: &&RecordedExpectation| !in_order && !record.expectations.iter().any(|is| is.is_named(&was.description));
     changed.extend(baseline.expectations.iter().filter(is_gone).map(|was| ChangedExpectation {
         description: was.description.clone(),
         was: Some(was.held),
@@ -305,21 +306,21 @@ fn expectations(
 
 /// Finds the first difference in facts, or in checkpoints if the baseline doesn't have the facts.
 fn divergence(baseline: &Baseline, record: &Record, baselines: &Path) -> Divergence {
-    let facts = Facts::of(record);
+    let facts = Facts::from_record(record);
     let why = match baseline.facts(baselines) {
         // Without the digest, there are no checkpoints either.
         Err(_) if baseline.ignores_digest() => return Divergence::None,
         Err(why) => why,
         Ok(kept) => match difference::first(&kept, &facts) {
-            Search::Difference(difference) => return Divergence::At(difference),
-            Search::Incomplete => format!("the baseline keeps {} facts", kept.len()),
-            Search::Equal => "the facts that it keeps are the same".to_owned(),
+            DifferenceSearch::Difference(difference) => return Divergence::At(difference),
+            DifferenceSearch::Incomplete => format!("the baseline keeps {} facts", kept.len()),
+            DifferenceSearch::Equal => "the facts that it keeps are the same".to_owned(),
         },
     };
     if baseline.ignores_digest() {
         return Divergence::None;
     }
-    let now = Checkpoints::of(record, Some(baseline.checkpoints.every_seconds));
+    let now = Checkpoints::from_record(record, Some(baseline.checkpoints.every_seconds));
     match baseline.checkpoints.first_difference(&now) {
         None => Divergence::None,
         Some((from, to)) => {

@@ -6,9 +6,9 @@ use clustersim_base::text::printable;
 use clustersim_base::words::{listed, plain_count};
 use clustersim_base::{Duration, Order};
 
-use super::baseline::Changed;
-use super::difference::{Difference, Side};
-use super::{Case, ChangedExpectation, Changes, Check, Divergence, figures};
+use super::baseline::ChangedFigure;
+use super::difference::{FirstDifference, Side};
+use super::{BaselineChanges, Case, ChangedExpectation, Check, Divergence, figures};
 use crate::layout::{columns, indented};
 
 /// The maximum number of figures per scenario in the output. The others are counted.
@@ -95,7 +95,7 @@ pub fn details(check: &Check) -> String {
     }
 }
 
-fn of_changes(changes: &Changes) -> String {
+fn of_changes(changes: &BaselineChanges) -> String {
     let mut text = String::new();
     if changes.other_scenario {
         text.push_str("the scenario, or a setting, has changed since the baseline was recorded\n");
@@ -143,7 +143,7 @@ enum Weight {
 }
 
 impl Weight {
-    fn of(figure: &str) -> Weight {
+    fn from_name(figure: &str) -> Weight {
         let last = figure.rsplit('.').next().unwrap_or(figure);
         let is_loss = ["unavailable", "down", "refused", "reset", "timeout", "failed"];
         if figure.starts_with("counts.") || (figure.starts_with("traffic.") && last == "ok") {
@@ -156,10 +156,10 @@ impl Weight {
     }
 }
 
-fn of_figures(changed: &[Changed]) -> String {
+fn of_figures(changed: &[ChangedFigure]) -> String {
     // Figures beyond their tolerance come first. The sort is stable.
-    let mut sorted: Vec<&Changed> = changed.iter().collect();
-    sorted.order_by_key(|figure| (figure.tolerated, Weight::of(&figure.name)));
+    let mut sorted: Vec<&ChangedFigure> = changed.iter().collect();
+    sorted.order_by_key(|figure| (figure.tolerated, Weight::from_name(&figure.name)));
     let mut rows = vec![["figure", "was", "is", "change", "tolerance", ""].map(str::to_owned)];
     for figure in sorted.into_iter().take(MOST_FIGURES) {
         rows.push([
@@ -197,7 +197,7 @@ fn of_expectation(expectation: &ChangedExpectation) -> String {
 }
 
 /// The first second that differs. `names` are the names of both sides.
-pub fn of_difference(difference: &Difference, names: [&str; 2]) -> String {
+pub fn of_difference(difference: &FirstDifference, names: [&str; 2]) -> String {
     let mut text = String::new();
     if let Some(unworded) = &difference.unworded {
         let revision =

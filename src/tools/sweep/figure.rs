@@ -4,7 +4,7 @@
 use clustersim_base::SortedSet;
 use serde::{Deserialize, Serialize};
 
-use super::outcome::{Outcome, Row};
+use super::outcome::{Outcome, RecoveryRow};
 
 /// What a figure belongs to, in the order of reports.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -167,7 +167,7 @@ impl Figure {
         format!("{}.{workload}{}", self.source.name(), self.what.name())
     }
 
-    fn is_of(&self, row: &Row) -> bool {
+    fn is_of(&self, row: &RecoveryRow) -> bool {
         match &self.source {
             Source::Fault(fault) => !row.drawn && !row.autoscaler && row.step.is_none() && row.fault == *fault,
             Source::Drawn(drawn) => row.drawn && row.description == *drawn,
@@ -179,10 +179,10 @@ impl Figure {
 
     /// The value of a figure in one run, in millionths of its unit. A workload that the fault hurt
     /// only in other runs lost nothing in this one, which counts as zero, not as missing.
-    pub fn of(&self, outcome: &Outcome) -> Option<u64> {
+    pub fn value_in(&self, outcome: &Outcome) -> Option<u64> {
         let rows = outcome.recovery.iter().filter(|row| self.is_of(row));
         let row = rows.clone().find(|row| row.workload == self.workload);
-        let lost = |of: fn(&Row) -> u64| match row {
+        let lost = |of: fn(&RecoveryRow) -> u64| match row {
             Some(row) => Some(of(row)),
             None if self.source == Source::Autoscaler => outcome.fleet.map(|_| 0),
             None => rows.clone().next().map(|_| 0),

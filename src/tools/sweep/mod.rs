@@ -2,7 +2,7 @@
 //!
 //! A [`Sweep`] lists the runs: every variation (all combinations of the varied values) with every
 //! seed. [`run`] simulates the runs that are not finished yet and appends each result to the
-//! [`resume`] file. [`Results`] holds the outcomes in the order of the sweep, and all files are
+//! [`resume`] file. [`SweepResults`] holds the outcomes in the order of the sweep, and all files are
 //! made from it alone. So the files don't depend on the number of threads, on the order in which
 //! runs end, or on interruptions. They hold no wall time and no host name.
 //!
@@ -35,10 +35,10 @@ use clustersim_report::tables::study::{allocation, fragmentation};
 pub use outcome::Outcome;
 pub use plan::{Sweep, Variation};
 pub use runner::{Finished, STACK, SweepError, run, run_shard, simulate, simulate_with};
-pub use summary::Summary;
+pub use summary::SweepSummary;
 
 /// The outcomes of a complete sweep.
-pub struct Results<'s> {
+pub struct SweepResults<'s> {
     pub sweep: &'s Sweep,
     /// The build of the program that simulated it, as given to [`run`].
     pub build: String,
@@ -46,9 +46,9 @@ pub struct Results<'s> {
     pub outcomes: Vec<Outcome>,
 }
 
-impl Results<'_> {
+impl SweepResults<'_> {
     /// The outcomes of one variation.
-    pub fn of(&self, variation: usize) -> &[Outcome] {
+    pub fn outcomes_of(&self, variation: usize) -> &[Outcome] {
         let seeds = self.sweep.seeds.count as usize;
         &self.outcomes[variation * seeds..(variation + 1) * seeds]
     }
@@ -56,7 +56,7 @@ impl Results<'_> {
 
 /// Writes `sweep.csv`, `sweep.png` and `summary.json`, and for studies of the scheduler also
 /// `allocation.csv` and `fragmentation.csv`. Last, it removes the sweep from the resume file.
-pub fn write_all(results: &Results, summary: &Summary, dir: &Path, plots: bool) -> Result<(), ReportError> {
+pub fn write_all(results: &SweepResults, summary: &SweepSummary, dir: &Path, plots: bool) -> Result<(), ReportError> {
     write_whole(dir, "sweep.csv", |path| std::fs::write(path, table::csv(results)))?;
     let studies = study::rows(results);
     if !studies.is_empty() {

@@ -16,25 +16,25 @@ pub struct Outcome {
     pub digest: String,
     /// Broken invariants, or the message of the simulator's panic.
     pub violations: Vec<String>,
-    pub expectations: Vec<Verdict>,
+    pub expectations: Vec<ExpectationResult>,
     /// Steps that failed or had not ended, each with its reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<String>,
-    pub recovery: Vec<Row>,
+    pub recovery: Vec<RecoveryRow>,
     /// The requests to each Service.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub requests: Vec<Requests>,
+    pub requests: Vec<ServiceRequests>,
     /// The results of a run of the scheduler alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub study: Option<Study>,
     /// Only for a run with a cloud.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fleet: Option<Fleet>,
+    pub fleet: Option<FleetFigures>,
 }
 
 /// The last row of `cost.csv`. All but `pods_moved` are millionths of their units.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Fleet {
+pub struct FleetFigures {
     pub cost: Option<u64>,
     pub node_hours: u64,
     pub pods_moved: u64,
@@ -43,7 +43,7 @@ pub struct Fleet {
 
 /// The result of an expectation.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Verdict {
+pub struct ExpectationResult {
     pub description: String,
     pub held: bool,
     pub seen: String,
@@ -51,7 +51,7 @@ pub struct Verdict {
 
 /// A row of `recovery.csv`. Times are microseconds since the fault or step began.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Row {
+pub struct RecoveryRow {
     /// The number of the fault in order of time, from 0, without faults drawn at random. Those have
     /// 0.
     pub fault: usize,
@@ -78,7 +78,7 @@ pub struct Row {
 
 /// The requests to one Service.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Requests {
+pub struct ServiceRequests {
     pub service: String,
     pub failed: Vec<Failed>,
 }
@@ -92,13 +92,13 @@ pub struct Failed {
 }
 
 impl Outcome {
-    pub fn of(record: &Record) -> Outcome {
+    pub fn from_record(record: &Record) -> Outcome {
         let report = Report::new(record);
         let micros = |nanos: u128| u64::try_from(nanos / 1_000).unwrap_or(u64::MAX);
         let row = |row: &clustersim_report::Recovery| {
             let after = |at: Option<clustersim_base::Time>| at.map(|at| micros(u128::from(at.since(row.at).nanos())));
             let source = source(&report, row.origin);
-            Row {
+            RecoveryRow {
                 fault: if let Source::Fault(fault) = source { fault } else { 0 },
                 description: description(&report, row.origin),
                 drawn: matches!(source, Source::Drawn(_)),
@@ -115,7 +115,7 @@ impl Outcome {
             }
         };
         let steps = report.other_losses.iter().filter(|row| row.fault().is_none() && row.workload.is_some());
-        let verdict = |verdict: &clustersim_simulator::engine::record::Verdict| Verdict {
+        let verdict = |verdict: &clustersim_simulator::engine::record::Verdict| ExpectationResult {
             description: verdict.description.to_string(),
             held: verdict.held,
             seen: verdict.seen.to_string(),
@@ -130,8 +130,8 @@ impl Outcome {
                 .collect(),
             recovery: added_up(report.recovery.iter().chain(steps).map(row)),
             requests: requests(&report),
-            study: record.study.as_ref().map(Study::of),
-            fleet: report.fleet.as_ref().map(|fleet| fleet.total()).map(|total| Fleet {
+            study: record.study.as_ref().map(Study::from_results),
+            fleet: report.fleet.as_ref().map(|fleet| fleet.total()).map(|total| FleetFigures {
                 cost: total.cost().map(|dollars| (dollars * 1e6).round() as u64),
                 node_hours: (total.bill.node_hours * 1e6).round() as u64,
                 pods_moved: total.pods_moved,
@@ -174,7 +174,7 @@ fn description(report: &Report, origin: Origin) -> String {
 }
 
 /// The requests to each Service. Faults that were drawn together count as one.
-fn requests(report: &Report) -> Vec<Requests> {
+fn requests(report: &Report) -> Vec<ServiceRequests> {
     let of = |service: usize| {
         let mut failed: Vec<Failed> = Vec::new();
         for row in report.losses() {
@@ -189,14 +189,14 @@ fn requests(report: &Report) -> Vec<Requests> {
                 }),
             }
         }
-        Requests { service: report.model.service_name(service), failed }
+        ServiceRequests { service: report.model.service_name(service), failed }
     };
     (0..report.model.traffic.len()).map(of).collect()
 }
 
 /// Merges the rows of faults that were drawn together into one per workload.
-fn added_up(rows: impl Iterator<Item = Row>) -> Vec<Row> {
-    let mut all: Vec<Row> = Vec::new();
+fn added_up(rows: impl Iterator<Item = RecoveryRow>) -> Vec<RecoveryRow> {
+    let mut all: Vec<RecoveryRow> = Vec::new();
     let mut places = SortedMap::new();
     for row in rows {
         if !row.drawn {
@@ -209,7 +209,7 @@ fn added_up(rows: impl Iterator<Item = Row>) -> Vec<Row> {
                 sum.unavailable += row.unavailable;
                 sum.down += row.down;
             }
-            None => all.push(Row {
+            None => all.push(RecoveryRow {
                 detected: None,
                 evicted: None,
                 evicted_last: None,

@@ -8,8 +8,8 @@ use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::axis::round_up;
 
 use super::figure::{Source, What};
-use super::statistics::Distribution;
-use super::summary::{Statistics, Summary, seconds};
+use super::statistics::ValueDistribution;
+use super::summary::{Statistics, SweepSummary, seconds};
 
 const TITLE: &str = "Results of many seeds";
 /// The maximum number of figures in the picture. `summary.json` has all of them.
@@ -21,13 +21,13 @@ const LABELS: f64 = 250.0;
 const NUMBERS: f64 = 430.0;
 const BINS: usize = 120;
 
-pub fn draw(summary: &Summary) -> Canvas {
+pub fn draw(summary: &SweepSummary) -> Canvas {
     if let [_, _] = summary.vary[..] { heat_maps(summary) } else { distributions(summary) }
 }
 
 /// The figures that are drawn: those that are not missing or zero in every run, with the failed
 /// requests first.
-fn shown(summary: &Summary) -> Vec<usize> {
+fn shown(summary: &SweepSummary) -> Vec<usize> {
     let Some(first) = summary.variations.first() else { return Vec::new() };
     let figures = first.figures.len();
     let is_requests = |figure: usize| first.figures[figure].of.what == What::FailedRequests;
@@ -47,7 +47,7 @@ fn shown(summary: &Summary) -> Vec<usize> {
     shown
 }
 
-fn header(canvas: &mut Canvas, summary: &Summary, legend: &[(Swatch, String)]) {
+fn header(canvas: &mut Canvas, summary: &SweepSummary, legend: &[(Swatch, String)]) {
     canvas.text(MARGIN, 34.0, TITLE).size(25.0).bold().draw();
     let mut subtitle = format!("{}  ·  seeds {} to {}", summary.name, summary.first_seed, summary.last_seed);
     if summary.variations.len() > 1 {
@@ -82,7 +82,7 @@ fn caption(figure: &Statistics) -> String {
 }
 
 /// Says that there are no figures, and which expectations failed nevertheless.
-fn no_figures(canvas: &mut Canvas, summary: &Summary) {
+fn no_figures(canvas: &mut Canvas, summary: &SweepSummary) {
     const MOST_EXPECTATIONS: usize = 4;
     let text = "No workload was short of pods because of a fault, and no request failed.";
     canvas.text(WIDTH / 2.0, HEADER + 60.0, text).size(18.0).centre().draw();
@@ -103,7 +103,7 @@ fn no_figures(canvas: &mut Canvas, summary: &Summary) {
 
 /// One panel per figure and one lane per variation, with a histogram, the median with its interval,
 /// and the 95th percentile.
-fn distributions(summary: &Summary) -> Canvas {
+fn distributions(summary: &SweepSummary) -> Canvas {
     let figures = shown(summary);
     let lanes = summary.variations.len().min(MOST_LANES);
     let lane = if lanes == 1 { 74.0 } else { 46.0 };
@@ -124,12 +124,13 @@ fn distributions(summary: &Summary) -> Canvas {
     for (place, &figure) in figures.iter().enumerate() {
         let top = HEADER + place as f64 * panel;
         let parts: Vec<&Statistics> = summary.variations.iter().take(lanes).map(|part| &part.figures[figure]).collect();
-        let values =
-            |end: fn(&Distribution) -> u64| parts.iter().filter_map(move |part| part.distribution.as_ref().map(end));
+        let values = |end: fn(&ValueDistribution) -> u64| {
+            parts.iter().filter_map(move |part| part.distribution.as_ref().map(end))
+        };
         let scale = Scale::new(
             parts[0].of.what,
-            values(Distribution::min).min().unwrap_or(0),
-            values(Distribution::max).max().unwrap_or(0),
+            values(ValueDistribution::min).min().unwrap_or(0),
+            values(ValueDistribution::max).max().unwrap_or(0),
         );
         canvas.text(MARGIN, top + 16.0, &caption(parts[0])).size(15.0).bold().draw();
         for (number, part) in parts.iter().enumerate() {
@@ -257,7 +258,7 @@ fn number(value: f64) -> String {
 
 /// One map per figure, with a row for each value of the first field and a column for each value of
 /// the second. The first map shows the share of runs in which everything held.
-fn heat_maps(summary: &Summary) -> Canvas {
+fn heat_maps(summary: &SweepSummary) -> Canvas {
     let (down, across) = (&summary.vary[0], &summary.vary[1]);
     let figures = shown(summary);
     let (rows, columns) = (down.values.len(), across.values.len());

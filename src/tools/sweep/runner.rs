@@ -17,7 +17,7 @@ pub use clustersim_whatif::STACK;
 
 use super::resume::Resume;
 use super::shard::Shard;
-use super::{Outcome, Results, Sweep};
+use super::{Outcome, Sweep, SweepResults};
 
 /// Why a sweep is not complete.
 #[derive(Debug)]
@@ -75,9 +75,9 @@ pub fn run<'s>(
     jobs: usize,
     build: &str,
     watch: &mut (dyn FnMut(Finished) -> bool + Send),
-) -> Result<Results<'s>, SweepError> {
+) -> Result<SweepResults<'s>, SweepError> {
     let outcomes = run_shard(sweep, Shard::WHOLE, dir, jobs, build, watch)?;
-    Ok(Results { sweep, build: build.to_owned(), outcomes })
+    Ok(SweepResults { sweep, build: build.to_owned(), outcomes })
 }
 
 /// As [`run`], for the runs of one shard. Returns their outcomes in order.
@@ -154,7 +154,7 @@ fn outcome(sweep: &Sweep, number: usize) -> Result<Outcome, Vec<InputError>> {
     let (variation, seed) = sweep.run(number);
     let plan = sweep.variations[variation].plan(seed)?;
     Ok(simulate_with(plan, Options { check_full: sweep.check_full, ..Options::default() })
-        .map_or_else(|words| Outcome::panicked(&words), |record| Outcome::of(&record)))
+        .map_or_else(|words| Outcome::panicked(&words), |record| Outcome::from_record(&record)))
 }
 
 /// Simulates a run. If the simulator panics, the error has its message: other runs can go on.

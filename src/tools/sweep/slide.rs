@@ -16,8 +16,8 @@ use clustersim_report::files::{remove, write_whole};
 use clustersim_report::picture::axis::round_up;
 
 use super::figure::{Figure, Source, What, figures};
-use super::statistics::Distribution;
-use super::{Outcome, Results, Summary};
+use super::statistics::ValueDistribution;
+use super::{Outcome, SweepResults, SweepSummary};
 
 /// The file in the output folder.
 pub const FILE: &str = "figure.png";
@@ -36,7 +36,7 @@ const COLOURS: [Colour; 5] = [palette::BLUE, palette::ORANGE, palette::GREEN, pa
 
 /// The figure that `--figure` names.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct WantedFigure {
     what: What,
     /// The fault or step and the workload, as in `fault1.default/web.ready_again_after`. `None` for
     /// all of them.
@@ -45,19 +45,19 @@ pub struct Wanted {
 
 /// Runs that share a lane, and what distinguishes them from the others. It is empty if there is
 /// only one group.
-pub struct Group<'o> {
+pub struct LaneGroup<'o> {
     pub label: String,
     pub outcomes: &'o [Outcome],
 }
 
-impl Wanted {
+impl WantedFigure {
     /// Parses `readyAgain`, or the name of one figure as in `sweep.csv`.
-    pub fn parse(text: &str) -> Result<Wanted, InputError> {
+    pub fn parse(text: &str) -> Result<WantedFigure, InputError> {
         let (of, name) = text.rsplit_once('.').map_or((None, text), |(of, name)| (Some(of.to_owned()), name));
         let plain = |name: &str| name.replace('_', "").to_lowercase();
         let is_same = |what: &What| plain(name) == plain(what.name()) || plain(name) == plain(&short(*what));
         match What::ALL.into_iter().find(is_same) {
-            Some(what) => Ok(Wanted { what, of }),
+            Some(what) => Ok(WantedFigure { what, of }),
             None => {
                 let names = What::ALL.map(short);
                 let error = InputError::new("--figure", None, "", format!("there is no figure \"{name}\""));
@@ -102,7 +102,7 @@ fn short_setting(setting: &str) -> &str {
 const LETTERS: usize = 25;
 
 /// The picture of a sweep.
-pub fn of_sweep(wanted: &Wanted, results: &Results, summary: &Summary) -> Result<Canvas, InputError> {
+pub fn of_sweep(wanted: &WantedFigure, results: &SweepResults, summary: &SweepSummary) -> Result<Canvas, InputError> {
     let variations = &results.sweep.variations;
     let label = |variation: &super::Variation| {
         let settings =
@@ -110,11 +110,11 @@ pub fn of_sweep(wanted: &Wanted, results: &Results, summary: &Summary) -> Result
         let label = settings.map(|setting| short_setting(&setting).to_owned()).collect::<Vec<_>>().join(", ");
         if label.chars().count() <= LETTERS { label } else { variation.values.join(", ") }
     };
-    let group = |(number, variation): (usize, &super::Variation)| Group {
+    let group = |(number, variation): (usize, &super::Variation)| LaneGroup {
         label: label(variation),
-        outcomes: results.of(number),
+        outcomes: results.outcomes_of(number),
     };
-    let groups: Vec<Group> = variations.iter().enumerate().map(group).collect();
+    let groups: Vec<LaneGroup> = variations.iter().enumerate().map(group).collect();
     let seeds = format!("{}, seeds {} to {}", summary.name, summary.first_seed, summary.last_seed);
     draw(wanted, &seeds, &groups)
 }
@@ -137,15 +137,15 @@ struct Lane {
     group: String,
     colour: Colour,
     runs: usize,
-    values: Option<Distribution>,
+    values: Option<ValueDistribution>,
 }
 
 /// Draws the figure. `about` names the scenario and its runs. Fails if no run has such a figure.
-pub fn draw(wanted: &Wanted, about: &str, groups: &[Group]) -> Result<Canvas, InputError> {
+pub fn draw(wanted: &WantedFigure, about: &str, groups: &[LaneGroup]) -> Result<Canvas, InputError> {
     let mut lanes = lanes(wanted, groups)?;
     let more = lanes.len().saturating_sub(MOST_LANES);
     if more > 0 {
-        lanes.order_by_key(|lane| std::cmp::Reverse(lane.values.as_ref().map(Distribution::max)));
+        lanes.order_by_key(|lane| std::cmp::Reverse(lane.values.as_ref().map(ValueDistribution::max)));
         lanes.truncate(MOST_LANES);
     }
     let what = wanted.what;
@@ -164,7 +164,7 @@ pub fn draw(wanted: &Wanted, about: &str, groups: &[Group]) -> Result<Canvas, In
     }
     subtitle.push(about.to_owned());
     canvas.text(MARGIN, 124.0, &shorten(&subtitle.join("  ·  "), 100)).size(25.0).colour(palette::SUBTLE).draw();
-    let most = lanes.iter().filter_map(|lane| lane.values.as_ref().map(Distribution::max)).max().unwrap_or(0);
+    let most = lanes.iter().filter_map(|lane| lane.values.as_ref().map(ValueDistribution::max)).max().unwrap_or(0);
     let scale = axis(&mut canvas, what, most as f64 / 1e6);
     let height = ((BOTTOM - TOP) / lanes.len() as f64).min(190.0);
     let first = (TOP + BOTTOM - height * lanes.len() as f64) / 2.0;
@@ -203,7 +203,7 @@ fn title(what: What) -> &'static str {
     }
 }
 
-fn lanes(wanted: &Wanted, groups: &[Group]) -> Result<Vec<Lane>, InputError> {
+fn lanes(wanted: &WantedFigure, groups: &[LaneGroup]) -> Result<Vec<Lane>, InputError> {
     let all: Vec<Vec<Figure>> = groups.iter().map(|group| figures(group.outcomes)).collect();
     let mut found: Vec<Figure> = all.iter().flatten().filter(|figure| wanted.is(figure)).cloned().collect();
     found.order();
@@ -236,7 +236,7 @@ fn lanes(wanted: &Wanted, groups: &[Group]) -> Result<Vec<Lane>, InputError> {
                 group: group.label.clone(),
                 colour: COLOURS[place % COLOURS.len()],
                 runs: outcomes.len(),
-                values: Distribution::new(outcomes.iter().filter_map(|outcome| figure.of(outcome))),
+                values: ValueDistribution::new(outcomes.iter().filter_map(|outcome| figure.value_in(outcome))),
             });
         }
     }
@@ -336,10 +336,10 @@ mod tests {
             ("failedRequests", What::FailedRequests, None),
             ("fault1.default/web.ready_again_after", What::ReadyAgain, Some("fault1.default/web")),
         ] {
-            let wanted = Wanted::parse(text).unwrap();
+            let wanted = WantedFigure::parse(text).unwrap();
             assert_eq!((wanted.what, wanted.of.as_deref()), (what, of), "{text}");
         }
-        let error = Wanted::parse("readyAgian").unwrap_err().to_string();
+        let error = WantedFigure::parse("readyAgian").unwrap_err().to_string();
         assert_eq!(
             error,
             "--figure: there is no figure \"readyAgian\" (expected detected, evicted, evictedLast, replaced, \

@@ -19,17 +19,17 @@ const Z: f64 = 1.959_963_984_540_054;
 
 /// At least one value, in microseconds.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Distribution {
+pub struct ValueDistribution {
     /// Sorted.
     pub values: Vec<u64>,
 }
 
-impl Distribution {
+impl ValueDistribution {
     /// Returns `None` if there are no values.
-    pub fn new(values: impl IntoIterator<Item = u64>) -> Option<Distribution> {
+    pub fn new(values: impl IntoIterator<Item = u64>) -> Option<ValueDistribution> {
         let mut values: Vec<u64> = values.into_iter().collect();
         values.order();
-        (!values.is_empty()).then_some(Distribution { values })
+        (!values.is_empty()).then_some(ValueDistribution { values })
     }
 
     pub fn min(&self) -> u64 {
@@ -113,13 +113,13 @@ fn millionths(share: f64) -> f64 {
 mod tests {
     use super::*;
 
-    fn of(values: &[u64]) -> Distribution {
-        Distribution::new(values.iter().copied()).unwrap()
+    fn from_values(values: &[u64]) -> ValueDistribution {
+        ValueDistribution::new(values.iter().copied()).unwrap()
     }
 
     #[test]
     fn figures_of_ten_values_by_hand() {
-        let ten = of(&[7, 1, 10, 2, 3, 9, 4, 5, 8, 6]);
+        let ten = from_values(&[7, 1, 10, 2, 3, 9, 4, 5, 8, 6]);
         assert_eq!((ten.min(), ten.max(), ten.mean(), ten.median()), (1, 10, 5, 5));
         // Ranks ceil(0.95 * 10) = 10, ceil(0.99 * 10) = 10, ceil(0.5 * 10) = 5.
         assert_eq!((ten.percentile(95), ten.percentile(99), ten.percentile(50)), (10, 10, 5));
@@ -130,11 +130,11 @@ mod tests {
 
     #[test]
     fn quantiles_of_a_hundred_values_are_their_ranks() {
-        let hundred = Distribution::new(1..=100).unwrap();
+        let hundred = ValueDistribution::new(1..=100).unwrap();
         assert_eq!((hundred.percentile(95), hundred.percentile(99), hundred.median()), (95, 99, 50));
-        assert_eq!(of(&[4, 8]).median(), 6);
-        assert_eq!(of(&[3]).percentile(99), 3);
-        assert_eq!(Distribution::new([]), None);
+        assert_eq!(from_values(&[4, 8]).median(), 6);
+        assert_eq!(from_values(&[3]).percentile(99), 3);
+        assert_eq!(ValueDistribution::new([]), None);
     }
 
     #[test]

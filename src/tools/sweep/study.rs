@@ -10,7 +10,7 @@ use clustersim_report::tables::study::Row;
 use clustersim_simulator::engine::record::{self, Column, Curve};
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, Results};
+use super::{Outcome, SweepResults};
 
 /// What a sweep keeps of a study.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ pub struct Study {
 }
 
 impl Study {
-    pub fn of(results: &record::Results) -> Study {
+    pub fn from_results(results: &record::Results) -> Study {
         Study {
             workload: results.workload.to_string(),
             policy: results.policy.to_string(),
@@ -42,7 +42,7 @@ impl Study {
 }
 
 /// One row for each run that is a study.
-pub fn rows<'r>(results: &'r Results) -> Vec<Row<'r>> {
+pub fn rows<'r>(results: &'r SweepResults) -> Vec<Row<'r>> {
     let studies =
         results.outcomes.iter().enumerate().filter_map(|(number, outcome)| Some((number, outcome.study.as_ref()?)));
     studies.map(|(number, study)| study.row(results.sweep.run(number).1)).collect()
@@ -120,12 +120,12 @@ pub fn text(parts: &[(String, &Means)]) -> String {
 }
 
 /// One line per variation over the band of its seeds. `None` if the runs are not studies.
-pub fn picture(results: &Results) -> Option<Canvas> {
+pub fn picture(results: &SweepResults) -> Option<Canvas> {
     let sweep = results.sweep;
     let series: Vec<Series> = (0..sweep.variations.len())
         .filter_map(|variation| {
             let studies: Vec<&Study> =
-                results.of(variation).iter().filter_map(|outcome| outcome.study.as_ref()).collect();
+                results.outcomes_of(variation).iter().filter_map(|outcome| outcome.study.as_ref()).collect();
             let values = sweep.variations[variation].values.join(", ");
             let name = if values.is_empty() { format!("policy {}", studies.first()?.policy) } else { values };
             Some(Series { name, curves: studies.iter().map(|study| &study.curve).collect() })

@@ -8,13 +8,13 @@ use clustersim_simulator::engine::plan::Plan;
 use serde::Serialize;
 
 use super::figure::{Figure, Source, figures};
-use super::statistics::{Distribution, Share};
+use super::statistics::{Share, ValueDistribution};
 use super::study::{self, Means};
-use super::{Outcome, Results, table};
+use super::{Outcome, SweepResults, table};
 
 /// All statistics of a sweep.
 #[derive(Serialize)]
-pub struct Summary {
+pub struct SweepSummary {
     format: u32,
     pub name: String,
     pub first_seed: u64,
@@ -29,7 +29,7 @@ pub struct Summary {
     pub vary: Vec<Varied>,
     /// Runs in which all expectations and invariants held.
     pub held: Share,
-    pub variations: Vec<Part>,
+    pub variations: Vec<VariationSummary>,
     pub failing: Vec<Failing>,
     /// The digest of `sweep.csv`, which contains the digest of every run.
     pub digest: String,
@@ -43,10 +43,10 @@ pub struct Varied {
 
 /// The results of one variation.
 #[derive(Serialize)]
-pub struct Part {
+pub struct VariationSummary {
     pub values: SortedMap<String, String>,
     pub held: Share,
-    pub expectations: Vec<Expectation>,
+    pub expectations: Vec<ExpectationSummary>,
     pub figures: Vec<Statistics>,
     /// Only for the scheduler alone.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -54,7 +54,7 @@ pub struct Part {
 }
 
 #[derive(Serialize)]
-pub struct Expectation {
+pub struct ExpectationSummary {
     pub description: String,
     #[serde(flatten)]
     pub held: Share,
@@ -83,7 +83,7 @@ pub struct Statistics {
     #[serde(skip)]
     pub of: Figure,
     #[serde(skip)]
-    pub distribution: Option<Distribution>,
+    pub distribution: Option<ValueDistribution>,
 }
 
 /// A seed that failed, and the command that repeats it.
@@ -92,7 +92,7 @@ pub struct Failing {
     pub values: SortedMap<String, String>,
     pub seed: u64,
     pub digest: String,
-    pub expectations: Vec<super::outcome::Verdict>,
+    pub expectations: Vec<super::outcome::ExpectationResult>,
     pub violations: Vec<String>,
     /// Steps that failed or had not ended.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -100,8 +100,8 @@ pub struct Failing {
     pub command: String,
 }
 
-impl Summary {
-    pub fn new(results: &Results) -> Summary {
+impl SweepSummary {
+    pub fn new(results: &SweepResults) -> SweepSummary {
         let sweep = results.sweep;
         let figures = figures(&results.outcomes);
         let values = |variation: usize| {
@@ -109,8 +109,8 @@ impl Summary {
             paths.zip(sweep.variations[variation].values.iter().cloned()).collect::<SortedMap<_, _>>()
         };
         let part = |variation: usize| {
-            let outcomes = results.of(variation);
-            Part {
+            let outcomes = results.outcomes_of(variation);
+            VariationSummary {
                 values: values(variation),
                 held: held(outcomes),
                 expectations: expectations(outcomes),
@@ -132,7 +132,7 @@ impl Summary {
         };
         let mut digest = Digester::default();
         digest.bytes(&table::csv(results));
-        Summary {
+        SweepSummary {
             format: 1,
             name: sweep.name.clone(),
             first_seed: sweep.seeds.first,
@@ -192,20 +192,21 @@ fn held(outcomes: &[Outcome]) -> Share {
 }
 
 /// In the order of the scenario. A run in which the simulator panicked judged none.
-fn expectations(outcomes: &[Outcome]) -> Vec<Expectation> {
+fn expectations(outcomes: &[Outcome]) -> Vec<ExpectationSummary> {
     let Some(first) = outcomes.iter().find(|outcome| !outcome.expectations.is_empty()) else { return Vec::new() };
-    let expectation = |(place, verdict): (usize, &super::outcome::Verdict)| {
+    let expectation = |(place, verdict): (usize, &super::outcome::ExpectationResult)| {
         let judged = || outcomes.iter().filter_map(|outcome| outcome.expectations.get(place));
         let held = Share::new(judged().filter(|verdict| verdict.held).count(), judged().count());
-        Expectation { description: verdict.description.clone(), held }
+        ExpectationSummary { description: verdict.description.clone(), held }
     };
     first.expectations.iter().enumerate().map(expectation).collect()
 }
 
 fn statistics(figure: &Figure, outcomes: &[Outcome], all: &[Outcome]) -> Statistics {
-    let distribution = Distribution::new(outcomes.iter().filter_map(|outcome| figure.of(outcome)));
-    let of = |value: fn(&Distribution) -> u64| distribution.as_ref().map(|distribution| seconds(value(distribution)));
-    let interval = distribution.as_ref().and_then(Distribution::median_interval);
+    let distribution = ValueDistribution::new(outcomes.iter().filter_map(|outcome| figure.value_in(outcome)));
+    let of =
+        |value: fn(&ValueDistribution) -> u64| distribution.as_ref().map(|distribution| seconds(value(distribution)));
+    let interval = distribution.as_ref().and_then(ValueDistribution::median_interval);
     let count = distribution.as_ref().map_or(0, |distribution| distribution.values.len());
     Statistics {
         figure: figure.name(),
@@ -214,14 +215,14 @@ fn statistics(figure: &Figure, outcomes: &[Outcome], all: &[Outcome]) -> Statist
         unit: figure.what.unit(),
         count,
         missing: outcomes.len() - count,
-        min: of(Distribution::min),
-        mean: of(Distribution::mean),
-        median: of(Distribution::median),
+        min: of(ValueDistribution::min),
+        mean: of(ValueDistribution::mean),
+        median: of(ValueDistribution::median),
         median_low: interval.map(|(low, _)| seconds(low)),
         median_high: interval.map(|(_, high)| seconds(high)),
         p95: of(|distribution| distribution.percentile(95)),
         p99: of(|distribution| distribution.percentile(99)),
-        max: of(Distribution::max),
+        max: of(ValueDistribution::max),
         of: figure.clone(),
         distribution,
     }

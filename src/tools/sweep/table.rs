@@ -3,13 +3,13 @@
 use clustersim_base::text::cell;
 use clustersim_report::tables::seconds;
 
-use super::Results;
+use super::SweepResults;
 use super::figure::figures;
 
 /// The columns are the varied fields, `seed`, `digest`, `held`, `expectations_failed`,
 /// `violations`, then each figure: recovery, then failed requests. A figure is empty if it did not
 /// happen.
-pub fn csv(results: &Results) -> Vec<u8> {
+pub fn csv(results: &SweepResults) -> Vec<u8> {
     let sweep = results.sweep;
     let figures = figures(&results.outcomes);
     let mut writer = csv::Writer::from_writer(Vec::new());
@@ -23,7 +23,7 @@ pub fn csv(results: &Results) -> Vec<u8> {
         let failed = outcome.expectations.iter().filter(|verdict| !verdict.held).count();
         row.extend([seed.to_string(), outcome.digest.clone(), outcome.held().to_string(), failed.to_string()]);
         row.push(outcome.violations.len().to_string());
-        row.extend(figures.iter().map(|figure| match figure.of(outcome) {
+        row.extend(figures.iter().map(|figure| match figure.value_in(outcome) {
             None => String::new(),
             Some(value) if figure.what.is_count() => figure.what.shown(value),
             Some(micros) => seconds(u128::from(micros) * 1_000),

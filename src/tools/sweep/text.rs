@@ -5,7 +5,7 @@ use clustersim_base::words::grouped;
 
 use super::figure::{Source, What};
 use super::study;
-use super::summary::{Part, Statistics, Summary};
+use super::summary::{Statistics, SweepSummary, VariationSummary};
 use crate::layout::{columns, indented};
 
 /// The maximum number of failing seeds in the output. `summary.json` has all of them.
@@ -18,7 +18,7 @@ const MOST_FAULTS: usize = 12;
 const MOST_COLUMNS: usize = 6;
 
 /// The complete summary, ending in `digest <32 hex>` and a newline.
-pub fn summary(summary: &Summary) -> String {
+pub fn summary(summary: &SweepSummary) -> String {
     let runs = grouped(summary.held.runs as u64);
     let mut text = format!("{}  seeds {} to {}, {runs} runs\n", summary.name, summary.first_seed, summary.last_seed);
     for (number, fault) in summary.faults.iter().enumerate().take(MOST_FAULTS) {
@@ -58,7 +58,7 @@ pub fn summary(summary: &Summary) -> String {
             ));
         }
     }
-    let values = |part: &Part| part.values.values().cloned().collect::<Vec<_>>().join(", ");
+    let values = |part: &VariationSummary| part.values.values().cloned().collect::<Vec<_>>().join(", ");
     let studies: Vec<_> =
         summary.variations.iter().filter_map(|part| Some((values(part), part.study.as_ref()?))).collect();
     text.push_str(&study::text(&studies));
@@ -88,7 +88,7 @@ pub fn summary(summary: &Summary) -> String {
     text
 }
 
-fn table(part: &Part) -> String {
+fn table(part: &VariationSummary) -> String {
     let mut rows = vec![
         ["figure", "runs", "min", "median", "95 % interval", "mean", "p95", "p99", "max"].map(str::to_owned).to_vec(),
     ];
@@ -116,8 +116,8 @@ fn table(part: &Part) -> String {
 }
 
 /// Cost beside disruption, with one row per variation. Empty without a cloud or variations.
-fn comparison(summary: &Summary) -> String {
-    fn totals(part: &Part) -> impl Iterator<Item = &Statistics> {
+fn comparison(summary: &SweepSummary) -> String {
+    fn totals(part: &VariationSummary) -> impl Iterator<Item = &Statistics> {
         part.figures.iter().filter(|figure| figure.of.source == Source::All).take(MOST_COLUMNS)
     }
     let [first, _, ..] = &summary.variations[..] else { return String::new() };

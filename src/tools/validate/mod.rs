@@ -19,7 +19,7 @@ use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::Address;
 use clustersim_real::clock::monotonic;
 use clustersim_real::control::Lag;
-use clustersim_real::network::Means;
+use clustersim_real::network::LinkMeans;
 use clustersim_real::runtime::ContainerStats;
 use clustersim_real::{interrupt, supervisor};
 use clustersim_report::Report;
@@ -28,13 +28,13 @@ use clustersim_simulator::engine::Options;
 pub use clustersim_simulator::engine::plan::profile::Profile;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
-use milestones::{Milestone, Unit};
+use milestones::{Milestone, MilestoneUnit};
 
-use crate::two_samples::{self, Comparison};
+use crate::two_samples::{self, SampleComparison};
 
 /// The options of a validation.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct ValidationOptions {
     pub repeat: usize,
     /// The number of simulated runs.
     pub seeds: usize,
@@ -44,23 +44,23 @@ pub struct Wanted {
     pub tolerance: Duration,
 }
 
-impl Default for Wanted {
+impl Default for ValidationOptions {
     /// 10 % or 50 ms.
-    fn default() -> Wanted {
-        Wanted { repeat: 5, seeds: 100, tolerance_milli: 100, tolerance: Duration::from_millis(50) }
+    fn default() -> ValidationOptions {
+        ValidationOptions { repeat: 5, seeds: 100, tolerance_milli: 100, tolerance: Duration::from_millis(50) }
     }
 }
 
 /// The results of one milestone over all runs.
 #[derive(Clone, Debug)]
-pub struct Row {
+pub struct MilestoneResults {
     pub milestone: Milestone,
     /// Sorted.
     pub predicted: Vec<u64>,
     pub measured: Vec<u64>,
     /// The same values, each with the seed of its run.
     pub runs: Sides,
-    pub comparison: Comparison,
+    pub comparison: SampleComparison,
 }
 
 /// (predicted, measured), each a list of (seed, value).
@@ -69,7 +69,7 @@ pub type Sides = (Vec<(usize, u64)>, Vec<(usize, u64)>);
 #[derive(Clone, Debug, Default)]
 pub struct Validation {
     pub scenario: String,
-    pub rows: Vec<Row>,
+    pub rows: Vec<MilestoneResults>,
     pub repeats: usize,
     pub seeds: usize,
     /// Why each invalid real run is invalid.
@@ -77,7 +77,7 @@ pub struct Validation {
     /// The container runtime of the real runs.
     pub runtime: &'static str,
     /// The means by which links between machines were cut and delayed, over all real runs.
-    pub links: BTreeSet<Means>,
+    pub links: BTreeSet<LinkMeans>,
     pub length: Duration,
     /// For each real run: the resources used by the containers that ran at its end.
     pub stats: Vec<Vec<ContainerStats>>,
@@ -112,13 +112,13 @@ impl Validation {
     }
 
     pub fn confirmed(&self) -> bool {
-        !self.rows.is_empty() && self.rows.iter().all(|row| row.comparison.verdict == two_samples::Verdict::Confirmed)
+        !self.rows.is_empty() && self.rows.iter().all(|row| row.comparison.verdict == two_samples::Ruling::Confirmed)
     }
 }
 
 /// Why there is no result.
 #[derive(Debug)]
-pub enum Failure {
+pub enum ValidationError {
     Input(Vec<InputError>),
     /// The plan has parts that a real host can't do.
     Unsupported(Vec<String>),
@@ -126,7 +126,7 @@ pub enum Failure {
 }
 
 /// The progress of a validation.
-pub enum Progress {
+pub enum ValidationProgress {
     Predicted {
         seed: usize,
     },
@@ -146,20 +146,20 @@ const AROUND_A_RUN: Duration = Duration::from_secs(2);
 pub fn validate(
     source: &Source,
     sets: &[String],
-    wanted: &Wanted,
+    wanted: &ValidationOptions,
     profile: Option<&Profile>,
     options: &supervisor::Options,
-    progress: &mut dyn FnMut(Progress),
-) -> Result<Validation, Failure> {
+    progress: &mut dyn FnMut(ValidationProgress),
+) -> Result<Validation, ValidationError> {
     let load = |seed: usize| {
         let mut sets = sets.to_vec();
         sets.push(format!("seed={seed}"));
-        clustersim_scenario::load(source, &sets).map_err(Failure::Input)
+        clustersim_scenario::load(source, &sets).map_err(ValidationError::Input)
     };
     let first = load(1)?;
     let unsupported = supervisor::unsupported(&first.plan);
     if !unsupported.is_empty() {
-        return Err(Failure::Unsupported(unsupported));
+        return Err(ValidationError::Unsupported(unsupported));
     }
     let mut seen: BTreeMap<Milestone, Sides> = BTreeMap::new();
     let mut timelines = (Vec::new(), Vec::new());
@@ -170,13 +170,13 @@ pub fn validate(
             profile.apply(&mut plan);
         }
         let record = sim::run(plan, Options::default(), &mut |_| {});
-        for (milestone, value) in milestones::of(&record) {
+        for (milestone, value) in milestones::reached_in(&record) {
             seen.entry(milestone).or_default().0.push((seed, value));
         }
         if seed <= picture::MOST_LINES {
             timelines.0.push(timeline(&record));
         }
-        progress(Progress::Predicted { seed });
+        progress(ValidationProgress::Predicted { seed });
     }
     let length = first.plan.length();
     let mut validation = Validation {
@@ -196,13 +196,13 @@ pub fn validate(
         let began = monotonic();
         let outcome = supervisor::run(&loaded.resolved, loaded.plan, options, &mut |elapsed| {
             let left = takes * (wanted.repeat - repeat + 1) as u64;
-            progress(Progress::Measured {
+            progress(ValidationProgress::Measured {
                 repeat,
                 elapsed,
                 left: Duration::from_nanos(left.nanos().saturating_sub(elapsed.nanos())),
             });
         });
-        let outcome = outcome.map_err(|error| Failure::Host(error.to_string()))?;
+        let outcome = outcome.map_err(|error| ValidationError::Host(error.to_string()))?;
         not_interrupted()?;
         takes = Duration::from_nanos(monotonic() - began);
         validation.links.insert(outcome.links.clone());
@@ -213,14 +213,14 @@ pub fn validate(
         if let Some(trouble) = trouble {
             validation.invalid.push(trouble);
             if validation.invalid.len() > wanted.repeat {
-                return Err(Failure::Host(format!(
+                return Err(ValidationError::Host(format!(
                     "more runs were invalid than valid: {}",
                     validation.invalid.join("; ")
                 )));
             }
             continue;
         }
-        for (milestone, value) in milestones::of(&outcome.record) {
+        for (milestone, value) in milestones::reached_in(&outcome.record) {
             seen.entry(milestone).or_default().1.push((seed, value));
         }
         validation.stats.push(outcome.stats);
@@ -235,14 +235,14 @@ pub fn validate(
         };
         let (predicted, measured) = (sorted(&sides.0), sorted(&sides.1));
         let least = match milestone.unit {
-            Unit::Time => wanted.tolerance.nanos() / 1000,
+            MilestoneUnit::Time => wanted.tolerance.nanos() / 1000,
             // Counts are of pods or requests, so they may differ by one.
-            Unit::Count => 1,
+            MilestoneUnit::Count => 1,
         };
         let runs = (wanted.seeds, wanted.repeat);
         let comparison =
             two_samples::compare(&milestone.name, &predicted, &measured, runs, wanted.tolerance_milli, least);
-        Row { milestone, predicted, measured, runs: sides, comparison }
+        MilestoneResults { milestone, predicted, measured, runs: sides, comparison }
     };
     validation.timelines = timelines;
     validation.rows = seen.into_iter().map(compare).collect();
@@ -251,8 +251,8 @@ pub fn validate(
 }
 
 /// Signals only set a flag ([`interrupt::watch`]), which must also be checked between two runs.
-fn not_interrupted() -> Result<(), Failure> {
-    if interrupt::asked() { Err(Failure::Host(supervisor::INTERRUPTED.to_owned())) } else { Ok(()) }
+fn not_interrupted() -> Result<(), ValidationError> {
+    if interrupt::asked() { Err(ValidationError::Host(supervisor::INTERRUPTED.to_owned())) } else { Ok(()) }
 }
 
 fn is_control_plane(address: &Address) -> bool {

@@ -8,10 +8,10 @@ use clustersim_base::words::count;
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::axis::{Panel, round_up};
 
-use super::milestones::Unit;
+use super::milestones::MilestoneUnit;
 use super::table::number;
-use super::{Row, Validation};
-use crate::two_samples::Verdict;
+use super::{MilestoneResults, Validation};
+use crate::two_samples::Ruling;
 
 const PREDICTED: Colour = palette::BLUE;
 const MEASURED: Colour = palette::VERMILLION;
@@ -37,7 +37,7 @@ pub fn draw(validation: &Validation) -> Canvas {
 
 fn header(canvas: &mut Canvas, validation: &Validation) {
     canvas.text(MARGIN, 34.0, "Predicted and measured").size(25.0).bold().draw();
-    let confirmed = validation.rows.iter().filter(|row| row.comparison.verdict == Verdict::Confirmed).count();
+    let confirmed = validation.rows.iter().filter(|row| row.comparison.verdict == Ruling::Confirmed).count();
     let subtitle = format!(
         "{}  ·  runtime {}  ·  {} predicted, {} measured  ·  {confirmed} of {} confirmed",
         validation.scenario,
@@ -109,7 +109,7 @@ fn lanes(canvas: &mut Canvas, validation: &Validation, top: f64) {
     }
 }
 
-fn lane(canvas: &mut Canvas, row: &Row, top: f64, x: &impl Fn(f64) -> f64, figures: f64) {
+fn lane(canvas: &mut Canvas, row: &MilestoneResults, top: f64, x: &impl Fn(f64) -> f64, figures: f64) {
     let middle = top + LANE / 2.0;
     canvas.text(MARGIN + 8.0, middle, &shorten(&row.milestone.name, 66)).size(14.0).draw();
     let centre = median(&row.predicted) as f64;
@@ -126,13 +126,13 @@ fn lane(canvas: &mut Canvas, row: &Row, top: f64, x: &impl Fn(f64) -> f64, figur
     }
     let shown = |values: &[u64]| match (values, row.milestone.unit) {
         ([], _) => "never".to_owned(),
-        (values, Unit::Time) => format!("{} s", number(Unit::Time, median(values).cast_signed())),
+        (values, MilestoneUnit::Time) => format!("{} s", number(MilestoneUnit::Time, median(values).cast_signed())),
         (values, unit) => number(unit, median(values).cast_signed()),
     };
     let colour = match row.comparison.verdict {
-        Verdict::Confirmed => palette::GREEN,
-        Verdict::Inconclusive => palette::SUBTLE,
-        Verdict::Refuted => palette::FAULT,
+        Ruling::Confirmed => palette::GREEN,
+        Ruling::Inconclusive => palette::SUBTLE,
+        Ruling::Refuted => palette::FAULT,
     };
     let text = format!("{} and {}", shown(&row.predicted), shown(&row.measured));
     canvas.text(figures, middle - 9.0, &text).size(13.0).draw();

@@ -9,20 +9,20 @@ use clustersim_base::ranks::{median, percentile};
 use clustersim_base::{Duration, text};
 use clustersim_real::control::Lag;
 
-use super::milestones::Unit;
-use super::{Profile, Row, Validation, picture};
+use super::milestones::MilestoneUnit;
+use super::{MilestoneResults, Profile, Validation, picture};
 
 /// Formats microseconds as seconds, and a count as it is.
-pub(super) fn number(unit: Unit, value: i64) -> String {
+pub(super) fn number(unit: MilestoneUnit, value: i64) -> String {
     match unit {
-        Unit::Count => value.to_string(),
-        Unit::Time => {
+        MilestoneUnit::Count => value.to_string(),
+        MilestoneUnit::Time => {
             format!("{}{}.{:03}", if value < 0 { "-" } else { "" }, value.abs() / 1_000_000, value.abs() / 1000 % 1000)
         }
     }
 }
 
-fn cells(row: &Row) -> [String; 9] {
+fn cells(row: &MilestoneResults) -> [String; 9] {
     let unit = row.milestone.unit;
     let of = |values: &[u64], which: fn(&[u64]) -> u64| match values {
         [] => "-".to_owned(),
@@ -51,7 +51,7 @@ pub fn text(validation: &Validation) -> String {
     lines.extend(validation.rows.iter().map(cells));
     let mut text = crate::layout::columns(&lines, true);
     let confirmed =
-        validation.rows.iter().filter(|row| row.comparison.verdict == crate::two_samples::Verdict::Confirmed).count();
+        validation.rows.iter().filter(|row| row.comparison.verdict == crate::two_samples::Ruling::Confirmed).count();
     let _ = writeln!(
         text,
         "\n{}, runtime {}: {confirmed} of {} milestones confirmed; {} seeds predicted, {} runs measured, {} invalid",
@@ -64,7 +64,7 @@ pub fn text(validation: &Validation) -> String {
     );
     validation.links.iter().for_each(|means| text.push_str(&means.line()));
     if let Some((count, cpu, memory)) = most_used(validation) {
-        let (cpu, tenths) = (number(Unit::Time, (cpu.nanos() / 1000).cast_signed()), (memory * 10) >> 20);
+        let (cpu, tenths) = (number(MilestoneUnit::Time, (cpu.nanos() / 1000).cast_signed()), (memory * 10) >> 20);
         let _ = writeln!(
             text,
             "containers at the end: at most {count}, none used more than {cpu} s of CPU and {}.{} MiB of memory",
@@ -138,10 +138,10 @@ pub fn write(validation: &Validation, folder: &Path) -> io::Result<()> {
         for (kind, values) in [("predicted", &row.runs.0), ("measured", &row.runs.1)] {
             for (seed, value) in values {
                 let value = match unit {
-                    Unit::Time => format!("{}.{:06}", value / 1_000_000, value % 1_000_000),
-                    Unit::Count => value.to_string(),
+                    MilestoneUnit::Time => format!("{}.{:06}", value / 1_000_000, value % 1_000_000),
+                    MilestoneUnit::Count => value.to_string(),
                 };
-                let unit = if unit == Unit::Time { "s" } else { "count" };
+                let unit = if unit == MilestoneUnit::Time { "s" } else { "count" };
                 csv.write_record([row.milestone.name.as_str(), unit, kind, &seed.to_string(), &value].map(text::cell))?;
             }
         }
@@ -173,8 +173,8 @@ pub fn write(validation: &Validation, folder: &Path) -> io::Result<()> {
     picture::draw(validation).save(&folder.join("validation.png"))
 }
 
-fn json(row: &Row) -> serde_json::Value {
-    let scale = if row.milestone.unit == Unit::Time { 1e6 } else { 1.0 };
+fn json(row: &MilestoneResults) -> serde_json::Value {
+    let scale = if row.milestone.unit == MilestoneUnit::Time { 1e6 } else { 1.0 };
     let of = |value: u64| value as f64 / scale;
     let both = |values: &[u64]| {
         let median = (!values.is_empty()).then(|| of(median(values)));

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use clustersim_autoscalers::Fit;
-use clustersim_autoscalers::cluster_autoscaler::backoff::Backoff;
-use clustersim_autoscalers::cluster_autoscaler::balance::{self, Size};
+use clustersim_autoscalers::cluster_autoscaler::backoff::GroupBackoff;
+use clustersim_autoscalers::cluster_autoscaler::balance::{self, GroupSize};
 use clustersim_autoscalers::cluster_autoscaler::eligibility::{self, Ineligible, SCALE_DOWN_DISABLED};
 use clustersim_autoscalers::cluster_autoscaler::expanders::{self, Expander, Expansion, Priorities};
 use clustersim_autoscalers::cluster_autoscaler::parallelism::{self, Deletions, Due};
@@ -59,7 +59,7 @@ fn seconds(value: &Value) -> Duration {
 
 /// The settings of a case, on the branch that the cases come from.
 fn settings(case: &Value) -> (GroupOptions, Config) {
-    let (mut options, mut config) = (GroupOptions::default(), Config::of(Release(34)));
+    let (mut options, mut config) = (GroupOptions::default(), Config::defaults_of(Release(34)));
     options.scale_down_utilization_threshold = case["threshold"].as_f64().unwrap_or(0.5);
     options.ignore_daemonsets_utilization = case["ignoreDaemonSets"] == true;
     config.ignore_mirror_pods_utilization = case["ignoreMirror"] == true;
@@ -175,7 +175,7 @@ fn option(group: &str, nodes: usize) -> Expansion {
 }
 
 fn least_waste(case: &Value) -> CaseResult {
-    let amounts = |written| Amounts::of(&serde_json::from_value(resources(written)).unwrap());
+    let amounts = |written| Amounts::from_list(&serde_json::from_value(resources(written)).unwrap());
     let options = fields(&case["options"]).map(|(name, node)| Expansion {
         capacity: amounts(node),
         requests: amounts(&case["pod"]),
@@ -243,7 +243,7 @@ fn utilization(case: &Value) -> CaseResult {
 
 fn balance(case: &Value) -> CaseResult {
     let (names, sizes): (Vec<_>, Vec<_>) =
-        fields(&case["groups"]).map(|(name, it)| (name, Size { now: count(&it[2]), max: count(&it[1]) })).unzip();
+        fields(&case["groups"]).map(|(name, it)| (name, GroupSize { now: count(&it[2]), max: count(&it[1]) })).unzip();
     let added = balance::divide(&sizes, count(&case["newNodes"]));
     let grown = (0..sizes.len()).filter(|&at| added[at] > 0);
     let grown: Map<_, _> = grown.map(|at| (names[at].clone(), json!(sizes[at].now + added[at]))).collect();
@@ -259,7 +259,7 @@ fn similar(case: &Value) -> CaseResult {
 /// The probes are in the order of upstream's test, not of time. A failure comes before the last
 /// probe of its own time, or else before the first later one.
 fn backoff(case: &Value) -> CaseResult {
-    let (mut backoff, mut config) = (Backoff::default(), settings(case).1);
+    let (mut backoff, mut config) = (GroupBackoff::default(), settings(case).1);
     config.initial_node_group_backoff_duration = seconds(&case["initial"]);
     config.max_node_group_backoff_duration = seconds(&case["max"]);
     config.node_group_backoff_reset_timeout = seconds(&case["reset"]);

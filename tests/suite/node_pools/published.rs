@@ -1,6 +1,6 @@
 //! Outcomes that users and upstream have published. The inputs are our reductions.
 
-use clustersim_autoscalers::karpenter::{Weight, balance};
+use clustersim_autoscalers::karpenter::{PriceAndCost, balance};
 
 use super::*;
 
@@ -85,6 +85,6 @@ fn a_thousand_pods_run_within_two_minutes_on_well_used_nodes() {
 /// kubernetes-sigs/karpenter, `designs/balanced-consolidation.md`.
 #[test]
 fn a_marginal_move_has_the_published_score() {
-    let score = |dollars| balance(Weight { dollars, cost: 8.0 }, Weight { dollars: 58.08, cost: 80.0 });
+    let score = |dollars| balance(PriceAndCost { dollars, cost: 8.0 }, PriceAndCost { dollars: 58.08, cost: 80.0 });
     assert_eq!([score(2.42), score(4.84)], [Err(Stay::SavesTooLittle { score: 42, needed: 50 }), Ok(())]);
 }

@@ -1,7 +1,7 @@
 //! Cases of Karpenter's own tests (`tests/upstream-cases/node-pools.json`).
 
 use clustersim_autoscalers::karpenter::NodePool;
-use clustersim_autoscalers::karpenter::budget::{self, Budget};
+use clustersim_autoscalers::karpenter::budget::{self, NodeBudget};
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::scaling::Removal;
 use clustersim_test_support::upstream_cases::{check, expect};
@@ -21,12 +21,12 @@ fn span(seconds: &Value) -> Value {
     if seconds.is_number() { format!("{seconds}s").into() } else { seconds.clone() }
 }
 
-fn read(budget: &Value) -> Budget {
-    Budget::read(&super::with(budget.clone(), json!({"duration": span(&budget["duration"])})))
+fn read(budget: &Value) -> NodeBudget {
+    NodeBudget::read(&super::with(budget.clone(), json!({"duration": span(&budget["duration"])})))
 }
 
 fn allowed(case: &Value) -> Result<(), String> {
-    let (budgets, want): (Vec<Budget>, _) =
+    let (budgets, want): (Vec<NodeBudget>, _) =
         (case["budgets"].as_array().unwrap().iter().map(read).collect(), &case["want"]);
     for why in [Removal::Empty, Removal::Underutilized, Removal::Drifted] {
         let result = budget::allowed(&budgets, now(case), case["nodes"].as_u64().unwrap(), why);

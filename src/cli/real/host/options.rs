@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use clustersim_base::SortedSet;
 use clustersim_real::cgroup;
-use clustersim_real::docker::engine::Engine;
+use clustersim_real::docker::engine::DockerEngine;
 use clustersim_real::folder::Folder;
-use clustersim_real::network::{self, Wanted};
-use clustersim_real::runtime::Kind;
+use clustersim_real::network::{self, LinkMechanism};
+use clustersim_real::runtime::RuntimeKind;
 use clustersim_real::supervisor::{self, Options};
 use clustersim_simulator::engine::plan::Plan;
 
@@ -34,10 +34,10 @@ fn socket() -> Result<PathBuf, String> {
 
 /// The runtime for a new run. Before that, removes what interrupted runs have left behind, also in
 /// Docker if it answers.
-pub fn fresh(asked: &str) -> Result<Kind, String> {
+pub fn fresh(asked: &str) -> Result<RuntimeKind, String> {
     let chosen = choose(asked)?;
     // If Docker doesn't answer, its containers can't disturb the run either.
-    let engine = socket().ok().filter(|socket| socket.exists()).and_then(|socket| Engine::connect(&socket).ok());
+    let engine = socket().ok().filter(|socket| socket.exists()).and_then(|socket| DockerEngine::connect(&socket).ok());
     if let Err(error) = remove_left(engine.as_ref()) {
         eprintln!("warning: cannot remove what interrupted runs have left behind: {error}");
     }
@@ -45,21 +45,21 @@ pub fn fresh(asked: &str) -> Result<Kind, String> {
 }
 
 /// The runtime for a value of `--runtime`. `auto` is Docker if its socket answers.
-fn choose(asked: &str) -> Result<Kind, String> {
+fn choose(asked: &str) -> Result<RuntimeKind, String> {
     if asked == "process" {
-        return Ok(Kind::Process);
+        return Ok(RuntimeKind::Process);
     }
     match (socket(), asked) {
-        (Ok(socket), "docker") => match Engine::connect(&socket) {
-            Ok(_) => Ok(Kind::Docker(socket)),
+        (Ok(socket), "docker") => match DockerEngine::connect(&socket) {
+            Ok(_) => Ok(RuntimeKind::Docker(socket)),
             Err(error) => Err(format!("Docker doesn't answer: {error} (--runtime process runs without Docker)")),
         },
         (Err(error), "docker") => Err(format!("{error}; --runtime process runs without Docker")),
-        (Ok(socket), _) if socket.exists() && Engine::connect(&socket).is_ok() => Ok(Kind::Docker(socket)),
-        (Ok(_), _) => Ok(Kind::Process),
+        (Ok(socket), _) if socket.exists() && DockerEngine::connect(&socket).is_ok() => Ok(RuntimeKind::Docker(socket)),
+        (Ok(_), _) => Ok(RuntimeKind::Process),
         (Err(error), _) => {
             eprintln!("warning: {error}; using processes instead of containers");
-            Ok(Kind::Process)
+            Ok(RuntimeKind::Process)
         }
     }
 }
@@ -76,11 +76,11 @@ pub fn for_plan(plan: &Plan, runtime: &str, links: Links, out: Option<&Path>) ->
     match fresh(runtime) {
         Ok(runtime) => {
             let links = match links {
-                Links::Auto => Wanted::Auto,
-                Links::Kernel => Wanted::Kernel,
-                Links::Transport => Wanted::Transport,
+                Links::Auto => LinkMechanism::Auto,
+                Links::Kernel => LinkMechanism::Kernel,
+                Links::Transport => LinkMechanism::Transport,
             };
-            if links == Wanted::Kernel
+            if links == LinkMechanism::Kernel
                 && let Err(error) = network::can_create()
             {
                 eprintln!("error: --links: cannot create a network namespace: {error} (--links transport needs none)");
@@ -100,7 +100,7 @@ pub fn for_plan(plan: &Plan, runtime: &str, links: Links, out: Option<&Path>) ->
 pub fn clean() -> std::io::Result<usize> {
     let engine = match socket() {
         Ok(socket) if !socket.exists() => None,
-        Ok(socket) => Some(Engine::connect(&socket).map_err(|error| error.to_string())),
+        Ok(socket) => Some(DockerEngine::connect(&socket).map_err(|error| error.to_string())),
         Err(error) => Some(Err(error)),
     };
     if let Some(Err(error)) = &engine {
@@ -109,7 +109,7 @@ pub fn clean() -> std::io::Result<usize> {
     remove_left(engine.and_then(Result::ok).as_ref())
 }
 
-fn remove_left(engine: Option<&Engine>) -> std::io::Result<usize> {
+fn remove_left(engine: Option<&DockerEngine>) -> std::io::Result<usize> {
     // A run may have left a folder, containers and control groups, but counts once. Folders go
     // first, since checking whether a run is dead removes its folder.
     let mut blocks: SortedSet<u8> = Folder::clean()?.into_iter().collect();

@@ -6,7 +6,7 @@ use clustersim_base::Duration;
 use clustersim_real::supervisor::Options;
 use clustersim_real::{calibrate, interrupt};
 use clustersim_scenario::Loaded;
-use clustersim_tools::validate::{self, Failure, Profile, Progress, Wanted, table};
+use clustersim_tools::validate::{self, Profile, ValidationError, ValidationOptions, ValidationProgress, table};
 
 use super::options;
 use crate::real::{Calibrate, Validate};
@@ -54,7 +54,7 @@ impl Validate {
             eprintln!("error: {error}");
             return Outcome::Lacking;
         }
-        let wanted = Wanted {
+        let wanted = ValidationOptions {
             repeat: self.repeat,
             seeds: self.seeds,
             tolerance_milli: self.tolerance.saturating_mul(10),
@@ -64,11 +64,11 @@ impl Validate {
         let validation = validate::validate(&source, &self.set, &wanted, profile.as_ref(), &options, &mut |progress| {
             let Some(bar) = &bar else { return };
             match progress {
-                Progress::Predicted { seed } => {
+                ValidationProgress::Predicted { seed } => {
                     bar.set_position(seed as u64);
                     bar.set_message(format!("seed {seed} of {}", self.seeds));
                 }
-                Progress::Measured { repeat, elapsed, left } => {
+                ValidationProgress::Measured { repeat, elapsed, left } => {
                     bar.set_position((self.seeds + repeat - 1) as u64);
                     let minutes = format!("{}:{:02}", left.as_secs() / 60, left.as_secs() % 60);
                     bar.set_message(format!(
@@ -84,12 +84,12 @@ impl Validate {
         }
         let validation = match validation {
             Ok(validation) => validation,
-            Err(Failure::Input(errors)) => return print_errors(&errors),
-            Err(Failure::Unsupported(why)) => {
+            Err(ValidationError::Input(errors)) => return print_errors(&errors),
+            Err(ValidationError::Unsupported(why)) => {
                 why.iter().for_each(|why| eprintln!("error: {why}"));
                 return Outcome::BadInput;
             }
-            Err(Failure::Host(error)) => {
+            Err(ValidationError::Host(error)) => {
                 eprintln!("error: {error}");
                 return Outcome::Lacking;
             }

@@ -35,7 +35,7 @@ enum Treatment {
 }
 
 /// What the answer to [`Drain::request`] means.
-pub enum Eviction<'a> {
+pub enum EvictionAnswer<'a> {
     /// The pod is terminating, or gone.
     Done,
     /// A PodDisruptionBudget refuses for now.
@@ -45,15 +45,15 @@ pub enum Eviction<'a> {
     Failed(&'a ApiError),
 }
 
-impl Eviction<'_> {
-    pub fn of(result: &Result<Reply, ApiError>) -> Eviction<'_> {
+impl EvictionAnswer<'_> {
+    pub fn from_result(result: &Result<Reply, ApiError>) -> EvictionAnswer<'_> {
         match result {
-            Ok(_) | Err(ApiError { reason: Reason::NotFound, .. }) => Eviction::Done,
-            Err(error) if error.reason == Reason::TooManyRequests => Eviction::Protected(error),
+            Ok(_) | Err(ApiError { reason: Reason::NotFound, .. }) => EvictionAnswer::Done,
+            Err(error) if error.reason == Reason::TooManyRequests => EvictionAnswer::Protected(error),
             Err(error) if super::is_passing(error) && !error.message.contains("more than one PodDisruptionBudget") => {
-                Eviction::Lost
+                EvictionAnswer::Lost
             }
-            Err(error) => Eviction::Failed(error),
+            Err(error) => EvictionAnswer::Failed(error),
         }
     }
 }

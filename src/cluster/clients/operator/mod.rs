@@ -29,7 +29,7 @@ use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Propagation, Re
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, MachineOp, Outbox};
 pub use drain::Drain;
-use drain::Eviction;
+use drain::EvictionAnswer;
 use replace::PairTask;
 pub use replace::{NodePair, Replacement};
 pub use taint::TaintChange;
@@ -488,9 +488,9 @@ impl Operator {
         if task.stage == Stage::Finished {
             return;
         }
-        let again = match Eviction::of(result) {
-            Eviction::Done => false,
-            Eviction::Protected(error) => {
+        let again = match EvictionAnswer::from_result(result) {
+            EvictionAnswer::Done => false,
+            EvictionAnswer::Protected(error) => {
                 if task.protected.insert(pod.clone()) {
                     let text = Drain::eviction_refused(&task.description, EVICTION_RETRY, error);
                     let what = What::Decided { text: text.into() };
@@ -498,9 +498,9 @@ impl Operator {
                 }
                 true
             }
-            Eviction::Lost => true,
+            EvictionAnswer::Lost => true,
             // kubectl stops at the first error of any other kind.
-            Eviction::Failed(error) => {
+            EvictionAnswer::Failed(error) => {
                 return self.fail(number, &ApiError::new(error.reason, format!("{}: {error}", pod.name())), out);
             }
         };

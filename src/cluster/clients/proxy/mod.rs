@@ -25,4 +25,4 @@ mod table;
 mod watcher;
 
 pub use table::{Choice, EndpointLog, NodeTable};
-pub use watcher::Watcher;
+pub use watcher::ServiceWatcher;

@@ -10,20 +10,20 @@ use clustersim_protocol::wire::api::Scope;
 use clustersim_protocol::wire::{Actor, Address, ClientMessage, EndpointChange, Input, Outbox};
 
 /// Watches services and endpoint slices, and reports each change to the host.
-pub struct Watcher {
+pub struct ServiceWatcher {
     session: Session<()>,
     outputs: Vec<SessionOutput<()>>,
 }
 
-impl Watcher {
-    pub fn new(server: Address, stream: Stream) -> Watcher {
+impl ServiceWatcher {
+    pub fn new(server: Address, stream: Stream) -> ServiceWatcher {
         let config = SessionConfig {
             server,
             limits: Vec::new(),
             timeout: Duration::from_secs(60),
             reflect: vec![(Kind::Service, Scope::all()), (Kind::EndpointSlice, Scope::all())],
         };
-        Watcher { session: Session::new(config, stream), outputs: Vec::new() }
+        ServiceWatcher { session: Session::new(config, stream), outputs: Vec::new() }
     }
 
     /// The cached objects, for invariant checks.
@@ -32,7 +32,7 @@ impl Watcher {
     }
 }
 
-impl Actor for Watcher {
+impl Actor for ServiceWatcher {
     type Message = ClientMessage;
 
     fn step(&mut self, now: Time, input: Input<ClientMessage>, out: &mut Outbox) {

@@ -4,7 +4,7 @@ use clustersim_base::{SortedSet, Stream};
 use clustersim_protocol::wire::Conn;
 
 /// The connections of one client. Each carries one request at a time, as in HTTP/1.1.
-pub struct Connections {
+pub struct ConnectionPool {
     /// How many are kept open.
     most: u32,
     /// The connections that are kept, busy ones included.
@@ -13,9 +13,9 @@ pub struct Connections {
     stream: Stream,
 }
 
-impl Connections {
-    pub fn new(most: u32, stream: Stream) -> Connections {
-        Connections { most, kept: SortedSet::new(), idle: Vec::new(), stream }
+impl ConnectionPool {
+    pub fn new(most: u32, stream: Stream) -> ConnectionPool {
+        ConnectionPool { most, kept: SortedSet::new(), idle: Vec::new(), stream }
     }
 
     /// Takes an idle connection, each with the same probability. `None` if the client has to open

@@ -21,9 +21,9 @@ use clustersim_base::{Cause, Duration, Histogram, Map, Order, SortedMap, Stream,
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Actor, Address, CloseReason, Conn, HttpResponse, Input, KeepAlive, Message, Outbox};
-use connections::Connections;
+use connections::ConnectionPool;
 pub use pace::Pace;
-use pace::Schedule;
+use pace::RequestSchedule;
 use retries::Retrier;
 pub use retries::Retries;
 
@@ -136,12 +136,12 @@ enum Failure {
 }
 
 /// A client of a Service. It is an actor without I/O.
-pub struct Client {
+pub struct ServiceClient {
     id: u32,
     config: Config,
-    schedule: Schedule,
+    schedule: RequestSchedule,
     retrier: Retrier,
-    connections: Connections,
+    connections: ConnectionPool,
     attempts: u64,
     in_flight: Map<Conn, Attempt>,
     /// (deadline, connection, number of the attempt), the earliest first, since all attempts have
@@ -158,13 +158,13 @@ pub struct Client {
     buckets: SortedMap<Time, Bucket>,
 }
 
-impl Client {
-    pub fn new(id: u32, config: Config, streams: Streams) -> Client {
-        Client {
+impl ServiceClient {
+    pub fn new(id: u32, config: Config, streams: Streams) -> ServiceClient {
+        ServiceClient {
             id,
-            schedule: Schedule::new(config.pace.clone(), config.end, streams.pace),
+            schedule: RequestSchedule::new(config.pace.clone(), config.end, streams.pace),
             retrier: Retrier::new(config.retries.clone(), streams.retries),
-            connections: Connections::new(config.keep_alive, streams.connections),
+            connections: ConnectionPool::new(config.keep_alive, streams.connections),
             config,
             attempts: 0,
             in_flight: Map::default(),
@@ -324,7 +324,7 @@ impl Client {
     }
 }
 
-impl Actor for Client {
+impl Actor for ServiceClient {
     type Message = HttpResponse;
 
     fn step(&mut self, now: Time, input: Input<HttpResponse>, out: &mut Outbox) {
@@ -407,7 +407,7 @@ mod causes {
             has_times: false,
         };
         let streams = Streams { pace: stream("pace"), retries: stream("retries"), connections: stream("connections") };
-        let mut client = Client::new(0, config, streams);
+        let mut client = ServiceClient::new(0, config, streams);
         let mut out = Outbox::new();
         client.step(Time::ZERO, Input::Boot(Box::default()), &mut out);
         let (mut sent, mut facts) = (0, Vec::new());

@@ -17,7 +17,7 @@ pub enum Pace {
 }
 
 /// The planned requests of a client.
-pub struct Schedule {
+pub struct RequestSchedule {
     pace: Pace,
     /// No request begins at this time or later.
     end: Time,
@@ -26,9 +26,9 @@ pub struct Schedule {
     next: BinaryHeap<Reverse<Time>>,
 }
 
-impl Schedule {
-    pub fn new(pace: Pace, end: Time, stream: Stream) -> Schedule {
-        Schedule { pace, end, stream, next: BinaryHeap::new() }
+impl RequestSchedule {
+    pub fn new(pace: Pace, end: Time, stream: Stream) -> RequestSchedule {
+        RequestSchedule { pace, end, stream, next: BinaryHeap::new() }
     }
 
     /// Plans the first requests.

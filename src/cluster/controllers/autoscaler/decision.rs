@@ -10,11 +10,11 @@ use clustersim_objects::autoscaler::{
 use clustersim_objects::{Condition, Conditions, HorizontalPodAutoscaler, LabelSelector, List, Pod, Quantity};
 
 use super::limits::{self, Bounds, Limited, Memory};
-use super::replicas::{self, Proposal, Sample, Settings, Target, requests};
+use super::replicas::{self, PerPodTarget, Proposal, Sample, Settings, requests};
 
 /// The size of a workload, as its subresource `scale` has it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Size {
+pub struct ScaleSize {
     pub desired: u64,
     /// According to the workload's status.
     pub observed: u64,
@@ -22,7 +22,7 @@ pub struct Size {
 
 /// The current value of a metric.
 #[derive(Clone, Debug)]
-pub enum Measured {
+pub enum MetricReading {
     /// For each pod.
     Pods(Vec<Option<Sample>>),
     /// As a whole, in thousandths.
@@ -32,11 +32,11 @@ pub enum Measured {
 /// What a decision depends on, apart from the memory.
 pub struct View<'a> {
     pub autoscaler: &'a HorizontalPodAutoscaler,
-    pub size: Size,
+    pub size: ScaleSize,
     /// The pods that the selector of the target matches.
     pub pods: &'a [&'a Pod],
     /// The metrics of the spec in its order, or why there is no value.
-    pub measured: &'a [Result<Measured, String>],
+    pub measured: &'a [Result<MetricReading, String>],
     /// Why the pods can't be scaled: the reason of the condition, and the message.
     pub problem: Option<(&'static str, String)>,
     pub settings: &'a Settings,
@@ -45,37 +45,37 @@ pub struct View<'a> {
 
 /// A problem that users should see, as an event of the autoscaler.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Notice {
+pub struct ScaleWarning {
     pub reason: &'static str,
     pub message: String,
 }
 
 /// The result of a sync.
 #[derive(Clone, Debug)]
-pub struct Decision {
+pub struct ScaleDecision {
     /// The new size, if it changes, and the reason.
     pub rescale: Option<(u64, String)>,
     pub status: AutoscalerStatus,
-    pub warnings: Vec<Notice>,
+    pub warnings: Vec<ScaleWarning>,
     /// What keeps the size from being the one that the metrics ask for. Empty if nothing does.
     pub limited_by: &'static str,
 }
 
 /// What prevented a metric from being computed.
 struct Failure {
-    notice: Notice,
+    notice: ScaleWarning,
     /// The message with its context.
     full: String,
 }
 
-pub fn decide(view: &View, memory: &mut Memory) -> Decision {
+pub fn decide(view: &View, memory: &mut Memory) -> ScaleDecision {
     let spec = &view.autoscaler.spec;
     let current = view.size.desired;
     let bounds = Bounds { least: spec.min_replicas.unwrap_or(1), most: spec.max_replicas };
     let mut status = view.autoscaler.status.clone();
     let now = view.now;
     set(&mut status, "AbleToScale", true, "SucceededGetScale", GOT_SCALE, now);
-    let mut decision = Decision { rescale: None, status, warnings: Vec::new(), limited_by: "" };
+    let mut decision = ScaleDecision { rescale: None, status, warnings: Vec::new(), limited_by: "" };
     let wanted = if current == 0 && bounds.least != 0 {
         let why = "scaling is disabled since the replica count of the target is zero";
         set(&mut decision.status, "ScalingActive", false, "ScalingDisabled", why, now);
@@ -131,13 +131,13 @@ pub fn set(
 
 /// The largest size that a metric asks for, and the name of this metric. `None` if there is none,
 /// or if a metric without a value might have prevented a smaller size.
-fn propose(view: &View, decision: &mut Decision) -> Option<(u64, String)> {
+fn propose(view: &View, decision: &mut ScaleDecision) -> Option<(u64, String)> {
     let metrics = &view.autoscaler.spec.metrics;
     let now = view.now;
     if let Some((reason, message)) = view.problem.clone() {
         set(&mut decision.status, "ScalingActive", false, reason, message.clone(), now);
-        decision.warnings.push(Notice { reason, message: message.clone() });
-        decision.warnings.push(Notice { reason: FAILED, message: message.clone() });
+        decision.warnings.push(ScaleWarning { reason, message: message.clone() });
+        decision.warnings.push(ScaleWarning { reason: FAILED, message: message.clone() });
         return None;
     }
     let (mut best, mut failures) = (None::<(u64, String)>, Vec::new());
@@ -165,7 +165,7 @@ fn propose(view: &View, decision: &mut Decision) -> Option<(u64, String)> {
         let (invalid, all) = (failures.len(), metrics.len());
         let message =
             format!("invalid metrics ({invalid} invalid out of {all}), {}{}", super::failure::FIRST_ERROR, first.full);
-        decision.warnings.push(Notice { reason: FAILED, message });
+        decision.warnings.push(ScaleWarning { reason: FAILED, message });
         return None;
     }
     let (_, name) = best.as_ref()?;
@@ -177,7 +177,7 @@ fn propose(view: &View, decision: &mut Decision) -> Option<(u64, String)> {
 const FAILED: &str = "FailedComputeMetricsReplicas";
 
 /// Applies the stabilization window, the rates and the bounds to a proposal.
-fn limit(view: &View, proposed: u64, bounds: Bounds, memory: &mut Memory, decision: &mut Decision) -> u64 {
+fn limit(view: &View, proposed: u64, bounds: Bounds, memory: &mut Memory, decision: &mut ScaleDecision) -> u64 {
     let (current, now) = (view.size.desired, view.now);
     let default = view.settings.downscale_stabilization;
     let (stable, limited) = match &view.autoscaler.spec.behavior {
@@ -223,15 +223,19 @@ fn limit(view: &View, proposed: u64, bounds: Bounds, memory: &mut Memory, decisi
 }
 
 /// The size that one metric asks for, and its name in messages.
-fn of_metric(view: &View, metric: &Metric, measured: &Result<Measured, String>) -> Result<(Proposal, String), Failure> {
+fn of_metric(
+    view: &View,
+    metric: &Metric,
+    measured: &Result<MetricReading, String>,
+) -> Result<(Proposal, String), Failure> {
     let (settings, now) = (view.settings, view.now);
     let fail = |reason: &'static str, context: String, message: String| {
         let full = format!("{context}: {message}");
-        Failure { notice: Notice { reason, message }, full }
+        Failure { notice: ScaleWarning { reason, message }, full }
     };
     let unknown = || {
         let message = "unknown metric source type \"\"".to_owned();
-        Failure { notice: Notice { reason: "InvalidMetricSourceType", message: message.clone() }, full: message }
+        Failure { notice: ScaleWarning { reason: "InvalidMetricSourceType", message: message.clone() }, full: message }
     };
     match metric.kind {
         MetricKind::Unknown => Err(unknown()),
@@ -243,10 +247,11 @@ fn of_metric(view: &View, metric: &Metric, measured: &Result<Measured, String>) 
             let (resource, container) = (&source.name, of_container.then_some(source.container.as_str()));
             let requests = requests(view.pods, resource, container);
             let (wanted, what) = match (target.average_value, target.average_utilization) {
-                (Some(average), _) => (Target::Average(average.milli_value()), "usage"),
-                (None, percent) => {
-                    (Target::Utilization { percent: percent.unwrap_or(0).max(1), requests: &requests }, "utilization")
-                }
+                (Some(average), _) => (PerPodTarget::Average(average.milli_value()), "usage"),
+                (None, percent) => (
+                    PerPodTarget::Utilization { percent: percent.unwrap_or(0).max(1), requests: &requests },
+                    "utilization",
+                ),
             };
             let samples =
                 per_pod(measured).map_err(|why| format!("unable to get metrics for resource {resource}: {why}"));
@@ -279,7 +284,7 @@ fn of_metric(view: &View, metric: &Metric, measured: &Result<Measured, String>) 
         MetricKind::Pods => {
             let (source, target) = named(&metric.pods).ok_or_else(unknown)?;
             let name = &source.metric.name;
-            let wanted = Target::Average(target.average_value.unwrap_or_default().milli_value());
+            let wanted = PerPodTarget::Average(target.average_value.unwrap_or_default().milli_value());
             let samples = per_pod(measured).map_err(|why| format!("unable to get metric {name}: {why}"));
             let proposal = samples.and_then(|samples| {
                 replicas::for_pods(view.size.desired, view.pods, samples, &wanted, false, settings, now)
@@ -294,8 +299,8 @@ fn of_metric(view: &View, metric: &Metric, measured: &Result<Measured, String>) 
                 named(if is_object { &metric.object } else { &metric.external }).ok_or_else(unknown)?;
             let name = &source.metric.name;
             let value = match measured {
-                Ok(Measured::Total(value)) => Ok(*value),
-                Ok(Measured::Pods(_)) => Err("the metric has no total".to_owned()),
+                Ok(MetricReading::Total(value)) => Ok(*value),
+                Ok(MetricReading::Pods(_)) => Err("the metric has no total".to_owned()),
                 Err(why) => Err(why.clone()),
             };
             let proposal = value.and_then(|value| match (target.value, target.average_value) {
@@ -340,10 +345,10 @@ fn of_metric(view: &View, metric: &Metric, measured: &Result<Measured, String>) 
     }
 }
 
-fn per_pod(measured: &Result<Measured, String>) -> Result<&[Option<Sample>], String> {
+fn per_pod(measured: &Result<MetricReading, String>) -> Result<&[Option<Sample>], String> {
     match measured {
-        Ok(Measured::Pods(samples)) => Ok(samples),
-        Ok(Measured::Total(_)) => Err("the metric has no values per pod".to_owned()),
+        Ok(MetricReading::Pods(samples)) => Ok(samples),
+        Ok(MetricReading::Total(_)) => Err("the metric has no values per pod".to_owned()),
         Err(why) => Err(why.clone()),
     }
 }

@@ -94,13 +94,13 @@ impl MetricSources {
 }
 
 /// Everything that decides about the metrics at a time.
-pub struct Pipeline<'a> {
+pub struct MetricsPipeline<'a> {
     pub sources: &'a MetricSources,
     pub endpoints: &'a Endpoints,
     pub cache: &'a Cache,
 }
 
-impl Pipeline<'_> {
+impl MetricsPipeline<'_> {
     /// The usage of each pod as metrics-server returns it at `now`: CPU in thousandths of a core,
     /// or memory in thousandths of a byte. `container`: only of this container.
     pub fn resource(&self, pods: &[&Pod], resource: &str, container: Option<&str>, now: Time) -> Vec<Option<Sample>> {

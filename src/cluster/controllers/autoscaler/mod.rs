@@ -31,10 +31,10 @@ use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::api::{Part, Reason, Verb};
 use clustersim_protocol::wire::fact::{Subject, What};
-use decision::{Decision, Measured, Notice, Size, View, decide, rescaled, set};
+use decision::{MetricReading, ScaleDecision, ScaleSize, ScaleWarning, View, decide, rescaled, set};
 use endpoints::Endpoints;
 use limits::Memory;
-use metrics::{MetricSources, Pipeline};
+use metrics::{MetricSources, MetricsPipeline};
 use replicas::Settings;
 
 use super::{Answers, Controller, Items, Requests, SyncResult, decided};
@@ -64,7 +64,7 @@ pub struct AutoscalerController {
 /// What the controller remembers about an autoscaler.
 struct State {
     memory: Memory,
-    size: Size,
+    size: ScaleSize,
     /// The end of the last sync, and the planned time of the next one.
     synced: Time,
     next: Time,
@@ -77,13 +77,13 @@ struct State {
 
 /// What a sync is waiting for.
 #[derive(Debug)]
-pub enum Progress {
+pub enum HpaWait {
     /// The live read of the target.
     Reading,
     /// The new size. `tries` counts the attempts.
-    Scaling { decision: Box<Decision>, tries: u32 },
+    Scaling { decision: Box<ScaleDecision>, tries: u32 },
     /// The live read of the target after a conflict.
-    Rereading { decision: Box<Decision>, tries: u32 },
+    Rereading { decision: Box<ScaleDecision>, tries: u32 },
     /// The status update.
     Status,
 }
@@ -108,8 +108,8 @@ impl AutoscalerController {
         pods: &[&Pod],
         cache: &Cache,
         now: Time,
-    ) -> Vec<Result<Measured, String>> {
-        let pipeline = Pipeline { sources: &self.sources, endpoints: &self.endpoints, cache };
+    ) -> Vec<Result<MetricReading, String>> {
+        let pipeline = MetricsPipeline { sources: &self.sources, endpoints: &self.endpoints, cache };
         autoscaler.spec.metrics.iter().map(|metric| measure(&pipeline, metric, pods, now)).collect()
     }
 
@@ -117,11 +117,11 @@ impl AutoscalerController {
     fn decide(
         &self,
         stored: &Stored,
-        (pods, size): (&[&Pod], Size),
+        (pods, size): (&[&Pod], ScaleSize),
         cache: &Cache,
         memory: &mut Memory,
         now: Time,
-    ) -> Decision {
+    ) -> ScaleDecision {
         let autoscaler = autoscaler(stored);
         let measured = self.measure(autoscaler, pods, cache, now);
         let problem = rivals(autoscaler, cache);
@@ -139,10 +139,10 @@ impl AutoscalerController {
         target: &Stored,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<HpaWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let desired = target.object.workload().map_or(0, |workload| workload.replicas);
-        let size = Size { desired, observed: target.object.observed_replicas().unwrap_or(0) };
+        let size = ScaleSize { desired, observed: target.object.observed_replicas().unwrap_or(0) };
         let mut state = self.states.remove(key).unwrap_or_else(|| State::new(size, now));
         // The syncs that were skipped would have made the same proposal as the last one.
         if let Some((_, last)) =
@@ -152,7 +152,7 @@ impl AutoscalerController {
         }
         state.size = size;
         let decision = self.decide(stored, (&pods_of(&target.key, cache), size), cache, &mut state.memory, now);
-        let rows = rows::of(autoscaler(stored), &decision, size);
+        let rows = rows::metric_facts(autoscaler(stored), &decision, size);
         if rows != state.recorded {
             for what in &rows {
                 out.record(clustersim_protocol::wire::Fact {
@@ -169,7 +169,7 @@ impl AutoscalerController {
             Some((wanted, reason)) => {
                 out.record(decided(Subject::Object(key.clone()), format!("New size: {wanted}; reason: {reason}")));
                 send_size(target, *wanted, out);
-                SyncResult::Await(Progress::Scaling { decision: Box::new(decision), tries: 1 })
+                SyncResult::Await(HpaWait::Scaling { decision: Box::new(decision), tries: 1 })
             }
         }
     }
@@ -182,11 +182,11 @@ impl AutoscalerController {
         why: &str,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<HpaWait> {
         let mut status = autoscaler(stored).status.clone();
         let message = format!("the HPA controller was unable to get the target's current scale: {why}");
         set(&mut status, "AbleToScale", false, "FailedGetScale", message, now);
-        warn(stored, &[Notice { reason: "FailedGetScale", message: why.to_owned() }], out);
+        warn(stored, &[ScaleWarning { reason: "FailedGetScale", message: why.to_owned() }], out);
         self.write_status(now, &stored.key, status, cache, out)
     }
 
@@ -197,7 +197,7 @@ impl AutoscalerController {
         status: AutoscalerStatus,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<HpaWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let old = autoscaler(stored);
         if old.status == status {
@@ -207,11 +207,11 @@ impl AutoscalerController {
         let object = HorizontalPodAutoscaler { status, ..old.clone() };
         let object = Arc::new(Object::from(object));
         out.send(Verb::Update { object, part: Part::Status, revision: Some(stored.revision) });
-        SyncResult::Await(Progress::Status)
+        SyncResult::Await(HpaWait::Status)
     }
 
     /// Plans the next sync. `count` is 1, or more if the syncs in between change nothing.
-    fn finish(&mut self, now: Time, key: &Key, count: u64, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn finish(&mut self, now: Time, key: &Key, count: u64, out: &mut Requests<Key>) -> SyncResult<HpaWait> {
         if let Some(state) = self.states.get_mut(key) {
             (state.synced, state.next) = (now, now + PERIOD * count);
             self.sleepers.entry(key.namespace().into()).or_default().insert(key.clone());
@@ -254,7 +254,7 @@ impl AutoscalerController {
 }
 
 impl State {
-    fn new(size: Size, now: Time) -> State {
+    fn new(size: ScaleSize, now: Time) -> State {
         let memory = Memory::new(size.desired, now);
         State { memory, size, synced: now, next: now, patience: 1, recorded: Vec::new() }
     }
@@ -262,7 +262,7 @@ impl State {
 
 impl Controller for AutoscalerController {
     type Item = Key;
-    type Progress = Progress;
+    type Progress = HpaWait;
 
     fn name(&self) -> &'static str {
         "horizontal-pod-autoscaler"
@@ -300,13 +300,13 @@ impl Controller for AutoscalerController {
         }
     }
 
-    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<HpaWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let reference = &autoscaler(stored).spec.scale_target_ref;
         match autoscaler(stored).target() {
             Some(target) => {
                 out.send(Verb::Get { key: target, fresh: true });
-                SyncResult::Await(Progress::Reading)
+                SyncResult::Await(HpaWait::Reading)
             }
             None => {
                 let why =
@@ -320,19 +320,19 @@ impl Controller for AutoscalerController {
         &mut self,
         now: Time,
         key: &Key,
-        progress: Progress,
+        progress: HpaWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<HpaWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         match progress {
-            Progress::Reading => match (answers.object(0), answers.get(0)) {
+            HpaWait::Reading => match (answers.object(0), answers.get(0)) {
                 (Some(target), _) => self.sync(now, key, target, cache, out),
                 (None, Err(error)) => self.no_size(now, stored, &error.to_string(), cache, out),
                 (None, Ok(_)) => self.no_size(now, stored, "the target is gone", cache, out),
             },
-            Progress::Scaling { mut decision, tries } => {
+            HpaWait::Scaling { mut decision, tries } => {
                 let (wanted, why) = decision.rescale.clone().expect("only a new size is written");
                 match answers.get(0) {
                     Ok(_) => {
@@ -349,12 +349,12 @@ impl Controller for AutoscalerController {
                         let target = autoscaler(stored).target();
                         if let Some(target) = target {
                             out.send(Verb::Get { key: target, fresh: true });
-                            return SyncResult::Await(Progress::Rereading { decision, tries });
+                            return SyncResult::Await(HpaWait::Rereading { decision, tries });
                         }
                     }
                     Err(error) => {
                         let message = format!("New size: {wanted}; reason: {why}; error: {error}");
-                        warn(stored, &[Notice { reason: "FailedRescale", message }], out);
+                        warn(stored, &[ScaleWarning { reason: "FailedRescale", message }], out);
                         let message = format!("the HPA controller was unable to update the target scale: {error}");
                         set(&mut decision.status, "AbleToScale", false, "FailedUpdateScale", message, now);
                         decision.status.desired_replicas = autoscaler(stored).status.desired_replicas;
@@ -362,14 +362,14 @@ impl Controller for AutoscalerController {
                 }
                 self.write_status(now, key, decision.status, cache, out)
             }
-            Progress::Rereading { decision, tries } => match (answers.object(0), &decision.rescale) {
+            HpaWait::Rereading { decision, tries } => match (answers.object(0), &decision.rescale) {
                 (Some(target), Some((wanted, _))) => {
                     send_size(target, *wanted, out);
-                    SyncResult::Await(Progress::Scaling { decision, tries: tries + 1 })
+                    SyncResult::Await(HpaWait::Scaling { decision, tries: tries + 1 })
                 }
                 _ => self.finish(now, key, 1, out),
             },
-            Progress::Status => self.finish(now, key, 1, out),
+            HpaWait::Status => self.finish(now, key, 1, out),
         }
     }
 }
@@ -396,9 +396,9 @@ fn rivals(autoscaler: &HorizontalPodAutoscaler, cache: &Cache) -> Option<(&'stat
 }
 
 /// The value of a metric, or upstream's reason why there is none.
-fn measure(pipeline: &Pipeline, metric: &Metric, pods: &[&Pod], now: Time) -> Result<Measured, String> {
+fn measure(pipeline: &MetricsPipeline, metric: &Metric, pods: &[&Pod], now: Time) -> Result<MetricReading, String> {
     let per_pod = |samples: Vec<_>, api: &str| match samples.iter().any(Option::is_some) {
-        true => Ok(Measured::Pods(samples)),
+        true => Ok(MetricReading::Pods(samples)),
         false => Err(format!("no metrics returned from {api} metrics API")),
     };
     let unknown = |api: &str, name: &str| {
@@ -422,11 +422,11 @@ fn measure(pipeline: &Pipeline, metric: &Metric, pods: &[&Pod], now: Time) -> Re
         }
         MetricKind::Object => {
             let name = metric.object.as_ref().map_or("", |source| &source.metric.name);
-            pipeline.total(name, now).map(Measured::Total).ok_or_else(|| unknown("custom", name))
+            pipeline.total(name, now).map(MetricReading::Total).ok_or_else(|| unknown("custom", name))
         }
         MetricKind::External => {
             let name = metric.external.as_ref().map_or("", |source| &source.metric.name);
-            pipeline.total(name, now).map(Measured::Total).ok_or_else(|| unknown("external", name))
+            pipeline.total(name, now).map(MetricReading::Total).ok_or_else(|| unknown("external", name))
         }
     }
 }
@@ -441,8 +441,8 @@ fn send_size(target: &Stored, replicas: u64, out: &mut Requests<Key>) {
     out.send(Verb::Update { object: Arc::new(object), part: Part::Scale, revision: Some(target.revision) });
 }
 
-fn warn(stored: &Stored, notices: &[Notice], out: &mut Requests<Key>) {
-    for Notice { reason, message } in notices {
+fn warn(stored: &Stored, notices: &[ScaleWarning], out: &mut Requests<Key>) {
+    for ScaleWarning { reason, message } in notices {
         out.event(ObjectEvent::warning(stored, reason, message.as_str()));
     }
 }

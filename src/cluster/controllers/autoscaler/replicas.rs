@@ -77,7 +77,7 @@ pub struct Groups {
 }
 
 impl Groups {
-    pub fn of(pods: &[&Pod], samples: &[Option<Sample>], is_cpu: bool, settings: &Settings, now: Time) -> Groups {
+    pub fn new(pods: &[&Pod], samples: &[Option<Sample>], is_cpu: bool, settings: &Settings, now: Time) -> Groups {
         let mut groups = Groups::default();
         for (index, (pod, sample)) in pods.iter().zip(samples).enumerate() {
             if pod.meta.is_deleting() || pod.status.phase == Phase::Failed {
@@ -110,7 +110,7 @@ fn is_starting(pod: &Pod, sample: &Sample, settings: &Settings, now: Time) -> bo
 }
 
 /// The target of a metric that each pod has.
-pub enum Target<'a> {
+pub enum PerPodTarget<'a> {
     /// Per cent of what the pods request. The requests are in thousandths, one for each pod.
     Utilization { percent: u64, requests: &'a Result<Vec<i64>, String> },
     /// An average per pod, in thousandths.
@@ -134,16 +134,16 @@ struct Ratio {
     average_milli: i64,
 }
 
-impl Target<'_> {
+impl PerPodTarget<'_> {
     /// `values` has the position of a pod and its value.
     fn ratio(&self, values: &[(usize, i64)]) -> Result<Ratio, String> {
         let total = values.iter().fold(0i64, |sum, (_, value)| sum.saturating_add(*value));
         let average_milli = total / values.len().max(1) as i64;
         match self {
-            Target::Average(target) => {
+            PerPodTarget::Average(target) => {
                 Ok(Ratio { ratio: average_milli as f64 / *target as f64, utilization: None, average_milli })
             }
-            Target::Utilization { percent, requests } => {
+            PerPodTarget::Utilization { percent, requests } => {
                 let requests = requests.as_ref().map_err(String::clone)?;
                 let requested: i64 = values.iter().map(|(pod, _)| requests[*pod]).sum();
                 if requested == 0 {
@@ -158,8 +158,8 @@ impl Target<'_> {
     /// The value of a pod without a sample if the size would shrink.
     fn full(&self, pod: usize) -> i64 {
         match self {
-            Target::Average(target) => *target,
-            Target::Utilization { percent, requests } => {
+            PerPodTarget::Average(target) => *target,
+            PerPodTarget::Utilization { percent, requests } => {
                 let request = requests.as_ref().map_or(0, |requests| requests[pod]);
                 (i128::from(request) * i128::from((*percent).max(100)) / 100) as i64
             }
@@ -172,7 +172,7 @@ pub fn for_pods(
     current: u64,
     pods: &[&Pod],
     samples: &[Option<Sample>],
-    target: &Target,
+    target: &PerPodTarget,
     is_cpu: bool,
     settings: &Settings,
     now: Time,
@@ -180,7 +180,7 @@ pub fn for_pods(
     if pods.is_empty() {
         return Err(NO_PODS.to_owned());
     }
-    let groups = Groups::of(pods, samples, is_cpu, settings, now);
+    let groups = Groups::new(pods, samples, is_cpu, settings, now);
     let value = |pod: &usize| samples[*pod].map(|sample| (*pod, sample.value_milli));
     let mut values: Vec<(usize, i64)> = groups.ready.iter().filter_map(value).collect();
     if values.is_empty() {

@@ -5,10 +5,10 @@ use clustersim_objects::HorizontalPodAutoscaler;
 use clustersim_objects::autoscaler::{Metric, MetricKind, MetricValue};
 use clustersim_protocol::wire::fact::What;
 
-use super::decision::{Decision, Size};
+use super::decision::{ScaleDecision, ScaleSize};
 
 /// One fact per metric of the spec.
-pub fn of(autoscaler: &HorizontalPodAutoscaler, decision: &Decision, size: Size) -> Vec<What> {
+pub fn metric_facts(autoscaler: &HorizontalPodAutoscaler, decision: &ScaleDecision, size: ScaleSize) -> Vec<What> {
     let currents = decision.status.current_metrics.as_ref();
     let wanted = decision.rescale.as_ref().map_or(size.desired, |(wanted, _)| *wanted);
     let row = |(index, metric): (usize, &Metric)| {

@@ -9,7 +9,7 @@ use clustersim_objects::{
 use clustersim_test_support::upstream_cases::{check, expect};
 use serde_json::{Value, json};
 
-use super::decision::{Decision, Measured, Size, View, decide, rescaled};
+use super::decision::{MetricReading, ScaleDecision, ScaleSize, View, decide, rescaled};
 use super::limits::{Bounds, Memory, by_rate, simple, stabilized};
 use super::replicas::{Groups, Sample, Settings};
 
@@ -124,15 +124,15 @@ fn spec_of(metric: &Value) -> Metric {
     serde_json::from_value(spec).expect("the metric is valid")
 }
 
-fn measured(metric: &Value, pods: &[Value]) -> Result<Measured, String> {
+fn measured(metric: &Value, pods: &[Value]) -> Result<MetricReading, String> {
     if metric["fails"] == true {
         return Err("something went wrong".to_owned());
     }
     if let Some(value) = metric["current"].as_i64() {
-        return Ok(Measured::Total(value));
+        return Ok(MetricReading::Total(value));
     }
     let of_pod = |(index, pod): (usize, &Value)| sample(pod, metric["samples"].get(index));
-    Ok(Measured::Pods(pods.iter().enumerate().map(of_pod).collect()))
+    Ok(MetricReading::Pods(pods.iter().enumerate().map(of_pod).collect()))
 }
 
 fn behavior(case: &Value) -> Option<Behavior> {
@@ -173,7 +173,7 @@ fn bounds(case: &Value) -> Bounds {
 }
 
 /// Runs a sync with these metrics.
-fn run_sync(case: &Value, metrics: &[Value]) -> Decision {
+fn run_sync(case: &Value, metrics: &[Value]) -> ScaleDecision {
     let described = list(case, "pods");
     let pods: Vec<Pod> = described.iter().map(pod).collect();
     let pods: Vec<&Pod> = pods.iter().collect();
@@ -188,7 +188,7 @@ fn run_sync(case: &Value, metrics: &[Value]) -> Decision {
         Some(_) => Memory { proposals: changes(case, "history"), ..Memory::default() },
     };
     let measured: Vec<_> = metrics.iter().map(|metric| measured(metric, &described)).collect();
-    let size = Size { desired: replicas, observed: replicas };
+    let size = ScaleSize { desired: replicas, observed: replicas };
     let view = View {
         autoscaler: &autoscaler,
         size,
@@ -235,7 +235,7 @@ fn group(case: &Value) -> Result<(), String> {
     let pods: Vec<Pod> = described.iter().map(pod).collect();
     let samples: Vec<_> = described.iter().map(|pod| sample(pod, None)).collect();
     let is_cpu = case["resource"] == "cpu";
-    let groups = Groups::of(&pods.iter().collect::<Vec<_>>(), &samples, is_cpu, &settings(), NOW);
+    let groups = Groups::new(&pods.iter().collect::<Vec<_>>(), &samples, is_cpu, &settings(), NOW);
     expect("the number of pods that count", groups.ready.len(), case["want"]["counted"].clone())?;
     expect("the unready pods", groups.unready, case["want"]["ignored"].clone())?;
     expect("the pods without a sample", groups.missing, case["want"]["missing"].clone())

@@ -18,7 +18,7 @@ const SCHEDULED_AT: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 
 /// The result of [`decide`], in the order in which the controller carries it out.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Decision {
+pub struct CronDecision {
     /// Jobs that are replaced, and finished ones beyond the limits of the history.
     pub delete: Vec<Key>,
     pub create: Option<NewJob>,
@@ -41,9 +41,9 @@ pub struct NewJob {
 }
 
 /// Decides what to do for a CronJob. `gone` has the active Jobs that no longer exist.
-pub fn decide(cron_job: &CronJob, jobs: &[(&Key, &Job)], gone: &[Uid], now: Time) -> Decision {
+pub fn decide(cron_job: &CronJob, jobs: &[(&Key, &Job)], gone: &[Uid], now: Time) -> CronDecision {
     let spec = &cron_job.spec;
-    let mut decision = Decision { delete: history(cron_job, jobs), ..Decision::default() };
+    let mut decision = CronDecision { delete: history(cron_job, jobs), ..CronDecision::default() };
     let mut status = cron_job.status.clone();
     let is_over =
         |uid: &Uid| gone.contains(uid) || jobs.iter().any(|(_, job)| job.meta.uid == *uid && job.finished().is_some());
@@ -52,8 +52,8 @@ pub fn decide(cron_job: &CronJob, jobs: &[(&Key, &Job)], gone: &[Uid], now: Time
     status.last_successful_time = status.last_successful_time.max(last_success);
 
     let schedule = cron_job.schedule().filter(|_| !cron_job.meta.is_deleting() && spec.suspend != Some(true));
-    let due = schedule.as_ref().and_then(|schedule| Missed::of(cron_job, &status, schedule, now, true));
-    let (Some(schedule), Some(missed)) = (schedule, due) else { return Decision { status, ..decision } };
+    let due = schedule.as_ref().and_then(|schedule| Missed::new(cron_job, &status, schedule, now, true));
+    let (Some(schedule), Some(missed)) = (schedule, due) else { return CronDecision { status, ..decision } };
     decision.missed_many = missed.count > MISSED_MANY && missed.last.is_some();
     let is_blocked = spec.concurrency_policy == Some(ConcurrencyPolicy::Forbid) && !status.active.is_empty();
     let is_due = |at: &Time| {
@@ -80,10 +80,10 @@ pub fn decide(cron_job: &CronJob, jobs: &[(&Key, &Job)], gone: &[Uid], now: Time
     let last_schedule_time = start.or(status.last_schedule_time);
     let next = CronJobStatus { last_schedule_time, ..status.clone() };
     decision.again = next_check(cron_job, &next, &schedule, now);
-    Decision { status, ..decision }
+    CronDecision { status, ..decision }
 }
 
-impl Decision {
+impl CronDecision {
     /// The status with the new Job.
     pub fn status_with(&self, new: &NewJob, created: &Meta) -> CronJobStatus {
         let mut status = self.status.clone();
@@ -105,7 +105,7 @@ pub struct Missed {
 impl Missed {
     /// Counts the runs until `now` (`mostRecentScheduleTime`). `None` if the schedule never occurs.
     /// `only_in_time`: ignore runs before the starting deadline.
-    pub fn of(
+    pub fn new(
         cron_job: &CronJob,
         status: &CronJobStatus,
         schedule: &Schedule,
@@ -137,7 +137,7 @@ impl Missed {
 /// A note on the latest run that was missed, if it is too late for it. Upstream creates an Event.
 fn left_out(cron_job: &CronJob, status: &CronJobStatus, schedule: &Schedule, now: Time) -> Option<(Time, String)> {
     let deadline = Duration::from_secs(cron_job.spec.starting_deadline_seconds?);
-    let missed = Missed::of(cron_job, status, schedule, now, false)?;
+    let missed = Missed::new(cron_job, status, schedule, now, false)?;
     let at = missed.last.filter(|at| *at + deadline < now)?;
     Some((
         at,
@@ -147,7 +147,7 @@ fn left_out(cron_job: &CronJob, status: &CronJobStatus, schedule: &Schedule, now
 
 /// The time until the next run (`nextScheduleTimeDuration`).
 pub fn next_check(cron_job: &CronJob, status: &CronJobStatus, schedule: &Schedule, now: Time) -> Option<Duration> {
-    let missed = Missed::of(cron_job, status, schedule, now, false)?;
+    let missed = Missed::new(cron_job, status, schedule, now, false)?;
     let from = missed.last.unwrap_or(if missed.count == 0 { missed.since } else { now });
     schedule.next(from).map(|next| (next + DELTA).since(now))
 }

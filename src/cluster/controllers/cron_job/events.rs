@@ -5,7 +5,7 @@ use clustersim_objects::{CronJob, Job, Key, Stored, Uid};
 use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::api::Reason;
 
-use super::decision::Decision;
+use super::decision::CronDecision;
 use crate::{Answers, Requests};
 
 /// Reports what a sync has found and decided. `gone` has the active Jobs that no longer exist.
@@ -14,7 +14,7 @@ pub(super) fn decided(
     cron_job: &CronJob,
     jobs: &[(&Key, &Job)],
     gone: &[Uid],
-    decision: &Decision,
+    decision: &CronDecision,
     out: &mut Requests<Key>,
 ) {
     for active in &cron_job.status.active {

@@ -20,7 +20,7 @@ use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Reason, Verb};
 use clustersim_protocol::wire::fact::Subject;
 
-use self::decision::{Decision, decide, next_check};
+use self::decision::{CronDecision, decide, next_check};
 use super::ownership::living_owner;
 use super::{Answers, Controller, Items, Requests, SyncResult, decided};
 
@@ -33,13 +33,13 @@ pub struct CronJobController {
 
 /// The requests that a sync is waiting for.
 #[derive(Debug)]
-pub enum Progress {
+pub enum CronWait {
     /// Live reads of these active Jobs, which the cache doesn't have.
     Looking(Vec<Uid>),
-    Deleting(Box<Decision>),
-    Creating(Box<Decision>),
+    Deleting(Box<CronDecision>),
+    Creating(Box<CronDecision>),
     /// The live read of a Job that exists already.
-    Reading(Box<Decision>),
+    Reading(Box<CronDecision>),
     Status,
 }
 
@@ -56,7 +56,7 @@ impl CronJobController {
         gone: &[Uid],
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<CronWait> {
         let Some((stored, cron_job)) = cache.get(key).and_then(|it| Some((it, it.object.as_cron_job()?))) else {
             return SyncResult::Done;
         };
@@ -77,13 +77,13 @@ impl CronJobController {
         for job in &decision.delete {
             out.send(Verb::Delete { key: job.clone(), options: DeleteOptions::default() });
         }
-        SyncResult::Await(Progress::Deleting(decision))
+        SyncResult::Await(CronWait::Deleting(decision))
     }
 }
 
 impl Controller for CronJobController {
     type Item = Key;
-    type Progress = Progress;
+    type Progress = CronWait;
 
     fn name(&self) -> &'static str {
         "cronjob-controller"
@@ -116,7 +116,7 @@ impl Controller for CronJobController {
         items.add_after(change.key.clone(), next.unwrap_or_default());
     }
 
-    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<CronWait> {
         let Some(cron_job) = cron_job_in(key, cache) else { return SyncResult::Done };
         let known = jobs(cron_job, cache);
         let missing = cron_job.status.active.iter().filter(|it| known.iter().all(|(_, job)| job.meta.uid != it.uid));
@@ -127,20 +127,20 @@ impl Controller for CronJobController {
         for job in &missing {
             out.send(Verb::Get { key: Key::new(Kind::Job, &job.namespace, &job.name), fresh: true });
         }
-        SyncResult::Await(Progress::Looking(missing.into_iter().map(|job| job.uid.clone()).collect()))
+        SyncResult::Await(CronWait::Looking(missing.into_iter().map(|job| job.uid.clone()).collect()))
     }
 
     fn resume(
         &mut self,
         now: Time,
         key: &Key,
-        progress: Progress,
+        progress: CronWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<CronWait> {
         match progress {
-            Progress::Looking(jobs) => {
+            CronWait::Looking(jobs) => {
                 if !answers.all_ok_or_gone() {
                     return SyncResult::Retry;
                 }
@@ -148,7 +148,7 @@ impl Controller for CronJobController {
                 let gone: Vec<Uid> = (0..jobs.len()).filter(is_gone).map(|number| jobs[number].clone()).collect();
                 self.begin(now, key, &gone, cache, out)
             }
-            Progress::Deleting(decision) => {
+            CronWait::Deleting(decision) => {
                 if let Some(stored) = cache.get(key) {
                     events::deleted(stored, &decision.delete, answers, out);
                 }
@@ -157,7 +157,7 @@ impl Controller for CronJobController {
                     false => SyncResult::Retry,
                 }
             }
-            Progress::Creating(decision) => {
+            CronWait::Creating(decision) => {
                 if let Some(stored) = cache.get(key) {
                     events::created(stored, answers, out);
                 }
@@ -167,20 +167,20 @@ impl Controller for CronJobController {
                         let new = decision.create.as_ref().expect("a Job was created");
                         let (namespace, name) = (&new.job.meta.namespace, &new.job.meta.name);
                         out.send(Verb::Get { key: Key::new(Kind::Job, namespace, name), fresh: true });
-                        SyncResult::Await(Progress::Reading(decision))
+                        SyncResult::Await(CronWait::Reading(decision))
                     }
                     None => SyncResult::Retry,
                 }
             }
             // An earlier sync has created the Job, but has not written the status.
-            Progress::Reading(decision) => match answers.object(0).map(|job| job.object.meta()) {
+            CronWait::Reading(decision) => match answers.object(0).map(|job| job.object.meta()) {
                 Some(job) if living_owner(job, Kind::CronJob, cache).as_ref() == Some(key) => {
                     record(key, &decision, job, cache, out)
                 }
                 Some(_) => SyncResult::Done,
                 None => SyncResult::Retry,
             },
-            Progress::Status => answers.last(),
+            CronWait::Status => answers.last(),
         }
     }
 }
@@ -194,22 +194,28 @@ fn jobs<'a>(cron_job: &CronJob, cache: &'a Cache) -> Vec<(&'a Key, &'a Job)> {
     jobs.filter_map(|(key, stored)| Some((key, stored.object.as_job()?))).collect()
 }
 
-fn create(key: &Key, decision: Box<Decision>, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+fn create(key: &Key, decision: Box<CronDecision>, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<CronWait> {
     let Some(new) = &decision.create else { return write_status(key, &decision.status, cache, out) };
     out.send(Verb::Create { object: Arc::new(new.job.clone().into()) });
-    SyncResult::Await(Progress::Creating(decision))
+    SyncResult::Await(CronWait::Creating(decision))
 }
 
 /// Adds the new Job to the status.
-fn record(key: &Key, decision: &Decision, job: &Meta, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+fn record(
+    key: &Key,
+    decision: &CronDecision,
+    job: &Meta,
+    cache: &Cache,
+    out: &mut Requests<Key>,
+) -> SyncResult<CronWait> {
     let new = decision.create.as_ref().expect("a Job was created");
     write_status(key, &decision.status_with(new, job), cache, out)
 }
 
-fn write_status(key: &Key, status: &CronJobStatus, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+fn write_status(key: &Key, status: &CronJobStatus, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<CronWait> {
     let Some(stored) = cache.get(key) else { return SyncResult::Done };
     let Some(cron_job) = stored.object.as_cron_job().filter(|it| it.status != *status) else { return SyncResult::Done };
     let object = Arc::new(CronJob { status: status.clone(), ..cron_job.clone() }.into());
     out.send(Verb::Update { object, part: Part::Status, revision: Some(stored.revision) });
-    SyncResult::Await(Progress::Status)
+    SyncResult::Await(CronWait::Status)
 }

@@ -67,7 +67,7 @@ fn recent_missed(case: &Value) -> Result<(), String> {
     let cron_job = cron_job(case);
     let schedule = cron_job.schedule().ok_or("the schedule is invalid")?;
     // These cases count all missed runs. The kind `sync` tests the starting deadline.
-    let missed = Missed::of(&cron_job, &cron_job.status, &schedule, time(&case["now"]), false);
+    let missed = Missed::new(&cron_job, &cron_job.status, &schedule, time(&case["now"]), false);
     let want = &case["want"];
     let Some(missed) = missed else { return expect("an error", true, want["error"].clone()) };
     expect(

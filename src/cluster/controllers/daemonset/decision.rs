@@ -9,7 +9,7 @@ use super::super::history;
 use super::eligibility::Eligibility;
 
 /// What a decision depends on, besides the node and its pods.
-pub struct Rules<'a> {
+pub struct DaemonSetRules<'a> {
     pub set: &'a DaemonSet,
     /// The hash of the current template.
     pub hash: &'a Name,
@@ -20,7 +20,7 @@ pub struct Rules<'a> {
 
 /// A change of a node's pods. Pods are given by their names.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Action {
+pub enum DaemonPodAction {
     Create,
     Delete(Name),
     /// Delete the pod after the node's delay for [failures](super::failures::Failures).
@@ -33,14 +33,14 @@ pub enum Update {
     Nothing,
     /// The node counts against `maxSurge` or `maxUnavailable`.
     Busy,
-    Now(Action),
+    Now(DaemonPodAction),
     /// The old pod is not available. It is deleted now, and the node counts against
     /// `maxUnavailable`. Otherwise each further bad template would take one more node's pod.
-    Unavailable(Action),
+    Unavailable(DaemonPodAction),
     /// The node is updated when the limit allows it.
-    Candidate(Action),
+    Candidate(DaemonPodAction),
     /// The node gets no new pod. It loses the old one when enough others are available.
-    Spare(Action),
+    Spare(DaemonPodAction),
 }
 
 /// How many nodes are in each state that the status or an update depends on.
@@ -53,7 +53,7 @@ pub struct Counts {
     updated: i64,
     /// See [`Update::Busy`].
     pub busy: i64,
-    /// See [`Rules::serves`].
+    /// See [`DaemonSetRules::serves`].
     pub serving: i64,
 }
 
@@ -87,19 +87,19 @@ impl Counts {
 
 /// The methods take a node's eligibility, which is `None` if the node does not exist, and its pods,
 /// oldest first.
-impl Rules<'_> {
+impl DaemonSetRules<'_> {
     /// Makes an eligible node have one pod, and replaces pods that have ended.
-    pub fn place(&self, eligibility: Option<Eligibility>, pods: &[&Pod]) -> Vec<Action> {
+    pub fn place(&self, eligibility: Option<Eligibility>, pods: &[&Pod]) -> Vec<DaemonPodAction> {
         let living = pods.iter().copied().filter(|pod| !pod.meta.is_deleting());
         match eligibility {
-            Some(Eligibility::Runs) if pods.is_empty() => vec![Action::Create],
+            Some(Eligibility::Runs) if pods.is_empty() => vec![DaemonPodAction::Create],
             Some(Eligibility::Runs | Eligibility::Keeps) => {
                 let (ended, running): (Vec<&Pod>, Vec<&Pod>) = living.partition(|pod| pod.status.phase.is_terminal());
-                let mut actions: Vec<Action> = ended.into_iter().map(delete_ended).collect();
+                let mut actions: Vec<DaemonPodAction> = ended.into_iter().map(delete_ended).collect();
                 if !allows_surge(self.set) {
                     actions.extend(running.into_iter().skip(1).map(delete));
                 } else if running.is_empty() && eligibility == Some(Eligibility::Runs) {
-                    actions.push(Action::Create);
+                    actions.push(DaemonPodAction::Create);
                 } else {
                     self.prune_surge(&running, &mut actions);
                 }
@@ -113,7 +113,7 @@ impl Rules<'_> {
 
     /// During an update with surge, a node may have an old and a new pod. The old one is deleted
     /// when it is not ready, or when the new one is available.
-    fn prune_surge(&self, running: &[&Pod], actions: &mut Vec<Action>) {
+    fn prune_surge(&self, running: &[&Pod], actions: &mut Vec<DaemonPodAction>) {
         let (new, old) = self.new_and_old(running);
         actions.extend(new.iter().skip(1).chain(old.iter().skip(1)).copied().map(delete));
         if let (Some(new), Some(old)) = (new.first(), old.first())
@@ -141,7 +141,7 @@ impl Rules<'_> {
             }
             ([], [old]) if !self.surges && !self.is_available(old) => Update::Unavailable(delete(old)),
             ([], [old]) => {
-                let action = if self.surges { Action::Create } else { delete(old) };
+                let action = if self.surges { DaemonPodAction::Create } else { delete(old) };
                 if self.is_available(old) { Update::Candidate(action) } else { Update::Now(action) }
             }
             ([] | [_], []) if self.surges => Update::Nothing,
@@ -186,12 +186,12 @@ impl Rules<'_> {
     }
 }
 
-fn delete(pod: &Pod) -> Action {
-    Action::Delete(pod.meta.name.clone())
+fn delete(pod: &Pod) -> DaemonPodAction {
+    DaemonPodAction::Delete(pod.meta.name.clone())
 }
 
-fn delete_ended(pod: &Pod) -> Action {
-    if pod.status.phase == Phase::Failed { Action::DeleteFailed(pod.meta.name.clone()) } else { delete(pod) }
+fn delete_ended(pod: &Pod) -> DaemonPodAction {
+    if pod.status.phase == Phase::Failed { DaemonPodAction::DeleteFailed(pod.meta.name.clone()) } else { delete(pod) }
 }
 
 /// `maxSurge` and `maxUnavailable` as numbers of nodes. Both are rounded up.

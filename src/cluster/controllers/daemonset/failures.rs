@@ -9,11 +9,11 @@ const MAX_DELAY: Duration = Duration::from_secs(15 * 60);
 
 /// The failed pods of a DaemonSet, by node. They are replaced with a growing delay.
 #[derive(Debug, Default)]
-pub struct Failures {
+pub struct FailedDaemonPods {
     nodes: Map<Name, (Duration, Time)>,
 }
 
-impl Failures {
+impl FailedDaemonPods {
     /// How long a failed pod must wait. `None` if it may be deleted.
     pub fn delay(&self, node: &Name, now: Time) -> Option<Duration> {
         self.nodes.get(node).filter(|(delay, since)| now.since(*since) < *delay).map(|(delay, _)| *delay)

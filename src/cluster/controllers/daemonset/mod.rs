@@ -1,8 +1,8 @@
 //! The DaemonSet controller (k/k `pkg/controller/daemon`). It runs one pod on each eligible node.
 //! The scheduler binds the pods, because each has a node affinity for the name of its node.
 //!
-//! A sync has two stages. [`Stage::Place`] makes each eligible node have one pod. When the cache
-//! shows the results, [`Stage::Update`] replaces old pods.
+//! A sync has two stages. [`DaemonSetStage::Place`] makes each eligible node have one pod. When the cache
+//! shows the results, [`DaemonSetStage::Update`] replaces old pods.
 //!
 //! Invariant: the controller doesn't create or delete pods while the cache does not yet show the
 //! result of an earlier decision ([`Expectations`]).
@@ -26,12 +26,12 @@ use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Reason, Verb};
 
-use self::decision::{Counts, Rules};
+use self::decision::{Counts, DaemonSetRules};
 use self::eligibility::Eligibility;
-use self::failures::Failures;
-use self::roster::{Roster, Rosters};
+use self::failures::FailedDaemonPods;
+use self::roster::{NodeRoster, NodeRosters};
 use super::expectations::Expectations;
-use super::history::{self, Owner, REVISION_LABEL};
+use super::history::{self, REVISION_LABEL, RevisionOwner};
 use super::ownership::{self, Orphans};
 use super::{Answers, Controller, Items, Requests, SteadyState, SyncResult};
 
@@ -46,20 +46,20 @@ pub struct DaemonSetController {
     expectations: Expectations,
     /// Pods and ControllerRevisions without a controller.
     orphans: Orphans,
-    rosters: Rosters,
+    rosters: NodeRosters,
     /// By the UID and the generation of the DaemonSet.
-    failures: Map<(Uid, u64), Failures>,
+    failures: Map<(Uid, u64), FailedDaemonPods>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Stage {
+pub enum DaemonSetStage {
     Place,
     Update,
 }
 
 /// Requests that are sent at the same time.
 #[derive(Debug)]
-pub enum Step {
+pub enum RequestBatch {
     /// Create pods for these nodes.
     Create(Vec<Name>),
     /// Delete these pods.
@@ -67,7 +67,7 @@ pub enum Step {
 }
 
 /// The requests that a sync is waiting for.
-pub enum Progress {
+pub enum DaemonWait {
     /// The live read of the DaemonSet, which comes before the adoption of these objects.
     Adopting(Vec<Key>),
     /// Adoptions or releases.
@@ -75,7 +75,7 @@ pub enum Progress {
     /// The write of the newest ControllerRevision.
     Recording,
     /// A step of a stage. `later` has the remaining steps.
-    Working { stage: Stage, step: Step, later: VecDeque<Step>, failed: bool },
+    Working { stage: DaemonSetStage, step: RequestBatch, later: VecDeque<RequestBatch>, failed: bool },
     /// The status update and the deletion of old ControllerRevisions.
     Finishing { failed: bool },
 }
@@ -87,7 +87,7 @@ struct Known<'a> {
 }
 
 impl<'a> Known<'a> {
-    fn of(stored: &'a Stored, written: Option<&Stored>, cache: &Cache) -> Known<'a> {
+    fn new(stored: &'a Stored, written: Option<&Stored>, cache: &Cache) -> Known<'a> {
         let set = daemon_set(stored);
         Known { set, revisions: history::revisions(&set.meta.uid, written, cache) }
     }
@@ -107,18 +107,18 @@ impl DaemonSetController {
     fn begin(
         &mut self,
         now: Time,
-        stage: Stage,
+        stage: DaemonSetStage,
         (key, known): (&Key, &Known),
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<DaemonWait> {
         let Some(hash) = known.hash() else { return SyncResult::Retry };
         let roster = self.rosters.refreshed(known.set, hash, cache, now, &mut out.recounts);
         if !self.expectations.satisfied(key, now) {
-            return finish(key, known, roster, (stage == Stage::Update, false), cache, out);
+            return finish(key, known, roster, (stage == DaemonSetStage::Update, false), cache, out);
         }
         let decision = match stage {
-            Stage::Place => {
+            DaemonSetStage::Place => {
                 let failures =
                     self.failures.entry((known.set.meta.uid.clone(), known.set.meta.generation)).or_default();
                 let mut decision = roster.place(known.set, failures, now);
@@ -128,7 +128,7 @@ impl DaemonSetController {
                 decision.failed_on.iter().for_each(|node| failures.record(node, now));
                 decision
             }
-            Stage::Update => roster.update(known.set),
+            DaemonSetStage::Update => roster.update(known.set),
         };
         if let Some(delay) = decision.again_after {
             out.enqueue_after(key.clone(), delay);
@@ -141,11 +141,11 @@ impl DaemonSetController {
         let (mut creations, mut batch) = (creations.as_slice(), 1);
         while !creations.is_empty() {
             let (first, rest) = creations.split_at(batch.min(creations.len()));
-            steps.push_back(Step::Create(first.to_vec()));
+            steps.push_back(RequestBatch::Create(first.to_vec()));
             (creations, batch) = (rest, 2 * batch);
         }
         if !deletions.is_empty() {
-            steps.push_back(Step::Delete(deletions));
+            steps.push_back(RequestBatch::Delete(deletions));
         }
         self.work(now, (stage, steps, false), (key, known), cache, out)
     }
@@ -155,57 +155,57 @@ impl DaemonSetController {
     fn work(
         &mut self,
         now: Time,
-        (stage, mut steps, failed): (Stage, VecDeque<Step>, bool),
+        (stage, mut steps, failed): (DaemonSetStage, VecDeque<RequestBatch>, bool),
         (key, known): (&Key, &Known),
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<DaemonWait> {
         let Some(step) = steps.pop_front() else {
-            if stage == Stage::Place && !failed {
-                return self.begin(now, Stage::Update, (key, known), cache, out);
+            if stage == DaemonSetStage::Place && !failed {
+                return self.begin(now, DaemonSetStage::Update, (key, known), cache, out);
             }
             let Some(hash) = known.hash() else { return SyncResult::Retry };
             let roster = self.rosters.refreshed(known.set, hash, cache, now, &mut out.recounts);
             return finish(key, known, roster, (true, failed), cache, out);
         };
         match &step {
-            Step::Create(nodes) => {
+            RequestBatch::Create(nodes) => {
                 let Some(hash) = known.hash() else { return SyncResult::Retry };
                 for node in nodes {
                     let pod = eligibility::new_pod(known.set, node, hash);
                     out.send(Verb::Create { object: Arc::new(pod.into()) });
                 }
             }
-            Step::Delete(pods) => {
+            RequestBatch::Delete(pods) => {
                 for pod in pods {
                     out.send(Verb::Delete { key: pod.clone(), options: DeleteOptions::default() });
                 }
             }
         }
-        SyncResult::Await(Progress::Working { stage, step, later: steps, failed })
+        SyncResult::Await(DaemonWait::Working { stage, step, later: steps, failed })
     }
 
     /// Lowers the expectations by the requests that failed. After a failed creation, no more pods
     /// are created. Returns whether a request has failed.
-    fn check(&mut self, key: &Key, step: &Step, later: &mut VecDeque<Step>, answers: &Answers) -> bool {
+    fn check(&mut self, key: &Key, step: &RequestBatch, later: &mut VecDeque<RequestBatch>, answers: &Answers) -> bool {
         match step {
-            Step::Create(_) => {
+            RequestBatch::Create(_) => {
                 // The DaemonSet is deleted together with its namespace, so this is not an error.
                 let errors = answers.results.iter().filter_map(|result| result.as_ref().err());
                 let failed = errors.filter(|error| error.reason != Reason::NamespaceTerminating).count();
                 self.expectations.lower_creations(key, failed);
                 if failed > 0 {
                     later.retain(|step| match step {
-                        Step::Create(nodes) => {
+                        RequestBatch::Create(nodes) => {
                             self.expectations.lower_creations(key, nodes.len());
                             false
                         }
-                        Step::Delete(_) => true,
+                        RequestBatch::Delete(_) => true,
                     });
                 }
                 failed > 0
             }
-            Step::Delete(pods) => {
+            RequestBatch::Delete(pods) => {
                 for (pod, _) in pods.iter().zip(&answers.results).filter(|(_, result)| result.is_err()) {
                     self.expectations.lower_deletions(key, pod);
                 }
@@ -217,7 +217,7 @@ impl DaemonSetController {
 
 impl Controller for DaemonSetController {
     type Item = Key;
-    type Progress = Progress;
+    type Progress = DaemonWait;
 
     const STEADY_STATE: Option<SteadyState> = Some(STEADY_STATE);
 
@@ -270,7 +270,7 @@ impl Controller for DaemonSetController {
         }
     }
 
-    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<DaemonWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let set = daemon_set(stored);
         if set.meta.is_deleting() {
@@ -281,56 +281,56 @@ impl Controller for DaemonSetController {
         adopt.extend(revisions);
         if !adopt.is_empty() {
             out.send(Verb::Get { key: key.clone(), fresh: true });
-            return SyncResult::Await(Progress::Adopting(adopt));
+            return SyncResult::Await(DaemonWait::Adopting(adopt));
         }
-        for pod in self.rosters.of(set, cache).strays().filter_map(|pod| cache.get(pod)) {
+        for pod in self.rosters.roster_for(set, cache).strays().filter_map(|pod| cache.get(pod)) {
             out.send(ownership::release(pod, &set.meta.uid));
         }
         if out.sent() > 0 {
-            return SyncResult::Await(Progress::Claiming);
+            return SyncResult::Await(DaemonWait::Claiming);
         }
-        let known = Known::of(stored, None, cache);
+        let known = Known::new(stored, None, cache);
         if let Some(missing) = history::missing(&owner(set), &known.revisions) {
             out.send(history::write(missing));
-            return SyncResult::Await(Progress::Recording);
+            return SyncResult::Await(DaemonWait::Recording);
         }
-        self.begin(now, Stage::Place, (key, &known), cache, out)
+        self.begin(now, DaemonSetStage::Place, (key, &known), cache, out)
     }
 
     fn resume(
         &mut self,
         now: Time,
         key: &Key,
-        progress: Progress,
+        progress: DaemonWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<DaemonWait> {
         let stored = cache.get(key);
         match (progress, stored) {
             (_, None) => SyncResult::Done,
-            (Progress::Adopting(orphans), Some(_)) => {
-                ownership::adopt_all(key, &orphans, Progress::Claiming, answers, cache, out)
+            (DaemonWait::Adopting(orphans), Some(_)) => {
+                ownership::adopt_all(key, &orphans, DaemonWait::Claiming, answers, cache, out)
             }
-            (Progress::Claiming, Some(_)) => answers.last(),
-            (Progress::Recording, Some(stored)) => match answers.object(0) {
+            (DaemonWait::Claiming, Some(_)) => answers.last(),
+            (DaemonWait::Recording, Some(stored)) => match answers.object(0) {
                 None => SyncResult::Retry,
                 written => {
-                    let known = Known::of(stored, written, cache);
-                    self.begin(now, Stage::Place, (key, &known), cache, out)
+                    let known = Known::new(stored, written, cache);
+                    self.begin(now, DaemonSetStage::Place, (key, &known), cache, out)
                 }
             },
-            (Progress::Working { stage, step, mut later, failed }, Some(stored)) => {
+            (DaemonWait::Working { stage, step, mut later, failed }, Some(stored)) => {
                 match &step {
-                    Step::Create(_) => out.report_created(stored, answers),
-                    Step::Delete(pods) => out.report_deleted(stored, pods, answers),
+                    RequestBatch::Create(_) => out.report_created(stored, answers),
+                    RequestBatch::Delete(pods) => out.report_deleted(stored, pods, answers),
                 }
                 let failed = self.check(key, &step, &mut later, answers) || failed;
-                let known = Known::of(stored, None, cache);
+                let known = Known::new(stored, None, cache);
                 self.work(now, (stage, later, failed), (key, &known), cache, out)
             }
-            (Progress::Finishing { failed: true }, Some(_)) => SyncResult::Retry,
-            (Progress::Finishing { failed: false }, Some(_)) => answers.last(),
+            (DaemonWait::Finishing { failed: true }, Some(_)) => SyncResult::Retry,
+            (DaemonWait::Finishing { failed: false }, Some(_)) => answers.last(),
         }
     }
 }
@@ -339,8 +339,8 @@ fn daemon_set(stored: &Stored) -> &DaemonSet {
     stored.object.as_daemon_set().expect("the key is that of a DaemonSet")
 }
 
-fn owner(set: &DaemonSet) -> Owner<'_> {
-    Owner { kind: Kind::DaemonSet, meta: &set.meta, template: &set.spec.template, hash_label: REVISION_LABEL }
+fn owner(set: &DaemonSet) -> RevisionOwner<'_> {
+    RevisionOwner { kind: Kind::DaemonSet, meta: &set.meta, template: &set.spec.template, hash_label: REVISION_LABEL }
 }
 
 /// Reports the pods that are deleted because they have ended.
@@ -387,11 +387,11 @@ fn queue_eligible(old: Option<&Node>, new: &Node, cache: &Cache, items: &mut Ite
 fn finish(
     key: &Key,
     known: &Known,
-    roster: &Roster,
+    roster: &NodeRoster,
     (is_observed, failed): (bool, bool),
     cache: &Cache,
     out: &mut Requests<Key>,
-) -> SyncResult<Progress> {
+) -> SyncResult<DaemonWait> {
     let Some(stored) = cache.get(key) else { return SyncResult::Done };
     let set = known.set;
     let mut status = roster.status(set);
@@ -415,7 +415,7 @@ fn finish(
     match (out.sent(), failed) {
         (0, false) => SyncResult::Done,
         (0, true) => SyncResult::Retry,
-        _ => SyncResult::Await(Progress::Finishing { failed }),
+        _ => SyncResult::Await(DaemonWait::Finishing { failed }),
     }
 }
 
@@ -424,16 +424,16 @@ const STEADY_STATE: SteadyState = SteadyState {
     dependents: |set, nodes| {
         let set = daemon_set(set);
         let revision = history::new(&owner(set), 1);
-        let (hash, mut roster) = (hash_of(&revision), Roster::new(set, nodes, []));
+        let (hash, mut roster) = (hash_of(&revision), NodeRoster::new(set, nodes, []));
         roster.refresh(set, hash, Time::ZERO);
-        let creations = roster.place(set, &Failures::default(), Time::ZERO).creations;
+        let creations = roster.place(set, &FailedDaemonPods::default(), Time::ZERO).creations;
         let pods = creations.iter().map(|node| eligibility::new_pod(set, node, hash).into());
         pods.chain([revision.clone().into()]).collect()
     },
     finished: |set, dependents, now| {
         let set = daemon_set(set);
         let revision = history::new(&owner(set), 1);
-        let rules = Rules { set, hash: hash_of(&revision), surges: false, now };
+        let rules = DaemonSetRules { set, hash: hash_of(&revision), surges: false, now };
         let mut counts = Counts::default();
         for (_, pod) in dependents.pods {
             counts.add(rules.counts(Some(Eligibility::Runs), &[pod]), 1);

@@ -1,7 +1,7 @@
 //! Keeps the nodes and pods of a DaemonSet between syncs, with the decision for each node. Every
 //! change of a pod causes a sync, which then decides again only for the nodes that have changed.
 //!
-//! Invariant: after [`Roster::refresh`], a roster has the same results as a new one.
+//! Invariant: after [`NodeRoster::refresh`], a roster has the same results as a new one.
 
 use std::sync::Arc;
 
@@ -11,13 +11,13 @@ use clustersim_objects::{DaemonSet, Key, Kind, Node, Object, Pod, Toleration, Ui
 use clustersim_protocol::client::{Cache, Change};
 
 use super::super::{Recounts, history};
-use super::decision::{Action, Counts, Rules, Update, limits};
+use super::decision::{Counts, DaemonPodAction, DaemonSetRules, Update, limits};
 use super::eligibility::{Eligibility, eligibility, target, tolerations};
-use super::failures::Failures;
+use super::failures::FailedDaemonPods;
 
 /// Which pods to create and delete.
 #[derive(Debug, Default, PartialEq)]
-pub struct Decision {
+pub struct DaemonSetDecision {
     /// The nodes that get a new pod.
     pub creations: Vec<Name>,
     /// The names of the pods to delete.
@@ -28,12 +28,12 @@ pub struct Decision {
     pub again_after: Option<Duration>,
 }
 
-impl Decision {
-    fn add(&mut self, node: &Name, action: &Action) {
+impl DaemonSetDecision {
+    fn add(&mut self, node: &Name, action: &DaemonPodAction) {
         match action {
-            Action::Create => self.creations.push(node.clone()),
-            Action::Delete(pod) => self.deletions.push(pod.clone()),
-            Action::DeleteFailed(pod) => {
+            DaemonPodAction::Create => self.creations.push(node.clone()),
+            DaemonPodAction::Delete(pod) => self.deletions.push(pod.clone()),
+            DaemonPodAction::DeleteFailed(pod) => {
                 self.failed_on.push(node.clone());
                 self.deletions.push(pod.clone());
             }
@@ -42,12 +42,12 @@ impl Decision {
 }
 
 /// The nodes of the cluster and the pods of a DaemonSet, for one version of its spec.
-pub struct Roster {
+pub struct NodeRoster {
     spec: DaemonSetSpec,
     tolerations: Vec<Toleration>,
     /// By name. Includes missing nodes that still have pods.
     nodes: SortedMap<Name, Entry>,
-    /// [`Rules::hash`] and [`Rules::surges`] of the last refresh.
+    /// [`DaemonSetRules::hash`] and [`DaemonSetRules::surges`] of the last refresh.
     basis: Option<(Name, bool)>,
     /// The nodes that have changed since the last refresh.
     stale: SortedSet<Name>,
@@ -72,24 +72,24 @@ struct Results {
     desired: u64,
     counts: Counts,
     /// By whether the node is missing, and by its name.
-    to_place: SortedMap<(bool, Name), Vec<Action>>,
-    to_update: SortedMap<Name, Action>,
-    candidates: SortedMap<Name, Action>,
-    spares: SortedMap<Name, Action>,
+    to_place: SortedMap<(bool, Name), Vec<DaemonPodAction>>,
+    to_update: SortedMap<Name, DaemonPodAction>,
+    candidates: SortedMap<Name, DaemonPodAction>,
+    spares: SortedMap<Name, DaemonPodAction>,
     /// The pods that the DaemonSet controls but does not select.
     strays: SortedSet<Key>,
     /// The number of pods with each hash.
     revisions: SortedMap<Option<Name>, u64>,
 }
 
-impl Roster {
+impl NodeRoster {
     /// `pods` are those that the DaemonSet controls.
     pub fn new<'a>(
         set: &DaemonSet,
         nodes: impl IntoIterator<Item = &'a Node>,
         pods: impl IntoIterator<Item = &'a Arc<Object>>,
-    ) -> Roster {
-        let mut roster = Roster {
+    ) -> NodeRoster {
+        let mut roster = NodeRoster {
             spec: set.spec.clone(),
             tolerations: tolerations(&set.spec.template.spec),
             nodes: SortedMap::new(),
@@ -103,9 +103,9 @@ impl Roster {
         roster
     }
 
-    fn of_cache(set: &DaemonSet, cache: &Cache) -> Roster {
+    fn of_cache(set: &DaemonSet, cache: &Cache) -> NodeRoster {
         let nodes = cache.list(Kind::Node).filter_map(|(_, stored)| stored.object.as_node());
-        Roster::new(set, nodes, cache.controlled_by(&set.meta.uid, Kind::Pod).map(|(_, stored)| &stored.object))
+        NodeRoster::new(set, nodes, cache.controlled_by(&set.meta.uid, Kind::Pod).map(|(_, stored)| &stored.object))
     }
 
     /// The entry of a node that is about to change.
@@ -152,7 +152,7 @@ impl Roster {
 
     /// Decides again for the nodes that have changed. `hash` is that of the current template.
     pub fn refresh(&mut self, set: &DaemonSet, hash: &Name, now: Time) {
-        let rules = Rules { set, hash, surges: limits(set, self.results.desired).0 > 0, now };
+        let rules = DaemonSetRules { set, hash, surges: limits(set, self.results.desired).0 > 0, now };
         let basis = Some((hash.clone(), rules.surges));
         if self.basis != basis {
             self.basis = basis;
@@ -166,7 +166,7 @@ impl Roster {
         }
     }
 
-    fn decide(&mut self, rules: &Rules, node: Name) {
+    fn decide(&mut self, rules: &DaemonSetRules, node: Name) {
         let Some(entry) = self.nodes.get_mut(&node) else { return };
         let results = &mut self.results;
         results.counts.add(entry.counts, -1);
@@ -206,14 +206,14 @@ impl Roster {
     }
 
     /// Makes each eligible node have one pod, and replaces failed pods.
-    pub fn place(&self, set: &DaemonSet, failures: &Failures, now: Time) -> Decision {
-        let mut decision = Decision::default();
+    pub fn place(&self, set: &DaemonSet, failures: &FailedDaemonPods, now: Time) -> DaemonSetDecision {
+        let mut decision = DaemonSetDecision::default();
         if set.meta.is_deleting() {
             return decision;
         }
         for ((_, node), actions) in &self.results.to_place {
             for action in actions {
-                match failures.delay(node, now).filter(|_| matches!(action, Action::DeleteFailed(_))) {
+                match failures.delay(node, now).filter(|_| matches!(action, DaemonPodAction::DeleteFailed(_))) {
                     Some(delay) => decision.again_after = Some(decision.again_after.unwrap_or(delay).min(delay)),
                     None => decision.add(node, action),
                 }
@@ -224,8 +224,8 @@ impl Roster {
 
     /// Replaces old pods, within the limits of the strategy. Nodes are updated in the order of
     /// their names. Upstream's order is random.
-    pub fn update(&self, set: &DaemonSet) -> Decision {
-        let mut decision = Decision::default();
+    pub fn update(&self, set: &DaemonSet) -> DaemonSetDecision {
+        let mut decision = DaemonSetDecision::default();
         if set.meta.is_deleting() || set.spec.update_strategy.kind == SetStrategyKind::OnDelete {
             return decision;
         }
@@ -271,14 +271,14 @@ fn as_pod(object: &Object) -> &Pod {
 
 /// The rosters of the DaemonSets that have had a sync.
 #[derive(Default)]
-pub struct Rosters(SortedMap<Uid, Roster>);
+pub struct NodeRosters(SortedMap<Uid, NodeRoster>);
 
-impl Rosters {
+impl NodeRosters {
     /// The roster for this version of the DaemonSet, before its refresh.
-    pub fn of(&mut self, set: &DaemonSet, cache: &Cache) -> &mut Roster {
-        let roster = self.0.entry(set.meta.uid.clone()).or_insert_with(|| Roster::of_cache(set, cache));
+    pub fn roster_for(&mut self, set: &DaemonSet, cache: &Cache) -> &mut NodeRoster {
+        let roster = self.0.entry(set.meta.uid.clone()).or_insert_with(|| NodeRoster::of_cache(set, cache));
         if roster.spec != set.spec {
-            *roster = Roster::of_cache(set, cache);
+            *roster = NodeRoster::of_cache(set, cache);
         }
         roster
     }
@@ -290,11 +290,11 @@ impl Rosters {
         cache: &Cache,
         now: Time,
         recounts: &mut Recounts,
-    ) -> &Roster {
-        let roster = self.of(set, cache);
+    ) -> &NodeRoster {
+        let roster = self.roster_for(set, cache);
         roster.refresh(set, hash, now);
         recounts.compare(format_args!("DaemonSet {}/{}", set.meta.namespace, set.meta.name), || {
-            let mut new = Roster::of_cache(set, cache);
+            let mut new = NodeRoster::of_cache(set, cache);
             new.refresh(set, hash, now);
             (roster.results.clone(), new.results)
         });
@@ -326,7 +326,7 @@ impl Rosters {
         }
     }
 
-    fn of_owner(&mut self, pod: &Object) -> Option<&mut Roster> {
+    fn of_owner(&mut self, pod: &Object) -> Option<&mut NodeRoster> {
         self.0.get_mut(&pod.meta().controller()?.uid)
     }
 }

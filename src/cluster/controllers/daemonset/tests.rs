@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::decision::limits;
 use super::eligibility::{eligibility, tolerations};
-use super::roster::Decision;
+use super::roster::DaemonSetDecision;
 use super::*;
 use crate::adapter::Adapter;
 use crate::testing::World;
@@ -64,13 +64,13 @@ impl Model {
     fn sync(&mut self) -> (usize, usize) {
         let revision = history::new(&owner(&self.set), 1);
         let (mut created, mut deleted) = (0, 0);
-        for stage in [Stage::Place, Stage::Update] {
+        for stage in [DaemonSetStage::Place, DaemonSetStage::Update] {
             let pods: Vec<Arc<Object>> = self.pods.iter().map(|pod| Arc::new(pod.clone().into())).collect();
-            let (hash, mut roster) = (hash_of(&revision), Roster::new(&self.set, &self.nodes, &pods));
+            let (hash, mut roster) = (hash_of(&revision), NodeRoster::new(&self.set, &self.nodes, &pods));
             roster.refresh(&self.set, hash, NOW);
-            let Decision { creations, deletions, .. } = match stage {
-                Stage::Place => roster.place(&self.set, &Failures::default(), NOW),
-                Stage::Update => roster.update(&self.set),
+            let DaemonSetDecision { creations, deletions, .. } = match stage {
+                DaemonSetStage::Place => roster.place(&self.set, &FailedDaemonPods::default(), NOW),
+                DaemonSetStage::Update => roster.update(&self.set),
             };
             let new: Vec<Pod> = creations.iter().map(|node| eligibility::new_pod(&self.set, node, hash)).collect();
             self.pods.retain(|pod| !deletions.contains(&pod.meta.name));

@@ -2,7 +2,7 @@
 //! proportional scaling, pause, revisions, history, and conditions with a progress deadline.
 //!
 //! As upstream, a sync works on a copy of the objects that the cache contained when the sync began
-//! ([`View`]), and updates that copy with each answer. Each write contains the revision that was
+//! ([`DeploymentView`]), and updates that copy with each answer. Each write contains the revision that was
 //! read. A write based on an outdated copy therefore fails with a conflict, and the sync is
 //! retried.
 //!
@@ -44,7 +44,7 @@ pub struct DeploymentController {
 /// The Deployment of a sync with its ReplicaSets: first as in the cache, then updated with each
 /// answer.
 #[derive(Clone, Debug, PartialEq)]
-pub struct View {
+pub struct DeploymentView {
     pub deployment: Stored,
     /// The ReplicaSets of the Deployment, in the order of their keys.
     pub sets: Vec<Stored>,
@@ -52,7 +52,7 @@ pub struct View {
 
 /// The stages of a sync, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stage {
+pub enum DeploymentStage {
     /// Create the new ReplicaSet, or update its annotations and the revision of the Deployment.
     New,
     /// Scale the ReplicaSets and delete old ones.
@@ -63,25 +63,25 @@ pub enum Stage {
 
 /// The requests that a sync is waiting for.
 #[derive(Debug, PartialEq)]
-pub enum Progress {
+pub enum RolloutWait {
     /// The live read of the Deployment, which comes before the adoption of these ReplicaSets.
     Adopting(Vec<Key>),
     /// Adoptions or releases of ReplicaSets.
     Claiming,
     /// Writes whose answers update the view. The sync then continues with this stage.
-    Then(View, Stage),
+    Then(DeploymentView, DeploymentStage),
     /// The creation of the new ReplicaSet. If the name is already taken, the existing ReplicaSet is
     /// read next.
-    Created(View),
+    Created(DeploymentView),
     /// The live read of a ReplicaSet that has the name of the new one.
-    Colliding(View),
+    Colliding(DeploymentView),
     /// The last requests. The sync is retried only if one of them fails.
     Last,
     /// The last requests. The sync is retried in any case.
     LastThenRetry,
 }
 
-impl View {
+impl DeploymentView {
     fn deployment(&self) -> &Deployment {
         self.deployment.object.as_deployment().expect("the view belongs to a Deployment")
     }
@@ -136,7 +136,7 @@ impl DeploymentController {
     }
 
     /// Collects the objects of a sync: the view, the ReplicaSets to adopt, and those to release.
-    fn view(&self, deployment: &Stored, cache: &Cache) -> (View, Vec<Key>, Vec<Stored>) {
+    fn view(&self, deployment: &Stored, cache: &Cache) -> (DeploymentView, Vec<Key>, Vec<Stored>) {
         let meta = deployment.object.meta();
         let selector =
             &deployment.object.as_deployment().expect("an item of this controller is a Deployment").spec.selector;
@@ -153,40 +153,40 @@ impl DeploymentController {
             true => Vec::new(),
             false => self.orphans.in_namespace(Kind::ReplicaSet, &meta.namespace).filter(adoptable).cloned().collect(),
         };
-        (View { deployment: deployment.clone(), sets }, adopted, released)
+        (DeploymentView { deployment: deployment.clone(), sets }, adopted, released)
     }
 
     /// Runs the stages from `stage` on, until one must wait for answers.
     fn advance(
         &self,
         now: Time,
-        mut stage: Stage,
-        view: View,
+        mut stage: DeploymentStage,
+        view: DeploymentView,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<RolloutWait> {
         loop {
             let deployment = view.deployment();
             let without_rollout =
                 deployment.meta.is_deleting() || deployment.spec.paused || scaling::is_scaling_event(&view);
             let recreate = deployment.spec.strategy.kind == StrategyKind::Recreate;
             match stage {
-                Stage::New => {
+                DeploymentStage::New => {
                     let may_create = !without_rollout && (!recreate || !scaling::old_pods_remain(&view, cache));
                     match revision::new_set(&view, may_create, now) {
                         revision::NewSet::Create(set) => {
                             out.send(Verb::Create { object: Arc::new(Object::ReplicaSet(*set)) });
-                            return SyncResult::Await(Progress::Created(view));
+                            return SyncResult::Await(RolloutWait::Created(view));
                         }
                         revision::NewSet::Write(write) => {
                             out.send(write);
-                            return SyncResult::Await(Progress::Then(view, Stage::Scale));
+                            return SyncResult::Await(RolloutWait::Then(view, DeploymentStage::Scale));
                         }
-                        revision::NewSet::UpToDate => stage = Stage::Scale,
+                        revision::NewSet::UpToDate => stage = DeploymentStage::Scale,
                     }
                 }
-                Stage::Scale => {
-                    stage = Stage::Status;
+                DeploymentStage::Scale => {
+                    stage = DeploymentStage::Status;
                     let sizes = match () {
                         () if deployment.meta.is_deleting() => Vec::new(),
                         () if without_rollout => scaling::scale_to_size(&view),
@@ -201,7 +201,7 @@ impl DeploymentController {
                         }
                     }
                     if out.sent() > 0 {
-                        return SyncResult::Await(Progress::Then(view, Stage::Status));
+                        return SyncResult::Await(RolloutWait::Then(view, DeploymentStage::Status));
                     }
                     if (!without_rollout && status::is_complete(deployment, &deployment.status))
                         || deployment.spec.paused
@@ -211,7 +211,7 @@ impl DeploymentController {
                         }
                     }
                 }
-                Stage::Status => return self.write_status(now, &view, without_rollout, out),
+                DeploymentStage::Status => return self.write_status(now, &view, without_rollout, out),
             }
         }
     }
@@ -219,10 +219,10 @@ impl DeploymentController {
     fn write_status(
         &self,
         now: Time,
-        view: &View,
+        view: &DeploymentView,
         without_rollout: bool,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<RolloutWait> {
         let deployment = view.deployment();
         let mut status = status::calculate(view, now);
         if !without_rollout {
@@ -230,7 +230,7 @@ impl DeploymentController {
         }
         if status != deployment.status {
             out.send(status_write(view, status));
-            return SyncResult::Await(Progress::Last);
+            return SyncResult::Await(RolloutWait::Last);
         }
         let stuck = match without_rollout {
             true => None,
@@ -239,11 +239,13 @@ impl DeploymentController {
         match stuck {
             // If less than a second is left, upstream queues the Deployment with back-off instead.
             Some(after) if after < Duration::from_secs(1) && out.sent() == 0 => return SyncResult::Retry,
-            Some(after) if after < Duration::from_secs(1) => return SyncResult::Await(Progress::LastThenRetry),
+            Some(after) if after < Duration::from_secs(1) => {
+                return SyncResult::Await(RolloutWait::LastThenRetry);
+            }
             Some(after) => out.enqueue_after(deployment_key(view), after + Duration::from_secs(1)),
             None => {}
         }
-        if out.sent() > 0 { SyncResult::Await(Progress::Last) } else { SyncResult::Done }
+        if out.sent() > 0 { SyncResult::Await(RolloutWait::Last) } else { SyncResult::Done }
     }
 
     fn set_changed(&mut self, change: &Change, cache: &Cache, items: &mut Items<Key>) {
@@ -284,7 +286,7 @@ impl DeploymentController {
 
 impl Controller for DeploymentController {
     type Item = Key;
-    type Progress = Progress;
+    type Progress = RolloutWait;
 
     const STEADY_STATE: Option<SteadyState> = Some(STEADY_STATE);
 
@@ -309,62 +311,62 @@ impl Controller for DeploymentController {
         }
     }
 
-    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<RolloutWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let (view, adopted, released) = self.view(stored, cache);
         if !adopted.is_empty() {
             out.send(Verb::Get { key: key.clone(), fresh: true });
-            return SyncResult::Await(Progress::Adopting(adopted));
+            return SyncResult::Await(RolloutWait::Adopting(adopted));
         }
         if !released.is_empty() {
             for set in &released {
                 out.send(ownership::release(set, &stored.object.meta().uid));
             }
-            return SyncResult::Await(Progress::Claiming);
+            return SyncResult::Await(RolloutWait::Claiming);
         }
         if let Some(status) = status::pause_or_resume(view.deployment(), now) {
             out.send(status_write(&view, status));
-            return SyncResult::Await(Progress::Then(view, Stage::New));
+            return SyncResult::Await(RolloutWait::Then(view, DeploymentStage::New));
         }
-        self.advance(now, Stage::New, view, cache, out)
+        self.advance(now, DeploymentStage::New, view, cache, out)
     }
 
     fn resume(
         &mut self,
         now: Time,
         key: &Key,
-        progress: Progress,
+        progress: RolloutWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<RolloutWait> {
         match progress {
-            Progress::Adopting(sets) => ownership::adopt_all(key, &sets, Progress::Claiming, answers, cache, out),
-            Progress::Claiming | Progress::Last => answers.last(),
-            Progress::LastThenRetry => SyncResult::Retry,
-            Progress::Then(_, _) if !answers.all_ok() => SyncResult::Retry,
-            Progress::Then(mut view, stage) => {
+            RolloutWait::Adopting(sets) => ownership::adopt_all(key, &sets, RolloutWait::Claiming, answers, cache, out),
+            RolloutWait::Claiming | RolloutWait::Last => answers.last(),
+            RolloutWait::LastThenRetry => SyncResult::Retry,
+            RolloutWait::Then(_, _) if !answers.all_ok() => SyncResult::Retry,
+            RolloutWait::Then(mut view, stage) => {
                 for stored in (0..answers.results.len()).filter_map(|number| answers.object(number)) {
                     view.report_scaling(stored, out);
                     view.update(stored);
                 }
                 self.advance(now, stage, view, cache, out)
             }
-            Progress::Created(mut view) => match answers.object(0) {
+            RolloutWait::Created(mut view) => match answers.object(0) {
                 Some(created) => {
                     view.report_scaling(created, out);
                     view.update(created);
                     match revision::status_after_creation(&view, created, now) {
-                        None => self.advance(now, Stage::Scale, view, cache, out),
+                        None => self.advance(now, DeploymentStage::Scale, view, cache, out),
                         Some(write) => {
                             out.send(write);
-                            SyncResult::Await(Progress::Then(view, Stage::Scale))
+                            SyncResult::Await(RolloutWait::Then(view, DeploymentStage::Scale))
                         }
                     }
                 }
                 None if answers.failed_with(0, Reason::AlreadyExists) => {
                     out.send(Verb::Get { key: revision::new_set_key(view.deployment()), fresh: true });
-                    SyncResult::Await(Progress::Colliding(view))
+                    SyncResult::Await(RolloutWait::Colliding(view))
                 }
                 None if answers.failed_with(0, Reason::NamespaceTerminating) => SyncResult::Done,
                 None => {
@@ -373,17 +375,17 @@ impl Controller for DeploymentController {
                     let text = format!("Failed to create new replica set \"{}\": {message}", set.name());
                     out.event(ObjectEvent::warning(&view.deployment, "ReplicaSetCreateError", text));
                     out.send(status_write(&view, status::failed_to_create(view.deployment(), message, now)));
-                    SyncResult::Await(Progress::LastThenRetry)
+                    SyncResult::Await(RolloutWait::LastThenRetry)
                 }
             },
-            Progress::Colliding(view) => match answers.object(0) {
+            RolloutWait::Colliding(view) => match answers.object(0) {
                 // The existing ReplicaSet is the wanted one. The cache does not show it yet.
                 Some(live) if revision::is_wanted(&view, live) => SyncResult::Retry,
                 Some(_) => {
                     let mut status = view.deployment().status.clone();
                     status.collision_count += 1;
                     out.send(status_write(&view, status));
-                    SyncResult::Await(Progress::LastThenRetry)
+                    SyncResult::Await(RolloutWait::LastThenRetry)
                 }
                 None => SyncResult::Retry,
             },
@@ -394,16 +396,16 @@ impl Controller for DeploymentController {
 const STEADY_STATE: SteadyState = SteadyState {
     kind: Kind::Deployment,
     dependents: |deployment, _| {
-        vec![revision::first_set(&View { deployment: deployment.clone(), sets: Vec::new() }).into()]
+        vec![revision::first_set(&DeploymentView { deployment: deployment.clone(), sets: Vec::new() }).into()]
     },
     finished: |deployment, dependents, now| {
-        finished(View { deployment: deployment.clone(), sets: dependents.workloads.to_vec() }, now).into()
+        finished(DeploymentView { deployment: deployment.clone(), sets: dependents.workloads.to_vec() }, now).into()
     },
 };
 
 /// The Deployment in the state in which this controller has nothing more to do. It has only one
 /// ReplicaSet.
-fn finished(mut view: View, now: Time) -> Deployment {
+fn finished(mut view: DeploymentView, now: Time) -> Deployment {
     let mut deployment = view.deployment().clone();
     if let Some(revision) = view.sets.first().and_then(|set| set.object.meta().annotation(revision::REVISION)) {
         deployment
@@ -418,11 +420,11 @@ fn finished(mut view: View, now: Time) -> Deployment {
     deployment
 }
 
-fn deployment_key(view: &View) -> Key {
+fn deployment_key(view: &DeploymentView) -> Key {
     view.deployment.key.clone()
 }
 
-fn status_write(view: &View, status: DeploymentStatus) -> Verb {
+fn status_write(view: &DeploymentView, status: DeploymentStatus) -> Verb {
     let deployment = Deployment { status, ..view.deployment().clone() };
     Verb::Update {
         object: Arc::new(Object::from(deployment)),

@@ -15,7 +15,7 @@ use clustersim_protocol::wire::api::{Part, Verb};
 use super::super::history::safe_encode;
 use super::super::ownership::annotation_number;
 use super::status::has_progress_deadline;
-use super::{View, scaling, set_condition, status};
+use super::{DeploymentView, scaling, set_condition, status};
 
 pub(super) const REVISION: &str = Deployment::REVISION;
 pub const TEMPLATE_HASH_LABEL: &str = "pod-template-hash";
@@ -39,7 +39,7 @@ pub(super) enum NewSet {
 }
 
 /// Index of the new ReplicaSet in the view: the oldest one whose template equals the Deployment's.
-pub(super) fn find_new(view: &View) -> Option<usize> {
+pub(super) fn find_new(view: &DeploymentView) -> Option<usize> {
     let template = &view.deployment().spec.template;
     let equal = view.sets().enumerate().filter(|(_, set)| equal_but_for_hash(&set.spec.template, template));
     equal.min_by(|(_, a), (_, b)| age(&a.meta).cmp(&age(&b.meta))).map(|(at, _)| at)
@@ -60,13 +60,13 @@ pub fn equal_but_for_hash(a: &PodTemplate, b: &PodTemplate) -> bool {
 }
 
 /// The highest revision of the old ReplicaSets plus one.
-fn next_revision(view: &View, new: Option<usize>) -> u64 {
+fn next_revision(view: &DeploymentView, new: Option<usize>) -> u64 {
     let old = view.sets().enumerate().filter(|(at, _)| Some(*at) != new);
     1 + old.filter_map(|(_, set)| annotation_number(&set.meta, REVISION)).max().unwrap_or(0)
 }
 
 /// Checks the new ReplicaSet. It is only created if `may_create`.
-pub(super) fn new_set(view: &View, may_create: bool, now: Time) -> NewSet {
+pub(super) fn new_set(view: &DeploymentView, may_create: bool, now: Time) -> NewSet {
     let deployment = view.deployment();
     let found = find_new(view);
     let revision = next_revision(view, found);
@@ -102,7 +102,7 @@ pub(super) fn new_set(view: &View, may_create: bool, now: Time) -> NewSet {
 ///
 /// It is a single status update, because a status update may also change annotations (k/k
 /// `pkg/registry/apps/deployment/strategy.go`).
-fn update_deployment(view: &View, new: &Meta, condition: Option<Condition>) -> Option<Verb> {
+fn update_deployment(view: &DeploymentView, new: &Meta, condition: Option<Condition>) -> Option<Verb> {
     let known = view.deployment();
     let mut updated = known.clone();
     if let Some(condition) = condition.filter(|_| has_progress_deadline(known)) {
@@ -122,7 +122,7 @@ fn update_deployment(view: &View, new: &Meta, condition: Option<Condition>) -> O
 
 /// The update of the Deployment after the creation of the new ReplicaSet. `None` if nothing
 /// changes.
-pub(super) fn status_after_creation(view: &View, created: &Stored, now: Time) -> Option<Verb> {
+pub(super) fn status_after_creation(view: &DeploymentView, created: &Stored, now: Time) -> Option<Verb> {
     update_deployment(view, created.object.meta(), Some(status::progressing(true, "NewReplicaSetCreated", now)))
 }
 
@@ -142,11 +142,11 @@ fn annotate(meta: &mut Meta, deployment: &Deployment, revision: u64) {
 }
 
 /// The ReplicaSet of a Deployment that has none yet.
-pub(super) fn first_set(view: &View) -> ReplicaSet {
+pub(super) fn first_set(view: &DeploymentView) -> ReplicaSet {
     make_new_set(view, next_revision(view, None))
 }
 
-fn make_new_set(view: &View, revision: u64) -> ReplicaSet {
+fn make_new_set(view: &DeploymentView, revision: u64) -> ReplicaSet {
     let deployment = view.deployment();
     let key = new_set_key(deployment);
     let hash: Name = key.name()[deployment.meta.name.len() + 1..].into();
@@ -185,7 +185,7 @@ pub(super) fn new_set_key(deployment: &Deployment) -> Key {
 
 /// Whether an existing ReplicaSet with the name of the new one belongs to this Deployment and has
 /// its template.
-pub(super) fn is_wanted(view: &View, live: &Stored) -> bool {
+pub(super) fn is_wanted(view: &DeploymentView, live: &Stored) -> bool {
     let deployment = view.deployment();
     live.object.as_replica_set().is_some_and(|set| {
         set.meta.controller().is_some_and(|owner| owner.uid == deployment.meta.uid)
@@ -194,7 +194,7 @@ pub(super) fn is_wanted(view: &View, live: &Stored) -> bool {
 }
 
 /// The old ReplicaSets above `revisionHistoryLimit` that have no pods, lowest revision first.
-pub(super) fn excess_history(view: &View) -> Vec<Key> {
+pub(super) fn excess_history(view: &DeploymentView) -> Vec<Key> {
     let Some(limit) = view.deployment().spec.revision_history_limit else { return Vec::new() };
     let new = find_new(view);
     let old = view.sets().enumerate().filter(|(at, set)| Some(*at) != new && !set.meta.is_deleting());

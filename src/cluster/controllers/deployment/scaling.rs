@@ -8,7 +8,7 @@ use clustersim_objects::{Deployment, IntOrPercent, Kind, Meta, ReplicaSet, Share
 use clustersim_protocol::client::Cache;
 
 use super::super::ownership::annotation_number;
-use super::View;
+use super::DeploymentView;
 use super::revision::{age, find_new};
 
 pub(super) const DESIRED_REPLICAS: &str = "deployment.kubernetes.io/desired-replicas";
@@ -58,20 +58,20 @@ pub(super) fn annotate(meta: &mut Meta, deployment: &Deployment) {
 }
 
 /// Whether the Deployment's `replicas` have changed since its active ReplicaSets were scaled.
-pub(super) fn is_scaling_event(view: &View) -> bool {
+pub(super) fn is_scaling_event(view: &DeploymentView) -> bool {
     let desired = wanted(view.deployment());
     let other = |set: &ReplicaSet| annotation_number(&set.meta, DESIRED_REPLICAS).is_some_and(|noted| noted != desired);
     view.sets().any(|set| spec_replicas(set) > 0 && other(set))
 }
 
 /// The initial size of the new ReplicaSet.
-pub(super) fn initial_size(view: &View) -> u64 {
+pub(super) fn initial_size(view: &DeploymentView) -> u64 {
     new_size(view, 0)
 }
 
 /// The size to which the new ReplicaSet can grow now without exceeding maxSurge
 /// (`NewRSNewReplicas`).
-fn new_size(view: &View, current: u64) -> u64 {
+fn new_size(view: &DeploymentView, current: u64) -> u64 {
     let deployment = view.deployment();
     let desired = wanted(deployment);
     if deployment.spec.strategy.kind == StrategyKind::Recreate || current > desired {
@@ -84,7 +84,7 @@ fn new_size(view: &View, current: u64) -> u64 {
 
 /// One step of a rolling update: scales the new ReplicaSet up. If that is not possible, scales the
 /// old ones down.
-pub(super) fn rolling(view: &View) -> Vec<(usize, u64)> {
+pub(super) fn rolling(view: &DeploymentView) -> Vec<(usize, u64)> {
     let Some(new) = find_new(view) else { return Vec::new() };
     let current = spec_replicas(set(view, new));
     let size = new_size(view, current);
@@ -92,14 +92,14 @@ pub(super) fn rolling(view: &View) -> Vec<(usize, u64)> {
 }
 
 /// The bug [`Bug::SurgeIgnored`](clustersim_base::planted::Bug::SurgeIgnored).
-pub(super) fn without_limit(view: &View) -> Vec<(usize, u64)> {
+pub(super) fn without_limit(view: &DeploymentView) -> Vec<(usize, u64)> {
     let desired = wanted(view.deployment());
     let small = find_new(view).filter(|new| spec_replicas(set(view, *new)) < desired);
     small.map_or_else(|| rolling(view), |new| vec![(new, desired)])
 }
 
 /// The bug [`Bug::SurgeRoundedDown`](clustersim_base::planted::Bug::SurgeRoundedDown).
-pub(super) fn rounded_down(view: &View) -> View {
+pub(super) fn rounded_down(view: &DeploymentView) -> DeploymentView {
     let mut deployment = view.deployment().clone();
     let total = wanted(&deployment);
     if let Some(surge) = deployment.spec.strategy.rolling_update.as_mut().and_then(|rolling| rolling.max_surge.as_mut())
@@ -118,7 +118,7 @@ pub(super) fn rounded_down(view: &View) -> View {
 /// its last scale-down. Those extra pods are already being deleted, so counting them again would
 /// leave too few pods. Nothing is scaled down in that case. Upstream does the same by accident:
 /// `cleanupUnhealthyReplicas` fails with "invalid request to scale down", and the error is dropped.
-fn shrink_old(view: &View, new: usize) -> Vec<(usize, u64)> {
+fn shrink_old(view: &DeploymentView, new: usize) -> Vec<(usize, u64)> {
     let deployment = view.deployment();
     let mut old: Vec<usize> =
         (0..view.sets.len()).filter(|at| *at != new && spec_replicas(set(view, *at)) > 0).collect();
@@ -156,7 +156,7 @@ fn shrink_old(view: &View, new: usize) -> Vec<(usize, u64)> {
 }
 
 /// Scales all old ReplicaSets to 0. Scales the new one to full size when no old pod is left.
-pub(super) fn recreate(view: &View, cache: &Cache) -> Vec<(usize, u64)> {
+pub(super) fn recreate(view: &DeploymentView, cache: &Cache) -> Vec<(usize, u64)> {
     let new = find_new(view);
     let old = (0..view.sets.len()).filter(|at| Some(*at) != new && spec_replicas(set(view, *at)) > 0);
     let down: Vec<(usize, u64)> = old.map(|at| (at, 0)).collect();
@@ -169,7 +169,7 @@ pub(super) fn recreate(view: &View, cache: &Cache) -> Vec<(usize, u64)> {
 
 /// Whether an old ReplicaSet has replicas or a pod that has not terminated. A pod that is being
 /// deleted may still run (`oldPodsRunning`).
-pub(super) fn old_pods_remain(view: &View, cache: &Cache) -> bool {
+pub(super) fn old_pods_remain(view: &DeploymentView, cache: &Cache) -> bool {
     let new = find_new(view);
     view.sets().enumerate().filter(|(at, _)| Some(*at) != new).any(|(_, set)| {
         let mut pods = cache.controlled_by(&set.meta.uid, Kind::Pod).filter_map(|(_, stored)| stored.object.as_pod());
@@ -179,7 +179,7 @@ pub(super) fn old_pods_remain(view: &View, cache: &Cache) -> bool {
 
 /// Scales to the Deployment's `replicas` without a rollout. If several ReplicaSets have pods, they
 /// are scaled proportionally (`scale`).
-pub(super) fn scale_to_size(view: &View) -> Vec<(usize, u64)> {
+pub(super) fn scale_to_size(view: &DeploymentView) -> Vec<(usize, u64)> {
     let deployment = view.deployment();
     let desired = wanted(deployment);
     let new = find_new(view);
@@ -213,7 +213,7 @@ fn is_saturated(new: &ReplicaSet, desired: u64) -> bool {
 
 /// Scales each active ReplicaSet by its share, largest first. The first one gets the rounding
 /// difference.
-fn proportional(view: &View, mut active: Vec<usize>) -> Vec<(usize, u64)> {
+fn proportional(view: &DeploymentView, mut active: Vec<usize>) -> Vec<(usize, u64)> {
     let deployment = view.deployment();
     let desired = wanted(deployment) as i64;
     let most = desired + fenceposts(deployment).0 as i64;
@@ -256,6 +256,6 @@ fn rounded(numerator: i64, denominator: i64) -> i64 {
     (2 * numerator + denominator) / (2 * denominator)
 }
 
-fn set(view: &View, at: usize) -> &ReplicaSet {
+fn set(view: &DeploymentView, at: usize) -> &ReplicaSet {
     view.sets[at].object.as_replica_set().expect("the view contains only ReplicaSets")
 }

@@ -7,7 +7,7 @@ use clustersim_objects::{Condition, ConditionStatus, Conditions, Deployment};
 
 use super::revision::find_new;
 use super::scaling::{max_unavailable, spec_replicas, wanted};
-use super::{View, set_condition};
+use super::{DeploymentView, set_condition};
 
 const COMPLETE: &str = Deployment::COMPLETE;
 const TIMED_OUT: &str = Deployment::TIMED_OUT;
@@ -44,7 +44,7 @@ pub(super) fn pause_or_resume(deployment: &Deployment, now: Time) -> Option<Depl
 }
 
 /// Computes the counts and the Available condition.
-pub(super) fn calculate(view: &View, now: Time) -> DeploymentStatus {
+pub(super) fn calculate(view: &DeploymentView, now: Time) -> DeploymentStatus {
     let deployment = view.deployment();
     let new = find_new(view);
     let available: u64 = view.sets().map(|set| set.status.available_replicas).sum();
@@ -67,7 +67,7 @@ pub(super) fn calculate(view: &View, now: Time) -> DeploymentStatus {
 }
 
 /// Updates the Progressing and ReplicaFailure conditions during a rollout (`syncRolloutStatus`).
-pub(super) fn update_progress(view: &View, status: &mut DeploymentStatus, now: Time) {
+pub(super) fn update_progress(view: &DeploymentView, status: &mut DeploymentStatus, now: Time) {
     let deployment = view.deployment();
     let current = deployment.status.conditions.get("Progressing");
     if !has_progress_deadline(deployment) {

@@ -129,7 +129,7 @@ fn an_outdated_status_does_not_scale_down_an_old_replica_set_twice() {
     edit(&mut world, |deployment| deployment.spec.template = template("v2"));
     // (`spec.replicas`, available replicas) of the old and of the new ReplicaSet.
     let scaled = |old: (u64, u64), new: (u64, u64)| -> Vec<u64> {
-        let mut view = View { deployment: world.cache.get(&web()).unwrap().clone(), sets: Vec::new() };
+        let mut view = DeploymentView { deployment: world.cache.get(&web()).unwrap().clone(), sets: Vec::new() };
         for mut set in sets(&world) {
             let (wanted, available) = if set.spec.template.spec.containers[0].image == "v1" { old } else { new };
             set.spec.replicas = Some(wanted);

@@ -7,7 +7,7 @@ use clustersim_base::{Map, Revision, SortedSet};
 use clustersim_objects::{Key, Labels, Stored};
 use clustersim_protocol::client::Cache;
 
-pub(super) struct Members {
+pub(super) struct ServicePods {
     pub selector: Labels,
     /// The pods whose endpoints the next sync computes.
     open: SortedSet<Key>,
@@ -19,9 +19,9 @@ pub(super) struct Members {
     zone_changes: u64,
 }
 
-impl Members {
-    pub fn new(selector: Labels, pods: SortedSet<Key>) -> Members {
-        Members { selector, open: pods, slice_of: Map::default(), settled: Map::default(), zone_changes: 0 }
+impl ServicePods {
+    pub fn new(selector: Labels, pods: SortedSet<Key>) -> ServicePods {
+        ServicePods { selector, open: pods, slice_of: Map::default(), settled: Map::default(), zone_changes: 0 }
     }
 
     pub fn open_pods(&self) -> impl Iterator<Item = &Key> {

@@ -23,8 +23,8 @@ use clustersim_objects::{Endpoint, Key, Kind, Node, Object, Pod, PodsByLabel, Se
 use clustersim_protocol::client::{Cache, Change, Reply};
 use clustersim_protocol::wire::api::{Reason, Verb};
 
-use self::members::Members;
-use self::plan::{Plan, Wanted, add_endpoint, plan};
+use self::members::ServicePods;
+use self::plan::{SlicePlan, WantedEndpoints, add_endpoint, plan};
 use super::{Answers, Controller, Items, Requests, SyncResult};
 
 /// Back-off after a failed sync. It doubles up to 1000 s, for at most 15 retries
@@ -37,7 +37,7 @@ const MAX_RETRIES: u32 = 15;
 pub struct EndpointSliceController {
     workers: usize,
     /// The selector and the pods of each service.
-    services: SortedMap<Key, Members>,
+    services: SortedMap<Key, ServicePods>,
     by_selector: SelectorIndex<Key>,
     /// The revision of each slice that this controller wrote last, or `None` if it deleted the
     /// slice. It must not act on a cache that is older.
@@ -75,7 +75,7 @@ impl EndpointSliceController {
                     pods.extend(selected.into_iter().map(|(key, _)| key.clone()));
                     self.by_selector.insert(namespace, selector, &change.key);
                 }
-                self.services.insert(change.key.clone(), Members::new(selector.clone(), pods));
+                self.services.insert(change.key.clone(), ServicePods::new(selector.clone(), pods));
             }
         } else if let Some(members) = self.services.get_mut(&change.key) {
             members.reopen_all();
@@ -222,7 +222,7 @@ impl Controller for EndpointSliceController {
                 }
             }
         }
-        let Plan { writes, correct } = plan(service, &slices, |slice| members.is_settled(slice), wanted);
+        let SlicePlan { writes, correct } = plan(service, &slices, |slice| members.is_settled(slice), wanted);
         if slices.iter().any(|slice| members.is_settled(slice)) {
             out.recounts.compare(key, || (format!("{writes:?}"), format!("{:?}", all_writes(service, &slices, cache))));
         }
@@ -311,8 +311,8 @@ fn endpoints<'a, 'p>(
     service: &Service,
     pods: impl Iterator<Item = &'p Pod>,
     node: impl Fn(&Name) -> Option<&'a Node>,
-) -> Wanted {
-    let mut wanted = Wanted::new();
+) -> WantedEndpoints {
+    let mut wanted = WantedEndpoints::new();
     for pod in pods {
         if let Some(endpoint) = endpoint(service, pod, &node) {
             add_endpoint(&mut wanted, service, pod, endpoint);

@@ -16,13 +16,13 @@ const MAX_ENDPOINTS: usize = 100;
 
 /// The endpoints of a service by their ports, then by pod UID. All endpoints of a slice have the
 /// same ports.
-pub(super) type Wanted = SortedMap<Ports, Map<Name, Endpoint>>;
+pub(super) type WantedEndpoints = SortedMap<Ports, Map<Name, Endpoint>>;
 
 /// The number of each port of the service in a pod. `None` if the pod has no port with the name
 /// that the service targets.
 type Ports = Vec<Option<u16>>;
 
-pub(super) fn add_endpoint(wanted: &mut Wanted, service: &Service, pod: &Pod, endpoint: Endpoint) {
+pub(super) fn add_endpoint(wanted: &mut WantedEndpoints, service: &Service, pod: &Pod, endpoint: Endpoint) {
     let number = |port: &ServicePort| match &port.target_port {
         None => Some(port.port),
         Some(target) => pod.spec.target_port(target, protocol(port)),
@@ -46,7 +46,7 @@ enum Fate {
 }
 
 #[derive(Default)]
-pub(super) struct Plan<'a> {
+pub(super) struct SlicePlan<'a> {
     pub writes: Vec<Verb>,
     /// The slices that were compared with the wanted endpoints and need no write.
     pub correct: Vec<&'a Stored>,
@@ -63,8 +63,8 @@ pub(super) fn plan<'a>(
     service: &Service,
     slices: &[&'a Stored],
     is_settled: impl Fn(&Stored) -> bool,
-    wanted: Wanted,
-) -> Plan<'a> {
+    wanted: WantedEndpoints,
+) -> SlicePlan<'a> {
     let slice_of = |stored: &&'a Stored| Some((*stored, stored.object.as_endpoint_slice()?));
     let slices: Vec<(&Stored, &EndpointSlice)> =
         slices.iter().filter_map(slice_of).filter(|(_, slice)| !slice.meta.is_deleting()).collect();
@@ -82,7 +82,7 @@ pub(super) fn plan<'a>(
         let none = serde_json::json!([]);
         match &*slices {
             [(_, only)] if only.endpoints.is_empty() && only.rest.get("ports") == Some(&none) => {
-                return Plan::default();
+                return SlicePlan::default();
             }
             _ => created.push((Vec::new(), none)),
         }
@@ -108,7 +108,7 @@ pub(super) fn plan<'a>(
     writes.extend(created.map(|(endpoints, ports)| Verb::Create {
         object: Arc::new(Object::EndpointSlice(new_slice(service, endpoints, ports))),
     }));
-    Plan { writes, correct }
+    SlicePlan { writes, correct }
 }
 
 /// Distributes the endpoints that have these ports over the slices that have them, and decides the

@@ -19,27 +19,27 @@ pub const INDEX_IGNORED_FAILURES: &str = "batch.kubernetes.io/job-index-ignored-
 
 /// The failures since the last success.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Backoff {
+pub struct JobBackoff {
     pub failures: u64,
     pub last_failure: Option<Time>,
 }
 
-impl Backoff {
+impl JobBackoff {
     /// The failures after more pods have ended at these times.
-    pub fn after(self, succeeded: impl Iterator<Item = Time>, failed: impl Iterator<Item = Time>) -> Backoff {
+    pub fn after(self, succeeded: impl Iterator<Item = Time>, failed: impl Iterator<Item = Time>) -> JobBackoff {
         let last_success = succeeded.max();
         let failed: Vec<Time> = failed.filter(|at| last_success.is_none_or(|success| *at > success)).collect();
-        let before = if last_success.is_some() { Backoff::default() } else { self };
-        Backoff {
+        let before = if last_success.is_some() { JobBackoff::default() } else { self };
+        JobBackoff {
             failures: before.failures + failed.len() as u64,
             last_failure: failed.into_iter().max().or(before.last_failure),
         }
     }
 
     /// The failures of an index. `last` is the pod that failed last.
-    pub fn of_index(last: &Pod) -> Backoff {
+    pub fn of_index(last: &Pod) -> JobBackoff {
         let earlier = |name| annotation_number(&last.meta, name).unwrap_or(0);
-        Backoff {
+        JobBackoff {
             failures: earlier(INDEX_FAILURES) + earlier(INDEX_IGNORED_FAILURES) + 1,
             last_failure: Some(finished_at(last)),
         }

@@ -6,7 +6,7 @@ use clustersim_objects::job::{FailureAction, JobStatus, PodReplacementPolicy};
 use clustersim_objects::pod::RestartPolicy;
 use clustersim_objects::{Condition, Conditions, Job, Key, Phase, Pod, Text, Uid};
 
-use super::backoff::{self, Backoff, finished_at};
+use super::backoff::{self, JobBackoff, finished_at};
 use super::indexes::Indexes;
 use super::pods::{JobPod, Surplus, deletion_order, new_pods, surplus};
 use super::{BATCH_PERIOD, policies};
@@ -18,15 +18,15 @@ const UNCOUNTED_MAX: usize = 500;
 
 /// What the controller knows about a Job besides its cache.
 #[derive(Clone, Debug, Default)]
-pub struct Memory {
-    pub backoff: Backoff,
+pub struct JobMemory {
+    pub backoff: JobBackoff,
     /// Pods that have lost their finalizer, although the cache doesn't show it yet.
     pub released: SortedSet<Uid>,
 }
 
 /// The result of [`decide`], in the order in which the controller carries it out.
 #[derive(Clone, Debug, Default)]
-pub struct Decision {
+pub struct JobDecision {
     pub create: Vec<Pod>,
     pub delete: Vec<Key>,
     /// Whether the pods to delete are surplus. They lose their finalizer before they are deleted,
@@ -38,14 +38,14 @@ pub struct Decision {
     pub release: Vec<(Key, Uid)>,
     /// The condition that ends the Job. [`JobStatus::finish`] adds it.
     pub end: Option<Condition>,
-    pub backoff: Backoff,
+    pub backoff: JobBackoff,
     /// When to look at the Job again, if nothing changes.
     pub again: Option<Duration>,
 }
 
 /// Decides what to do for a Job that has not finished. `settled` is false while the cache doesn't
 /// yet show the result of an earlier decision.
-pub fn decide(job: &Job, pods: &[(&Key, &Pod)], memory: &Memory, settled: bool, now: Time) -> Decision {
+pub fn decide(job: &Job, pods: &[(&Key, &Pod)], memory: &JobMemory, settled: bool, now: Time) -> JobDecision {
     let sync = Sync::new(job, pods, memory, now);
     let mut status = job.status.clone();
     let uncounted = status.uncounted_terminated_pods.get_or_insert_default().clone();
@@ -71,7 +71,7 @@ pub fn decide(job: &Job, pods: &[(&Key, &Pod)], memory: &Memory, settled: bool, 
         None if may_change => sync.change(&active, successes, terminating, backoff),
         None => Change::Nothing,
     };
-    let mut decision = Decision { is_surplus: end.is_none(), backoff, ..Decision::default() };
+    let mut decision = JobDecision { is_surplus: end.is_none(), backoff, ..JobDecision::default() };
     let ready = |pods: &[JobPod]| pods.iter().filter(|pod| pod.pod.is_ready()).count() as u64;
     status.active = active.len() as u64;
     status.ready = Some(ready(&active));
@@ -105,7 +105,7 @@ pub fn decide(job: &Job, pods: &[(&Key, &Pod)], memory: &Memory, settled: bool, 
         sync.set_suspended(&mut status);
     }
     decision.release = sync.count(&mut status, &mut end);
-    Decision { status, end, again, ..decision }
+    JobDecision { status, end, again, ..decision }
 }
 
 /// How to change the number of active pods.
@@ -134,7 +134,7 @@ struct Sync<'a> {
 }
 
 impl<'a> Sync<'a> {
-    fn new(job: &'a Job, pods: &[(&'a Key, &'a Pod)], memory: &Memory, now: Time) -> Sync<'a> {
+    fn new(job: &'a Job, pods: &[(&'a Key, &'a Pod)], memory: &JobMemory, now: Time) -> Sync<'a> {
         let pods: Vec<JobPod> = pods.iter().map(|(key, pod)| JobPod::new(job, key, pod, memory)).collect();
         let mut sync = Sync { job, pods, now, succeeded: Indexes::default(), failed: None, replaced: SortedMap::new() };
         if !job.is_indexed() {
@@ -177,7 +177,7 @@ impl<'a> Sync<'a> {
             if self.succeeded.contains(index) || failed.contains(index) || active.contains(&index) {
                 continue;
             }
-            let order = |pod: &Pod| (Backoff::of_index(pod).failures, finished_at(pod));
+            let order = |pod: &Pod| (JobBackoff::of_index(pod).failures, finished_at(pod));
             if last.get(&index).is_none_or(|other| order(other) <= order(pod.pod)) {
                 last.insert(index, pod.pod);
             }
@@ -255,7 +255,7 @@ impl<'a> Sync<'a> {
     }
 
     /// Decides how many pods should be active (`manageJob`).
-    fn change(&self, active: &[JobPod<'a>], successes: u64, terminating: usize, backoff: Backoff) -> Change<'a> {
+    fn change(&self, active: &[JobPod<'a>], successes: u64, terminating: usize, backoff: JobBackoff) -> Change<'a> {
         let (spec, have) = (&self.job.spec, active.len());
         if self.job.is_suspended() {
             return Change::Delete(active.to_vec());
@@ -275,7 +275,7 @@ impl<'a> Sync<'a> {
         }
         let replaces_late = spec.pod_replacement_policy == Some(PodReplacementPolicy::Failed);
         let missing = wanted.saturating_sub(have + if replaces_late { terminating } else { 0 });
-        let remaining = |backoff: Backoff| backoff.remaining(backoff::BASE, backoff::MAX, self.now);
+        let remaining = |backoff: JobBackoff| backoff.remaining(backoff::BASE, backoff::MAX, self.now);
         if missing == 0 {
             return Change::Nothing;
         }
@@ -290,7 +290,7 @@ impl<'a> Sync<'a> {
             .next_indexes(missing)
             .into_iter()
             .map(|index| {
-                (index, self.replaced.get(&index).map_or(Duration::ZERO, |pod| remaining(Backoff::of_index(pod))))
+                (index, self.replaced.get(&index).map_or(Duration::ZERO, |pod| remaining(JobBackoff::of_index(pod))))
             })
             .collect();
         let now: Vec<_> =
@@ -405,6 +405,6 @@ pub(super) mod testing {
 
     /// The indexes that the next pods would get.
     pub fn next_indexes(job: &Job, pods: &[(&Key, &Pod)], count: usize) -> Vec<u64> {
-        Sync::new(job, pods, &Memory::default(), Time::ZERO).next_indexes(count)
+        Sync::new(job, pods, &JobMemory::default(), Time::ZERO).next_indexes(count)
     }
 }

@@ -36,7 +36,7 @@ use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Reason, Verb};
 use serde_json::json;
 
-use self::decision::{Decision, Memory, decide};
+use self::decision::{JobDecision, JobMemory, decide};
 pub use self::pods::FINALIZER;
 use self::pods::is_tracked;
 use super::expectations::Expectations;
@@ -57,7 +57,7 @@ pub struct JobController {
     workers: usize,
     expectations: Expectations,
     /// By the UID of the Job.
-    memories: Map<Uid, Memory>,
+    memories: Map<Uid, JobMemory>,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -70,7 +70,7 @@ pub enum Item {
 /// A decision that is being carried out.
 #[derive(Debug)]
 pub struct Task {
-    decision: Decision,
+    decision: JobDecision,
     /// The Job that the next status is based on.
     job: Stored,
     /// Whether a request has failed, so that the Job must be synced again.
@@ -79,7 +79,7 @@ pub struct Task {
 
 /// The requests that a sync is waiting for.
 #[derive(Debug)]
-pub enum Progress {
+pub enum JobWait {
     /// Surplus pods lose their finalizer before they are deleted.
     Freeing(Box<Task>),
     Deleting(Box<Task>),
@@ -162,8 +162,8 @@ impl JobController {
         task: Box<Task>,
         cache: &Cache,
         out: &mut Requests<Item>,
-    ) -> SyncResult<Progress> {
-        let Decision { create, delete, is_surplus, .. } = &task.decision;
+    ) -> SyncResult<JobWait> {
+        let JobDecision { create, delete, is_surplus, .. } = &task.decision;
         if !create.is_empty() {
             self.expectations.expect_creations(key, create.len(), now);
             return send_batch(task, FIRST_BATCH, out);
@@ -178,21 +178,21 @@ impl JobController {
         for pod in delete {
             out.send(without_finalizer(pod));
         }
-        SyncResult::Await(Progress::Freeing(task))
+        SyncResult::Await(JobWait::Freeing(task))
     }
 
-    fn write_status(&mut self, mut task: Box<Task>, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<Progress> {
+    fn write_status(&mut self, mut task: Box<Task>, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<JobWait> {
         if out.planted.has(Bug::FinishedPodCountedTwice) {
             task.decision.status.count_released(|_| true);
         }
         match send_status(&task.job, &task.decision.status, out) {
-            true => SyncResult::Await(Progress::Status(task)),
+            true => SyncResult::Await(JobWait::Status(task)),
             false => self.release(task, cache, out),
         }
     }
 
     /// Removes the finalizers of the pods that are now in the status.
-    fn release(&mut self, task: Box<Task>, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<Progress> {
+    fn release(&mut self, task: Box<Task>, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<JobWait> {
         let memory = self.memories.entry(task.job.object.meta().uid.clone()).or_default();
         memory.backoff = task.decision.backoff;
         for (pod, uid) in &task.decision.release {
@@ -203,7 +203,7 @@ impl JobController {
         }
         match task.decision.release.is_empty() {
             true => finish(task, out),
-            false => SyncResult::Await(Progress::Releasing(task)),
+            false => SyncResult::Await(JobWait::Releasing(task)),
         }
     }
 
@@ -220,7 +220,7 @@ impl JobController {
 
 impl Controller for JobController {
     type Item = Item;
-    type Progress = Progress;
+    type Progress = JobWait;
 
     fn name(&self) -> &'static str {
         "job-controller"
@@ -242,7 +242,7 @@ impl Controller for JobController {
         }
     }
 
-    fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<JobWait> {
         let key = match item {
             Item::Job(key) => key,
             Item::Orphan(pod) => return release_orphan(pod, cache, out),
@@ -275,28 +275,28 @@ impl Controller for JobController {
         &mut self,
         _now: Time,
         item: &Item,
-        progress: Progress,
+        progress: JobWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Item>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<JobWait> {
         let Item::Job(key) = item else { return answers.last() };
         match progress {
-            Progress::Freeing(task) => match answers.all_ok_or_gone() {
+            JobWait::Freeing(task) => match answers.all_ok_or_gone() {
                 true => send_deletions(task, out),
                 false => {
                     task.decision.delete.iter().for_each(|pod| self.expectations.lower_deletions(key, pod));
                     SyncResult::Retry
                 }
             },
-            Progress::Deleting(task) => {
+            JobWait::Deleting(task) => {
                 out.report_deleted(&task.job, &task.decision.delete, answers);
                 match self.deletions_answered(key, &task, answers) {
                     true => self.write_status(task, cache, out),
                     false => SyncResult::Retry,
                 }
             }
-            Progress::Creating { mut task, batch } => {
+            JobWait::Creating { mut task, batch } => {
                 out.report_created(&task.job, answers);
                 task.decision.create.drain(..batch);
                 let is_failure = |result: &&Result<_, clustersim_protocol::wire::ApiError>| {
@@ -315,14 +315,14 @@ impl Controller for JobController {
                     false => send_batch(task, 2 * batch, out),
                 }
             }
-            Progress::Status(mut task) => match answers.object(0) {
+            JobWait::Status(mut task) => match answers.object(0) {
                 Some(updated) => {
                     task.job = updated.clone();
                     self.release(task, cache, out)
                 }
                 None => answers.last(),
             },
-            Progress::Releasing(mut task) => {
+            JobWait::Releasing(mut task) => {
                 let mut kept = Vec::new();
                 for ((_, uid), result) in task.decision.release.iter().zip(&answers.results) {
                     let is_gone = |error: &clustersim_protocol::wire::ApiError| error.reason == Reason::NotFound;
@@ -337,24 +337,24 @@ impl Controller for JobController {
                 task.decision.status.count_released(|uid| !kept.contains(uid));
                 finish(task, out)
             }
-            Progress::LastStatus { failed, end } => {
+            JobWait::LastStatus { failed, end } => {
                 if let Some(end) = end.filter(|_| answers.all_ok()) {
                     out.event(*end);
                 }
                 if failed { SyncResult::Retry } else { answers.last() }
             }
-            Progress::Orphan => answers.last(),
+            JobWait::Orphan => answers.last(),
         }
     }
 }
 
 /// Writes the second status if it differs from the first one. Ends the sync.
-fn finish(mut task: Box<Task>, out: &mut Requests<Item>) -> SyncResult<Progress> {
+fn finish(mut task: Box<Task>, out: &mut Requests<Item>) -> SyncResult<JobWait> {
     task.decision.status.finish(task.decision.end.as_ref());
     match send_status(&task.job, &task.decision.status, out) {
         true => {
             let end = task.decision.status.finished().map(|end| Box::new(end_event(&task.job, end)));
-            SyncResult::Await(Progress::LastStatus { failed: task.failed, end })
+            SyncResult::Await(JobWait::LastStatus { failed: task.failed, end })
         }
         false if task.failed => SyncResult::Retry,
         false => SyncResult::Done,
@@ -370,19 +370,19 @@ fn end_event(job: &Stored, condition: &Condition) -> ObjectEvent {
 }
 
 /// Sends a batch of creations. The next, larger batch follows after all of them have succeeded.
-fn send_batch(task: Box<Task>, batch: usize, out: &mut Requests<Item>) -> SyncResult<Progress> {
+fn send_batch(task: Box<Task>, batch: usize, out: &mut Requests<Item>) -> SyncResult<JobWait> {
     let batch = batch.min(task.decision.create.len());
     for pod in &task.decision.create[..batch] {
         out.send(Verb::Create { object: Arc::new(Object::Pod(pod.clone())) });
     }
-    SyncResult::Await(Progress::Creating { task, batch })
+    SyncResult::Await(JobWait::Creating { task, batch })
 }
 
-fn send_deletions(task: Box<Task>, out: &mut Requests<Item>) -> SyncResult<Progress> {
+fn send_deletions(task: Box<Task>, out: &mut Requests<Item>) -> SyncResult<JobWait> {
     for pod in &task.decision.delete {
         out.send(Verb::Delete { key: pod.clone(), options: DeleteOptions::default() });
     }
-    SyncResult::Await(Progress::Deleting(task))
+    SyncResult::Await(JobWait::Deleting(task))
 }
 
 /// Sends a status update. Returns false if the status has not changed.
@@ -400,7 +400,7 @@ fn without_finalizer(pod: &Key) -> Verb {
 }
 
 /// Removes the finalizer of a pod that no Job will count.
-fn release_orphan(key: &Key, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<Progress> {
+fn release_orphan(key: &Key, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<JobWait> {
     let belongs_to_a_job = |pod: &Meta| match pod.controller() {
         Some(owner) if owner.kind != *Kind::Job.name() => true,
         _ => living_owner(pod, Kind::Job, cache)
@@ -410,7 +410,7 @@ fn release_orphan(key: &Key, cache: &Cache, out: &mut Requests<Item>) -> SyncRes
     match cache.pod(key).filter(|pod| is_tracked(&pod.meta) && !belongs_to_a_job(&pod.meta)) {
         Some(_) => {
             out.send(without_finalizer(key));
-            SyncResult::Await(Progress::Orphan)
+            SyncResult::Await(JobWait::Orphan)
         }
         None => SyncResult::Done,
     }

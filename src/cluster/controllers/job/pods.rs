@@ -8,7 +8,7 @@ use clustersim_objects::{Conditions, Container, Job, Key, Kind, Meta, OwnerRefer
 use serde_json::json;
 
 use super::backoff::{INDEX_FAILURES, INDEX_IGNORED_FAILURES};
-use super::decision::Memory;
+use super::decision::JobMemory;
 use super::policies;
 use crate::ownership::annotation_number;
 
@@ -35,7 +35,7 @@ pub struct JobPod<'a> {
 }
 
 impl<'a> JobPod<'a> {
-    pub fn new(job: &Job, key: &'a Key, pod: &'a Pod, memory: &Memory) -> JobPod<'a> {
+    pub fn new(job: &Job, key: &'a Key, pod: &'a Pod, memory: &JobMemory) -> JobPod<'a> {
         let waits = job.spec.pod_replacement_policy == Some(PodReplacementPolicy::Failed);
         let phase = pod.status.phase;
         let completions = job.spec.completions.unwrap_or(0);

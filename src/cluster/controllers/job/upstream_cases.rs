@@ -9,9 +9,9 @@ use clustersim_objects::{
 use clustersim_test_support::upstream_cases::{check, expect};
 use serde_json::{Value, json};
 
-use super::backoff::{Backoff, INDEX_FAILURES, INDEX_IGNORED_FAILURES, finished_at};
+use super::backoff::{INDEX_FAILURES, INDEX_IGNORED_FAILURES, JobBackoff, finished_at};
 use super::decision::testing::next_indexes;
-use super::decision::{Memory, decide};
+use super::decision::{JobMemory, decide};
 use super::indexes::Indexes;
 use super::pods::{FINALIZER, INDEX, JobPod, surplus};
 use super::policies::{judge, satisfied_rule};
@@ -79,7 +79,7 @@ fn sync(case: &Value) -> Result<(), String> {
     let record = &case["backoff"];
     let last_failure = record["lastFailureAgo"].as_u64().map(|ago| NOW - Duration::from_secs(ago));
     let failures = record["failuresSinceSuccess"].as_u64().unwrap_or(0);
-    let memory = Memory { backoff: Backoff { failures, last_failure }, ..Memory::default() };
+    let memory = JobMemory { backoff: JobBackoff { failures, last_failure }, ..JobMemory::default() };
     let decision = decide(&job, &refer(&pods), &memory, true, NOW);
     let mut status = decision.status.clone();
     status.count_released(|_| true);
@@ -136,7 +136,7 @@ fn failure_count(case: &Value) -> Result<(), String> {
         let times = case[name].as_array().expect("a list of times").clone();
         times.into_iter().map(|at| at_milli(at.as_i64().expect("milliseconds")))
     };
-    let before = Backoff { failures: case["previous"].as_u64().unwrap_or(0), last_failure: None };
+    let before = JobBackoff { failures: case["previous"].as_u64().unwrap_or(0), last_failure: None };
     let after = before.after(times("succeededAtMs"), times("failedAtMs"));
     expect("the number of failures", after.failures, case["want"]["failuresSinceSuccess"].clone())?;
     let last = case["want"]["lastFailureMs"].as_i64().map(at_milli);
@@ -149,7 +149,7 @@ fn at_milli(offset: i64) -> Time {
 
 fn backoff(case: &Value) -> Result<(), String> {
     let last_failure = case["lastFailureAgo"].as_u64().map(|ago| NOW - Duration::from_secs(ago));
-    remaining(case, Backoff { failures: case["failures"].as_u64().unwrap_or(0), last_failure })
+    remaining(case, JobBackoff { failures: case["failures"].as_u64().unwrap_or(0), last_failure })
 }
 
 fn index_backoff(case: &Value) -> Result<(), String> {
@@ -158,12 +158,12 @@ fn index_backoff(case: &Value) -> Result<(), String> {
         let number = case[field].to_string();
         pod.meta.annotations.update(|all| drop(all.insert(annotation.into(), number.into())));
     }
-    let Some(ago) = case["lastFailureAgo"].as_u64() else { return remaining(case, Backoff::default()) };
+    let Some(ago) = case["lastFailureAgo"].as_u64() else { return remaining(case, JobBackoff::default()) };
     pod.meta.creation_timestamp = Some(NOW - Duration::from_secs(ago));
-    remaining(case, Backoff::of_index(&pod))
+    remaining(case, JobBackoff::of_index(&pod))
 }
 
-fn remaining(case: &Value, backoff: Backoff) -> Result<(), String> {
+fn remaining(case: &Value, backoff: JobBackoff) -> Result<(), String> {
     let seconds = |name: &str| Duration::from_secs(case[name].as_u64().expect("seconds"));
     let left = backoff.remaining(seconds("base"), seconds("max"), NOW);
     expect("the delay", left.as_secs(), case["want"]["seconds"].clone())
@@ -266,7 +266,8 @@ fn pending_indexes(case: &Value) -> Result<(), String> {
 
 fn duplicate_indexes(case: &Value) -> Result<(), String> {
     let (job, pods) = (job(case), pods(case));
-    let active: Vec<JobPod> = pods.iter().map(|(key, pod)| JobPod::new(&job, key, pod, &Memory::default())).collect();
+    let active: Vec<JobPod> =
+        pods.iter().map(|(key, pod)| JobPod::new(&job, key, pod, &JobMemory::default())).collect();
     let kept = surplus(&job, &active).left;
     let kept: Vec<Value> =
         kept.iter().map(|pod| json!([pod.pod.meta.annotation(INDEX), pod.pod.status.phase.name()])).collect();

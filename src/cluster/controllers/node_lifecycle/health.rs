@@ -11,7 +11,7 @@ const JUDGED: [&str; 4] = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressu
 
 /// What the last pass knew about a node.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Health {
+pub(super) struct NodeHealth {
     /// The time of the last pass that found a new heartbeat, not the time of the heartbeat.
     pub probe: Time,
     /// The newest renewal of its Lease that a pass has seen.
@@ -21,7 +21,7 @@ pub(super) struct Health {
     heartbeat: Option<Option<Time>>,
 }
 
-impl Health {
+impl NodeHealth {
     /// Updates the health of a ready node whose object has not changed since the last pass, so that
     /// only its Lease can contain a new heartbeat. Returns false if the node may have been silent
     /// for too long. In this case, call [`examine`].
@@ -40,8 +40,8 @@ fn is_renewed(seen: Option<Time>, renewed: Option<Time>) -> bool {
 
 /// The result of examining a node.
 #[derive(Debug, PartialEq)]
-pub(super) struct Finding {
-    pub health: Health,
+pub(super) struct HealthFinding {
+    pub health: NodeHealth,
     /// The status to write: set if the node has been silent for too long and its conditions don't
     /// show it yet.
     pub write: Option<NodeStatus>,
@@ -49,12 +49,12 @@ pub(super) struct Finding {
 
 /// Compares a node with what the last pass knew about it.
 pub(super) fn examine(
-    before: Option<&Health>,
+    before: Option<&NodeHealth>,
     node: &Node,
     renewed: Option<Time>,
     now: Time,
     config: &Config,
-) -> Finding {
+) -> HealthFinding {
     let ready = node.status.conditions.get("Ready");
     let heartbeat = ready.map(|ready| ready.last_heartbeat_time);
     let created = node.meta.creation_timestamp.unwrap_or(now);
@@ -69,9 +69,9 @@ pub(super) fn examine(
     };
     // A renewed Lease is a heartbeat too, even if the node has posted no status.
     let probe = if before.is_none() && renewed.is_some() { now } else { probe };
-    let health = Health { probe, renewed: renewed.max(before.and_then(|before| before.renewed)), heartbeat };
+    let health = NodeHealth { probe, renewed: renewed.max(before.and_then(|before| before.renewed)), heartbeat };
     let write = (now > probe + grace).then(|| silenced(node, now)).flatten();
-    Finding { health, write }
+    HealthFinding { health, write }
 }
 
 /// The status of a silent node; `None` if its Ready condition is Unknown already.

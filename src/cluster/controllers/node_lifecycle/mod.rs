@@ -37,10 +37,10 @@ use clustersim_objects::kinds::lease::NODE_LEASES;
 use clustersim_objects::node::labels;
 use clustersim_objects::{ConditionStatus, Conditions, Key, Kind, Node, Stored, Taint, TaintEffect};
 use clustersim_protocol::client::{Cache, Change};
-use health::Health;
+use health::NodeHealth;
 use indexmap::IndexMap;
 pub use no_schedule::NodeTaintController;
-use pass::Pass;
+use pass::MonitorPass;
 use taint_change::{TaintChange, TaintStep};
 use zones::Zone;
 pub use zones::stops_evictions;
@@ -95,22 +95,22 @@ struct Watched {
     /// The last renewal of its Lease in the cache, and the revision that brought it.
     lease: Option<(Time, Cause)>,
     /// `None` before the first pass has judged the node.
-    health: Option<Health>,
+    health: Option<NodeHealth>,
     /// The number of the node's zone. Set if the last pass found the node ready and had nothing to
     /// do, and the node has not changed since then.
     calm_in: Option<usize>,
 }
 
 /// The state of an item that waits for answers.
-pub enum Progress {
+pub enum NodeWait {
     /// The pass has started, and the time for its computation is passing.
     Begin,
-    Pass(Box<Pass>),
-    Evictions(Vec<Eviction>),
+    Pass(Box<MonitorPass>),
+    Evictions(Vec<NodeEviction>),
 }
 
 /// A node that is getting its NoExecute taint.
-pub struct Eviction {
+pub struct NodeEviction {
     zone: ZoneKey,
     node: Name,
     because: Cause,
@@ -160,13 +160,13 @@ impl NodeLifecycleController {
     }
 
     /// Taints the nodes that may leave their queues now (`doNoExecuteTaintingPass`).
-    fn serve_queues(&mut self, now: Time, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<Progress> {
+    fn serve_queues(&mut self, now: Time, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<NodeWait> {
         let mut evictions = Vec::new();
         for (key, zone) in &mut self.zones {
             while let Some((name, because)) = zone.take_due(now) {
                 let Some(node) = cache.node(&name) else { continue };
                 let Some(change) = no_execute_change(node, now) else { continue };
-                evictions.push(Eviction { zone: key.clone(), node: name, because, change });
+                evictions.push(NodeEviction { zone: key.clone(), node: name, because, change });
             }
         }
         self.await_evictions(now, evictions, out)
@@ -175,9 +175,9 @@ impl NodeLifecycleController {
     fn await_evictions(
         &mut self,
         now: Time,
-        evictions: Vec<Eviction>,
+        evictions: Vec<NodeEviction>,
         out: &mut Requests<Item>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<NodeWait> {
         if evictions.is_empty() {
             self.arm_evictions(now, out);
             return SyncResult::Done;
@@ -185,16 +185,16 @@ impl NodeLifecycleController {
         for eviction in &evictions {
             out.send_because(eviction.change.request(), eviction.because);
         }
-        SyncResult::Await(Progress::Evictions(evictions))
+        SyncResult::Await(NodeWait::Evictions(evictions))
     }
 
     fn evictions_answered(
         &mut self,
         now: Time,
-        evictions: Vec<Eviction>,
+        evictions: Vec<NodeEviction>,
         answers: &Answers,
         out: &mut Requests<Item>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<NodeWait> {
         let mut going_on = Vec::new();
         for (number, mut eviction) in evictions.into_iter().enumerate() {
             match eviction.change.answered(answers.get(number)) {
@@ -213,7 +213,7 @@ impl NodeLifecycleController {
 
 impl Controller for NodeLifecycleController {
     type Item = Item;
-    type Progress = Progress;
+    type Progress = NodeWait;
 
     const JUDGES_HEARTBEATS: bool = true;
 
@@ -271,11 +271,11 @@ impl Controller for NodeLifecycleController {
         }
     }
 
-    fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<NodeWait> {
         match item {
             Item::Pass => {
                 out.work(clustersim_protocol::wire::Work::MonitorPass { nodes: cache.count(Kind::Node) as u32 });
-                SyncResult::Await(Progress::Begin)
+                SyncResult::Await(NodeWait::Begin)
             }
             Item::Evictions => self.serve_queues(now, cache, out),
         }
@@ -285,18 +285,18 @@ impl Controller for NodeLifecycleController {
         &mut self,
         now: Time,
         _item: &Item,
-        progress: Progress,
+        progress: NodeWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Item>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<NodeWait> {
         match progress {
-            Progress::Begin => {
+            NodeWait::Begin => {
                 let pass = self.begin_pass(now);
                 self.go_on(now, pass, cache, out)
             }
-            Progress::Pass(pass) => self.pass_answered(now, pass, answers, cache, out),
-            Progress::Evictions(evictions) => self.evictions_answered(now, evictions, answers, out),
+            NodeWait::Pass(pass) => self.pass_answered(now, pass, answers, cache, out),
+            NodeWait::Evictions(evictions) => self.evictions_answered(now, evictions, answers, out),
         }
     }
 }

@@ -19,7 +19,7 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use super::taint_change::{TaintChange, TaintStep};
 use super::zones::{Zone, ZoneState, judge, rate_milli};
 use super::{
-    EVICTION_PERIOD, Item, NodeLifecycleController, Progress, ZoneKey, events, health, no_execute_change,
+    EVICTION_PERIOD, Item, NodeLifecycleController, NodeWait, ZoneKey, events, health, no_execute_change,
     no_execute_taints, ready_status, zone_of,
 };
 use crate::{Answers, Requests, SyncResult};
@@ -31,7 +31,7 @@ const ATTEMPTS: u32 = 5;
 const EXCLUDE_DISRUPTION: &str = "node.kubernetes.io/exclude-disruption";
 
 /// The state of a running pass.
-pub struct Pass {
+pub struct MonitorPass {
     phase: Phase,
     /// The nodes whose taints still have to be removed, in the phases `Added` and `Pardon`.
     waiting: VecDeque<Name>,
@@ -94,12 +94,12 @@ fn has_taint_from(node: &Stored, at: Time) -> bool {
 }
 
 impl NodeLifecycleController {
-    pub(super) fn begin_pass(&mut self, now: Time) -> Box<Pass> {
+    pub(super) fn begin_pass(&mut self, now: Time) -> Box<MonitorPass> {
         self.phase = self.drift.instant(now, EVICTION_PERIOD);
         let added = if self.nodes_changed { self.list_nodes() } else { VecDeque::new() };
         // The pass may not get to judge a new node.
         self.nodes_changed = !added.is_empty();
-        Box::new(Pass {
+        Box::new(MonitorPass {
             phase: Phase::Added,
             waiting: added,
             judged: 0,
@@ -131,7 +131,7 @@ impl NodeLifecycleController {
     }
 
     /// The next node that the current phase has to process.
-    fn next_node(&mut self, now: Time, pass: &mut Pass) -> Option<Name> {
+    fn next_node(&mut self, now: Time, pass: &mut MonitorPass) -> Option<Name> {
         match pass.phase {
             Phase::Judging => self.next_to_judge(now, pass),
             Phase::Added | Phase::Pardon => pass.waiting.pop_front(),
@@ -139,7 +139,7 @@ impl NodeLifecycleController {
     }
 
     /// Counts calm nodes up to the next one that has to be judged.
-    fn next_to_judge(&mut self, now: Time, pass: &mut Pass) -> Option<Name> {
+    fn next_to_judge(&mut self, now: Time, pass: &mut MonitorPass) -> Option<Name> {
         let rest = self.nodes[pass.judged..].iter_mut().inspect(|_| pass.judged += 1);
         rest.filter(|(_, node)| node.in_pass).find_map(|(name, node)| {
             let renewed = node.lease.map(|(renewed, _)| renewed);
@@ -163,10 +163,10 @@ impl NodeLifecycleController {
     pub(super) fn go_on(
         &mut self,
         now: Time,
-        mut pass: Box<Pass>,
+        mut pass: Box<MonitorPass>,
         cache: &Cache,
         out: &mut Requests<Item>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<NodeWait> {
         loop {
             let width = if pass.phase == Phase::Judging { WIDTH } else { 1 };
             while pass.tasks.len() < width
@@ -186,7 +186,7 @@ impl NodeLifecycleController {
             }
             if !pass.tasks.is_empty() {
                 pass.tasks.iter().for_each(|task| task.send(now, out));
-                return SyncResult::Await(Progress::Pass(pass));
+                return SyncResult::Await(NodeWait::Pass(pass));
             }
             match pass.phase {
                 Phase::Added => pass.phase = Phase::Judging,
@@ -218,11 +218,11 @@ impl NodeLifecycleController {
     pub(super) fn pass_answered(
         &mut self,
         now: Time,
-        mut pass: Box<Pass>,
+        mut pass: Box<MonitorPass>,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Item>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<NodeWait> {
         for (number, task) in std::mem::take(&mut pass.tasks).into_iter().enumerate() {
             let task = self.answered(now, task, answers.get(number), &mut pass.counts, cache, out);
             pass.tasks.extend(task);

@@ -28,7 +28,7 @@ use clustersim_objects::{
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Reason, Verb};
 
-use self::tally::{Tallies, Tally};
+use self::tally::{ReplicaTally, Tallies};
 use super::expectations::Expectations;
 use super::ownership::{self, Orphans};
 use super::{Answers, Controller, Dependents, Items, Requests, SteadyState, SyncResult};
@@ -91,7 +91,7 @@ pub struct ReplicaSetController<T> {
 
 /// The requests that a sync is waiting for.
 #[derive(Debug, PartialEq)]
-pub enum Progress {
+pub enum ReplicaWait {
     /// The live read of the ReplicaSet, which comes before the adoption of these pods.
     Adopting(Vec<Key>),
     /// Adoptions or releases of pods.
@@ -109,7 +109,7 @@ pub enum Progress {
 
 /// How to change the number of pods.
 #[derive(Debug, PartialEq)]
-pub enum Decision {
+pub enum ReplicaSetDecision {
     Nothing,
     Create(usize),
     Delete(Vec<Key>),
@@ -146,22 +146,22 @@ impl<T: Managed> ReplicaSetController<T> {
         now: Time,
         key: &Key,
         set: &ReplicaSet,
-        (decision, status): (Decision, ReplicaSetStatus),
+        (decision, status): (ReplicaSetDecision, ReplicaSetStatus),
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<ReplicaWait> {
         match decision {
-            Decision::Nothing => self.write_status(now, key, status, None, cache, out),
-            Decision::Create(count) => {
+            ReplicaSetDecision::Nothing => self.write_status(now, key, status, None, cache, out),
+            ReplicaSetDecision::Create(count) => {
                 self.expectations.expect_creations(key, count, now);
                 send_batch::<T>(set, FIRST_BATCH.min(count), count, status, out)
             }
-            Decision::Delete(pods) => {
+            ReplicaSetDecision::Delete(pods) => {
                 self.expectations.expect_deletions(key, pods.iter().cloned(), now);
                 for pod in &pods {
                     out.send(Verb::Delete { key: pod.clone(), options: DeleteOptions::default() });
                 }
-                SyncResult::Await(Progress::Deleting { pods, status })
+                SyncResult::Await(ReplicaWait::Deleting { pods, status })
             }
         }
     }
@@ -176,12 +176,12 @@ impl<T: Managed> ReplicaSetController<T> {
         failure: Option<(&'static str, String)>,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<ReplicaWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let failed = failure.is_some();
         set_failure(&mut status.conditions, failure, now);
         match send_status::<T>(stored, &status, out) {
-            true => SyncResult::Await(Progress::Status { status, failed, again: false }),
+            true => SyncResult::Await(ReplicaWait::Status { status, failed, again: false }),
             false => finish::<T>(key, stored, &status, failed, out),
         }
     }
@@ -189,7 +189,7 @@ impl<T: Managed> ReplicaSetController<T> {
 
 impl<T: Managed> Controller for ReplicaSetController<T> {
     type Item = Key;
-    type Progress = Progress;
+    type Progress = ReplicaWait;
 
     const STEADY_STATE: Option<SteadyState> =
         Some(SteadyState { kind: T::KIND, dependents: all_pods::<T>, finished: finished::<T> });
@@ -220,7 +220,7 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
         items.add(change.key.clone());
     }
 
-    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<ReplicaWait> {
         let Some(stored) = cache.get(key) else {
             self.expectations.forget(key);
             return SyncResult::Done;
@@ -232,7 +232,7 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
         let adoptable = || ownership::adoptable(&set.meta, &set.spec.selector, cache, &self.orphans, Pod::is_active);
         let (status, listed) = match self.tallies.status(set, now).filter(|_| adoptable().is_empty()) {
             Some(status) => {
-                let recount = || Tally::of(set, &claim(&self.orphans).pods).status(set, now);
+                let recount = || ReplicaTally::count(set, &claim(&self.orphans).pods).status(set, now);
                 out.recounts.compare(key, || (status.clone(), recount()));
                 (status, None)
             }
@@ -240,13 +240,13 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
                 let claim = claim(&self.orphans);
                 if !claim.adopt.is_empty() {
                     out.send(Verb::Get { key: key.clone(), fresh: true });
-                    return SyncResult::Await(Progress::Adopting(claim.adopt));
+                    return SyncResult::Await(ReplicaWait::Adopting(claim.adopt));
                 }
                 if !claim.release.is_empty() {
                     for pod in claim.release {
                         out.send(ownership::release(pod, &set.meta.uid));
                     }
-                    return SyncResult::Await(Progress::Claiming);
+                    return SyncResult::Await(ReplicaWait::Claiming);
                 }
                 (self.tallies.count(set, &claim, now), Some(claim.pods))
             }
@@ -254,7 +254,7 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
         let active = || listed.unwrap_or_else(|| claim(&self.orphans).pods);
         let decision = match may_decide && !set.meta.is_deleting() {
             true => decide(set, status.replicas as usize, now, active, || related(set, cache)),
-            false => Decision::Nothing,
+            false => ReplicaSetDecision::Nothing,
         };
         self.manage(now, key, set, (decision, status), cache, out)
     }
@@ -263,15 +263,15 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
         &mut self,
         now: Time,
         key: &Key,
-        progress: Progress,
+        progress: ReplicaWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<ReplicaWait> {
         match progress {
-            Progress::Adopting(pods) => ownership::adopt_all(key, &pods, Progress::Claiming, answers, cache, out),
-            Progress::Claiming => answers.last(),
-            Progress::Creating { batch, remaining, status } => {
+            ReplicaWait::Adopting(pods) => ownership::adopt_all(key, &pods, ReplicaWait::Claiming, answers, cache, out),
+            ReplicaWait::Claiming => answers.last(),
+            ReplicaWait::Creating { batch, remaining, status } => {
                 if let Some(owner) = cache.get(key) {
                     out.report_created(owner, answers);
                 }
@@ -303,7 +303,7 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
                     _ => self.write_status(now, key, status, None, cache, out),
                 }
             }
-            Progress::Deleting { pods, status } => {
+            ReplicaWait::Deleting { pods, status } => {
                 if let Some(owner) = cache.get(key) {
                     out.report_deleted(owner, &pods, answers);
                 }
@@ -318,19 +318,19 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
                 }
                 self.write_status(now, key, status, failure, cache, out)
             }
-            Progress::Status { status, failed, again } => match (answers.get(0), cache.get(key)) {
+            ReplicaWait::Status { status, failed, again } => match (answers.get(0), cache.get(key)) {
                 (Ok(_), Some(stored)) => finish::<T>(key, stored, &status, failed, out),
                 (_, None) => SyncResult::Done,
                 (Err(_), _) if again => SyncResult::Retry,
                 (Err(_), _) => {
                     // Try again once, based on the live object (`statusUpdateRetries`).
                     out.send(Verb::Get { key: key.clone(), fresh: true });
-                    SyncResult::Await(Progress::Rereading { status, failed })
+                    SyncResult::Await(ReplicaWait::Rereading { status, failed })
                 }
             },
-            Progress::Rereading { status, failed } => match answers.object(0) {
+            ReplicaWait::Rereading { status, failed } => match answers.object(0) {
                 Some(live) if send_status::<T>(live, &status, out) => {
-                    SyncResult::Await(Progress::Status { status, failed, again: true })
+                    SyncResult::Await(ReplicaWait::Status { status, failed, again: true })
                 }
                 Some(live) => finish::<T>(key, live, &status, failed, out),
                 None if answers.failed_with(0, Reason::NotFound) => SyncResult::Done,
@@ -360,18 +360,18 @@ fn decide<'a>(
     now: Time,
     active: impl FnOnce() -> Vec<(&'a Key, &'a Pod)>,
     related: impl FnOnce() -> Vec<&'a Pod>,
-) -> Decision {
+) -> ReplicaSetDecision {
     let wanted = set.spec.replicas.unwrap_or(1) as usize;
     match have.cmp(&wanted) {
-        std::cmp::Ordering::Equal => Decision::Nothing,
-        std::cmp::Ordering::Less => Decision::Create((wanted - have).min(BURST)),
+        std::cmp::Ordering::Equal => ReplicaSetDecision::Nothing,
+        std::cmp::Ordering::Less => ReplicaSetDecision::Create((wanted - have).min(BURST)),
         std::cmp::Ordering::Greater => {
             let (surplus, active) = ((have - wanted).min(BURST), active());
             if surplus == have {
-                return Decision::Delete(active.iter().map(|(key, _)| (*key).clone()).collect());
+                return ReplicaSetDecision::Delete(active.iter().map(|(key, _)| (*key).clone()).collect());
             }
             let order = deletion_order::order(&active, &related(), now);
-            Decision::Delete(order.into_iter().take(surplus).cloned().collect())
+            ReplicaSetDecision::Delete(order.into_iter().take(surplus).cloned().collect())
         }
     }
 }
@@ -396,12 +396,12 @@ fn send_batch<T: Managed>(
     remaining: usize,
     status: ReplicaSetStatus,
     out: &mut Requests<Key>,
-) -> SyncResult<Progress> {
+) -> SyncResult<ReplicaWait> {
     let object = Arc::new(Object::Pod(new_pod(T::KIND, set)));
     for _ in 0..batch {
         out.send(Verb::Create { object: object.clone() });
     }
-    SyncResult::Await(Progress::Creating { batch, remaining, status })
+    SyncResult::Await(ReplicaWait::Creating { batch, remaining, status })
 }
 
 fn all_pods<T: Managed>(stored: &Stored, _: &[Node]) -> Vec<Object> {
@@ -412,7 +412,7 @@ fn all_pods<T: Managed>(stored: &Stored, _: &[Node]) -> Vec<Object> {
 
 fn finished<T: Managed>(stored: &Stored, dependents: &Dependents, now: Time) -> Object {
     let set = read::<T>(stored);
-    let status = Tally::of(&set, dependents.pods).status(&set, now);
+    let status = ReplicaTally::count(&set, dependents.pods).status(&set, now);
     T::with_status(&stored.object, &status).expect(KEYS)
 }
 
@@ -448,7 +448,7 @@ fn finish<T: Managed>(
     status: &ReplicaSetStatus,
     failed: bool,
     out: &mut Requests<Key>,
-) -> SyncResult<Progress> {
+) -> SyncResult<ReplicaWait> {
     if failed {
         return SyncResult::Retry;
     }

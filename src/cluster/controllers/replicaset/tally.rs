@@ -14,7 +14,7 @@ use crate::ownership::Claim;
 pub(super) const KEPT_FROM: usize = 50;
 
 #[derive(Default)]
-pub(super) struct Tally {
+pub(super) struct ReplicaTally {
     active: i64,
     fully_labeled: i64,
     ready: i64,
@@ -23,9 +23,9 @@ pub(super) struct Tally {
     available_at: SortedMap<Time, i64>,
 }
 
-impl Tally {
-    pub(super) fn of(set: &ReplicaSet, active: &[(&Key, &Pod)]) -> Tally {
-        let mut tally = Tally::default();
+impl ReplicaTally {
+    pub(super) fn count(set: &ReplicaSet, active: &[(&Key, &Pod)]) -> ReplicaTally {
+        let mut tally = ReplicaTally::default();
         for (_, pod) in active {
             tally.add(set, pod, 1);
         }
@@ -75,7 +75,7 @@ impl Tally {
 
 /// The kept tallies, each with the version of the set for which it was counted.
 #[derive(Default)]
-pub(super) struct Tallies(Map<Uid, (ReplicaSet, Tally)>);
+pub(super) struct Tallies(Map<Uid, (ReplicaSet, ReplicaTally)>);
 
 impl Tallies {
     /// The status of the set, if a tally is kept that holds for this version of it.
@@ -90,7 +90,7 @@ impl Tallies {
     /// The status of a set that has these pods and none to release. Keeps the tally of a large set,
     /// and of one whose failed pods pile up.
     pub(super) fn count(&mut self, set: &ReplicaSet, claim: &Claim, now: Time) -> ReplicaSetStatus {
-        let tally = Tally::of(set, &claim.pods);
+        let tally = ReplicaTally::count(set, &claim.pods);
         let status = tally.status(set, now);
         if claim.pods.len() + claim.ignored >= KEPT_FROM {
             self.0.insert(set.meta.uid.clone(), (set.clone(), tally));

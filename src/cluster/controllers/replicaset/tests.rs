@@ -39,7 +39,7 @@ fn pods_are_created_in_batches_of_1_2_4_8() {
     let mut out = Requests::default();
     let mut outcome = controller.reconcile(world.now, &key, &cache, &mut out);
     let mut batches = Vec::new();
-    while let SyncResult::Await(progress @ Progress::Creating { .. }) = outcome {
+    while let SyncResult::Await(progress @ ReplicaWait::Creating { .. }) = outcome {
         batches.push(out.sent());
         let results = (0..out.sent()).map(|_| Ok(clustersim_protocol::client::Reply::Done)).collect();
         out = Requests::default();
@@ -50,7 +50,7 @@ fn pods_are_created_in_batches_of_1_2_4_8() {
     // until five minutes have passed.
     let mut again = Requests::default();
     controller.reconcile(world.now, &key, &cache, &mut again);
-    assert!(!again.asks.iter().any(|ask| matches!(ask, super::super::Ask::Request(Verb::Create { .. }, _))));
+    assert!(!again.asks.iter().any(|ask| matches!(ask, super::super::SyncAction::Request(Verb::Create { .. }, _))));
 }
 
 #[test]

@@ -9,11 +9,11 @@ use serde_json::json;
 
 use super::super::history::REVISION_LABEL;
 use super::claims::claims;
-use super::roster::{Results, Roster};
+use super::roster::{OrdinalSets, Roster};
 
 /// The result of one sync.
 #[derive(Debug)]
-pub struct Decision {
+pub struct OrdinalPlan {
     pub creations: Vec<Pod>,
     /// The names of pods.
     pub deletions: Vec<Name>,
@@ -30,7 +30,7 @@ pub struct Revisions<'a> {
 
 impl Revisions<'_> {
     /// `all` has all revisions of the StatefulSet, lowest number first. `None` if there are none.
-    pub fn of<'a>(set: &StatefulSet, all: &'a [ControllerRevision]) -> Option<Revisions<'a>> {
+    pub fn choose<'a>(set: &StatefulSet, all: &'a [ControllerRevision]) -> Option<Revisions<'a>> {
         let update = all.last()?;
         let current = all.iter().find(|revision| revision.meta.name == set.status.current_revision);
         Some(Revisions { current: current.unwrap_or(update), update })
@@ -42,9 +42,9 @@ impl Revisions<'_> {
 /// With the policy `OrderedReady`, a step creates or deletes at most one pod. A pod that is being
 /// deleted blocks its successor until it is gone, so two pods of one name never run at the same
 /// time, even if a node is lost.
-pub fn decide(set: &StatefulSet, roster: &Roster, revisions: &Revisions, version: KubernetesVersion) -> Decision {
+pub fn decide(set: &StatefulSet, roster: &Roster, revisions: &Revisions, version: KubernetesVersion) -> OrdinalPlan {
     let mut decision =
-        Decision { creations: Vec::new(), deletions: Vec::new(), status: status(set, roster, revisions) };
+        OrdinalPlan { creations: Vec::new(), deletions: Vec::new(), status: status(set, roster, revisions) };
     if !set.meta.is_deleting() && scale(set, roster, revisions, &mut decision) {
         let mut outdated = outdated(set, roster, version);
         outdated.retain(|ordinal| !roster.results.vacant.contains(ordinal));
@@ -58,8 +58,8 @@ pub fn decide(set: &StatefulSet, roster: &Roster, revisions: &Revisions, version
 
 /// Replaces missing and finished pods, then deletes those out of range. Returns whether an update
 /// may go on.
-fn scale(set: &StatefulSet, roster: &Roster, revisions: &Revisions, decision: &mut Decision) -> bool {
-    let Results { unsettled, vacant, condemned, unavailable, surplus, .. } = &roster.results;
+fn scale(set: &StatefulSet, roster: &Roster, revisions: &Revisions, decision: &mut OrdinalPlan) -> bool {
+    let OrdinalSets { unsettled, vacant, condemned, unavailable, surplus, .. } = &roster.results;
     let create_or_delete = |ordinal: &u64| match roster.pod(*ordinal) {
         None => decision.creations.push(versioned_pod(set, *ordinal, revisions)),
         Some(pod) => decision.deletions.push(pod.name.clone()),
@@ -84,7 +84,7 @@ pub(super) fn outdated(set: &StatefulSet, roster: &Roster, version: KubernetesVe
     if strategy.kind == SetStrategyKind::OnDelete {
         return Vec::new();
     }
-    let Results { unsettled, outdated, .. } = &roster.results;
+    let OrdinalSets { unsettled, outdated, .. } = &roster.results;
     let rolling = strategy.rolling_update.clone().unwrap_or_default();
     let first = set.ordinals().start.saturating_add(rolling.partition.unwrap_or(0));
     let targets = outdated.range(first..).rev().copied();

@@ -26,10 +26,10 @@ use clustersim_objects::workload::StatefulSetStatus;
 use clustersim_objects::{ControllerRevision, Key, Kind, Object, Pod, StatefulSet, Stored};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Verb};
-use decision::{Decision, Revisions, decide};
-use roster::{Roster, Rosters};
+use decision::{OrdinalPlan, Revisions, decide};
+use roster::{OrdinalRosters, Roster};
 
-use super::history::{self, Owner};
+use super::history::{self, RevisionOwner};
 use super::ownership::{self, Orphans};
 use super::{Answers, Controller, Items, Requests, SteadyState, SyncResult};
 
@@ -42,11 +42,11 @@ pub struct StatefulSetController {
     version: KubernetesVersion,
     /// Pods and ControllerRevisions without a controller.
     orphans: Orphans,
-    rosters: Rosters,
+    rosters: OrdinalRosters,
 }
 
 /// The requests that a sync is waiting for.
-pub enum Progress {
+pub enum OrdinalWait {
     /// The live read of the StatefulSet, which comes before the adoption of these objects.
     Adopting(Vec<Key>),
     /// Adoptions or releases.
@@ -62,7 +62,7 @@ pub enum Progress {
 
 impl StatefulSetController {
     pub fn new(workers: usize, version: KubernetesVersion) -> StatefulSetController {
-        StatefulSetController { workers, version, orphans: Orphans::default(), rosters: Rosters::default() }
+        StatefulSetController { workers, version, orphans: Orphans::default(), rosters: OrdinalRosters::default() }
     }
 
     /// Decides and sends the first requests. `written` is the revision that this sync has written.
@@ -73,10 +73,10 @@ impl StatefulSetController {
         written: Option<&Stored>,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<OrdinalWait> {
         let set = stateful_set(stored);
         let all = history::revisions(&set.meta.uid, written, cache);
-        let Some(revisions) = Revisions::of(set, &all) else { return SyncResult::Retry };
+        let Some(revisions) = Revisions::choose(set, &all) else { return SyncResult::Retry };
         let roster = self.rosters.refreshed((&stored.key, set), &revisions, cache, now, &mut out.recounts);
         let decision = decide(set, roster, &revisions, self.version);
         let mut steps = steps(set, roster, &decision, cache);
@@ -96,7 +96,7 @@ impl StatefulSetController {
 
 impl Controller for StatefulSetController {
     type Item = Key;
-    type Progress = Progress;
+    type Progress = OrdinalWait;
 
     const STEADY_STATE: Option<SteadyState> = Some(STEADY_STATE);
 
@@ -141,7 +141,7 @@ impl Controller for StatefulSetController {
         }
     }
 
-    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<OrdinalWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let set = stateful_set(stored);
         if set.meta.is_deleting() {
@@ -152,17 +152,17 @@ impl Controller for StatefulSetController {
         adopt.extend(ownership::orphaned_revisions(&set.meta.namespace, &set.spec.selector, cache, &self.orphans));
         if !adopt.is_empty() {
             out.send(Verb::Get { key: key.clone(), fresh: true });
-            return SyncResult::Await(Progress::Adopting(adopt));
+            return SyncResult::Await(OrdinalWait::Adopting(adopt));
         }
-        for pod in self.rosters.of(key, set, cache).results.strays.iter().filter_map(|pod| cache.get(pod)) {
+        for pod in self.rosters.roster_for(key, set, cache).results.strays.iter().filter_map(|pod| cache.get(pod)) {
             out.send(ownership::release(pod, &set.meta.uid));
         }
         if out.sent() > 0 {
-            return SyncResult::Await(Progress::Claiming);
+            return SyncResult::Await(OrdinalWait::Claiming);
         }
         if let Some(missing) = history::missing(&owner(set), &history::revisions(&set.meta.uid, None, cache)) {
             out.send(history::write(missing));
-            return SyncResult::Await(Progress::Recording);
+            return SyncResult::Await(OrdinalWait::Recording);
         }
         self.act(now, stored, None, cache, out)
     }
@@ -171,20 +171,22 @@ impl Controller for StatefulSetController {
         &mut self,
         now: Time,
         key: &Key,
-        progress: Progress,
+        progress: OrdinalWait,
         answers: &Answers,
         cache: &Cache,
         out: &mut Requests<Key>,
-    ) -> SyncResult<Progress> {
+    ) -> SyncResult<OrdinalWait> {
         match progress {
-            Progress::Adopting(orphans) => ownership::adopt_all(key, &orphans, Progress::Claiming, answers, cache, out),
-            Progress::Claiming => answers.last(),
-            Progress::Recording => match (cache.get(key), answers.object(0)) {
+            OrdinalWait::Adopting(orphans) => {
+                ownership::adopt_all(key, &orphans, OrdinalWait::Claiming, answers, cache, out)
+            }
+            OrdinalWait::Claiming => answers.last(),
+            OrdinalWait::Recording => match (cache.get(key), answers.object(0)) {
                 (None, _) => SyncResult::Done,
                 (Some(stored), Some(written)) => self.act(now, stored, Some(written), cache, out),
                 (Some(_), None) => SyncResult::Retry,
             },
-            Progress::Working { sent, steps, status } => {
+            OrdinalWait::Working { sent, steps, status } => {
                 if let Some(set) = cache.get(key) {
                     events::report(set, &sent, answers, out);
                 }
@@ -193,8 +195,8 @@ impl Controller for StatefulSetController {
                     false => finish(key, status, true, &mut self.rosters, cache, out),
                 }
             }
-            Progress::Finishing { failed: true } => SyncResult::Retry,
-            Progress::Finishing { failed: false } => answers.last(),
+            OrdinalWait::Finishing { failed: true } => SyncResult::Retry,
+            OrdinalWait::Finishing { failed: false } => answers.last(),
         }
     }
 }
@@ -203,8 +205,8 @@ fn stateful_set(stored: &Stored) -> &StatefulSet {
     stored.object.as_stateful_set().expect("the key is that of a StatefulSet")
 }
 
-fn owner(set: &StatefulSet) -> Owner<'_> {
-    Owner {
+fn owner(set: &StatefulSet) -> RevisionOwner<'_> {
+    RevisionOwner {
         kind: Kind::StatefulSet,
         meta: &set.meta,
         template: &set.spec.template,
@@ -214,7 +216,7 @@ fn owner(set: &StatefulSet) -> Owner<'_> {
 
 /// The requests for a decision. Each step waits for the previous one: claims come before their
 /// pods, and pods are created in growing batches.
-fn steps(set: &StatefulSet, roster: &mut Roster, decision: &Decision, cache: &Cache) -> VecDeque<Vec<Verb>> {
+fn steps(set: &StatefulSet, roster: &mut Roster, decision: &OrdinalPlan, cache: &Cache) -> VecDeque<Vec<Verb>> {
     let mut steps = VecDeque::new();
     let ordinal = |pod: &Pod| set.ordinal_of(&pod.meta.name).expect("a pod of a StatefulSet has an ordinal");
     let missing = |pod: &Pod| {
@@ -265,15 +267,15 @@ fn work(
     key: &Key,
     mut steps: VecDeque<Vec<Verb>>,
     status: StatefulSetStatus,
-    rosters: &mut Rosters,
+    rosters: &mut OrdinalRosters,
     cache: &Cache,
     out: &mut Requests<Key>,
-) -> SyncResult<Progress> {
+) -> SyncResult<OrdinalWait> {
     let Some(step) = steps.pop_front() else { return finish(key, status, false, rosters, cache, out) };
     for verb in &step {
         out.send(verb.clone());
     }
-    SyncResult::Await(Progress::Working { sent: step, steps, status })
+    SyncResult::Await(OrdinalWait::Working { sent: step, steps, status })
 }
 
 /// Updates the status if it has changed, and deletes old revisions.
@@ -281,17 +283,17 @@ fn finish(
     key: &Key,
     status: StatefulSetStatus,
     failed: bool,
-    rosters: &mut Rosters,
+    rosters: &mut OrdinalRosters,
     cache: &Cache,
     out: &mut Requests<Key>,
-) -> SyncResult<Progress> {
+) -> SyncResult<OrdinalWait> {
     let Some(stored) = cache.get(key) else { return SyncResult::Done };
     let set = stateful_set(stored);
     // Later than the timer of the pod, in case the clocks differ.
     if set.spec.min_ready_seconds > 0 && status.available_replicas != set.replicas() {
         out.enqueue_after(key.clone(), Duration::from_secs(set.spec.min_ready_seconds));
     }
-    let in_use = &rosters.of(key, set, cache).results.revisions;
+    let in_use = &rosters.roster_for(key, set, cache).results.revisions;
     let has_pods = |name: &Name| in_use.contains_key(&Some(name.clone()));
     for old in excess_revisions(set, &status, &history::revisions(&set.meta.uid, None, cache), has_pods) {
         out.send(Verb::Delete { key: old, options: DeleteOptions::default() });
@@ -303,7 +305,7 @@ fn finish(
     match (out.sent(), failed) {
         (0, false) => SyncResult::Done,
         (0, true) => SyncResult::Retry,
-        _ => SyncResult::Await(Progress::Finishing { failed }),
+        _ => SyncResult::Await(OrdinalWait::Finishing { failed }),
     }
 }
 

@@ -13,7 +13,7 @@ use super::decision::Revisions;
 
 /// What decisions need to know about a pod.
 #[derive(Clone, Debug)]
-pub struct Member {
+pub struct OrdinalPod {
     pub name: Name,
     revision: Option<Name>,
     pub is_deleting: bool,
@@ -22,10 +22,10 @@ pub struct Member {
     available_at: Option<Time>,
 }
 
-impl Member {
-    fn of(pod: &Pod, min_ready_seconds: u64) -> Member {
+impl OrdinalPod {
+    fn from_pod(pod: &Pod, min_ready_seconds: u64) -> OrdinalPod {
         let is_ready = pod.status.phase == Phase::Running && pod.is_ready();
-        Member {
+        OrdinalPod {
             name: pod.meta.name.clone(),
             revision: history::of_pod(&pod.meta).cloned(),
             is_deleting: pod.meta.is_deleting(),
@@ -38,7 +38,7 @@ impl Member {
 
 /// The numbers of pods in a status.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Counts {
+pub struct ReplicaCounts {
     pub replicas: i64,
     pub ready: i64,
     pub available: i64,
@@ -46,9 +46,9 @@ pub struct Counts {
     pub updated: i64,
 }
 
-impl Counts {
+impl ReplicaCounts {
     /// `sign` is 1 to add the other counts and -1 to subtract them.
-    fn add(&mut self, other: Counts, sign: i64) {
+    fn add(&mut self, other: ReplicaCounts, sign: i64) {
         self.replicas += sign * other.replicas;
         self.ready += sign * other.ready;
         self.available += sign * other.available;
@@ -59,8 +59,8 @@ impl Counts {
 
 /// The sets contain ordinals.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Results {
-    pub counts: Counts,
+pub struct OrdinalSets {
+    pub counts: ReplicaCounts,
     /// In the range of the spec: the pod is missing, is being deleted or is not available.
     pub unsettled: SortedSet<u64>,
     /// In the range: the pod is missing, or has ended and must be deleted. Pods also end with
@@ -83,9 +83,9 @@ pub struct Results {
 #[derive(Default)]
 struct Entry {
     /// Sorted by name. Only adopted pods can share an ordinal, as `web-1` and `web-01` do.
-    pods: Vec<Member>,
-    /// The ordinal's part of [`Results::counts`].
-    counts: Counts,
+    pods: Vec<OrdinalPod>,
+    /// The ordinal's part of [`OrdinalSets::counts`].
+    counts: ReplicaCounts,
 }
 
 /// The pods of a StatefulSet, for one version of its spec.
@@ -100,7 +100,7 @@ pub struct Roster {
     due: SortedSet<(Time, u64)>,
     /// The ordinals whose claims may be missing or have the wrong owner.
     pub unchecked: SortedSet<u64>,
-    pub results: Results,
+    pub results: OrdinalSets,
 }
 
 impl Roster {
@@ -113,7 +113,7 @@ impl Roster {
             stale: SortedSet::new(),
             due: SortedSet::new(),
             unchecked: SortedSet::new(),
-            results: Results::default(),
+            results: OrdinalSets::default(),
         };
         pods.into_iter().for_each(|pod| roster.add(pod));
         roster
@@ -123,12 +123,12 @@ impl Roster {
         Roster::new(set, cache.controlled_by(&set.meta.uid, Kind::Pod).filter_map(|(_, it)| it.object.as_pod()))
     }
 
-    pub fn pod(&self, ordinal: u64) -> Option<&Member> {
+    pub fn pod(&self, ordinal: u64) -> Option<&OrdinalPod> {
         self.entries.get(&ordinal)?.pods.last()
     }
 
     /// The pods of an ordinal that is about to change.
-    fn change(&mut self, ordinal: u64) -> &mut Vec<Member> {
+    fn change(&mut self, ordinal: u64) -> &mut Vec<OrdinalPod> {
         self.stale.insert(ordinal);
         self.unchecked.insert(ordinal);
         &mut self.entries.entry(ordinal).or_default().pods
@@ -141,7 +141,7 @@ impl Roster {
             self.results.strays.insert(Key::pod(&pod.meta.namespace, &pod.meta.name));
             return;
         }
-        let member = Member::of(pod, self.set.spec.min_ready_seconds);
+        let member = OrdinalPod::from_pod(pod, self.set.spec.min_ready_seconds);
         let pods = self.change(ordinal);
         pods.insert(pods.partition_point(|other| other.name < member.name), member);
     }
@@ -174,10 +174,10 @@ impl Roster {
 
     fn classify(&mut self, ordinal: u64, [current, update]: &[Name; 2], now: Time) {
         let (entry, results) = (self.entries.entry(ordinal).or_default(), &mut self.results);
-        let is_available = |pod: &Member| pod.available_at.is_some_and(|at| at <= now);
-        let has = |pod: &Member, revision: &Name| !pod.is_deleting && pod.revision.as_ref() == Some(revision);
-        let count = |test: &dyn Fn(&Member) -> bool| entry.pods.iter().filter(|pod| test(pod)).count() as i64;
-        let counts = Counts {
+        let is_available = |pod: &OrdinalPod| pod.available_at.is_some_and(|at| at <= now);
+        let has = |pod: &OrdinalPod, revision: &Name| !pod.is_deleting && pod.revision.as_ref() == Some(revision);
+        let count = |test: &dyn Fn(&OrdinalPod) -> bool| entry.pods.iter().filter(|pod| test(pod)).count() as i64;
+        let counts = ReplicaCounts {
             replicas: entry.pods.len() as i64,
             ready: count(&|pod| pod.is_ready),
             available: count(&is_available),
@@ -210,11 +210,11 @@ impl Roster {
 
 /// The rosters of the StatefulSets that have had a sync.
 #[derive(Default)]
-pub struct Rosters(Map<Key, Roster>);
+pub struct OrdinalRosters(Map<Key, Roster>);
 
-impl Rosters {
+impl OrdinalRosters {
     /// The roster for this version of the StatefulSet, before its refresh.
-    pub fn of(&mut self, key: &Key, set: &StatefulSet, cache: &Cache) -> &mut Roster {
+    pub fn roster_for(&mut self, key: &Key, set: &StatefulSet, cache: &Cache) -> &mut Roster {
         let roster = self.0.entry(key.clone()).or_insert_with(|| Roster::of_cache(set, cache));
         if roster.set.meta.uid != set.meta.uid || roster.set.spec != set.spec {
             *roster = Roster::of_cache(set, cache);
@@ -230,7 +230,7 @@ impl Rosters {
         now: Time,
         recounts: &mut Recounts,
     ) -> &mut Roster {
-        let roster = self.of(key, set, cache);
+        let roster = self.roster_for(key, set, cache);
         roster.refresh(revisions, now);
         recounts.compare(key, || {
             let mut new = Roster::of_cache(set, cache);

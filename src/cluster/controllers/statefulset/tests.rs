@@ -67,7 +67,7 @@ impl Model {
         }
         let revisions = Revisions::of(&self.set, &self.revisions).expect("a revision was recorded");
         let pods: Vec<&Pod> = self.pods.iter().collect();
-        let Decision { creations, deletions: deleted, status } =
+        let OrdinalPlan { creations, deletions: deleted, status } =
             decide(&self.set, &self.roster(&revisions), &revisions, KubernetesVersion::default());
         let has_pods = |name: &_| pods.iter().any(|pod| history::of_pod(&pod.meta) == Some(name));
         let excess = excess_revisions(&self.set, &status, &self.revisions, has_pods);

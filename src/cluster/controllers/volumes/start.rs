@@ -22,7 +22,7 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    pub fn of(cache: &Cache) -> Backlog {
+    pub fn from_cache(cache: &Cache) -> Backlog {
         let volumes = cache.list(Kind::PersistentVolume).filter_map(|(_, stored)| stored.object.as_persistent_volume());
         let unclaimed = |volume: &&PersistentVolume| {
             volume.status.phase == Some(VolumePhase::Pending)

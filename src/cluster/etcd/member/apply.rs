@@ -10,9 +10,9 @@ use clustersim_protocol::wire::etcd::{Alarm, Answer, Applied, Command, EtcdError
 use clustersim_protocol::wire::raft::{Entry, Snapshot};
 use clustersim_protocol::wire::{Address, Fact, Outbox, What, fact::Subject};
 
-use super::leases::Leases;
+use super::leases::LeaseExpiries;
 use super::{LATENCIES_MAX, Running};
-use crate::raft::Role;
+use crate::raft::RaftRole;
 use crate::store::{self, Store};
 
 /// The size of a lease for the space quota (etcd `server/storage/quota.go`, `leaseOverhead`).
@@ -45,7 +45,7 @@ impl Running {
         self.applied = snapshot.index;
         self.revision_entries.clear();
         self.configurations = vec![(snapshot.index, snapshot.configuration.clone())];
-        self.leases = Leases::new(self.config.clone());
+        self.leases = LeaseExpiries::new(self.config.clone());
         self.watchers.fall_behind(last_reported);
     }
 
@@ -75,7 +75,7 @@ impl Running {
             if let Some((conn, id)) = client {
                 self.respond(conn, id, result, out);
             }
-            if let (Mutation::Compact { revision }, Role::Leader) = (&command.mutation, self.raft.role())
+            if let (Mutation::Compact { revision }, RaftRole::Leader) = (&command.mutation, self.raft.role())
                 && *revision == self.store.compacted()
             {
                 let subject = Subject::Actor(Address::Etcd(self.me));
@@ -275,7 +275,7 @@ impl Running {
     /// because only its successor knows when they expire (etcd issue 15247). It may still have
     /// their expiry times while its log is being written.
     pub(super) fn lease_deadline(&self) -> Time {
-        if self.raft.role() == Role::Leader || self.config.planted.has(Bug::FollowerExpiresLeases) {
+        if self.raft.role() == RaftRole::Leader || self.config.planted.has(Bug::FollowerExpiresLeases) {
             self.leases.deadline(self.booted)
         } else {
             Time::NEVER

@@ -7,8 +7,8 @@ use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::etcd::{Command, Mutation};
 
 use super::EtcdMember;
-use super::peers::Link;
-use crate::raft::Role;
+use super::peers::PeerLink;
+use crate::raft::RaftRole;
 use crate::store::Rewrites;
 
 /// How much a busy database may grow before it has applied an entry. Our choice.
@@ -17,7 +17,7 @@ const GROWTH_MAX: u64 = 64 << 20;
 impl EtcdMember {
     /// The end of the log and the member's role, if the member has nothing to do, and these
     /// writes would not come near the quota.
-    pub fn idle_at(&self, rewrites: Rewrites) -> Option<((Term, Index), Role)> {
+    pub fn idle_at(&self, rewrites: Rewrites) -> Option<((Term, Index), RaftRole)> {
         let running = self.running.as_ref()?;
         let is_idle = running.raft.is_idle()
             && running.keeps_database
@@ -25,7 +25,7 @@ impl EtcdMember {
             && running.store.alarms().next().is_none()
             && running.proposals.deadline().min(running.reads.deadline()) == Time::NEVER
             && running.watchers.are_synced()
-            && running.links.iter().all(Link::is_writable);
+            && running.links.iter().all(PeerLink::is_writable);
         is_idle.then(|| ((running.raft.term(), running.applied), running.raft.role()))
     }
 
@@ -35,7 +35,7 @@ impl EtcdMember {
         let is_steady = !running.raft.is_transferring()
             && running.is_far_from_quota(rewrites.stored_bytes() + GROWTH_MAX)
             && running.store.alarms().next().is_none()
-            && running.links.iter().all(Link::is_writable);
+            && running.links.iter().all(PeerLink::is_writable);
         Some((running.raft.term(), running.raft.leader().filter(|_| is_steady)?))
     }
 

@@ -12,14 +12,14 @@ use clustersim_base::{Index, Term};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::raft::{Configuration, Snapshot};
 
-use super::leases::Leases;
+use super::leases::LeaseExpiries;
 use super::{Running, Store};
-use crate::raft::{Applied, Role};
+use crate::raft::{AppliedState, RaftRole};
 
 /// The applied state of a member: the store, its leases and the membership.
 pub struct Database {
     store: Store,
-    leases: Leases,
+    leases: LeaseExpiries,
     applied: Index,
     term: Term,
     configuration: Configuration,
@@ -27,7 +27,7 @@ pub struct Database {
 }
 
 impl Database {
-    pub(super) fn of(running: Running) -> Database {
+    pub(super) fn from_running(running: Running) -> Database {
         let Running { raft, store, mut leases, mut applied, released, config, .. } = running;
         leases.follow();
         if config.planted.has(Bug::AppliedTwice) {
@@ -39,8 +39,8 @@ impl Database {
     }
 
     /// The part of the log that the database contains.
-    pub(super) fn applied(&self) -> Applied {
-        Applied { index: self.applied, term: self.term, configuration: self.configuration.clone() }
+    pub(super) fn applied(&self) -> AppliedState {
+        AppliedState { index: self.applied, term: self.term, configuration: self.configuration.clone() }
     }
 
     /// Starts a member with this database.
@@ -69,7 +69,7 @@ impl Running {
     /// Sends a snapshot to followers that need entries which are no longer in the log.
     #[cold]
     pub(super) fn send_snapshots(&mut self, wanted: &[Member]) {
-        if self.raft.role() != Role::Leader {
+        if self.raft.role() != RaftRole::Leader {
             return;
         }
         let snapshot = Arc::new(self.snapshot());

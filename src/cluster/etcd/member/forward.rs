@@ -10,7 +10,7 @@ use clustersim_protocol::wire::{Conn, Member, Message, Outbox};
 
 use super::Running;
 use super::requests::{Question, Requester};
-use crate::raft::Role;
+use crate::raft::RaftRole;
 
 /// A question that could not be sent is retried after this time (`LeaseRenew`).
 const RETRY: Duration = Duration::from_millis(50);
@@ -52,7 +52,7 @@ impl Running {
     /// Answers a client's question about a lease if this member is the leader. Otherwise forwards
     /// it to the leader.
     pub(super) fn handle_lease_question(&mut self, conn: Conn, id: u64, question: LeaseQuestion, out: &mut Outbox) {
-        if self.raft.role() == Role::Leader {
+        if self.raft.role() == RaftRole::Leader {
             return self.answer_lease_question(Requester::Client(conn, id), question, out);
         }
         self.forwards.next += 1;
@@ -66,7 +66,7 @@ impl Running {
     fn forward(&mut self, number: u64, out: &mut Outbox) {
         let (me, leader) = (self.me, self.raft.leader());
         let Some(&Forward { conn, id, question, .. }) = self.forwards.waiting.get(&number) else { return };
-        if self.raft.role() == Role::Leader {
+        if self.raft.role() == RaftRole::Leader {
             self.forwards.waiting.remove(&number);
             return self.answer_lease_question(Requester::Client(conn, id), question, out);
         }
@@ -103,7 +103,7 @@ impl Running {
             PeerLease::Ask { from, number, question } => {
                 // A member that is no longer the leader does not answer. The follower then asks the
                 // next leader.
-                if self.raft.role() == Role::Leader {
+                if self.raft.role() == RaftRole::Leader {
                     self.answer_lease_question(Requester::Peer(from, number), question, out);
                 }
             }
@@ -145,7 +145,7 @@ impl Running {
     /// the leadership since, it forwards a client's question and ignores a follower's. A renewal by
     /// a deposed leader would be unknown to its successor.
     pub(super) fn confirmed_keep_alive(&mut self, requester: Requester, id: LeaseId, out: &mut Outbox) {
-        if self.raft.role() == Role::Leader {
+        if self.raft.role() == RaftRole::Leader {
             let ttl = self.keep_alive(id);
             self.respond_to(requester, Ok(Answer::LeaseKeptAlive { ttl }), out);
         } else if let Requester::Client(conn, request) = requester {

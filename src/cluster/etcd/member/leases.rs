@@ -34,7 +34,7 @@ const CHECKPOINTS_MAX: usize = 1000;
 
 /// The expiry times of leases, used by the leader. On every member, also the changes of leases and
 /// alarms since the last compaction.
-pub(super) struct Leases {
+pub(super) struct LeaseExpiries {
     config: Config,
     leading: bool,
     expiry: SortedMap<LeaseId, Time>,
@@ -56,14 +56,14 @@ enum Undo {
     Alarms(Vec<(Member, Alarm)>),
 }
 
-impl Leases {
+impl LeaseExpiries {
     /// Drops the history. Call this if no older state will be needed.
     pub fn forget_history(&mut self) {
         self.history.clear();
     }
 
-    pub fn new(config: Config) -> Leases {
-        Leases {
+    pub fn new(config: Config) -> LeaseExpiries {
+        LeaseExpiries {
             config,
             leading: false,
             expiry: SortedMap::new(),

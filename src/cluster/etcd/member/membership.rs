@@ -11,9 +11,9 @@ use clustersim_protocol::wire::raft::{Configuration, ConfigurationChange, Member
 use clustersim_protocol::wire::{Address, Conn, Member, Outbox};
 
 use super::Running;
-use super::peers::Link;
+use super::peers::PeerLink;
 use super::requests::Question;
-use crate::raft::Role;
+use crate::raft::RaftRole;
 
 /// Maximum number of learners: `--max-learners` (`server/embed/config.go`).
 const LEARNERS_MAX: usize = 1;
@@ -136,7 +136,7 @@ impl Running {
     }
 
     fn move_leader(&mut self, conn: Conn, id: u64, to: Member, out: &mut Outbox) {
-        if self.raft.role() != Role::Leader {
+        if self.raft.role() != RaftRole::Leader {
             return self.respond(conn, id, Err(EtcdError::NotLeader), out);
         }
         if !self.raft.transfer_lead(self.now, out.cause(), to) {
@@ -148,7 +148,7 @@ impl Running {
     /// Answers the clients that wait for the leadership to move, once the transfer has succeeded or
     /// failed.
     pub(super) fn answer_leader_moves(&mut self, out: &mut Outbox) {
-        if self.moving.is_empty() || (self.raft.is_transferring() && self.raft.role() == Role::Leader) {
+        if self.moving.is_empty() || (self.raft.is_transferring() && self.raft.role() == RaftRole::Leader) {
             return;
         }
         // The transfer failed, or there is a new leader, or there is none yet.
@@ -162,7 +162,7 @@ impl Running {
     /// Applies the membership change of an entry. Returns whether the membership changed.
     pub(super) fn change_membership(&mut self, change: &ConfigurationChange) -> bool {
         let before = self.raft.configuration().clone();
-        let led = self.raft.role() == Role::Leader;
+        let led = self.raft.role() == RaftRole::Leader;
         let after = self.raft.apply_change(change).clone();
         let changed = before != after;
         if changed && !self.keeps_database {
@@ -188,7 +188,7 @@ impl Running {
         self.links.retain(|link| !configuration.removed.contains(&link.member()));
         for member in configuration.members() {
             if member != me && self.links.iter().all(|link| link.member() != member) {
-                self.links.push(Link::new(member));
+                self.links.push(PeerLink::new(member));
             }
         }
     }

@@ -16,7 +16,7 @@ const REDIAL: Duration = Duration::from_millis(100);
 const WAITING_MAX: usize = 4096;
 
 /// The connection to one member.
-pub(super) struct Link {
+pub(super) struct PeerLink {
     member: Member,
     state: State,
     /// Messages to send when the connection opens.
@@ -36,9 +36,9 @@ enum State {
     },
 }
 
-impl Link {
-    pub fn new(member: Member) -> Link {
-        Link { member, state: State::Lost { redial_at: Time::ZERO, refused: true }, waiting: Vec::new() }
+impl PeerLink {
+    pub fn new(member: Member) -> PeerLink {
+        PeerLink { member, state: State::Lost { redial_at: Time::ZERO, refused: true }, waiting: Vec::new() }
     }
 
     pub fn dial(&mut self, out: &mut Outbox) {
@@ -98,14 +98,14 @@ impl Running {
             return true;
         }
         if self.links.iter().all(|link| link.member() != from) {
-            let mut link = Link::new(from);
+            let mut link = PeerLink::new(from);
             link.dial(out);
             self.links.push(link);
         }
         false
     }
 
-    fn link(&mut self, conn: Conn) -> Option<&mut Link> {
+    fn link(&mut self, conn: Conn) -> Option<&mut PeerLink> {
         self.links.iter_mut().find(|link| link.conn() == Some(conn))
     }
 

@@ -13,7 +13,7 @@ use clustersim_protocol::wire::raft::{Configuration, ConfigurationChange, Member
 
 /// The state of a vote.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Tally {
+pub enum VoteTally {
     Won,
     Lost,
     Pending,
@@ -44,12 +44,12 @@ fn majority(voters: usize, planted: Planted) -> usize {
 
 /// Whether the members for which `holds` returns true form a quorum.
 pub fn is_quorum(configuration: &Configuration, planted: Planted, holds: impl Fn(Member) -> bool) -> bool {
-    tally(configuration, planted, |member| holds(member).then_some(true)) == Tally::Won
+    tally(configuration, planted, |member| holds(member).then_some(true)) == VoteTally::Won
 }
 
 /// Counts votes. `None` means that a member has not voted yet.
-pub fn tally(configuration: &Configuration, planted: Planted, vote: impl Fn(Member) -> Option<bool>) -> Tally {
-    let mut result = Tally::Won;
+pub fn tally(configuration: &Configuration, planted: Planted, vote: impl Fn(Member) -> Option<bool>) -> VoteTally {
+    let mut result = VoteTally::Won;
     for half in halves(configuration) {
         let needed = majority(half.len(), planted);
         let (mut granted, mut open) = (0, 0);
@@ -58,13 +58,13 @@ pub fn tally(configuration: &Configuration, planted: Planted, vote: impl Fn(Memb
             open += usize::from(vote.is_none());
         }
         if granted + open < needed {
-            return Tally::Lost;
+            return VoteTally::Lost;
         }
         if granted < needed {
-            result = Tally::Pending;
+            result = VoteTally::Pending;
         }
     }
-    if configuration.voters.is_empty() { Tally::Lost } else { result }
+    if configuration.voters.is_empty() { VoteTally::Lost } else { result }
 }
 
 /// The highest index that a quorum of members has reached.

@@ -6,8 +6,8 @@ use clustersim_base::{Index, Term};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::raft::{Body, Message};
 
-use super::configuration::Tally;
-use super::{Raft, Role, RoleChange};
+use super::configuration::VoteTally;
+use super::{Raft, RaftRole, RoleChange};
 
 impl Raft {
     /// Processes the newer term of a message. Returns `false` if the message has to be ignored.
@@ -54,8 +54,8 @@ impl Raft {
 
     /// Processes contact from the leader of the current term.
     pub(super) fn hear_leader(&mut self, leader: Member) {
-        assert!(self.role != Role::Leader, "two leaders in term {}: {} and {leader}", self.term, self.config.me);
-        if self.role != Role::Follower {
+        assert!(self.role != RaftRole::Leader, "two leaders in term {}: {} and {leader}", self.term, self.config.me);
+        if self.role != RaftRole::Follower {
             self.become_follower(self.term, Some(leader), Vec::new());
         }
         self.leader = Some(leader);
@@ -65,7 +65,7 @@ impl Raft {
     /// Starts a pre-election after the election timer has expired, to find out whether this member
     /// could win.
     pub(super) fn campaign(&mut self) {
-        self.change_role(Role::PreCandidate, self.term.next(), Vec::new());
+        self.change_role(RaftRole::PreCandidate, self.term.next(), Vec::new());
         self.leader = None;
         self.own_vote = true;
         self.peers.iter_mut().for_each(|peer| peer.vote = None);
@@ -77,7 +77,7 @@ impl Raft {
     /// Starts a new term and asks for votes. This member's own vote counts when it is durable.
     pub(super) fn campaign_for_term(&mut self, transfer: bool) {
         let term = self.term.next();
-        self.change_role(Role::Candidate, term, Vec::new());
+        self.change_role(RaftRole::Candidate, term, Vec::new());
         self.reset(term);
         self.vote = Some(self.config.me);
         let body = Body::Vote { last_index: self.log.last_index(), last_term: self.log.last_term(), transfer };
@@ -106,7 +106,7 @@ impl Raft {
         self.send_in(if granted { term } else { self.term }, self.cause, from, response);
     }
 
-    pub(super) fn count_vote(&mut self, from: Member, granted: bool, asked_as: Role) {
+    pub(super) fn count_vote(&mut self, from: Member, granted: bool, asked_as: RaftRole) {
         if self.role == asked_as
             && let Some(at) = self.peer(from)
         {
@@ -118,16 +118,16 @@ impl Raft {
     /// Checks whether the (pre-)election has been decided.
     pub(super) fn tally(&mut self) {
         match self.tally_votes() {
-            Tally::Won if self.role == Role::PreCandidate => self.campaign_for_term(false),
-            Tally::Won => self.become_leader(),
-            Tally::Lost => self.become_follower(self.term, None, Vec::new()),
-            Tally::Pending => {}
+            VoteTally::Won if self.role == RaftRole::PreCandidate => self.campaign_for_term(false),
+            VoteTally::Won => self.become_leader(),
+            VoteTally::Lost => self.become_follower(self.term, None, Vec::new()),
+            VoteTally::Pending => {}
         }
     }
 
     fn become_leader(&mut self) {
-        assert_eq!(self.role, Role::Candidate, "only a candidate can become leader");
-        self.change_role(Role::Leader, self.term, Vec::new());
+        assert_eq!(self.role, RaftRole::Candidate, "only a candidate can become leader");
+        self.change_role(RaftRole::Leader, self.term, Vec::new());
         self.reset(self.term);
         self.leader = Some(self.config.me);
         self.last_tick = self.ticks.count(self.now);
@@ -140,14 +140,14 @@ impl Raft {
     }
 
     pub(super) fn become_follower(&mut self, term: Term, leader: Option<Member>, silent: Vec<Member>) {
-        if self.role != Role::Follower {
-            self.change_role(Role::Follower, term, silent);
+        if self.role != RaftRole::Follower {
+            self.change_role(RaftRole::Follower, term, silent);
         }
         self.reset(term);
         self.leader = leader;
     }
 
-    fn change_role(&mut self, to: Role, term: Term, silent: Vec<Member>) {
+    fn change_role(&mut self, to: RaftRole, term: Term, silent: Vec<Member>) {
         let from = std::mem::replace(&mut self.role, to);
         self.changes.push(RoleChange { from, to, term, cause: self.cause, leader_before: self.leader, silent });
     }

@@ -13,9 +13,9 @@ use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::etcd::Command;
 use clustersim_protocol::wire::raft::{Body, Configuration, ConfigurationChange};
 
-use super::configuration::{self, Tally};
-use super::progress::Progress;
-use super::{NoLeader, Raft, Role};
+use super::configuration::{self, VoteTally};
+use super::progress::FollowerProgress;
+use super::{NoLeader, Raft, RaftRole};
 
 impl Raft {
     /// The current configuration, as of the last applied entry.
@@ -31,16 +31,16 @@ impl Raft {
             && !self.log.range(self.delivered.next(), self.log.committed()).any(|entry| entry.change.is_some())
     }
 
-    pub(super) fn is_quorum(&self, holds: impl Fn(&Progress) -> bool, own: bool) -> bool {
+    pub(super) fn is_quorum(&self, holds: impl Fn(&FollowerProgress) -> bool, own: bool) -> bool {
         configuration::is_quorum(&self.deciders(), self.config.planted, |member| {
-            self.of(member, own, |peer| holds(peer), false)
+            self.value_for(member, own, |peer| holds(peer), false)
         })
     }
 
-    pub(super) fn tally_votes(&self) -> Tally {
+    pub(super) fn tally_votes(&self) -> VoteTally {
         let own = self.own_vote.then_some(true);
         configuration::tally(&self.deciders(), self.config.planted, |member| {
-            self.of(member, own, |peer| peer.vote, None)
+            self.value_for(member, own, |peer| peer.vote, None)
         })
     }
 
@@ -48,7 +48,7 @@ impl Raft {
     pub(super) fn quorum_index(&self) -> Index {
         let own = self.log.stable();
         configuration::committed(&self.deciders(), self.config.planted, |member| {
-            self.of(member, own, |peer| peer.matched, Index::ZERO)
+            self.value_for(member, own, |peer| peer.matched, Index::ZERO)
         })
     }
 
@@ -63,7 +63,7 @@ impl Raft {
         std::borrow::Cow::Borrowed(&self.configuration)
     }
 
-    fn of<T>(&self, member: Member, own: T, known: impl Fn(&Progress) -> T, unknown: T) -> T {
+    fn value_for<T>(&self, member: Member, own: T, known: impl Fn(&FollowerProgress) -> T, unknown: T) -> T {
         if member == self.config.me {
             return own;
         }
@@ -82,7 +82,7 @@ impl Raft {
             }
             let known = before.iter().position(|peer| peer.member == member).map(|at| before.swap_remove(at));
             self.peers.push(known.unwrap_or_else(|| {
-                let mut peer = Progress::new(member);
+                let mut peer = FollowerProgress::new(member);
                 peer.reset(last);
                 // Count a new member as active until the next check. Otherwise the larger quorum
                 // could depose the leader that added it.
@@ -137,7 +137,7 @@ impl Raft {
         }
         self.update_peers();
         let me = self.config.me;
-        if self.role == Role::Leader {
+        if self.role == RaftRole::Leader {
             if self.transfer.is_some_and(|(to, _)| !self.configuration.votes(to)) {
                 self.transfer = None;
             }
@@ -149,7 +149,7 @@ impl Raft {
             // need the log.
             self.advance_commit();
             self.append_due = true;
-        } else if self.role != Role::Follower && !self.configuration.votes(me) {
+        } else if self.role != RaftRole::Follower && !self.configuration.votes(me) {
             self.become_follower(self.term, None, Vec::new());
         }
         &self.configuration
@@ -158,7 +158,7 @@ impl Raft {
     /// Leaves a joint configuration that has been applied. The current leader does this, even if
     /// another leader entered it.
     pub(super) fn leave_joint(&mut self) {
-        if self.role == Role::Leader && self.configuration.is_joint() && self.pending_change <= self.delivered {
+        if self.role == RaftRole::Leader && self.configuration.is_joint() && self.pending_change <= self.delivered {
             self.pending_change = self.log.last_index().next();
             self.append(None, Some(Arc::new(ConfigurationChange::default())));
         }
@@ -167,7 +167,7 @@ impl Raft {
     /// The last entry at which a member's log is known to match. `None` if this member is not the
     /// leader.
     pub fn matched(&self, member: Member) -> Option<Index> {
-        let at = self.peer(member).filter(|_| self.role == Role::Leader)?;
+        let at = self.peer(member).filter(|_| self.role == RaftRole::Leader)?;
         Some(self.peers[at].matched)
     }
 
@@ -177,7 +177,7 @@ impl Raft {
     /// not a voter.
     pub fn transfer_lead(&mut self, now: clustersim_base::Time, cause: clustersim_base::Cause, to: Member) -> bool {
         self.begin(now, cause);
-        if self.role != Role::Leader || !self.configuration.voters.contains(&to) {
+        if self.role != RaftRole::Leader || !self.configuration.voters.contains(&to) {
             return false;
         }
         if to == self.config.me {

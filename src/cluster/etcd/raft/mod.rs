@@ -51,7 +51,7 @@ use clustersim_protocol::wire::actor::DiskRecord;
 use clustersim_protocol::wire::etcd::Command;
 use clustersim_protocol::wire::raft::{Body, Configuration, Entries, Entry, HardState, Message, Release, Snapshot};
 use log::Log;
-use progress::Progress;
+use progress::FollowerProgress;
 use replication::Reads;
 use ticks::Ticks;
 
@@ -78,7 +78,7 @@ pub struct Config {
 
 /// The role of a member.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Role {
+pub enum RaftRole {
     Follower,
     /// Asks the other members whether it could win an election, without starting a new term.
     PreCandidate,
@@ -122,8 +122,8 @@ pub struct Persist {
 /// A change of a member's role.
 #[derive(Clone, Debug)]
 pub struct RoleChange {
-    pub from: Role,
-    pub to: Role,
+    pub from: RaftRole,
+    pub to: RaftRole,
     /// The term of the new role. For a pre-candidate, this is the term that it would like to start.
     pub term: Term,
     pub cause: Cause,
@@ -141,7 +141,7 @@ pub struct NoLeader;
 
 /// The state that the state machine has kept in its own file, for a restart.
 #[derive(Clone, Debug)]
-pub struct Applied {
+pub struct AppliedState {
     pub index: Index,
     pub term: Term,
     pub configuration: Configuration,
@@ -151,7 +151,7 @@ pub struct Applied {
 pub struct Raft {
     config: Config,
     configuration: Configuration,
-    role: Role,
+    role: RaftRole,
     term: Term,
     vote: Option<Member>,
     leader: Option<Member>,
@@ -159,7 +159,7 @@ pub struct Raft {
     /// The latest snapshot. On disk, it precedes the log.
     snapshot: Option<Arc<Snapshot>>,
     /// The other members, including learners, sorted.
-    peers: Vec<Progress>,
+    peers: Vec<FollowerProgress>,
     /// Whether this member is a voter in the configuration.
     is_voter: bool,
     /// Whether this member's own vote counts in the current (pre-)election. A real vote counts only
@@ -212,7 +212,7 @@ impl Raft {
     ///
     /// `applied` is set if the state machine has kept its own state up to that entry. Otherwise the
     /// log must still contain all entries that were released.
-    pub fn new(config: Config, disk: &[DiskRecord], applied: Option<Applied>, now: Time, stream: Stream) -> Raft {
+    pub fn new(config: Config, disk: &[DiskRecord], applied: Option<AppliedState>, now: Time, stream: Stream) -> Raft {
         let mut log = Log::default();
         let mut hard_state = HardState::default();
         let mut snapshot: Option<Arc<Snapshot>> = None;
@@ -249,7 +249,7 @@ impl Raft {
         let term = hard_state.term.max(log.last_term());
         let vote = if term == hard_state.term { hard_state.vote } else { None };
         let mut raft = Raft {
-            role: Role::Follower,
+            role: RaftRole::Follower,
             term,
             vote,
             leader: None,
@@ -292,7 +292,7 @@ impl Raft {
         self.config.me
     }
 
-    pub fn role(&self) -> Role {
+    pub fn role(&self) -> RaftRole {
         self.role
     }
 
@@ -346,14 +346,15 @@ impl Raft {
     /// also know that all followers have every entry, and have sent them the commit index.
     pub fn is_idle(&self) -> bool {
         let last = self.log.last_index();
-        let is_level = |peer: &Progress| {
-            (peer.matched, peer.sent_commit) == (last, last) && matches!(peer.flow, progress::Flow::Replicate { .. })
+        let is_level = |peer: &FollowerProgress| {
+            (peer.matched, peer.sent_commit) == (last, last)
+                && matches!(peer.flow, progress::ReplicationFlow::Replicate { .. })
         };
         !self.persisting
             && self.delivered == last
             && self.leader.is_some()
             && self.transfer.is_none()
-            && (self.role != Role::Leader || self.peers.iter().all(is_level))
+            && (self.role != RaftRole::Leader || self.peers.iter().all(is_level))
     }
 
     /// Moves an idle member on by entries that all members have applied and then removed from
@@ -362,7 +363,7 @@ impl Raft {
         self.begin(now, Cause::HEARTBEAT);
         let index = self.log.skip_entries(self.term, count);
         self.delivered = index;
-        if self.role == Role::Leader {
+        if self.role == RaftRole::Leader {
             for peer in &mut self.peers {
                 (peer.matched, peer.sent_commit, peer.next) = (index, index, index.next());
             }
@@ -379,7 +380,7 @@ impl Raft {
     #[inline]
     pub fn deadline(&self) -> Time {
         match self.role {
-            Role::Leader => self.ticks.time_of(self.last_tick + 1),
+            RaftRole::Leader => self.ticks.time_of(self.last_tick + 1),
             _ if !self.is_voter => Time::NEVER,
             _ => self.ticks.time_of(self.election_since + self.election_timeout),
         }
@@ -399,7 +400,7 @@ impl Raft {
         match message.body {
             Body::Propose { command } => drop(self.propose_or_forward(command)),
             Body::ProposeChange { change, command } => drop(self.change_or_forward(change, command)),
-            Body::ReadIndex { context } if self.role == Role::Leader => self.lead_read(message.from, context),
+            Body::ReadIndex { context } if self.role == RaftRole::Leader => self.lead_read(message.from, context),
             Body::ReadIndex { .. } => {}
             _ if message.term > self.term && !self.follow_newer_term(&message) => {}
             _ if message.term < self.term => self.answer_older_term(&message),
@@ -432,11 +433,11 @@ impl Raft {
         self.ticks.resume(now);
         self.log.written_is_stable();
         match self.role {
-            Role::Candidate if self.durable == (self.term, Some(self.config.me)) => {
+            RaftRole::Candidate if self.durable == (self.term, Some(self.config.me)) => {
                 self.own_vote = true;
                 self.tally();
             }
-            Role::Leader => self.advance_commit(),
+            RaftRole::Leader => self.advance_commit(),
             _ => {}
         }
         // Process the tick that came during the write.
@@ -447,7 +448,7 @@ impl Raft {
 
     /// Reports that messages to this member have been lost.
     pub fn report_unreachable(&mut self, member: Member) {
-        if self.role == Role::Leader
+        if self.role == RaftRole::Leader
             && let Some(at) = self.peer(member)
         {
             self.peers[at].unreachable();
@@ -508,7 +509,7 @@ impl Raft {
         }
         // By now, the entries of the previous `Ready` have been applied.
         self.leave_joint();
-        if std::mem::take(&mut self.append_due) && self.role == Role::Leader {
+        if std::mem::take(&mut self.append_due) && self.role == RaftRole::Leader {
             let (next, commit) = (self.log.last_index().next(), self.log.committed());
             for at in 0..self.peers.len() {
                 if self.peers[at].next != next || self.peers[at].sent_commit < commit {
@@ -535,7 +536,7 @@ impl Raft {
             (Some(_), _) if self.config.planted.has(Bug::AcknowledgedBeforeFsync) => {
                 ready.messages.append(&mut self.messages)
             }
-            (Some(_), Role::Leader) => {
+            (Some(_), RaftRole::Leader) => {
                 let waits = |body: &Body| {
                     matches!(
                         body,
@@ -594,14 +595,14 @@ impl Raft {
 
     fn process_ticks(&mut self) {
         let count = self.ticks.count(self.now);
-        if self.role == Role::Leader {
+        if self.role == RaftRole::Leader {
             if count > self.last_tick {
                 self.last_tick = count;
                 if self.transfer.is_some_and(|(_, since)| count >= since + self.config.election_ticks) {
                     self.transfer = None;
                 }
                 self.check_quorum(count);
-                if self.role == Role::Leader {
+                if self.role == RaftRole::Leader {
                     self.broadcast_heartbeat();
                 }
             }
@@ -618,8 +619,8 @@ impl Raft {
         match body {
             Body::PreVote { last_index, last_term } => self.answer_vote(from, term, last_index, last_term, true),
             Body::Vote { last_index, last_term, .. } => self.answer_vote(from, term, last_index, last_term, false),
-            Body::PreVoteResponse { granted } => self.count_vote(from, granted, Role::PreCandidate),
-            Body::VoteResponse { granted } => self.count_vote(from, granted, Role::Candidate),
+            Body::PreVoteResponse { granted } => self.count_vote(from, granted, RaftRole::PreCandidate),
+            Body::VoteResponse { granted } => self.count_vote(from, granted, RaftRole::Candidate),
             Body::Append { previous_index, previous_term, entries, commit } => {
                 // The leader's own heartbeats show that it is alive. Those of nodes don't count, so
                 // that they have no influence on elections.
@@ -641,7 +642,7 @@ impl Raft {
             Body::AppendResponse { index, rejected } => self.handle_append_response(from, index, rejected),
             Body::HeartbeatResponse { read_context } => self.handle_heartbeat_response(from, read_context),
             Body::ReadIndexResponse { context, index } => self.confirmed_reads.push((context, index)),
-            Body::TimeoutNow if self.role != Role::Leader && self.is_promotable() => self.campaign_for_term(true),
+            Body::TimeoutNow if self.role != RaftRole::Leader && self.is_promotable() => self.campaign_for_term(true),
             Body::TimeoutNow => {}
             Body::Propose { .. } | Body::ProposeChange { .. } | Body::ReadIndex { .. } => {
                 unreachable!("step() handles these messages before it compares terms")

@@ -8,7 +8,7 @@ use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::raft::Rejection;
 
 /// The state of one follower, as its leader knows it.
-pub struct Progress {
+pub struct FollowerProgress {
     pub member: Member,
     /// The last entry that is durable on the follower and equal to the leader's.
     pub matched: Index,
@@ -16,7 +16,7 @@ pub struct Progress {
     pub next: Index,
     /// The commit index that was last sent.
     pub sent_commit: Index,
-    pub flow: Flow,
+    pub flow: ReplicationFlow,
     /// Whether the follower has responded since the last quorum check.
     pub recently_active: bool,
     /// The newest round of read confirmations that the follower has answered.
@@ -26,7 +26,7 @@ pub struct Progress {
 }
 
 /// The flow control of appends to a follower.
-pub enum Flow {
+pub enum ReplicationFlow {
     /// The leader does not know where the logs match. It sends one append at a time and waits for a
     /// response to it or to a heartbeat.
     Probe { waiting: bool },
@@ -40,14 +40,14 @@ pub enum Flow {
 /// After this many answered heartbeats, a snapshot that has not arrived counts as lost.
 const SNAPSHOT_HEARTBEATS_MAX: u32 = 100;
 
-impl Progress {
-    pub fn new(member: Member) -> Progress {
-        Progress {
+impl FollowerProgress {
+    pub fn new(member: Member) -> FollowerProgress {
+        FollowerProgress {
             member,
             matched: Index::ZERO,
             next: Index(1),
             sent_commit: Index::ZERO,
-            flow: Flow::Probe { waiting: false },
+            flow: ReplicationFlow::Probe { waiting: false },
             recently_active: false,
             read_round: 0,
             vote: None,
@@ -56,28 +56,28 @@ impl Progress {
 
     /// Resets the progress for a new role. `last_index` is the last index in the leader's log.
     pub fn reset(&mut self, last_index: Index) {
-        *self = Progress { next: last_index.next(), ..Progress::new(self.member) };
+        *self = FollowerProgress { next: last_index.next(), ..FollowerProgress::new(self.member) };
     }
 
     /// Whether flow control forbids appends now.
     pub fn is_paused(&self, max_in_flight: usize) -> bool {
         match &self.flow {
-            Flow::Probe { waiting } => *waiting,
-            Flow::Replicate { in_flight } => in_flight.len() >= max_in_flight,
-            Flow::Snapshot { .. } => true,
+            ReplicationFlow::Probe { waiting } => *waiting,
+            ReplicationFlow::Replicate { in_flight } => in_flight.len() >= max_in_flight,
+            ReplicationFlow::Snapshot { .. } => true,
         }
     }
 
     /// An append with `count` entries up to index `last` was sent.
     pub fn sent(&mut self, last: Index, count: usize) {
         match &mut self.flow {
-            Flow::Probe { waiting } => *waiting = true,
-            Flow::Replicate { in_flight } if count > 0 => {
+            ReplicationFlow::Probe { waiting } => *waiting = true,
+            ReplicationFlow::Replicate { in_flight } if count > 0 => {
                 in_flight.push_back(last);
                 self.next = last.next();
             }
-            Flow::Replicate { .. } => {}
-            Flow::Snapshot { .. } => unreachable!("an append was sent during the transfer of a snapshot"),
+            ReplicationFlow::Replicate { .. } => {}
+            ReplicationFlow::Snapshot { .. } => unreachable!("an append was sent during the transfer of a snapshot"),
         }
     }
 
@@ -85,7 +85,7 @@ impl Progress {
     /// in flight.
     pub fn sent_heartbeats(&mut self, last: Index) {
         self.sent(last, 0);
-        if let Flow::Replicate { .. } = self.flow {
+        if let ReplicationFlow::Replicate { .. } = self.flow {
             self.next = last.next();
         }
     }
@@ -96,15 +96,15 @@ impl Progress {
         self.matched = self.matched.max(index);
         self.next = self.next.max(index.next());
         match &mut self.flow {
-            Flow::Replicate { in_flight } => {
+            ReplicationFlow::Replicate { in_flight } => {
                 while in_flight.front().is_some_and(|&first| first <= index) {
                     in_flight.pop_front();
                 }
             }
-            Flow::Probe { .. } if index >= self.matched => self.replicate(),
-            Flow::Snapshot { index: pending, .. } if self.matched >= *pending => self.replicate(),
+            ReplicationFlow::Probe { .. } if index >= self.matched => self.replicate(),
+            ReplicationFlow::Snapshot { index: pending, .. } if self.matched >= *pending => self.replicate(),
             // A late response, or one that was sent before the snapshot arrived.
-            Flow::Probe { .. } | Flow::Snapshot { .. } => {}
+            ReplicationFlow::Probe { .. } | ReplicationFlow::Snapshot { .. } => {}
         }
         news
     }
@@ -113,16 +113,16 @@ impl Progress {
     /// Returns `false` for a late response, which changes nothing.
     pub fn rejected(&mut self, rejection: Rejection, next_probe: Index) -> bool {
         match &mut self.flow {
-            Flow::Replicate { .. } if rejection.index <= self.matched => return false,
-            Flow::Replicate { .. } => self.next = self.matched.next(),
-            Flow::Probe { waiting } => {
+            ReplicationFlow::Replicate { .. } if rejection.index <= self.matched => return false,
+            ReplicationFlow::Replicate { .. } => self.next = self.matched.next(),
+            ReplicationFlow::Probe { waiting } => {
                 if self.next.previous() != rejection.index {
                     return false;
                 }
                 *waiting = false;
                 self.next = Index(rejection.index.0.min(next_probe.0 + 1).max(self.matched.0 + 1).max(1));
             }
-            Flow::Snapshot { .. } => return false,
+            ReplicationFlow::Snapshot { .. } => return false,
         }
         self.probe();
         true
@@ -130,7 +130,7 @@ impl Progress {
 
     /// Messages to the follower were lost. The leader has to find out again what the follower has.
     pub fn unreachable(&mut self) {
-        if !matches!(self.flow, Flow::Probe { .. }) {
+        if !matches!(self.flow, ReplicationFlow::Probe { .. }) {
             self.next = self.matched.next();
             self.probe();
         }
@@ -139,31 +139,31 @@ impl Progress {
     /// The follower answered a heartbeat, so it is reachable and appends may continue.
     pub fn answered_heartbeat(&mut self, max_in_flight: usize) {
         match &mut self.flow {
-            Flow::Probe { waiting } => *waiting = false,
-            Flow::Replicate { in_flight } if in_flight.len() >= max_in_flight => {
+            ReplicationFlow::Probe { waiting } => *waiting = false,
+            ReplicationFlow::Replicate { in_flight } if in_flight.len() >= max_in_flight => {
                 in_flight.pop_front();
             }
-            Flow::Snapshot { heartbeats, .. } => {
+            ReplicationFlow::Snapshot { heartbeats, .. } => {
                 *heartbeats += 1;
                 if *heartbeats > SNAPSHOT_HEARTBEATS_MAX {
                     self.unreachable();
                 }
             }
-            Flow::Replicate { .. } => {}
+            ReplicationFlow::Replicate { .. } => {}
         }
     }
 
     pub fn send_snapshot(&mut self, index: Index) {
-        self.flow = Flow::Snapshot { index, heartbeats: 0 };
+        self.flow = ReplicationFlow::Snapshot { index, heartbeats: 0 };
         self.next = index.next();
     }
 
     fn probe(&mut self) {
-        self.flow = Flow::Probe { waiting: false };
+        self.flow = ReplicationFlow::Probe { waiting: false };
     }
 
     fn replicate(&mut self) {
-        self.flow = Flow::Replicate { in_flight: VecDeque::new() };
+        self.flow = ReplicationFlow::Replicate { in_flight: VecDeque::new() };
         self.next = self.matched.next();
     }
 }

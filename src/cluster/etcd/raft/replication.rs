@@ -11,8 +11,8 @@ use clustersim_protocol::wire::etcd::Command;
 use clustersim_protocol::wire::raft::{Body, ConfigurationChange, Entries, Entry, Rejection, Snapshot};
 
 use super::log::Log;
-use super::progress::{Flow, Progress};
-use super::{NoLeader, Raft, Role};
+use super::progress::{FollowerProgress, ReplicationFlow};
+use super::{NoLeader, Raft, RaftRole};
 
 /// Reads that wait until a quorum has confirmed that this member is still the leader (thesis,
 /// section 6.4). Each read has a round number. A heartbeat carries the newest round and confirms
@@ -122,7 +122,7 @@ impl Raft {
 
     /// Sends a snapshot to a follower that was listed in [`super::Ready::snapshots_wanted`].
     pub fn send_snapshot(&mut self, to: Member, snapshot: Arc<Snapshot>) {
-        if let Some(at) = self.peer(to).filter(|_| self.role == Role::Leader) {
+        if let Some(at) = self.peer(to).filter(|_| self.role == RaftRole::Leader) {
             self.peers[at].send_snapshot(snapshot.index);
             self.send(to, Body::InstallSnapshot { snapshot });
         }
@@ -156,7 +156,7 @@ impl Raft {
     }
 
     pub(super) fn handle_append_response(&mut self, from: Member, index: Index, rejected: Option<Rejection>) {
-        let Some(at) = self.peer(from).filter(|_| self.role == Role::Leader) else { return };
+        let Some(at) = self.peer(from).filter(|_| self.role == RaftRole::Leader) else { return };
         // As in a follower, heartbeats of nodes have no influence on elections.
         self.peers[at].recently_active |= !self.cause.is_heartbeat();
         match rejected {
@@ -236,12 +236,12 @@ impl Raft {
     }
 
     pub(super) fn handle_heartbeat_response(&mut self, from: Member, read_context: u64) {
-        let Some(at) = self.peer(from).filter(|_| self.role == Role::Leader) else { return };
+        let Some(at) = self.peer(from).filter(|_| self.role == RaftRole::Leader) else { return };
         let last = self.log.last_index();
         let peer = &mut self.peers[at];
         peer.recently_active = true;
         peer.answered_heartbeat(self.config.max_in_flight);
-        let (matched, probes) = (peer.matched, matches!(peer.flow, Flow::Probe { .. }));
+        let (matched, probes) = (peer.matched, matches!(peer.flow, ReplicationFlow::Probe { .. }));
         if probes || matched < last {
             // Heartbeats of nodes that the follower has not confirmed yet are no reason to ask it.
             self.replicate_to(at, probes || !self.are_heartbeats(matched, last));
@@ -274,7 +274,7 @@ impl Raft {
     /// quorum check covered the same length of time. All this assumes that the clocks run at the
     /// same speed.
     fn has_lease(&self) -> bool {
-        let heard = |peer: &Progress| peer.recently_active && peer.matched > Index::ZERO;
+        let heard = |peer: &FollowerProgress| peer.recently_active && peer.matched > Index::ZERO;
         self.config.lease_reads && self.transfer.is_none() && self.is_quorum(heard, true)
     }
 

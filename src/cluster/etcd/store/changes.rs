@@ -4,12 +4,12 @@ use clustersim_base::Revision;
 use clustersim_protocol::wire::etcd::{KeyRange, WatchEvent};
 
 use super::Store;
-use super::keys::{Slot, Version};
+use super::keys::{KeySlot, Version};
 
 /// A change in the history. It refers to the store, so it costs little if no watch wants it.
 pub struct KeyChange<'a> {
     store: &'a Store,
-    slot: &'a Slot,
+    slot: &'a KeySlot,
     version: &'a Version,
     previous: Option<&'a Version>,
 }

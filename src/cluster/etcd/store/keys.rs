@@ -28,7 +28,7 @@ pub(super) struct Version {
     pub number: u32,
     pub lease: LeaseRef,
 }
-const _: () = assert!(size_of::<Version>() == 40 && size_of::<Slot>() == 40 && size_of::<Change>() == 48);
+const _: () = assert!(size_of::<Version>() == 40 && size_of::<KeySlot>() == 40 && size_of::<Change>() == 48);
 
 impl Version {
     /// Returns the version unless it is a deletion.
@@ -38,7 +38,7 @@ impl Version {
 }
 
 /// A key and the fields of its newest version on which the next version depends.
-pub(super) struct Slot {
+pub(super) struct KeySlot {
     pub key: StoreKey,
     /// The newest version's number; 0 if the key doesn't exist.
     pub number: u32,
@@ -49,9 +49,9 @@ pub(super) struct Slot {
     position: u64,
 }
 
-impl Slot {
-    pub fn new(key: StoreKey) -> Slot {
-        Slot { key, number: 0, created: Revision::ZERO, lease: LeaseRef::NONE, position: 0 }
+impl KeySlot {
+    pub fn new(key: StoreKey) -> KeySlot {
+        KeySlot { key, number: 0, created: Revision::ZERO, lease: LeaseRef::NONE, position: 0 }
     }
 
     pub fn has_key(&self, key: &str) -> bool {
@@ -154,21 +154,21 @@ impl History {
 
 /// The versions of all keys since the last compaction.
 #[derive(Default)]
-pub(super) struct Versions {
-    pub slots: Vec<Slot>,
+pub(super) struct KeyVersions {
+    pub slots: Vec<KeySlot>,
     history: History,
     /// The versions of keys as of the last compaction, by slot.
     bases: Vec<Option<Version>>,
 }
 
-impl Versions {
+impl KeyVersions {
     /// Makes room for so many keys, and for some that will follow.
     pub fn reserve(&mut self, keys: usize) {
         self.slots.reserve(keys + keys / 8);
         self.bases.reserve(keys + keys / 8);
     }
 
-    pub fn slot(&self, slot: u32) -> &Slot {
+    pub fn slot(&self, slot: u32) -> &KeySlot {
         &self.slots[slot as usize]
     }
 
@@ -204,7 +204,7 @@ impl Versions {
     /// The changes from revision `from` on, in order: the slot, the new version and the previous
     /// version.
     #[inline]
-    pub fn since(&self, from: Revision) -> impl Iterator<Item = (&Slot, &Version, Option<&Version>)> {
+    pub fn since(&self, from: Revision) -> impl Iterator<Item = (&KeySlot, &Version, Option<&Version>)> {
         self.history.since(from).map(|(position, change)| {
             let before = self.version(change.slot, change.earlier(position)).and_then(Version::live);
             (self.slot(change.slot), &change.version, before)
@@ -220,7 +220,7 @@ impl Versions {
 
     /// Adds a new version of a key.
     pub fn change(&mut self, at: u32, version: Version) {
-        let Versions { slots, history, .. } = self;
+        let KeyVersions { slots, history, .. } = self;
         let slot = &mut slots[at as usize];
         let next = history.start + history.len as u64;
         let distance = if slot.position >= history.start { next - slot.position } else { 0 };
@@ -246,7 +246,7 @@ impl Versions {
         drops: impl Fn(&Version) -> bool,
         mut gone: impl FnMut(&StoreKey, &Version),
     ) -> Option<(u32, bool)> {
-        let Versions { slots, history, bases } = self;
+        let KeyVersions { slots, history, bases } = self;
         if history.len == 0 {
             return None;
         }
@@ -269,7 +269,7 @@ impl Versions {
         }
         let is_empty = slot.position == history.start && !is_kept;
         if is_empty {
-            *slot = Slot::new(slot.key.clone());
+            *slot = KeySlot::new(slot.key.clone());
         }
         history.pop();
         Some((at, is_empty))

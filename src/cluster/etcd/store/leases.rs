@@ -10,7 +10,7 @@ use super::Store;
 const TTL_MAX: Duration = Duration::from_secs(9_000_000_000);
 
 #[derive(Default)]
-pub(super) struct Leases {
+pub(super) struct StoredLeases {
     by_id: SortedMap<LeaseId, Lease>,
     /// The ids of leases that versions refer to. A version can outlive its lease.
     references: References,
@@ -39,7 +39,7 @@ struct References {
     free: Vec<LeaseRef>,
 }
 
-impl Leases {
+impl StoredLeases {
     pub fn exists(&self, id: LeaseId) -> bool {
         self.by_id.contains_key(&id)
     }

@@ -37,7 +37,7 @@ impl Scheduler {
     /// The source of events about a pod: the name of its scheduler profile.
     pub(super) fn component(&self, pod: &Key) -> Name {
         let pod = self.session.cache().pod(pod);
-        let profile = pod.and_then(|pod| self.profiles.of(&pod.spec));
+        let profile = pod.and_then(|pod| self.profiles.profile_for(&pod.spec));
         profile.map_or_else(|| Name::new("default-scheduler"), |profile| profile.name().clone())
     }
 

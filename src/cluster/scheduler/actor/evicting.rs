@@ -36,7 +36,7 @@ pub struct Evicting {
 
 /// The purpose of a request about a victim.
 #[derive(Debug)]
-pub struct Eviction {
+pub struct VictimRequest {
     preemptor: Key,
     victim: Key,
     step: Step,
@@ -55,9 +55,9 @@ enum Step {
     Delete,
 }
 
-impl Eviction {
-    fn new(preemptor: Key, victim: Key, is_last: bool, cause: Cause) -> Eviction {
-        Eviction { preemptor, victim, step: Step::SetCondition, is_last, cause, event: None }
+impl VictimRequest {
+    fn new(preemptor: Key, victim: Key, is_last: bool, cause: Cause) -> VictimRequest {
+        VictimRequest { preemptor, victim, step: Step::SetCondition, is_last, cause, event: None }
     }
 }
 
@@ -89,19 +89,20 @@ impl Scheduler {
         }
         // The victim with the highest priority is evicted first.
         let last = victims.pop();
-        let profile = self.profiles.of(preemptor.spec()).map_or_else(Name::default, |profile| profile.name().clone());
+        let profile =
+            self.profiles.profile_for(preemptor.spec()).map_or_else(Name::default, |profile| profile.name().clone());
         self.evicting
             .insert(preemptor.key.clone(), Evicting { running: victims.len(), last, profile: profile.clone(), cause });
         self.queue.hold(&preemptor.key);
         for victim in victims {
-            let eviction = Eviction::new(preemptor.key.clone(), victim, false, cause);
+            let eviction = VictimRequest::new(preemptor.key.clone(), victim, false, cause);
             self.set_disruption_target(now, eviction, &profile, out);
         }
         self.evict_last_if_ready(now, &preemptor.key, out);
         cause
     }
 
-    fn set_disruption_target(&mut self, now: Time, eviction: Eviction, profile: &Name, out: &mut Outbox) {
+    fn set_disruption_target(&mut self, now: Time, eviction: VictimRequest, profile: &Name, out: &mut Outbox) {
         let condition = Condition {
             // The message begins with the name of the scheduler profile.
             message: format!("{profile}: preempting to accommodate a higher priority pod").into(),
@@ -117,11 +118,11 @@ impl Scheduler {
     pub(super) fn victim_answered(
         &mut self,
         now: Time,
-        eviction: Eviction,
+        eviction: VictimRequest,
         result: &Result<Reply, ApiError>,
         out: &mut Outbox,
     ) {
-        let Eviction { preemptor, victim, step, is_last, cause, event } = eviction;
+        let VictimRequest { preemptor, victim, step, is_last, cause, event } = eviction;
         out.because(cause);
         if let (Some(event), Ok(_)) = (event, result) {
             out.event(self.component(&preemptor), *event);
@@ -132,7 +133,7 @@ impl Scheduler {
             (Step::SetCondition, Ok(_)) => {
                 let event = self.preempted(&victim, &preemptor).map(Box::new);
                 let victim_key = victim.clone();
-                let token = Token::Victim(Eviction {
+                let token = Token::Victim(VictimRequest {
                     preemptor,
                     victim: victim_key,
                     step: Step::Delete,
@@ -173,7 +174,7 @@ impl Scheduler {
             self.queue.release(preemptor);
             if let Some(last) = last {
                 out.because(cause);
-                let eviction = Eviction::new(preemptor.clone(), last, true, cause);
+                let eviction = VictimRequest::new(preemptor.clone(), last, true, cause);
                 self.set_disruption_target(now, eviction, &profile, out);
             }
         }

@@ -33,7 +33,7 @@ impl World {
         World::of(Config::default())
     }
 
-    fn of(config: Config) -> World {
+    fn with_config(config: Config) -> World {
         let stream = |name| Seed(1).stream(name);
         let scheduler = Scheduler::new(
             config,

@@ -4,19 +4,19 @@ use clustersim_base::{Name, Order, SortedMap, SortedSet};
 use serde_json::Value;
 
 use super::super::decide::{Decision, Nominated, POST_FILTER_ERROR, event_message, post_filter_message};
-use super::super::explain::Explanation;
+use super::super::explain::CycleExplanation;
 use super::super::filters::Rejection;
 use super::super::plugins::Code;
 use super::super::preemption::Nomination;
 use super::super::snapshot::Snapshot;
-use super::tally::{Aspect, Tally};
+use super::tally::{Aspect, OracleTally};
 
 /// The first difference: what was compared, the recorded value, our value.
 type Difference = (String, String, String);
 
 /// Counts agreements and stores the first difference.
 struct Comparer<'a> {
-    tally: &'a mut Tally,
+    tally: &'a mut OracleTally,
     first: Option<Difference>,
 }
 
@@ -57,10 +57,10 @@ impl Comparer<'_> {
 pub fn attempt(
     theirs: &Value,
     digest: bool,
-    plain: &Explanation,
+    plain: &CycleExplanation,
     fast: &Decision,
     snapshot: &Snapshot,
-    tally: &mut Tally,
+    tally: &mut OracleTally,
 ) -> Option<Difference> {
     let mut comparer = Comparer { tally, first: None };
     let at_once = plain.rejected_at_once.as_ref().map(|rejection| rejection_text(rejection, false));
@@ -133,7 +133,7 @@ fn recorded_rejection(value: &Value) -> String {
     format!("{} {}{stage} {reasons:?}", value["plugin"].as_str().unwrap_or(""), value["code"].as_str().unwrap_or(""))
 }
 
-fn rejections_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Explanation) {
+fn rejections_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plain: &CycleExplanation) {
     let recorded: SortedMap<&str, &Value> =
         theirs["rejected"].as_object().into_iter().flatten().map(|(node, value)| (node.as_str(), value)).collect();
     let nodes: SortedSet<&str> = recorded.keys().copied().chain(plain.rejected.keys().map(Name::as_str)).collect();
@@ -149,7 +149,7 @@ fn rejections_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Expla
     }
 }
 
-fn rejections_by_histogram(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Explanation) {
+fn rejections_by_histogram(comparer: &mut Comparer<'_>, theirs: &Value, plain: &CycleExplanation) {
     let mut ours: SortedMap<String, u64> = SortedMap::new();
     for rejection in plain.rejected.values() {
         let reasons: SortedSet<&str> = rejection.reasons.iter().map(|reason| &**reason).collect();
@@ -164,7 +164,7 @@ fn recorded_histogram(value: &Value) -> SortedMap<String, u64> {
     value.as_object().into_iter().flatten().filter_map(|(key, count)| Some((key.clone(), count.as_u64()?))).collect()
 }
 
-fn scores_by_histogram(comparer: &mut Comparer<'_>, theirs: &Value, plugins: &[&str], plain: &Explanation) {
+fn scores_by_histogram(comparer: &mut Comparer<'_>, theirs: &Value, plugins: &[&str], plain: &CycleExplanation) {
     let ours = |column: usize| {
         let mut counts: SortedMap<String, u64> = SortedMap::new();
         for row in plain.scores.values() {
@@ -186,7 +186,7 @@ fn scores_by_histogram(comparer: &mut Comparer<'_>, theirs: &Value, plugins: &[&
 
 /// Compares each node that has a recorded row. `some`: the recording contains only some of the
 /// nodes.
-fn scores_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plugins: &[&str], plain: &Explanation, some: bool) {
+fn scores_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plugins: &[&str], plain: &CycleExplanation, some: bool) {
     let recorded: SortedMap<&str, &[Value]> =
         theirs.as_object().into_iter().flatten().map(|(node, row)| (node.as_str(), list(row))).collect();
     for (node, row) in &recorded {
@@ -213,7 +213,7 @@ fn scores_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plugins: &[&str],
     }
 }
 
-fn best(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Explanation) {
+fn best(comparer: &mut Comparer<'_>, theirs: &Value, plain: &CycleExplanation) {
     if !theirs["ties"].is_null() || !plain.scores.is_empty() {
         let top = plain.best.first().and_then(|node| plain.scores.get(node)).and_then(|row| row.last());
         let top = top.map_or("null".to_owned(), i64::to_string);
@@ -230,7 +230,7 @@ fn best(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Explanation) {
     comparer.check(&Aspect::Node, "the node", theirs["node"].as_str().unwrap_or(""), ours);
 }
 
-fn post_filter(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Explanation) {
+fn post_filter(comparer: &mut Comparer<'_>, theirs: &Value, plain: &CycleExplanation) {
     let recorded = &theirs["postFilter"];
     let ours = our_post_filter(plain);
     if recorded.is_null() && ours.is_none() {
@@ -294,7 +294,7 @@ impl Default for PostFilter {
     }
 }
 
-fn our_post_filter(plain: &Explanation) -> Option<PostFilter> {
+fn our_post_filter(plain: &CycleExplanation) -> Option<PostFilter> {
     if plain.rejected_at_once.is_some() {
         return Some(PostFilter {
             code: "Error",
@@ -342,7 +342,7 @@ fn pods(pods: &[super::super::pods::PodInfo]) -> String {
     pods.iter().map(pod_name).collect::<Vec<_>>().join(" ")
 }
 
-fn fast_form(comparer: &mut Comparer<'_>, plain: &Explanation, fast: &Decision, snapshot: &Snapshot) {
+fn fast_form(comparer: &mut Comparer<'_>, plain: &CycleExplanation, fast: &Decision, snapshot: &Snapshot) {
     let best = || plain.best.iter().map(Name::as_str).collect::<Vec<_>>().join(" ");
     let plain_text = |nomination: &Nomination| format!("{} evicts [{}]", nomination.node, pods(&nomination.victims));
     let (plain_text, fast_text) = match fast {

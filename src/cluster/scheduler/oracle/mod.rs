@@ -18,7 +18,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::{Key, LabelSelector, Object};
 use serde_json::Value;
-pub use tally::{Aspect, Counts, Disagreement, Tally};
+pub use tally::{Aspect, AspectCounts, Disagreement, OracleTally};
 
 use super::decide::{Sampling, decide};
 use super::explain::explain;
@@ -30,14 +30,14 @@ use super::snapshot::Snapshot;
 pub const FORMAT: &str = "kube-scheduler-golden/1";
 
 /// The result of a comparison.
-pub struct Comparison {
+pub struct OracleComparison {
     /// The plugin and the variant that the case tests.
     pub group: String,
     /// Number of pods in the case.
     pub pods: usize,
     /// Number of pods without any difference.
     pub agreeing: usize,
-    pub tally: Tally,
+    pub tally: OracleTally,
     /// The first difference.
     pub first: Option<Disagreement>,
 }
@@ -48,7 +48,7 @@ pub fn is_case(value: &Value) -> bool {
 }
 
 /// Runs a case. Returns an error with its position if the case can't be read.
-pub fn compare(case: &Value) -> Result<Comparison, String> {
+pub fn compare(case: &Value) -> Result<OracleComparison, String> {
     if !is_case(case) {
         return Err(format!("format: expected \"{FORMAT}\""));
     }
@@ -58,7 +58,7 @@ pub fn compare(case: &Value) -> Result<Comparison, String> {
     let profile = Profile::default().with_preemption(Some(CandidateLimits::ALL));
     let digest = case["digest"] == true;
     let group = case["group"].as_str().unwrap_or("").to_owned();
-    let mut comparison = Comparison { group, pods: 0, agreeing: 0, tally: Tally::default(), first: None };
+    let mut comparison = OracleComparison { group, pods: 0, agreeing: 0, tally: OracleTally::default(), first: None };
     let pending = read_list(input, "pending")?;
     let results = read_list(&case["expected"], "results").map_err(|error| format!("expected.{error}"))?;
     if pending.len() != results.len() {

@@ -53,13 +53,13 @@ impl fmt::Display for Aspect {
 
 /// The number of comparisons of one aspect.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct Counts {
+pub struct AspectCounts {
     pub compared: u64,
     pub agreeing: u64,
 }
 
-impl Counts {
-    pub fn add(&mut self, more: Counts) {
+impl AspectCounts {
+    pub fn add(&mut self, more: AspectCounts) {
         self.compared += more.compared;
         self.agreeing += more.agreeing;
     }
@@ -67,22 +67,22 @@ impl Counts {
 
 /// The counts of all aspects.
 #[derive(Clone, Default, Debug)]
-pub struct Tally(SortedMap<Aspect, Counts>);
+pub struct OracleTally(SortedMap<Aspect, AspectCounts>);
 
-impl Tally {
+impl OracleTally {
     pub fn count(&mut self, aspect: &Aspect, compared: u64, agreeing: u64) {
         if compared > 0 {
-            self.0.entry(aspect.clone()).or_default().add(Counts { compared, agreeing });
+            self.0.entry(aspect.clone()).or_default().add(AspectCounts { compared, agreeing });
         }
     }
 
-    pub fn merge(&mut self, other: &Tally) {
+    pub fn merge(&mut self, other: &OracleTally) {
         for (aspect, counts) in &other.0 {
             self.0.entry(aspect.clone()).or_default().add(*counts);
         }
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&Aspect, &Counts)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&Aspect, &AspectCounts)> {
         self.0.iter()
     }
 }

@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use clustersim_base::Name;
 use clustersim_objects::{Labels, Node, Shared};
 
-use super::{Cycle, Filter, MAX_SCORE, Plugin, PluginId, PreFilter, Score, Verdict};
+use super::{Cycle, Filter, FitResult, MAX_SCORE, Plugin, PluginId, PreFilter, Score};
 use crate::Unfit;
-use crate::classes::{Class, Term, Terms};
-use crate::columns::Topology;
+use crate::classes::{PodClass, Term, Terms};
+use crate::columns::TopologyColumn;
 use crate::nodes::{NodeInfo, NodeTable, Slot};
 use crate::pods::PodInfo;
 use crate::queue::ClusterEvent;
@@ -27,7 +27,7 @@ pub struct InterPodAffinity {
 /// Sums of weights by topology key and value. The column of a key is created when it is first used.
 struct Sums<'a> {
     snapshot: &'a Snapshot,
-    keys: Vec<(Name, Cow<'a, Topology>, Vec<i64>)>,
+    keys: Vec<(Name, Cow<'a, TopologyColumn>, Vec<i64>)>,
     /// A weight was added, even if the sums are still zero.
     touched: bool,
     /// Number of sums that are not zero.
@@ -53,7 +53,7 @@ impl<'a> Sums<'a> {
     }
 
     /// Adds `weight` for each pod of a class, at the pod's node.
-    fn add(&mut self, key: &Name, class: &Class, weight: i64) {
+    fn add(&mut self, key: &Name, class: &PodClass, weight: i64) {
         let at = self.key(key);
         let (_, topology, sums) = &mut self.keys[at];
         for (slot, count) in &class.nodes {
@@ -106,7 +106,11 @@ fn has_terms(cycle: Cycle<'_>) -> bool {
 }
 
 fn terms_of(pod: &PodInfo) -> Terms {
-    if pod.shape.has_pod_affinity { Terms::of(pod.spec().affinity.as_ref(), pod.namespace()) } else { Terms::default() }
+    if pod.shape.has_pod_affinity {
+        Terms::resolve(pod.spec().affinity.as_ref(), pod.namespace())
+    } else {
+        Terms::default()
+    }
 }
 
 /// The filter: required terms of the pod to be placed, and required anti-affinity of existing pods.
@@ -122,7 +126,7 @@ struct Required<'a> {
 }
 
 impl<'a> Required<'a> {
-    fn of(cycle: Cycle<'a>) -> Option<Required<'a>> {
+    fn prepare(cycle: Cycle<'a>) -> Option<Required<'a>> {
         if !has_terms(cycle) {
             return None;
         }
@@ -169,17 +173,17 @@ impl<'a> Required<'a> {
 }
 
 impl Filter for Required<'_> {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         let mut missing = false;
         for term in &self.terms.required {
             match self.affinity.at(&term.topology_key, node.slot) {
-                None => return Verdict::unresolvable(Unfit::PodAffinity),
+                None => return FitResult::unresolvable(Unfit::PodAffinity),
                 Some(count) => missing |= count <= 0,
             }
         }
         // The first pod of a group with affinity to itself may go to any node.
         if missing && (self.affinity.entries > 0 || !self.matches_itself) {
-            return Verdict::unresolvable(Unfit::PodAffinity);
+            return FitResult::unresolvable(Unfit::PodAffinity);
         }
         if self
             .terms
@@ -187,16 +191,16 @@ impl Filter for Required<'_> {
             .iter()
             .any(|term| self.anti.at(&term.topology_key, node.slot).is_some_and(|count| count > 0))
         {
-            return Verdict::unschedulable(Unfit::AntiAffinity);
+            return FitResult::unschedulable(Unfit::AntiAffinity);
         }
-        let repelled = |(_, topology, sums): &(Name, Cow<'_, Topology>, Vec<i64>)| {
+        let repelled = |(_, topology, sums): &(Name, Cow<'_, TopologyColumn>, Vec<i64>)| {
             let value = topology.value(node.slot);
             value != 0 && sums[value] > 0
         };
         if self.existing.keys.iter().any(repelled) {
-            return Verdict::unschedulable(Unfit::AntiAffinityOfOthers);
+            return FitResult::unschedulable(Unfit::AntiAffinityOfOthers);
         }
-        Verdict::Fits
+        FitResult::Fits
     }
 
     /// Processes one topology key at a time.
@@ -241,7 +245,7 @@ impl Filter for Required<'_> {
 struct Preferred<'a>(Sums<'a>);
 
 impl<'a> Preferred<'a> {
-    fn of(plugin: &InterPodAffinity, cycle: Cycle<'a>) -> Option<Preferred<'a>> {
+    fn prepare(plugin: &InterPodAffinity, cycle: Cycle<'a>) -> Option<Preferred<'a>> {
         if !has_terms(cycle) {
             return None;
         }
@@ -307,14 +311,14 @@ impl Plugin for InterPodAffinity {
     }
 
     fn pre_filter<'a>(&self, cycle: Cycle<'a>) -> PreFilter<'a> {
-        match Required::of(cycle) {
+        match Required::prepare(cycle) {
             None => PreFilter::Skip,
             Some(required) => PreFilter::Run(Box::new(required)),
         }
     }
 
     fn pre_score<'a>(&self, cycle: Cycle<'a>, _feasible: &[Slot]) -> Option<Box<dyn Score + 'a>> {
-        Preferred::of(self, cycle).map(|preferred| Box::new(preferred) as Box<dyn Score>)
+        Preferred::prepare(self, cycle).map(|preferred| Box::new(preferred) as Box<dyn Score>)
     }
 
     /// Events that may help a rejected pod:

@@ -93,7 +93,7 @@ impl PluginSet {
 
 /// Whether a pod fits on a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Verdict {
+pub enum FitResult {
     Fits,
     Rejected { code: Code, reasons: Reasons },
 }
@@ -109,17 +109,17 @@ pub enum Code {
     UnschedulableAndUnresolvable,
 }
 
-impl Verdict {
+impl FitResult {
     pub fn fits(&self) -> bool {
-        *self == Verdict::Fits
+        *self == FitResult::Fits
     }
 
-    pub(super) fn unschedulable(reason: impl Into<Text>) -> Verdict {
-        Verdict::Rejected { code: Code::Unschedulable, reasons: smallvec![reason.into()] }
+    pub(super) fn unschedulable(reason: impl Into<Text>) -> FitResult {
+        FitResult::Rejected { code: Code::Unschedulable, reasons: smallvec![reason.into()] }
     }
 
-    pub(super) fn unresolvable(reason: impl Into<Text>) -> Verdict {
-        Verdict::Rejected { code: Code::UnschedulableAndUnresolvable, reasons: smallvec![reason.into()] }
+    pub(super) fn unresolvable(reason: impl Into<Text>) -> FitResult {
+        FitResult::Rejected { code: Code::UnschedulableAndUnresolvable, reasons: smallvec![reason.into()] }
     }
 }
 
@@ -145,7 +145,7 @@ pub enum PreFilter<'a> {
 /// The filter of a plugin for one pod.
 pub trait Filter {
     /// Checks a node and returns the reasons if it is rejected.
-    fn verdict(&self, node: &NodeInfo) -> Verdict;
+    fn verdict(&self, node: &NodeInfo) -> FitResult;
 
     /// Checks a node without collecting reasons.
     fn fits(&self, node: &NodeInfo) -> bool {

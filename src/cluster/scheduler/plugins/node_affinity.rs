@@ -5,7 +5,7 @@ use clustersim_objects::scheduling::{NodeAffinity as Affinity, PreferredNodeTerm
 use clustersim_objects::selector::Operator;
 use clustersim_objects::{Labels, PodSpec};
 
-use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Score, Verdict, normalize_to_largest};
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter, Score, normalize_to_largest};
 use crate::Unfit;
 use crate::nodes::{NodeInfo, Slot};
 use crate::queue::ClusterEvent;
@@ -105,11 +105,11 @@ impl Plugin for NodeAffinity {
 }
 
 impl Filter for Required<'_> {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         if !self.plugin.added_matches(&node.name, node.labels()) {
-            return Verdict::unresolvable("node(s) didn't match scheduler-enforced node affinity");
+            return FitResult::unresolvable("node(s) didn't match scheduler-enforced node affinity");
         }
-        if self.fits(node) { Verdict::Fits } else { Verdict::unresolvable(Unfit::NodeAffinity) }
+        if self.fits(node) { FitResult::Fits } else { FitResult::unresolvable(Unfit::NodeAffinity) }
     }
 
     fn fits(&self, node: &NodeInfo) -> bool {

@@ -3,7 +3,7 @@
 
 use clustersim_base::Name;
 
-use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter};
 use crate::nodes::NodeInfo;
 use crate::queue::ClusterEvent;
 
@@ -29,11 +29,11 @@ impl Plugin for NodeName {
 }
 
 impl Filter for State<'_> {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         if *self.0 != node.name {
-            Verdict::unresolvable("node(s) didn't match the requested node name")
+            FitResult::unresolvable("node(s) didn't match the requested node name")
         } else {
-            Verdict::Fits
+            FitResult::Fits
         }
     }
 }

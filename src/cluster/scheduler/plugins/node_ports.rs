@@ -2,7 +2,7 @@
 
 use clustersim_objects::pod::HostPort;
 
-use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter};
 use crate::Unfit;
 use crate::nodes::NodeInfo;
 use crate::queue::ClusterEvent;
@@ -39,8 +39,8 @@ impl Plugin for NodePorts {
 }
 
 impl Filter for State<'_> {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
-        if self.fits(node) { Verdict::Fits } else { Verdict::unschedulable(Unfit::HostPort) }
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
+        if self.fits(node) { FitResult::Fits } else { FitResult::unschedulable(Unfit::HostPort) }
     }
 
     fn fits(&self, node: &NodeInfo) -> bool {

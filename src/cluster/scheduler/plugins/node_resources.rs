@@ -6,9 +6,9 @@ use std::borrow::Cow;
 use clustersim_base::{Name, maths};
 use clustersim_objects::Node;
 
-use super::{Code, Cycle, Filter, MAX_SCORE, Plugin, PluginId, PreFilter, Reasons, Score, Verdict};
+use super::{Code, Cycle, Filter, FitResult, MAX_SCORE, Plugin, PluginId, PreFilter, Reasons, Score};
 use crate::Unfit;
-use crate::columns::Resource;
+use crate::columns::NodeResource;
 use crate::nodes::{NodeInfo, NodeTable, Slot};
 use crate::pods::{Amounts, PodInfo};
 use crate::queue::ClusterEvent;
@@ -119,7 +119,7 @@ impl Plugin for NodeResourcesFit {
     fn hint(&self, event: &ClusterEvent, cycle: Cycle<'_>) -> bool {
         let wanted = &cycle.pod.shape.requests;
         let fits_empty = |node: &Node| {
-            let allocatable = Amounts::of(&node.status.allocatable);
+            let allocatable = Amounts::from_list(&node.status.allocatable);
             let too_small =
                 resources(wanted).any(|(name, request)| request > 0 && request > amount(&allocatable, name));
             node.allocatable("pods") > 0 && !too_small
@@ -128,7 +128,8 @@ impl Plugin for NodeResourcesFit {
             ClusterEvent::PodRemoved(_) => true,
             ClusterEvent::NodeAdded(node) => fits_empty(node),
             ClusterEvent::NodeChanged { old, new } => {
-                let (before, after) = (Amounts::of(&old.status.allocatable), Amounts::of(&new.status.allocatable));
+                let (before, after) =
+                    (Amounts::from_list(&old.status.allocatable), Amounts::from_list(&new.status.allocatable));
                 let grew = new.allocatable("pods") > old.allocatable("pods")
                     || resources(wanted)
                         .any(|(name, request)| request > 0 && amount(&after, name) > amount(&before, name));
@@ -155,7 +156,7 @@ fn amount(amounts: &Amounts, name: &str) -> i64 {
 }
 
 impl Filter for Fit<'_> {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         let mut reasons = Reasons::new();
         let mut code = Code::Unschedulable;
         if node.pod_count + 1 > node.allowed_pods {
@@ -172,7 +173,7 @@ impl Filter for Fit<'_> {
                 }
             }
         }
-        if reasons.is_empty() { Verdict::Fits } else { Verdict::Rejected { code, reasons } }
+        if reasons.is_empty() { FitResult::Fits } else { FitResult::Rejected { code, reasons } }
     }
 
     fn fits(&self, node: &NodeInfo) -> bool {
@@ -185,7 +186,7 @@ impl Filter for Fit<'_> {
     fn filter_all(&self, nodes: &[Slot], table: &NodeTable, fit: &mut [bool]) {
         let columns = table.columns();
         let has =
-            |resource: Resource, request: i64| request <= 0 || request <= resource.allocatable - resource.requested;
+            |resource: NodeResource, request: i64| request <= 0 || request <= resource.allocatable - resource.requested;
         let rare = self.0.ephemeral > 0 || !self.0.scalars.is_empty();
         for (slot, fit) in nodes.iter().zip(fit) {
             let at = slot.index();
@@ -199,8 +200,8 @@ impl Filter for Fit<'_> {
 impl LeastAllocated {
     /// The mean of the scores for CPU and memory. Both the scores and the mean are truncated. A
     /// resource that the node does not have is left out.
-    fn of(&self, cpu: Resource, memory: Resource) -> i64 {
-        let share = |resource: Resource, more: i64| match resource.nonzero + more {
+    fn score_for(&self, cpu: NodeResource, memory: NodeResource) -> i64 {
+        let share = |resource: NodeResource, more: i64| match resource.nonzero + more {
             wanted if wanted > resource.allocatable => 0,
             wanted => (resource.allocatable - wanted) * MAX_SCORE / resource.allocatable,
         };
@@ -213,23 +214,23 @@ impl LeastAllocated {
     }
 }
 
-fn cpu_of(node: &NodeInfo) -> Resource {
-    Resource { allocatable: node.allocatable.cpu, requested: node.requested.cpu, nonzero: node.nonzero.0 }
+fn cpu_of(node: &NodeInfo) -> NodeResource {
+    NodeResource { allocatable: node.allocatable.cpu, requested: node.requested.cpu, nonzero: node.nonzero.0 }
 }
 
-fn memory_of(node: &NodeInfo) -> Resource {
-    Resource { allocatable: node.allocatable.memory, requested: node.requested.memory, nonzero: node.nonzero.1 }
+fn memory_of(node: &NodeInfo) -> NodeResource {
+    NodeResource { allocatable: node.allocatable.memory, requested: node.requested.memory, nonzero: node.nonzero.1 }
 }
 
 impl Score for LeastAllocated {
     fn score(&self, node: &NodeInfo) -> i64 {
-        self.of(cpu_of(node), memory_of(node))
+        self.score_for(cpu_of(node), memory_of(node))
     }
 
     fn score_all(&self, nodes: &[Slot], table: &NodeTable, scores: &mut [i64]) {
         let columns = table.columns();
         for (slot, score) in nodes.iter().zip(scores) {
-            *score = self.of(columns.cpu[slot.index()], columns.memory[slot.index()]);
+            *score = self.score_for(columns.cpu[slot.index()], columns.memory[slot.index()]);
         }
     }
 }
@@ -246,7 +247,7 @@ struct Allocation<'a> {
 impl Allocation<'_> {
     /// The node's allocatable amount, and the requested amount including the pod. (0, 0) for an
     /// extended resource that the pod does not request.
-    fn of(&self, node: &NodeInfo, name: &str) -> (i64, i64) {
+    fn amounts_on(&self, node: &NodeInfo, name: &str) -> (i64, i64) {
         match name {
             "cpu" => (node.allocatable.cpu, node.nonzero.0 + self.cpu),
             "memory" => (node.allocatable.memory, node.nonzero.1 + self.memory),
@@ -290,7 +291,7 @@ impl Score for Allocation<'_> {
         let by_ratio = matches!(self.strategy, Strategy::RequestedToCapacityRatio(_));
         let (mut sum, mut weights) = (0, 0);
         for WeightedResource { name, weight } in &self.resources {
-            let (allocatable, wanted) = self.of(node, name);
+            let (allocatable, wanted) = self.amounts_on(node, name);
             if allocatable != 0 {
                 let score = self.resource_score(allocatable, wanted);
                 // For this strategy, the mean leaves out resources with score 0.
@@ -340,8 +341,8 @@ impl Plugin for NodeResourcesBalancedAllocation {
 
 impl Balanced {
     /// Uses float64 and upstream's order of operations, so that truncation gives the same integers.
-    fn of(&self, cpu: Resource, memory: Resource) -> i64 {
-        let fraction = |resource: Resource, more: i64| {
+    fn score_for(&self, cpu: NodeResource, memory: NodeResource) -> i64 {
+        let fraction = |resource: NodeResource, more: i64| {
             (resource.allocatable != 0)
                 .then(|| ((resource.requested + more) as f64 / resource.allocatable as f64).min(1.0))
         };
@@ -355,13 +356,13 @@ impl Balanced {
 
 impl Score for Balanced {
     fn score(&self, node: &NodeInfo) -> i64 {
-        self.of(cpu_of(node), memory_of(node))
+        self.score_for(cpu_of(node), memory_of(node))
     }
 
     fn score_all(&self, nodes: &[Slot], table: &NodeTable, scores: &mut [i64]) {
         let columns = table.columns();
         for (slot, score) in nodes.iter().zip(scores) {
-            *score = self.of(columns.cpu[slot.index()], columns.memory[slot.index()]);
+            *score = self.score_for(columns.cpu[slot.index()], columns.memory[slot.index()]);
         }
     }
 }

@@ -5,7 +5,7 @@ use clustersim_base::Name;
 use clustersim_objects::node::taints::UNSCHEDULABLE;
 use clustersim_objects::{PodSpec, Taint, TaintEffect};
 
-use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter};
 use crate::Unfit;
 use crate::nodes::{NodeInfo, NodeTable, Slot};
 use crate::queue::ClusterEvent;
@@ -52,11 +52,11 @@ impl Plugin for NodeUnschedulable {
 }
 
 impl Filter for State {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         if node.node().spec.unschedulable && !self.tolerated {
-            return Verdict::unresolvable(Unfit::Cordoned);
+            return FitResult::unresolvable(Unfit::Cordoned);
         }
-        Verdict::Fits
+        FitResult::Fits
     }
 
     fn filter_all(&self, nodes: &[Slot], table: &NodeTable, fit: &mut [bool]) {

@@ -7,7 +7,7 @@
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::{CsiNode, Object, PersistentVolumeClaim};
 
-use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter};
 use crate::Unfit;
 use crate::nodes::NodeInfo;
 use crate::pods::PodInfo;
@@ -108,15 +108,15 @@ fn has_more_room(old: &CsiNode, new: &CsiNode) -> bool {
 }
 
 impl Filter for State<'_> {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         if let Some(claim) = &self.missing {
-            return Verdict::unresolvable(format!("persistentvolumeclaim \"{claim}\" not found"));
+            return FitResult::unresolvable(format!("persistentvolumeclaim \"{claim}\" not found"));
         }
         let Some(limits) = self.volumes.csi_node(&node.name).filter(|_| !self.wanted.is_empty()) else {
-            return Verdict::Fits;
+            return FitResult::Fits;
         };
         if limits.spec.drivers.iter().all(|driver| limits.limit(&driver.name).is_none()) {
-            return Verdict::Fits;
+            return FitResult::Fits;
         }
         let mut there: SortedSet<Handle> = node.pods.iter().flat_map(|pod| handles_of(self.volumes, pod)).collect();
         there.extend(self.attached.get(&node.name).into_iter().flatten().cloned());
@@ -128,6 +128,6 @@ impl Filter for State<'_> {
         let too_many = |(driver, count): (&&Name, &u32)| {
             limits.limit(driver).is_some_and(|limit| attached(driver) + count > limit)
         };
-        if new.iter().any(too_many) { Verdict::unschedulable(Unfit::VolumeCount) } else { Verdict::Fits }
+        if new.iter().any(too_many) { FitResult::unschedulable(Unfit::VolumeCount) } else { FitResult::Fits }
     }
 }

@@ -14,9 +14,9 @@ use clustersim_objects::selector::Operator;
 use clustersim_objects::{LabelSelector, Node, PodSpec, Requirement, TaintEffect};
 
 use super::node_affinity::is_constrained;
-use super::{Cycle, Filter, MAX_SCORE, Plugin, PluginId, PreFilter, Score, Verdict};
+use super::{Cycle, Filter, FitResult, MAX_SCORE, Plugin, PluginId, PreFilter, Score};
 use crate::Unfit;
-use crate::columns::Topology;
+use crate::columns::TopologyColumn;
 use crate::nodes::{NodeInfo, NodeTable, Slot};
 use crate::pods::PodInfo;
 use crate::queue::ClusterEvent;
@@ -35,7 +35,7 @@ struct Constraint<'a> {
     min_domains: i64,
     /// The default constraints of a pod share one selector.
     selector: Option<Rc<LabelSelector>>,
-    topology: Cow<'a, Topology>,
+    topology: Cow<'a, TopologyColumn>,
     inclusion: Inclusion<'a>,
 }
 
@@ -62,7 +62,7 @@ impl Inclusion<'_> {
     }
 }
 
-fn topology<'a>(snapshot: &'a Snapshot, key: &str) -> Cow<'a, Topology> {
+fn topology<'a>(snapshot: &'a Snapshot, key: &str) -> Cow<'a, TopologyColumn> {
     match snapshot.nodes().topology(key) {
         Some(topology) => Cow::Borrowed(topology),
         None => Cow::Owned(snapshot.nodes().build_topology(&Name::new(key))),
@@ -181,7 +181,7 @@ struct HardConstraint<'a> {
 struct FewestPods([(usize, i64); 2]);
 
 impl FewestPods {
-    fn of(counts: impl Iterator<Item = (usize, i64)>) -> FewestPods {
+    fn from_counts(counts: impl Iterator<Item = (usize, i64)>) -> FewestPods {
         let mut lowest = FewestPods([(0, i64::MAX); 2]);
         counts.for_each(|(value, count)| lowest.update(value, count));
         lowest
@@ -215,7 +215,7 @@ impl HardConstraint<'_> {
 }
 
 impl<'a> Hard<'a> {
-    fn of(cycle: Cycle<'a>, constraints: Vec<Constraint<'a>>) -> Hard<'a> {
+    fn prepare(cycle: Cycle<'a>, constraints: Vec<Constraint<'a>>) -> Hard<'a> {
         let nodes = cycle.snapshot.nodes();
         let everywhere = constraints.iter().all(|constraint| constraint.topology.labelled() == nodes.len());
         let has_all_keys =
@@ -247,7 +247,7 @@ impl<'a> Hard<'a> {
                 let domains = counts.iter().zip(&is_domain).enumerate().filter(|(_, (_, is_domain))| **is_domain);
                 let domains = domains.map(|(value, (count, _))| (value, *count));
                 let few_domains = (domains.clone().count() as i64) < constraint.min_domains;
-                let lowest = FewestPods::of(domains);
+                let lowest = FewestPods::from_counts(domains);
                 let matches_itself =
                     constraint.selector.as_ref().is_some_and(|selector| selector.matches(cycle.pod.labels()));
                 (counts, lowest, few_domains, i64::from(matches_itself))
@@ -299,7 +299,7 @@ struct PodsByNode {
 }
 
 impl PodsByNode {
-    fn of(constraint: &Constraint<'_>, cycle: Cycle<'_>) -> PodsByNode {
+    fn count(constraint: &Constraint<'_>, cycle: Cycle<'_>) -> PodsByNode {
         let mut occupied = vec![0; cycle.snapshot.nodes().slots().div_ceil(64)];
         // This capacity is enough for most workloads.
         let mut counts = Vec::with_capacity(32);
@@ -326,7 +326,7 @@ impl PodsByNode {
 
 /// Which values of a topology key the nodes have, and how many different ones. Nodes without the
 /// key form a domain of their own. This only increases the number of domains.
-fn domains(topology: &Topology, nodes: &[Slot], table: &NodeTable) -> (Vec<bool>, usize) {
+fn domains(topology: &TopologyColumn, nodes: &[Slot], table: &NodeTable) -> (Vec<bool>, usize) {
     let possible = topology.len() - usize::from(topology.labelled() == table.len());
     let (mut is_domain, mut size) = (vec![false; topology.len()], 0);
     for slot in nodes {
@@ -340,7 +340,7 @@ fn domains(topology: &Topology, nodes: &[Slot], table: &NodeTable) -> (Vec<bool>
 }
 
 impl<'a> Soft<'a> {
-    fn of(cycle: Cycle<'a>, constraints: Vec<Constraint<'a>>, strict: bool, feasible: &[Slot]) -> Soft<'a> {
+    fn prepare(cycle: Cycle<'a>, constraints: Vec<Constraint<'a>>, strict: bool, feasible: &[Slot]) -> Soft<'a> {
         let nodes = cycle.snapshot.nodes();
         let has_all_keys = |slot: Slot| constraints.iter().all(|constraint| constraint.topology.value(slot) != 0);
         let scored: Cow<'_, [Slot]> = if strict {
@@ -351,7 +351,7 @@ impl<'a> Soft<'a> {
         let mut prepared: Vec<(Counts, f64)> = Vec::with_capacity(constraints.len());
         // The constraints of a pod usually have the same selector, so the pods are counted once.
         for alike in constraints.chunk_by(|one, other| one.selector == other.selector) {
-            let pods = Rc::new(PodsByNode::of(&alike[0], cycle));
+            let pods = Rc::new(PodsByNode::count(&alike[0], cycle));
             for Constraint { topology, inclusion, .. } in alike {
                 if *topology.key() == *HOSTNAME {
                     prepared.push((Counts::ByNode(pods.clone()), maths::ln((scored.len() + 2) as f64)));
@@ -407,13 +407,18 @@ impl Plugin for PodTopologySpread {
 
     fn pre_filter<'a>(&self, cycle: Cycle<'a>) -> PreFilter<'a> {
         let constraints = self.constraints(cycle, WhenUnsatisfiable::DoNotSchedule);
-        if constraints.is_empty() { PreFilter::Skip } else { PreFilter::Run(Box::new(Hard::of(cycle, constraints))) }
+        if constraints.is_empty() {
+            PreFilter::Skip
+        } else {
+            PreFilter::Run(Box::new(Hard::prepare(cycle, constraints)))
+        }
     }
 
     fn pre_score<'a>(&self, cycle: Cycle<'a>, feasible: &[Slot]) -> Option<Box<dyn Score + 'a>> {
         let strict = !cycle.pod.spec().topology_spread_constraints.is_empty() || self.defaults.is_some();
         let constraints = self.constraints(cycle, WhenUnsatisfiable::ScheduleAnyway);
-        (!constraints.is_empty()).then(|| Box::new(Soft::of(cycle, constraints, strict, feasible)) as Box<dyn Score>)
+        (!constraints.is_empty())
+            .then(|| Box::new(Soft::prepare(cycle, constraints, strict, feasible)) as Box<dyn Score>)
     }
 
     /// Events that may help: a change of a pod that a `DoNotSchedule` constraint selects, and a
@@ -455,17 +460,17 @@ impl Plugin for PodTopologySpread {
 }
 
 impl Filter for Hard<'_> {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         for hard in &self.constraints {
             let value = hard.constraint.topology.value(node.slot);
             if value == 0 {
-                return Verdict::unresolvable(Unfit::SpreadLabel);
+                return FitResult::unresolvable(Unfit::SpreadLabel);
             }
             if hard.counts[value] > hard.max_pods() {
-                return Verdict::unschedulable(Unfit::Spread);
+                return FitResult::unschedulable(Unfit::Spread);
             }
         }
-        Verdict::Fits
+        FitResult::Fits
     }
 
     /// Unlike the initial count, this includes terminating pods, and an empty selector matches all

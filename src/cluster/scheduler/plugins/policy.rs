@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use clustersim_base::Name;
 
-use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Score, Verdict};
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter, Score};
 use crate::Unfit;
 use crate::gpus::demand_of;
 use crate::nodes::{NodeInfo, Slot};
-use crate::policies::{Demand, GPU_MODEL_LABEL, Machine, Policy};
+use crate::policies::{Demand, FreeResources, GPU_MODEL_LABEL, Policy};
 use crate::queue::ClusterEvent;
 
 /// Filter: the node has enough free capacity on single GPUs.
@@ -34,8 +34,8 @@ impl Plugin for GpuDevices {
 }
 
 impl Filter for Room {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
-        if self.fits(node) { Verdict::Fits } else { Verdict::unschedulable(Unfit::Gpu) }
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
+        if self.fits(node) { FitResult::Fits } else { FitResult::unschedulable(Unfit::Gpu) }
     }
 
     fn fits(&self, node: &NodeInfo) -> bool {
@@ -76,7 +76,7 @@ impl Plugin for PolicyScore {
 }
 
 impl Scored {
-    fn machine(&self, node: &NodeInfo) -> Machine {
+    fn machine(&self, node: &NodeInfo) -> FreeResources {
         // Model 0 has an empty name and stands for nodes without a model label.
         let model =
             node.labels().get(GPU_MODEL_LABEL).and_then(|model| self.models.binary_search(model).ok()).unwrap_or(0);

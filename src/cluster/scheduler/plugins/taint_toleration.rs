@@ -2,7 +2,7 @@
 
 use clustersim_objects::{PodSpec, Taint, TaintEffect};
 
-use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Score, Verdict, normalize_to_largest};
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter, Score, normalize_to_largest};
 use crate::Unfit;
 use crate::nodes::{NodeInfo, NodeTable, Slot};
 use crate::queue::ClusterEvent;
@@ -15,7 +15,7 @@ struct State<'a> {
 }
 
 impl<'a> State<'a> {
-    fn of(cycle: Cycle<'a>) -> State<'a> {
+    fn prepare(cycle: Cycle<'a>) -> State<'a> {
         State { spec: cycle.pod.spec() }
     }
 
@@ -42,15 +42,15 @@ impl Plugin for TaintToleration {
     }
 
     fn pre_filter<'a>(&self, cycle: Cycle<'a>) -> PreFilter<'a> {
-        PreFilter::Run(Box::new(State::of(cycle)))
+        PreFilter::Run(Box::new(State::prepare(cycle)))
     }
 
     fn pre_score<'a>(&self, cycle: Cycle<'a>, _feasible: &[Slot]) -> Option<Box<dyn Score + 'a>> {
-        Some(Box::new(State::of(cycle)))
+        Some(Box::new(State::prepare(cycle)))
     }
 
     fn hint(&self, event: &ClusterEvent, cycle: Cycle<'_>) -> bool {
-        let state = State::of(cycle);
+        let state = State::prepare(cycle);
         let accepts = |node: &clustersim_objects::Node| state.untolerated(&node.spec.taints).is_none();
         match event {
             ClusterEvent::NodeAdded(node) => accepts(node),
@@ -61,10 +61,10 @@ impl Plugin for TaintToleration {
 }
 
 impl Filter for State<'_> {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         match self.untolerated(node.taints()) {
-            None => Verdict::Fits,
-            Some(taint) => Verdict::unresolvable(Unfit::Taint { key: taint.key.clone(), value: taint.value.clone() }),
+            None => FitResult::Fits,
+            Some(taint) => FitResult::unresolvable(Unfit::Taint { key: taint.key.clone(), value: taint.value.clone() }),
         }
     }
 

@@ -4,7 +4,7 @@
 
 use clustersim_objects::Object;
 
-use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter};
 use crate::Unfit;
 use crate::nodes::NodeInfo;
 use crate::pods::PodInfo;
@@ -80,7 +80,7 @@ fn has_inline_volume_of(pod: &PodInfo, driver: &str) -> bool {
 }
 
 impl Filter for State<'_> {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         let (conflicts, _) = self.volumes.find(&self.claims, node.node());
         let reasons: super::Reasons = [
             // The text of v1.34 (k/k PR 129887). Earlier versions reported "had volume node
@@ -98,9 +98,9 @@ impl Filter for State<'_> {
         .map(|(_, reason)| reason)
         .collect();
         if conflicts.any() {
-            Verdict::Rejected { code: super::Code::UnschedulableAndUnresolvable, reasons }
+            FitResult::Rejected { code: super::Code::UnschedulableAndUnresolvable, reasons }
         } else {
-            Verdict::Fits
+            FitResult::Fits
         }
     }
 

@@ -7,7 +7,7 @@ use clustersim_objects::volume::AccessMode;
 use clustersim_objects::{Object, PodSpec};
 use serde_json::Value;
 
-use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter};
 use crate::Unfit;
 use crate::nodes::NodeInfo;
 use crate::pods::PodInfo;
@@ -97,16 +97,16 @@ impl Plugin for VolumeRestrictions {
 }
 
 impl Filter for State<'_> {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         if names_disk(self.spec) && node.pods.iter().any(|pod| share_disk(self.spec, pod.spec())) {
-            return Verdict::unschedulable(Unfit::DiskInUse);
+            return FitResult::unschedulable(Unfit::DiskInUse);
         }
         if self.conflicts > 0 {
             // The text of v1.34 (k/k PR 129145).
             let why = Unfit::ClaimInUse;
-            return Verdict::unschedulable(why);
+            return FitResult::unschedulable(why);
         }
-        Verdict::Fits
+        FitResult::Fits
     }
 
     /// As upstream, this does not compare the pods' namespaces.

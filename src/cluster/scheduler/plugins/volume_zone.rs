@@ -5,7 +5,7 @@ use clustersim_base::{Name, SortedSet};
 use clustersim_objects::node::labels::{OLD_REGION, OLD_ZONE, REGION, ZONE};
 use clustersim_objects::{Object, PersistentVolume};
 
-use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter};
 use crate::Unfit;
 use crate::nodes::NodeInfo;
 use crate::queue::ClusterEvent;
@@ -87,11 +87,11 @@ impl Plugin for VolumeZone {
 }
 
 impl Filter for State {
-    fn verdict(&self, node: &NodeInfo) -> Verdict {
+    fn verdict(&self, node: &NodeInfo) -> FitResult {
         let labels = node.labels();
         // In a cluster with a single zone, nodes may have no zone labels.
         if !LABELS.iter().any(|label| labels.contains_key(*label)) {
-            return Verdict::Fits;
+            return FitResult::Fits;
         }
         let present = |label: &'static str| match label {
             OLD_ZONE => ZONE,
@@ -101,6 +101,6 @@ impl Filter for State {
         let holds = |(label, values): &Topology| {
             labels.get(*label).or_else(|| labels.get(present(label))).is_some_and(|value| values.contains(value))
         };
-        if self.0.iter().all(holds) { Verdict::Fits } else { Verdict::unresolvable(Unfit::VolumeZone) }
+        if self.0.iter().all(holds) { FitResult::Fits } else { FitResult::unresolvable(Unfit::VolumeZone) }
     }
 }

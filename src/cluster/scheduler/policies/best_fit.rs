@@ -1,13 +1,13 @@
 //! Best fit: prefers the node with the least free resources after placing the pod. Free CPU and GPU
 //! are measured as shares of the largest node and have equal weights.
 
-use super::{BEST, Demand, Largest, Machine, Policy};
+use super::{BEST, Demand, FreeResources, Largest, Policy};
 
 /// The policy. The field is the node that shares refer to.
 pub struct BestFit(pub Largest);
 
 impl Policy for BestFit {
-    fn score(&self, pod: &Demand, node: &Machine) -> i64 {
+    fn score(&self, pod: &Demand, node: &FreeResources) -> i64 {
         (BEST as f64 * (1.0 - left(&self.0, pod, node))) as i64
     }
 
@@ -17,7 +17,7 @@ impl Policy for BestFit {
 }
 
 /// The free resources of a node after placing the pod, as a share of the largest node.
-pub fn left(largest: &Largest, pod: &Demand, node: &Machine) -> f64 {
+pub fn left(largest: &Largest, pod: &Demand, node: &FreeResources) -> f64 {
     let (left, asked) = (largest.left(node), largest.asked(pod));
     let half = |at: usize| 0.5 * (left[at].0 - asked[at].0) as f64 / left[at].1;
     half(0) + half(1)

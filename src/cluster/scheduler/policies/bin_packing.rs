@@ -1,12 +1,12 @@
 //! Bin packing: prefers the fullest node. It is upstream's MostAllocated with equal weights, over
 //! CPU, memory and, for pods that request them, GPUs.
 
-use super::{BEST, Demand, Machine, Policy, WHOLE_GPU};
+use super::{BEST, Demand, FreeResources, Policy, WHOLE_GPU};
 
 pub struct BinPacking;
 
 impl Policy for BinPacking {
-    fn score(&self, pod: &Demand, node: &Machine) -> i64 {
+    fn score(&self, pod: &Demand, node: &FreeResources) -> i64 {
         let used = |left: i64, asked: i64, capacity: i64| match capacity {
             0 => 0,
             _ => (capacity - left + asked) * BEST / capacity,

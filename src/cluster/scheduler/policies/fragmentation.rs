@@ -3,7 +3,7 @@
 
 use clustersim_base::Order;
 
-use super::{Demand, Machine, Models};
+use super::{Demand, FreeResources, Models};
 
 /// The most frequent kinds of pods of a workload, each with its frequency.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -44,7 +44,7 @@ struct Unusable {
 
 impl Typical {
     /// The typical kinds of a workload. Memory is ignored.
-    pub fn of(pods: &[Demand]) -> Typical {
+    pub fn from_demands(pods: &[Demand]) -> Typical {
         let mut counts = clustersim_base::SortedMap::new();
         for pod in pods {
             *counts.entry((pod.cpu, pod.gpu_milli, pod.gpus, pod.models)).or_insert(0usize) += 1;
@@ -83,7 +83,7 @@ impl Typical {
     ///
     /// The sums are computed in the study's order. Scores are truncated to integers, so even the
     /// last bit can decide between nodes.
-    pub fn fragment(&self, node: &Machine) -> f64 {
+    pub fn fragment(&self, node: &FreeResources) -> f64 {
         let free = node.free_gpu() as f64;
         // For each amount: the number of GPUs with enough free capacity, and the free capacity of
         // the others.
@@ -121,7 +121,7 @@ impl Typical {
 /// Up to this number of amounts, the free capacity is computed once per node.
 const MAX_AMOUNTS: usize = 64;
 
-fn room_for(node: &Machine, amount: i64) -> (usize, i64) {
+fn room_for(node: &FreeResources, amount: i64) -> (usize, i64) {
     node.free().iter().fold((0, 0), |(fitting, too_small), free| {
         if i64::from(*free) >= amount { (fitting + 1, too_small) } else { (fitting, too_small + i64::from(*free)) }
     })

@@ -3,7 +3,7 @@
 
 use clustersim_base::{Stream, maths};
 
-use super::{BEST, Demand, Devices, Machine, Policy, Typical, WHOLE_GPU};
+use super::{BEST, Demand, Devices, FreeResources, Policy, Typical, WHOLE_GPU};
 
 pub struct FragmentationDescent {
     typical: Typical,
@@ -15,13 +15,13 @@ impl FragmentationDescent {
     }
 
     /// The score of the node if the pod gets these GPUs.
-    fn score_with(&self, before: f64, pod: &Demand, node: &Machine, devices: Devices) -> i64 {
+    fn score_with(&self, before: f64, pod: &Demand, node: &FreeResources, devices: Devices) -> i64 {
         let less = before - self.typical.fragment(&node.with(pod, devices));
         (BEST as f64 * sigmoid(less / WHOLE_GPU as f64)) as i64
     }
 
     /// For a pod that shares a GPU: the best score, and the first GPU with that score.
-    fn best(&self, pod: &Demand, node: &Machine) -> (i64, usize) {
+    fn best(&self, pod: &Demand, node: &FreeResources) -> (i64, usize) {
         let before = self.typical.fragment(node);
         let mut best: Option<(i64, usize)> = None;
         for device in node.fitting(pod) {
@@ -39,7 +39,7 @@ impl FragmentationDescent {
 }
 
 impl Policy for FragmentationDescent {
-    fn score(&self, pod: &Demand, node: &Machine) -> i64 {
+    fn score(&self, pod: &Demand, node: &FreeResources) -> i64 {
         if pod.shares() {
             return self.best(pod, node).0;
         }
@@ -47,7 +47,7 @@ impl Policy for FragmentationDescent {
         self.score_with(before, pod, node, node.devices(pod, || unreachable!("the pod shares no GPU")))
     }
 
-    fn device(&self, pod: &Demand, node: &Machine, _chance: &mut Stream) -> usize {
+    fn device(&self, pod: &Demand, node: &FreeResources, _chance: &mut Stream) -> usize {
         self.best(pod, node).1
     }
 }

@@ -1,12 +1,12 @@
 //! GPU clustering: places pods with the same kind of GPU request (a share, one, two, ...) on the
 //! same nodes (Xiao et al., "Gandiva", 2018, in the study's version).
 
-use super::{Demand, Largest, Machine, Policy};
+use super::{Demand, FreeResources, Largest, Policy};
 
 pub struct GpuClustering(pub Largest);
 
 impl Policy for GpuClustering {
-    fn score(&self, pod: &Demand, node: &Machine) -> i64 {
+    fn score(&self, pod: &Demand, node: &FreeResources) -> i64 {
         if pod.gpus == 0 {
             return 0;
         }

@@ -3,12 +3,12 @@
 
 use clustersim_base::Order;
 
-use super::{Demand, Machine, Policy, WHOLE_GPU};
+use super::{Demand, FreeResources, Policy, WHOLE_GPU};
 
 pub struct GpuPacking;
 
 impl Policy for GpuPacking {
-    fn score(&self, pod: &Demand, node: &Machine) -> i64 {
+    fn score(&self, pod: &Demand, node: &FreeResources) -> i64 {
         if pod.gpus == 0 {
             return 0;
         }

@@ -6,7 +6,7 @@
 //! gradient descent. Bin packing and worst fit are additions.
 //!
 //! A policy is a pure function of the pod's requests ([`Demand`]) and the node's free resources
-//! ([`Machine`]). The study ([`study`](super::study)) places whole traces with it, and the
+//! ([`FreeResources`]). The study ([`study`](super::study)) places whole traces with it, and the
 //! simulated scheduler scores nodes with it ([`plugins`](super::plugins)). To add one, write a file
 //! in this module, add it to [`POLICIES`], and add its name to the scenario format: a variant of
 //! `file::Policy` and its arm in `lower/policy.rs`.
@@ -62,7 +62,7 @@ impl Largest {
     pub const STUDY: Largest = Largest { cpu: 128_000, gpu: 8 * WHOLE_GPU, memory: 1 };
 
     /// Increases the capacities to those of this node if they are larger.
-    pub fn or(self, node: &Machine) -> Largest {
+    pub fn or(self, node: &FreeResources) -> Largest {
         let (cpu, memory) = node.capacity;
         Largest {
             cpu: self.cpu.max(cpu),
@@ -72,7 +72,7 @@ impl Largest {
     }
 
     /// Free CPU and free GPU (or memory) of a node, each with the capacity that it is a share of.
-    fn left(&self, node: &Machine) -> [(i64, f64); 2] {
+    fn left(&self, node: &FreeResources) -> [(i64, f64); 2] {
         self.both(node.cpu, node.free_gpu(), node.memory)
     }
 
@@ -149,7 +149,7 @@ impl Demand {
 
 /// The free resources of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Machine {
+pub struct FreeResources {
     pub cpu: i64,
     pub memory: i64,
     /// Number of further pods that the node accepts.
@@ -164,12 +164,12 @@ pub struct Machine {
     classes: [u16; MOST_GPUS + 1],
 }
 
-impl Machine {
-    pub fn new(cpu: i64, memory: i64, pods: i64, gpus: usize, model: u8) -> Machine {
+impl FreeResources {
+    pub fn new(cpu: i64, memory: i64, pods: i64, gpus: usize, model: u8) -> FreeResources {
         assert!(gpus <= MOST_GPUS, "a node can't have {gpus} GPUs; the maximum is {MOST_GPUS}");
         let mut free = [0; MOST_GPUS];
         free[..gpus].fill(WHOLE_GPU as i16);
-        Machine {
+        FreeResources {
             cpu,
             memory,
             pods,
@@ -182,8 +182,8 @@ impl Machine {
     }
 
     /// Copies the GPUs to a node with other resources. `cpu` and `memory` are (total, free).
-    pub fn with_rest(&self, cpu: (i64, i64), memory: (i64, i64), pods: i64, model: u8) -> Machine {
-        Machine { cpu: cpu.1, memory: memory.1, pods, model, capacity: (cpu.0, memory.0), ..*self }
+    pub fn with_rest(&self, cpu: (i64, i64), memory: (i64, i64), pods: i64, model: u8) -> FreeResources {
+        FreeResources { cpu: cpu.1, memory: memory.1, pods, model, capacity: (cpu.0, memory.0), ..*self }
     }
 
     /// Free capacity of each GPU, in thousandths.
@@ -252,7 +252,7 @@ impl Machine {
     }
 
     /// The node after placing the pod on these GPUs.
-    fn with(&self, pod: &Demand, devices: Devices) -> Machine {
+    fn with(&self, pod: &Demand, devices: Devices) -> FreeResources {
         let mut after = *self;
         after.place(pod, devices);
         after
@@ -278,7 +278,7 @@ impl Devices {
 /// pod and on the node's free resources.
 pub trait Policy: Sync + Send {
     /// The score of a node on which the pod fits, from 0 to [`BEST`].
-    fn score(&self, pod: &Demand, node: &Machine) -> i64;
+    fn score(&self, pod: &Demand, node: &FreeResources) -> i64;
 
     /// Maps the scores of all feasible nodes to 0 to [`BEST`]. Must not change their order.
     fn normalize(&self, _scores: &mut [i64]) {}
@@ -289,7 +289,7 @@ pub trait Policy: Sync + Send {
     }
 
     /// The GPU for a pod that shares one.
-    fn device(&self, pod: &Demand, node: &Machine, _chance: &mut Stream) -> usize {
+    fn device(&self, pod: &Demand, node: &FreeResources, _chance: &mut Stream) -> usize {
         node.tightest(pod)
     }
 }
@@ -318,9 +318,9 @@ impl PartialEq for Registered {
 
 /// One policy, or several with weights.
 #[derive(Clone)]
-pub struct Choice(pub Vec<(&'static Registered, i64)>);
+pub struct PolicyMix(pub Vec<(&'static Registered, i64)>);
 
-impl Choice {
+impl PolicyMix {
     pub fn make(&self, prospect: &Prospect) -> Box<dyn Policy> {
         match &self.0[..] {
             [(only, _)] => only.make(prospect),
@@ -373,7 +373,9 @@ pub const POLICIES: [Registered; 8] = [
     Registered {
         name: "fgd",
         label: Some("06-FGD"),
-        make: |prospect| Box::new(fragmentation_descent::FragmentationDescent::new(Typical::of(&prospect.pods))),
+        make: |prospect| {
+            Box::new(fragmentation_descent::FragmentationDescent::new(Typical::from_demands(&prospect.pods)))
+        },
     },
     Registered { name: "bin-packing", label: None, make: |_| Box::new(bin_packing::BinPacking) },
     Registered { name: "worst-fit", label: None, make: |prospect| Box::new(worst_fit::WorstFit(prospect.largest)) },

@@ -2,12 +2,12 @@
 
 use clustersim_base::Stream;
 
-use super::{Demand, Machine, Policy};
+use super::{Demand, FreeResources, Policy};
 
 pub struct Random;
 
 impl Policy for Random {
-    fn score(&self, _pod: &Demand, _node: &Machine) -> i64 {
+    fn score(&self, _pod: &Demand, _node: &FreeResources) -> i64 {
         0
     }
 
@@ -15,7 +15,7 @@ impl Policy for Random {
         true
     }
 
-    fn device(&self, pod: &Demand, node: &Machine, chance: &mut Stream) -> usize {
+    fn device(&self, pod: &Demand, node: &FreeResources, chance: &mut Stream) -> usize {
         let fitting = node.fitting(pod).count();
         node.fitting(pod).nth(chance.index(fitting)).expect("the index is smaller than the number of fitting GPUs")
     }

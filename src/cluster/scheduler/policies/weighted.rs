@@ -3,12 +3,12 @@
 
 use clustersim_base::Stream;
 
-use super::{Demand, Machine, Policy};
+use super::{Demand, FreeResources, Policy};
 
 pub struct Weighted(pub Vec<(Box<dyn Policy>, i64)>);
 
 impl Policy for Weighted {
-    fn score(&self, pod: &Demand, node: &Machine) -> i64 {
+    fn score(&self, pod: &Demand, node: &FreeResources) -> i64 {
         self.0.iter().map(|(part, weight)| weight * part.score(pod, node)).sum()
     }
 
@@ -17,7 +17,7 @@ impl Policy for Weighted {
     }
 
     /// Uses the policy with the highest weight, or the first of several.
-    fn device(&self, pod: &Demand, node: &Machine, chance: &mut Stream) -> usize {
+    fn device(&self, pod: &Demand, node: &FreeResources, chance: &mut Stream) -> usize {
         let heaviest = self.0.iter().map(|(_, weight)| *weight).max().expect("there are at least two policies");
         let (part, _) =
             self.0.iter().find(|(_, weight)| *weight == heaviest).expect("one of the policies has the highest weight");

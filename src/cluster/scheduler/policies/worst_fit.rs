@@ -2,12 +2,12 @@
 //! the pod.
 
 use super::best_fit::{left, scale_to_best};
-use super::{BEST, Demand, Largest, Machine, Policy};
+use super::{BEST, Demand, FreeResources, Largest, Policy};
 
 pub struct WorstFit(pub Largest);
 
 impl Policy for WorstFit {
-    fn score(&self, pod: &Demand, node: &Machine) -> i64 {
+    fn score(&self, pod: &Demand, node: &FreeResources) -> i64 {
         (BEST as f64 * left(&self.0, pod, node)) as i64
     }
 

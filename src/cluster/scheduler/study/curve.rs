@@ -25,7 +25,7 @@ pub struct Column {
 }
 
 /// Collects the data points of a study.
-pub struct Lines {
+pub struct CurveBuilder {
     gpus: f64,
     capacity: i64,
     columns: Vec<Vec<Line>>,
@@ -40,11 +40,11 @@ struct Line {
     fragment_ratio: f64,
 }
 
-impl Lines {
+impl CurveBuilder {
     /// `capacity` is the capacity of all GPUs in thousandths of a GPU.
-    pub fn new(capacity: i64, load_per_mille: u64) -> Lines {
+    pub fn new(capacity: i64, load_per_mille: u64) -> CurveBuilder {
         let columns = (load_per_mille / 10 + 1) as usize;
-        Lines { gpus: (capacity / 1000) as f64, capacity, columns: vec![Vec::new(); columns] }
+        CurveBuilder { gpus: (capacity / 1000) as f64, capacity, columns: vec![Vec::new(); columns] }
     }
 
     /// Adds a data point. All arguments are in thousandths of GPUs.

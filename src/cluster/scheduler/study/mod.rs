@@ -28,10 +28,10 @@ use clustersim_base::digest::Digester;
 use clustersim_base::random::Seed;
 use clustersim_base::{Digest, Name};
 pub use curve::{Column, Curve};
-pub use order::{Arrival, Order, draw};
+pub use order::{ArrivalOrder, PodArrival, draw};
 use serde::{Deserialize, Serialize};
 
-use super::policies::{Choice, Demand, Devices, Largest, Machine, Policy, Prospect, Typical, WHOLE_GPU};
+use super::policies::{Demand, Devices, FreeResources, Largest, Policy, PolicyMix, Prospect, Typical, WHOLE_GPU};
 
 /// Maximum number of pods after copies were added.
 const MOST_ARRIVALS: usize = 5_000_000;
@@ -41,13 +41,13 @@ const MOST_ARRIVALS: usize = 5_000_000;
 pub struct Study {
     /// Name of the list of pods in the result files.
     pub workload: Name,
-    pub policy: Choice,
+    pub policy: PolicyMix,
     /// The nodes, sorted by name.
     pub nodes: Arc<[Node]>,
     /// The pods, sorted by name.
     pub pods: Arc<[Pod]>,
     /// The order of pods and nodes. `None`: drawn from the seed.
-    pub order: Option<Arc<Order>>,
+    pub order: Option<Arc<ArrivalOrder>>,
     /// Requested GPU capacity in thousandths of the total. Pods are removed or copied until their
     /// requests reach it.
     pub load_per_mille: u64,
@@ -58,7 +58,7 @@ pub struct Study {
 #[derive(Clone, PartialEq, Debug)]
 pub struct Node {
     pub name: Name,
-    pub empty: Machine,
+    pub empty: FreeResources,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -138,7 +138,7 @@ impl Study {
         let policy = self.policy.make(&Prospect { pods: demands.clone(), largest: self.largest() });
         let mut world = World::new(self, order, &demands);
         let mut chance = Seed(seed).stream("study");
-        let mut lines = curve::Lines::new(self.capacity(), self.load_per_mille);
+        let mut lines = curve::CurveBuilder::new(self.capacity(), self.load_per_mille);
         let (mut arrived, mut used) = (0i64, 0i64);
         let mut digester = Digester::default();
         digester.bytes(self.policy.name().as_bytes());
@@ -202,7 +202,7 @@ const STALE: i32 = -2;
 
 /// The nodes during a study, with cached scores.
 struct World {
-    machines: Vec<Machine>,
+    machines: Vec<FreeResources>,
     typical: Typical,
     /// Unusable free GPU capacity of each node.
     fragments: Vec<f64>,
@@ -223,9 +223,9 @@ struct CachedScores {
 }
 
 impl World {
-    fn new(study: &Study, order: &Order, demands: &[Demand]) -> World {
-        let machines: Vec<Machine> = order.nodes.iter().map(|node| study.nodes[*node as usize].empty).collect();
-        let typical = Typical::of(demands);
+    fn new(study: &Study, order: &ArrivalOrder, demands: &[Demand]) -> World {
+        let machines: Vec<FreeResources> = order.nodes.iter().map(|node| study.nodes[*node as usize].empty).collect();
+        let typical = Typical::from_demands(demands);
         let mut distinct = demands.to_vec();
         distinct.order();
         distinct.dedup();

@@ -8,29 +8,29 @@ use super::{MOST_ARRIVALS, Pod};
 
 /// The order of pods, which may contain copies, and of nodes.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct Order {
-    pub pods: Vec<Arrival>,
+pub struct ArrivalOrder {
+    pub pods: Vec<PodArrival>,
     /// Indexes of the study's nodes, in order of preference.
     pub nodes: Vec<u32>,
 }
 
 /// A pod that arrives.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Arrival {
+pub struct PodArrival {
     /// Index of the pod in the study.
     pub pod: u32,
     /// Number of the copy, if it is one.
     pub copy: Option<u32>,
 }
 
-impl Arrival {
+impl PodArrival {
     /// Finds a pod or a copy by its name. `find` returns the index of an original pod.
-    pub fn find(name: &str, find: impl Fn(&str) -> Option<usize>) -> Option<Arrival> {
+    pub fn find(name: &str, find: impl Fn(&str) -> Option<usize>) -> Option<PodArrival> {
         if let Some(pod) = find(name) {
-            return Some(Arrival { pod: pod as u32, copy: None });
+            return Some(PodArrival { pod: pod as u32, copy: None });
         }
         let (original, number) = name.rsplit_once(COPY)?;
-        Some(Arrival { pod: find(original)? as u32, copy: Some(number.parse().ok()?) })
+        Some(PodArrival { pod: find(original)? as u32, copy: Some(number.parse().ok()?) })
     }
 
     /// The name of the arriving pod. `pod` is the original's name.
@@ -51,11 +51,11 @@ const COPY: &str = "-tuned-";
 /// The pods are shuffled. Then random pods are removed or copied until they request
 /// `load_per_mille` of the capacity. Finally the nodes are permuted. `pods` and nodes must be
 /// sorted by name.
-pub fn draw(pods: &[Pod], nodes: usize, capacity: i64, load_per_mille: u64, seed: u64) -> Order {
+pub fn draw(pods: &[Pod], nodes: usize, capacity: i64, load_per_mille: u64, seed: u64) -> ArrivalOrder {
     let mut random = GoRandom::new(seed);
     // The study's program draws one number before it starts.
     random.int63();
-    let mut order: Vec<Arrival> = (0..pods.len() as u32).map(|pod| Arrival { pod, copy: None }).collect();
+    let mut order: Vec<PodArrival> = (0..pods.len() as u32).map(|pod| PodArrival { pod, copy: None }).collect();
     random.shuffle(&mut order);
     let target = (i128::from(capacity) * i128::from(load_per_mille) / 1000) as i64;
     let mut sum: i64 = pods.iter().map(|pod| pod.demand.gpu()).sum();
@@ -73,7 +73,7 @@ pub fn draw(pods: &[Pod], nodes: usize, capacity: i64, load_per_mille: u64, seed
                 break;
             }
             sum += demand.gpu();
-            order.push(Arrival { pod: pod as u32, copy: Some(copy) });
+            order.push(PodArrival { pod: pod as u32, copy: Some(copy) });
         }
     }
     // In the study's program, ten client-go reflectors draw their timeouts before the nodes are
@@ -86,5 +86,5 @@ pub fn draw(pods: &[Pod], nodes: usize, capacity: i64, load_per_mille: u64, seed
     for (node, rank) in ranks.into_iter().enumerate() {
         by_rank[rank] = node as u32;
     }
-    Order { pods: order, nodes: by_rank }
+    ArrivalOrder { pods: order, nodes: by_rank }
 }

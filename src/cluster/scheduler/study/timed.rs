@@ -147,7 +147,8 @@ impl<'p> Timed<'p> {
 
     /// Runs one scheduling cycle. The error is the scheduler's message.
     fn schedule(&mut self, now: Time, pod: usize, info: &PodInfo) -> Result<(), Name> {
-        let profile = self.profiles.of(info.spec()).ok_or_else(|| Name::new("no scheduler profile has its name"))?;
+        let profile =
+            self.profiles.profile_for(info.spec()).ok_or_else(|| Name::new("no scheduler profile has its name"))?;
         self.sampling.percentage = profile.percentage_of_nodes_to_score().unwrap_or(self.percentage);
         let slot = match decide(profile, info, &self.snapshot, &mut self.sampling, &mut self.ties) {
             Decision::Node(slot) => slot,

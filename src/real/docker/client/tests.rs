@@ -9,7 +9,7 @@ const LONG: Span = Span::from_secs(20);
 
 /// Starts a server that sends these answers in turn. It passes on the first line of each request
 /// with its connection, which stays open until the test drops it.
-fn server(answers: Vec<String>, closes: bool) -> (Client, Receiver<(String, UnixStream)>) {
+fn server(answers: Vec<String>, closes: bool) -> (DockerClient, Receiver<(String, UnixStream)>) {
     let folder = tempfile::tempdir().unwrap();
     let socket = folder.path().join("socket");
     let listener = UnixListener::bind(&socket).unwrap();
@@ -28,7 +28,7 @@ fn server(answers: Vec<String>, closes: bool) -> (Client, Receiver<(String, Unix
             let _ = sender.send((first, stream));
         }
     });
-    (Client::new(&socket), requests)
+    (DockerClient::new(&socket), requests)
 }
 
 #[test]

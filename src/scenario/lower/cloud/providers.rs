@@ -4,7 +4,7 @@ use clustersim_autoscalers::catalog::Provider;
 
 /// The advertised resources of an instance type, before any overhead.
 #[derive(Clone, Copy, Debug)]
-pub struct Size {
+pub struct AdvertisedSize {
     pub cpu_milli: i64,
     pub memory_mib: i64,
     pub pods: i64,
@@ -12,7 +12,7 @@ pub struct Size {
 }
 
 /// Estimates the memory that the node reports as its capacity, in MiB.
-pub fn capacity_mib(provider: Provider, size: &Size) -> i64 {
+pub fn capacity_mib(provider: Provider, size: &AdvertisedSize) -> i64 {
     let memory = size.memory_mib.max(0);
     match provider {
         // Karpenter's `vm-memory-overhead-percent` defaults to 7.5 % on both clouds.
@@ -26,7 +26,7 @@ pub fn capacity_mib(provider: Provider, size: &Size) -> i64 {
 }
 
 /// Returns the milli-CPU and MiB that pods can request. Neither is negative.
-pub fn allocatable(provider: Provider, size: &Size) -> (i64, i64) {
+pub fn allocatable(provider: Provider, size: &AdvertisedSize) -> (i64, i64) {
     let (cpu, memory, pods) = (size.cpu_milli.max(0), size.memory_mib.max(0), size.pods.max(0));
     // Sources: Karpenter's `reference/instance-types.md` (EKS), "Plan node sizes" (GKE up to 1.36)
     // and "Node resource reservations" (AKS from 1.29).
@@ -70,7 +70,7 @@ pub fn architecture(provider: Provider, name: &str) -> &'static str {
 
 /// Returns the provider's labels by which NodePools and pods select an instance type.
 /// A name that is not in the provider's format gets only the labels derived from `size`.
-pub fn labels(provider: Provider, name: &str, arch: &str, size: &Size) -> Vec<(String, String)> {
+pub fn labels(provider: Provider, name: &str, arch: &str, size: &AdvertisedSize) -> Vec<(String, String)> {
     let [cpu, memory, gpus] = [size.cpu_milli / 1000, size.memory_mib, size.gpus].map(|n| n.to_string());
     let mut parts = vec![("cpu", cpu.as_str()), ("memory", memory.as_str())];
     match provider {
@@ -98,7 +98,7 @@ pub fn labels(provider: Provider, name: &str, arch: &str, size: &Size) -> Vec<(S
     }
 }
 
-fn eks_parts<'a>(name: &'a str, arch: &str, size: &Size) -> Option<Vec<(&'a str, &'a str)>> {
+fn eks_parts<'a>(name: &'a str, arch: &str, size: &AdvertisedSize) -> Option<Vec<(&'a str, &'a str)>> {
     let (family, suffix) = name.split_once('.').filter(|(_, suffix)| !suffix.is_empty())?;
     let (category, generation, options) = split_number(family)?;
     let mut parts = vec![("category", category), ("family", family), ("generation", generation), ("size", suffix)];

@@ -10,7 +10,7 @@ use clustersim_objects::node::labels::PLATFORM;
 use clustersim_objects::{Labels, Quantity, validation};
 use serde_json::{Value, json};
 
-use super::providers::{self, Size};
+use super::providers::{self, AdvertisedSize};
 use crate::file::{self, InstanceType};
 use crate::lower::table::{Wanted, decimal, text_of};
 use crate::lower::trace::Text;
@@ -98,7 +98,7 @@ impl Entry {
 pub fn shape(provider: Provider, it: &InstanceType) -> Option<(Amounts, Amounts, Labels)> {
     let number = |count: Option<u64>, default| count.map_or(default, |count| count.min(1 << 30) as i64);
     let (cpu, pods, gpus) = (it.cpu?.0, number(it.pods, 110), number(it.gpus, 0));
-    let size = Size { cpu_milli: cpu.milli_value(), memory_mib: it.memory?.0.value() >> 20, pods, gpus };
+    let size = AdvertisedSize { cpu_milli: cpu.milli_value(), memory_mib: it.memory?.0.value() >> 20, pods, gpus };
     let mebibytes = |count: i64| Quantity::from_bytes(count.max(0) << 20);
     let (usable_cpu, usable_mib) = providers::allocatable(provider, &size);
     let usable_cpu = it.allocatable_cpu.map_or(Quantity::from_milli(usable_cpu.max(0)), |amount| amount.0);

@@ -5,7 +5,7 @@
 //! The cache's indexes must match its objects. The pods that a kubelet admitted must fit its node.
 //!
 //! A cache may lag behind the store, so it is compared with the store's past state. Kinds that no
-//! reflector has listed yet and revisions that [`History`] no longer has are skipped.
+//! reflector has listed yet and revisions that [`StoreHistory`] no longer has are skipped.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,10 @@ use clustersim_objects::{Key, Pod, Quantity, Stored};
 use clustersim_protocol::client::Informers;
 use clustersim_protocol::wire::Address;
 
-use super::history::History;
+use super::history::StoreHistory;
 
 /// Compares the informer caches of one process with the store.
-pub fn informers(process: Address, informers: &Informers<'_>, history: &History, violations: &mut Vec<String>) {
+pub fn informers(process: Address, informers: &Informers<'_>, history: &StoreHistory, violations: &mut Vec<String>) {
     informers.cache.check();
     for (kind, scope, revision) in &informers.reflected {
         if *revision > history.revision() {

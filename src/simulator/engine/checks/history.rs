@@ -42,7 +42,7 @@ impl Change {
 /// The recent history of the store: a list of changes, and the newest version of each object. Past
 /// states are computed from both.
 #[derive(Default)]
-pub struct History {
+pub struct StoreHistory {
     /// The revision before the oldest one that is kept.
     base: Revision,
     /// The keys that each revision after `base` changed, and whether it deleted them.
@@ -53,7 +53,7 @@ pub struct History {
     pods_of_node: Map<Name, SortedSet<Key>>,
 }
 
-impl History {
+impl StoreHistory {
     /// Sets the contents of the store at the start of a run.
     pub fn preload(&mut self, objects: &[Stored]) {
         for stored in objects {
@@ -209,8 +209,8 @@ pub(super) mod testing {
     }
 
     /// A history in which revisions 1, 2, ... write or delete the pods (name, node, deleted).
-    pub fn history(writes: &[(&str, Option<&str>, bool)]) -> History {
-        let mut history = History::default();
+    pub fn history(writes: &[(&str, Option<&str>, bool)]) -> StoreHistory {
+        let mut history = StoreHistory::default();
         for (index, (name, node, deleted)) in writes.iter().enumerate() {
             let revision = index as u64 + 1;
             let events = vec![event(&pod(name, *node, revision), *deleted)];
@@ -250,7 +250,7 @@ mod tests {
 
     #[test]
     fn returns_none_for_revisions_that_are_not_kept() {
-        let mut history = History::default();
+        let mut history = StoreHistory::default();
         history.preload(&[testing::pod("a", None, 7)]);
         assert!(history.state(Kind::Pod, &Scope::all(), Revision(6)).is_none());
         assert_eq!(history.state(Kind::Pod, &Scope::all(), Revision(7)).unwrap().len(), 1);

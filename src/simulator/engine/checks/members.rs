@@ -9,7 +9,7 @@
 use std::collections::VecDeque;
 
 use clustersim_base::{Index, Map, Revision, SortedMap, Term};
-use clustersim_etcd::raft::{Raft, Role};
+use clustersim_etcd::raft::{Raft, RaftRole};
 use clustersim_etcd::{EtcdMember, MemberStatus};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::raft::{Body, Configuration, Entry, Message};
@@ -47,7 +47,7 @@ struct MemberState {
     /// The highest term in messages that a member may send only when the term is durable.
     sent_term: Term,
     term: Term,
-    role: Option<Role>,
+    role: Option<RaftRole>,
     commit: Index,
     applied: Index,
     compacted: Revision,
@@ -163,12 +163,12 @@ impl Members {
         if status.applied > commit || commit > status.last_index || status.compacted > status.revision {
             wrong(format!("applied {}, commit {commit}, last index {}", status.applied, status.last_index));
         }
-        if matches!(role, Role::Candidate | Role::Leader) {
+        if matches!(role, RaftRole::Candidate | RaftRole::Leader) {
             self.begun = self.begun.max(term);
         } else if term > self.begun {
             wrong(format!("entered term {term}, for which no candidate has started an election"));
         }
-        let led = seen.role == Some(Role::Leader) && seen.term == term && role == Role::Leader;
+        let led = seen.role == Some(RaftRole::Leader) && seen.term == term && role == RaftRole::Leader;
         // Invariant 2: a leader never replaces its own entries. Invariant 3: equal entries have
         // equal predecessors.
         let from = Members::unchanged_until(raft, &seen);
@@ -209,7 +209,7 @@ impl Members {
         }
         // Invariants 1 and 4: the term has no other leader, and the new leader has all committed
         // entries.
-        if role == Role::Leader && !led {
+        if role == RaftRole::Leader && !led {
             let first = *self.leaders.entry(term).or_insert(me);
             if first != me {
                 violations.push(format!("two leaders in term {term}: {first} and {me}"));
@@ -311,7 +311,7 @@ impl Members {
             }
             // Invariant 9: a leader begins a membership change only after the previous one is
             // committed.
-            let leads = raft.role() == Role::Leader && entry.term == raft.term();
+            let leads = raft.role() == RaftRole::Leader && entry.term == raft.term();
             let is_change = |index: &u64| raft.entry(Index(*index)).is_some_and(|entry| entry.change.is_some());
             if leads
                 && entry.change.is_some()

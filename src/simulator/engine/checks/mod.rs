@@ -47,7 +47,7 @@ use std::ops::RangeInclusive;
 
 use clustersim_base::{Index, Order, Revision, Term, Time};
 use clustersim_etcd::EtcdMember;
-use clustersim_etcd::raft::Role;
+use clustersim_etcd::raft::RaftRole;
 use clustersim_protocol::wire::etcd::{Applied, KeyRange, Range, StoreSnapshot};
 use clustersim_protocol::wire::history::HistoryEvent;
 use clustersim_protocol::wire::{Address, Member};
@@ -73,7 +73,7 @@ pub struct Checks {
     /// The last revision that each member applied since it started, indexed by the member's number.
     last: Vec<Revision>,
     pub members: members::Members,
-    pub clients: clients::Clients,
+    pub clients: clients::ClientChecks,
     pub controllers: controllers::Controllers,
 }
 
@@ -200,7 +200,7 @@ impl Checks {
         for (me, member, status) in &statuses {
             let (newest, term) = self.newest;
             let lacks = || status.last_index < newest || member.entry_term(newest).is_some_and(|own| own != term);
-            if status.role == Role::Leader && status.term >= term && lacks() {
+            if status.role == RaftRole::Leader && status.term >= term && lacks() {
                 violations.push(format!(
                     "{me} leads term {} without index {newest} of term {term}, which was committed",
                     status.term

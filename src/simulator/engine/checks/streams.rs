@@ -5,7 +5,7 @@
 //! starts. The cheap check always runs and allocates nothing per event: an event must be newer than
 //! all previous ones and newer than the last bookmark or progress notification.
 //!
-//! With the store's [`History`] (`--check full`), three more things must hold. No skipped revision
+//! With the store's [`StoreHistory`] (`--check full`), three more things must hold. No skipped revision
 //! may contain a change that the stream requested. Each event must be the change that the store
 //! made, as the stream's selector sees it. A stream from revision 0 must begin with the complete
 //! state of some revision.
@@ -17,7 +17,7 @@ use clustersim_protocol::wire::etcd::{Answer, KeyRange, Operation, WatchEvent as
 use clustersim_protocol::wire::{Address, Conn, Message};
 use smallvec::SmallVec;
 
-use super::history::History;
+use super::history::StoreHistory;
 
 /// The open watch streams of a run.
 #[derive(Default)]
@@ -63,7 +63,7 @@ impl Streams {
         conn: Conn,
         message: &Message,
         step: u64,
-        history: Option<&History>,
+        history: Option<&StoreHistory>,
         violations: &mut Vec<String>,
     ) {
         let mut check = MessageCheck { from, conn, history, violations };
@@ -157,7 +157,7 @@ impl Streams {
 struct MessageCheck<'a> {
     from: Address,
     conn: Conn,
-    history: Option<&'a History>,
+    history: Option<&'a StoreHistory>,
     violations: &'a mut Vec<String>,
 }
 
@@ -313,12 +313,12 @@ mod tests {
     /// One connection whose streams are checked, with a history if there is one.
     struct TestConnection {
         streams: Streams,
-        history: Option<History>,
+        history: Option<StoreHistory>,
         step: u64,
     }
 
     impl TestConnection {
-        fn new(history: Option<History>) -> TestConnection {
+        fn new(history: Option<StoreHistory>) -> TestConnection {
             TestConnection { streams: Streams::new(history.is_some()), history, step: 0 }
         }
 
@@ -360,7 +360,7 @@ mod tests {
 
     /// A history of two pods. "a" is on node n1: created at revision 1, changed at 3 and deleted at
     /// 5. "b" is on another node: created at 2 and changed at 4.
-    fn history_of_two_pods() -> Option<History> {
+    fn history_of_two_pods() -> Option<StoreHistory> {
         let (here, there) = (Some("n1"), Some("n2"));
         Some(history(&[
             ("a", here, false),

@@ -12,21 +12,21 @@ use crate::engine::plan::{Fault, FaultPlan, NeverJoins, NoCapacity, Offerings, S
 
 /// What an active fault does to orders.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Effect {
+pub enum OrderEffect {
     Refuses,
     NeverJoins,
 }
 
 pub struct Trouble {
     fault: usize,
-    effect: Effect,
+    effect: OrderEffect,
     on: Offerings,
     cause: Cause,
 }
 
 impl SimCloud {
     /// The fault that has this effect on an order.
-    pub(super) fn trouble(&self, effect: Effect, offering: &Offering, group: &Name) -> Option<Cause> {
+    pub(super) fn trouble(&self, effect: OrderEffect, offering: &Offering, group: &Name) -> Option<Cause> {
         self.troubles.iter().find(|it| it.effect == effect && it.on.contain(offering, group)).map(|it| it.cause)
     }
 
@@ -38,7 +38,7 @@ impl SimCloud {
         nodes.retain(|name| !self.interrupted.contains(name) && on.nodes.as_ref().is_none_or(|it| it.contains(name)));
         if let Some(choice) = on.choose {
             Seed(self.plan.seed).stream(&format!("spot machines at {}", fault.at)).shuffle(&mut nodes);
-            nodes.truncate(choice.of(nodes.len()));
+            nodes.truncate(choice.count_among(nodes.len()));
             nodes.order();
         }
         let names = match nodes.len() {
@@ -57,15 +57,15 @@ impl SimCloud {
         let (Some(settings), cause) = (&self.plan.cloud, out.cause()) else { return };
         let mut add = |effect, on| self.troubles.push(Trouble { fault: number, effect, on, cause });
         if let Fault::NoCapacity(NoCapacity { on }) = &plan.fault {
-            add(Effect::Refuses, on.clone());
+            add(OrderEffect::Refuses, on.clone());
         } else if let Fault::NeverJoins(NeverJoins { on }) = &plan.fault {
-            add(Effect::NeverJoins, on.clone());
+            add(OrderEffect::NeverJoins, on.clone());
         } else if let Fault::PowerLoss(_) | Fault::Freeze(_) | Fault::Partition(_) = plan.fault {
             // A zone that is off or cut off starts no machines either.
             if plan.area.regions.contains(&settings.catalog.region) {
-                add(Effect::Refuses, Offerings::default());
+                add(OrderEffect::Refuses, Offerings::default());
             } else if !plan.area.zones.is_empty() {
-                add(Effect::Refuses, Offerings { zones: plan.area.zones.clone(), ..Offerings::default() });
+                add(OrderEffect::Refuses, Offerings { zones: plan.area.zones.clone(), ..Offerings::default() });
             }
         } else if let Fault::SpotInterruption(SpotInterruption { on, notice }) = &plan.fault {
             let (ends, shutdown) = (now + *notice, notice.saturating_sub(self.plan.timings.kubelet.shutdown.total()));

@@ -194,7 +194,7 @@ impl SimCloud {
             || self.table.node_count() >= MOST_NODES;
         let is_elsewhere = settings.catalog.zones.contains(&offering.zone)
             && settings.catalog.find(&offering.instance_type).is_some_and(|it| !it.zones.contains(&offering.zone));
-        match self.trouble(faults::Effect::Refuses, offering, group) {
+        match self.trouble(faults::OrderEffect::Refuses, offering, group) {
             None if !is_elsewhere => is_over_limit.then_some((Refusal::Quota, None)),
             fault => Some((Refusal::NoCapacity, fault)),
         }
@@ -216,7 +216,7 @@ impl SimCloud {
         let name = &node.meta.name;
         let cause = record(name, Scaling::Ordered { owner, offering: offering.clone(), price, need }, out);
         self.insert(Instance { cause, ..instance });
-        match self.trouble(faults::Effect::NeverJoins, &offering, self.group_of(name)) {
+        match self.trouble(faults::OrderEffect::NeverJoins, &offering, self.group_of(name)) {
             Some(fault) => {
                 out.because(fault);
                 record(name, Scaling::NeverJoins, out);

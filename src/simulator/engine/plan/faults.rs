@@ -539,7 +539,7 @@ pub enum Choice {
 
 impl Choice {
     /// The number of machines to choose from `all`.
-    pub fn of(self, all: usize) -> usize {
+    pub fn count_among(self, all: usize) -> usize {
         match self {
             Choice::Count(count) => usize::try_from(count).unwrap_or(usize::MAX).min(all),
             Choice::Share(share) => ((all as f64 * share).ceil() as usize).min(all),
@@ -687,7 +687,7 @@ impl FaultPlan {
             });
             let mut stream = Seed(plan.seed).stream(&format!("machines of {} at {}", self.description, self.at));
             stream.shuffle(&mut machines);
-            machines.truncate(choice.of(machines.len()));
+            machines.truncate(choice.count_among(machines.len()));
             machines.order();
         }
         machines

@@ -113,7 +113,7 @@ pub struct ObjectName {
 }
 
 impl ObjectName {
-    pub fn of(key: &Key) -> ObjectName {
+    pub fn from_key(key: &Key) -> ObjectName {
         ObjectName { kind: key.kind().name().into(), namespace: key.namespace().into(), name: key.name().into() }
     }
 

@@ -8,7 +8,7 @@ use clustersim_protocol::wire::history::{HistoryEvent, OperationId, Outcome};
 /// Counts the results of etcd clients' operations during a run and measures the longest gap between
 /// acknowledged writes. The recorder passes it every fact and every history event of a client.
 #[derive(Default)]
-pub struct Clients {
+pub struct ClientCounts {
     pub sent: u64,
     pub ok: u64,
     /// Operations that failed or whose outcome is unknown.
@@ -21,7 +21,7 @@ pub struct Clients {
     longest: Duration,
 }
 
-impl Clients {
+impl ClientCounts {
     /// Adds the counts of an `EtcdOperations` fact.
     pub fn counted(&mut self, what: &What) {
         if let What::EtcdOperations { sent, ok, failed, unknown, .. } = what {

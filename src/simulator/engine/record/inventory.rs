@@ -28,7 +28,7 @@ pub struct Inventory {
 impl Inventory {
     pub const MOST_OBJECTS: usize = 2_000;
 
-    pub(crate) fn of(plan: &Plan, observer: &Observer) -> Inventory {
+    pub(crate) fn collect(plan: &Plan, observer: &Observer) -> Inventory {
         let components: [fn(u16) -> Address; 4] = [
             |number| Address::Etcd(Member(number)),
             |number| Address::Api(Server(number)),

@@ -11,7 +11,7 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::history::HistoryEvent;
 use clustersim_protocol::wire::raft::Configuration;
 
-use super::clients::Clients;
+use super::clients::ClientCounts;
 use super::digest;
 use super::event_objects::EventObjects;
 use super::{Checkpoint, Entry, FaultInfo, Record, Sample};
@@ -103,7 +103,7 @@ pub struct Recorder {
     etcd_leaders: Map<Term, Address>,
     /// (sent, failed) of each traffic client.
     pub traffic: Map<u32, (u64, u64)>,
-    pub clients: Clients,
+    pub clients: ClientCounts,
     pub ledger: crate::engine::cloud::ledger::Ledger,
     pub event_objects: EventObjects,
     /// The leader of etcd at the last check.

@@ -4,7 +4,7 @@ use clustersim_base::Cause;
 
 use super::{Actors, Engine};
 use crate::engine::plan::{Ends, FaultPlan};
-use crate::engine::run::event::{Event, Pending};
+use crate::engine::run::event::{Event, QueuedEvent};
 use crate::engine::run::host::Host;
 
 impl<A: Actors, H: Host> Engine<A, H> {
@@ -16,7 +16,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     /// Adds a fault that begins and ends at its own times. Returns its number.
     pub fn plan_fault(&mut self, fault: FaultPlan) -> u32 {
         let number = self.faults.len() as u32;
-        let event = |begins| Pending::any(Event::Fault { fault: number, begins }, Cause::NONE);
+        let event = |begins| QueuedEvent::any(Event::Fault { fault: number, begins }, Cause::NONE);
         self.queue.push(fault.at.max(self.now), event(true));
         if let Some(until) = fault.until {
             self.queue.push(until.max(self.now), event(false));
@@ -38,7 +38,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             if let Some(injected) = &self.injected[number as usize] {
                 self.recorder.fault_ends_early(injected, now);
             }
-            self.queue.push(now, Pending::any(Event::Fault { fault: number, begins: false }, Cause::NONE));
+            self.queue.push(now, QueuedEvent::any(Event::Fault { fault: number, begins: false }, Cause::NONE));
         }
     }
 

@@ -6,26 +6,26 @@ const BILLION: i64 = 1_000_000_000;
 
 /// The clock of a machine. It converts between true time and the time that it shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Clock {
+pub struct MachineClock {
     /// Nanoseconds by which it is ahead.
     pub offset: i64,
     /// Parts per billion by which it is too fast.
     pub drift_ppb: i64,
 }
 
-impl Clock {
+impl MachineClock {
     /// Changes the drift by `ppb` at the true time `truth`. The displayed time does not jump.
-    pub fn drifting(self, truth: Time, ppb: i64) -> Clock {
+    pub fn drifting(self, truth: Time, ppb: i64) -> MachineClock {
         let drift_ppb = self.drift_ppb + ppb;
         let shown = i128::from(self.show(truth).nanos());
         let nanos = i128::from(truth.nanos());
         let offset = shown - nanos - quotient(nanos * i128::from(drift_ppb), BILLION);
-        Clock { offset: offset as i64, drift_ppb }
+        MachineClock { offset: offset as i64, drift_ppb }
     }
 
     #[inline]
     pub fn show(self, truth: Time) -> Time {
-        if self == Clock::default() { truth } else { self.show_skewed(truth) }
+        if self == MachineClock::default() { truth } else { self.show_skewed(truth) }
     }
 
     #[inline(never)]
@@ -38,7 +38,7 @@ impl Clock {
     /// The first true time at which the clock shows `shown` or later.
     #[inline]
     pub fn truth(self, shown: Time) -> Time {
-        if self == Clock::default() || shown == Time::NEVER { shown } else { self.truth_skewed(shown) }
+        if self == MachineClock::default() || shown == Time::NEVER { shown } else { self.truth_skewed(shown) }
     }
 
     #[inline(never)]
@@ -75,7 +75,7 @@ mod tests {
             stream.below(2 * most) as i64 - most as i64
         };
         for _ in 0..10_000 {
-            let clock = Clock { offset: around_zero(12), drift_ppb: around_zero(8) };
+            let clock = MachineClock { offset: around_zero(12), drift_ppb: around_zero(8) };
             let shown = Time::from_nanos(around_zero(17).unsigned_abs());
             let nanos = i128::from(shown.nanos()) - i128::from(clock.offset);
             let from = (nanos * i128::from(BILLION)).div_euclid(i128::from(BILLION + clock.drift_ppb)).max(0);

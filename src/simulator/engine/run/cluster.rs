@@ -21,7 +21,7 @@ use clustersim_clients::event_writer::{EVENT, EventWriter};
 use clustersim_clients::operator::Operator;
 use clustersim_clients::operator::etcdctl::Etcdctl;
 use clustersim_clients::outside::Outside;
-use clustersim_clients::proxy::Watcher;
+use clustersim_clients::proxy::ServiceWatcher;
 use clustersim_clients::traffic;
 use clustersim_controllers::Manager;
 use clustersim_etcd::EtcdMember;
@@ -39,7 +39,7 @@ use super::Actors;
 use super::event::Event;
 use super::expectations::Expectations;
 use super::observer::Observer;
-use crate::engine::checks::history::History;
+use crate::engine::checks::history::StoreHistory;
 use crate::engine::checks::{self, Checks};
 use crate::engine::cloud::SimCloud;
 use crate::engine::cloud::ledger::Ledger;
@@ -82,7 +82,7 @@ pub struct Cluster {
     kubelets: Vec<Option<Kubelet>>,
     /// One copy for all kubelets.
     kubelet_config: Arc<clustersim_kubelet::Config>,
-    proxy: Option<Watcher>,
+    proxy: Option<ServiceWatcher>,
     operator: Option<Operator>,
     autoscaler: Option<Box<Autoscaler>>,
     pub cloud: SimCloud,
@@ -92,7 +92,7 @@ pub struct Cluster {
     event_writer: Option<Box<EventWriter>>,
     /// The sum of all clock drifts, in ppm.
     drift: u64,
-    clients: Vec<Option<traffic::Client>>,
+    clients: Vec<Option<traffic::ServiceClient>>,
     client_plans: Vec<ClientPlan>,
     etcd_clients: Vec<Option<Box<traffic::etcd::Client>>>,
     etcd_client_plans: Vec<EtcdClientPlan>,
@@ -294,7 +294,7 @@ impl Cluster {
     fn etcd_leader(&self) -> Option<Address> {
         let leads = |(member, actor): (Member, &EtcdMember)| {
             let status = actor.status()?;
-            (status.role == clustersim_etcd::raft::Role::Leader).then_some((status.term, member))
+            (status.role == clustersim_etcd::raft::RaftRole::Leader).then_some((status.term, member))
         };
         self.etcd_members().into_iter().filter_map(leads).max().map(|(_, member)| Address::Etcd(member))
     }
@@ -393,7 +393,7 @@ impl Actors for Cluster {
                 self.autoscaler =
                     Some(Box::new(Autoscaler::new(config, &timings.apiserver.kinds, server, stream("loops"))));
             }
-            Address::Proxy => self.proxy = Some(Watcher::new(server, stream("watcher"))),
+            Address::Proxy => self.proxy = Some(ServiceWatcher::new(server, stream("watcher"))),
             Address::Operator => {
                 let (workload, applied) = match self.plan.initial {
                     crate::engine::plan::Initial::Empty => (self.plan.workload.clone(), &[][..]),
@@ -410,7 +410,7 @@ impl Actors for Cluster {
                     retries: stream("retries"),
                     connections: stream("connections"),
                 };
-                self.clients[client as usize] = Some(traffic::Client::new(client, config, streams));
+                self.clients[client as usize] = Some(traffic::ServiceClient::new(client, config, streams));
             }
             Address::EtcdClient(client) => {
                 let config = self.etcd_client_plans[client as usize].config.clone();
@@ -499,24 +499,24 @@ impl Actors for Cluster {
 
     #[inline(always)]
     fn deadline(&self, address: Address) -> Time {
-        fn of<A: Actor>(actor: Option<&A>) -> Time {
+        fn deadline_of<A: Actor>(actor: Option<&A>) -> Time {
             actor.map_or(Time::NEVER, Actor::deadline)
         }
         match address {
-            Address::Etcd(member) => of(self.etcd[usize::from(member.0) - 1].as_deref()),
-            Address::Api(server) => of(self.servers[usize::from(server.0) - 1].as_deref()),
-            Address::Manager(replica) => of(self.managers[usize::from(replica.0) - 1].as_deref()),
-            Address::Scheduler(replica) => of(self.schedulers[usize::from(replica.0) - 1].as_deref()),
-            Address::Kubelet(node) => of(self.kubelets[node.0 as usize].as_ref()),
+            Address::Etcd(member) => deadline_of(self.etcd[usize::from(member.0) - 1].as_deref()),
+            Address::Api(server) => deadline_of(self.servers[usize::from(server.0) - 1].as_deref()),
+            Address::Manager(replica) => deadline_of(self.managers[usize::from(replica.0) - 1].as_deref()),
+            Address::Scheduler(replica) => deadline_of(self.schedulers[usize::from(replica.0) - 1].as_deref()),
+            Address::Kubelet(node) => deadline_of(self.kubelets[node.0 as usize].as_ref()),
             Address::Autoscaler => self.autoscaler_deadline(),
-            Address::Proxy => of(self.proxy.as_ref()),
-            Address::Operator => of(self.operator.as_ref()),
+            Address::Proxy => deadline_of(self.proxy.as_ref()),
+            Address::Operator => deadline_of(self.operator.as_ref()),
             Address::Outside => {
                 self.outside.deadline().min(self.event_writer.as_ref().map_or(Time::NEVER, |it| it.deadline()))
             }
-            Address::Traffic(client) => of(self.clients[client as usize].as_ref()),
-            Address::EtcdClient(client) => of(self.etcd_clients[client as usize].as_deref()),
-            Address::Etcdctl => of(self.etcdctl.as_deref()),
+            Address::Traffic(client) => deadline_of(self.clients[client as usize].as_ref()),
+            Address::EtcdClient(client) => deadline_of(self.etcd_clients[client as usize].as_deref()),
+            Address::Etcdctl => deadline_of(self.etcdctl.as_deref()),
             Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => Time::NEVER,
         }
     }
@@ -665,7 +665,7 @@ impl Actors for Cluster {
         }
     }
 
-    fn check_full(&mut self, history: &History, recorder: &mut Recorder) {
+    fn check_full(&mut self, history: &StoreHistory, recorder: &mut Recorder) {
         let violations = &mut recorder.violations;
         Checks::stores(&self.etcd_members(), violations);
         let mut check = |address, informers: &_| checks::caches::informers(address, informers, history, violations);

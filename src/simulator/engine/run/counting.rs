@@ -83,7 +83,7 @@ impl Counting {
     }
 
     /// Counts heartbeats as far as the plan allows it.
-    pub fn of(plan: &Plan) -> Counting {
+    pub fn for_plan(plan: &Plan) -> Counting {
         let uses_etcd = !plan.etcd_load.is_empty() || !plan.etcd_steps.is_empty();
         if plan.heartbeats == Heartbeats::Heavy || uses_etcd || plan.served.is_some() {
             return Counting::none();
@@ -115,7 +115,7 @@ impl Counting {
     /// Statuses are never counted then, because a fault needs those of the minutes before it. The
     /// same holds if a step without a time deletes a Node.
     pub fn of_open_plan(plan: &Plan, faults: usize) -> Counting {
-        let mut counting = Counting { unplanned_faults: faults, ..Counting::of(plan) };
+        let mut counting = Counting { unplanned_faults: faults, ..Counting::for_plan(plan) };
         if faults > 0 || plan.steps.iter().any(|step| step.at == Time::NEVER && deletes_node(step)) {
             counting.eventful = Counting::none().eventful;
         }

@@ -26,7 +26,7 @@ pub enum Event {
     EtcdClient(u32, Input<ServerMessage>),
     Etcdctl(Input<ServerMessage>),
     /// A process is started, stopped, frozen or thawed.
-    Life(Address, Life),
+    Life(Address, LifeChange),
     /// An event of the host itself, for example of its network or disk models.
     Host(HostEvent),
     /// The fault with this index in the plan begins or ends.
@@ -44,11 +44,11 @@ pub enum Event {
 }
 
 const _: () = assert!(size_of::<Event>() <= 32);
-const _: () = assert!(size_of::<Option<Pending>>() <= 48);
+const _: () = assert!(size_of::<Option<QueuedEvent>>() <= 48);
 
 /// A change of a process's state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Life {
+pub enum LifeChange {
     Start,
     /// The process ends at once and sends nothing more.
     Stop,
@@ -95,7 +95,7 @@ const _: () = assert!(size_of::<HostEvent>() <= 16);
 
 /// A queued event with its addressee's incarnation and its cause.
 #[derive(Clone, Debug, Default)]
-pub struct Pending {
+pub struct QueuedEvent {
     pub event: Event,
     /// The incarnation of the addressee that this event is for. The event is dropped if the process
     /// has been restarted since. 0 means any incarnation.
@@ -104,7 +104,7 @@ pub struct Pending {
 }
 
 /// The pending-event queue of a run.
-pub type Queue = clustersim_base::Queue<Pending>;
+pub type Queue = clustersim_base::Queue<QueuedEvent>;
 
 impl Event {
     /// Creates an event for any input except data. Panics if `to` is not an actor.
@@ -202,21 +202,23 @@ impl Event {
 
     /// The kind of the input and the number in it, without the payload.
     #[inline]
-    pub fn shape(&self) -> Shape {
+    pub fn shape(&self) -> EventShape {
         match self {
-            Event::Etcd(_, input) => Shape::of(input),
-            Event::Api(_, input) | Event::EtcdClient(_, input) | Event::Etcdctl(input) => Shape::of(input),
-            Event::Manager(_, input) | Event::Scheduler(_, input) | Event::Kubelet(_, input) => Shape::of(input),
-            Event::Proxy(input) | Event::Operator(input) | Event::Outside(input) | Event::Autoscaler(input) => {
-                Shape::of(input)
+            Event::Etcd(_, input) => EventShape::from_input(input),
+            Event::Api(_, input) | Event::EtcdClient(_, input) | Event::Etcdctl(input) => EventShape::from_input(input),
+            Event::Manager(_, input) | Event::Scheduler(_, input) | Event::Kubelet(_, input) => {
+                EventShape::from_input(input)
             }
-            Event::Traffic(_, input) => Shape::of(input),
-            Event::Life(_, life) => Shape { tag: 20 + *life as u8, number: 0 },
-            Event::Host(_) => Shape { tag: 30, number: 0 },
-            Event::Fault { fault, begins } => Shape { tag: 31 + u8::from(*begins), number: u64::from(*fault) },
-            Event::Cloud => Shape { tag: 35, number: 0 },
-            Event::Second => Shape { tag: 33, number: 0 },
-            Event::Heartbeats(turn) => Shape { tag: 34, number: turn.0 },
+            Event::Proxy(input) | Event::Operator(input) | Event::Outside(input) | Event::Autoscaler(input) => {
+                EventShape::from_input(input)
+            }
+            Event::Traffic(_, input) => EventShape::from_input(input),
+            Event::Life(_, life) => EventShape { tag: 20 + *life as u8, number: 0 },
+            Event::Host(_) => EventShape { tag: 30, number: 0 },
+            Event::Fault { fault, begins } => EventShape { tag: 31 + u8::from(*begins), number: u64::from(*fault) },
+            Event::Cloud => EventShape { tag: 35, number: 0 },
+            Event::Second => EventShape { tag: 33, number: 0 },
+            Event::Heartbeats(turn) => EventShape { tag: 34, number: turn.0 },
         }
     }
 
@@ -240,12 +242,12 @@ impl Event {
 
 /// The kind of an event and the number in it; see [`Event::shape`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Shape {
+pub struct EventShape {
     pub tag: u8,
     pub number: u64,
 }
 
-impl Shape {
+impl EventShape {
     pub fn is_wake(self) -> bool {
         self.tag == 1
     }
@@ -272,7 +274,7 @@ impl Shape {
     }
 
     #[inline]
-    fn of<M>(input: &Input<M>) -> Shape {
+    fn from_input<M>(input: &Input<M>) -> EventShape {
         let (tag, number) = match input {
             Input::Boot(boot) => (0, u64::from(boot.incarnation.0)),
             Input::Wake => (1, 0),
@@ -287,7 +289,7 @@ impl Shape {
             Input::Container(_) => (10, 0),
             Input::Done(id) => (11, id.0),
         };
-        Shape { tag, number }
+        EventShape { tag, number }
     }
 }
 
@@ -309,14 +311,14 @@ fn retype<M>(input: Input<std::convert::Infallible>) -> Input<M> {
     }
 }
 
-impl Pending {
+impl QueuedEvent {
     /// An event for whichever incarnation of the addressee is current when the event is due.
-    pub fn any(event: Event, cause: Cause) -> Pending {
-        Pending { event, incarnation: Incarnation(0), cause }
+    pub fn any(event: Event, cause: Cause) -> QueuedEvent {
+        QueuedEvent { event, incarnation: Incarnation(0), cause }
     }
 }
 
 /// Queues an event. Panics if `at` is earlier than the time that the queue has reached.
 pub fn push(queue: &mut Queue, at: Time, event: Event, incarnation: Incarnation, cause: Cause) {
-    queue.push(at, Pending { event, incarnation, cause });
+    queue.push(at, QueuedEvent { event, incarnation, cause });
 }

@@ -19,8 +19,8 @@ use clustersim_protocol::wire::api::Verb;
 use clustersim_protocol::wire::{Address, Conn, Effect, Message, NetOp, NodeId, Outbox};
 
 use super::gate::{Renewal, Turn, TurnId};
-use super::{Actors, Clock, Counting, Engine};
-use crate::engine::run::event::{Event, Life, Pending, Queue};
+use super::{Actors, Counting, Engine, MachineClock};
+use crate::engine::run::event::{Event, LifeChange, Queue, QueuedEvent};
 use crate::engine::run::host::Host;
 
 /// The kind of heartbeat that a kubelet's request with [`Cause::HEARTBEAT`] is, if any.
@@ -35,7 +35,7 @@ pub(super) fn beat_of(message: &Message) -> Option<Beat> {
 
 /// Queues the events of turns.
 pub(super) fn turns_in(queue: &mut Queue) -> impl FnOnce(TurnId, Time) {
-    |turn, at| queue.push(at, Pending::any(Event::Heartbeats(turn), Cause::HEARTBEAT))
+    |turn, at| queue.push(at, QueuedEvent::any(Event::Heartbeats(turn), Cause::HEARTBEAT))
 }
 
 impl<A: Actors, H: Host> Engine<A, H> {
@@ -67,7 +67,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             Beat::Renewal => self.counting.allows_renewal(kubelet.name(), now, until),
             Beat::Status => self.counting.allows_status(kubelet.name(), now, until),
         };
-        if !is_allowed || self.processes[index].clock != Clock::default() {
+        if !is_allowed || self.processes[index].clock != MachineClock::default() {
             return None;
         }
         let server = self.host.heartbeat_peer(conn)?;
@@ -101,10 +101,10 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     /// Drops the renewals of a kubelet that ends. Its requests would be lost with its connection.
-    pub(super) fn kubelet_life_changes(&mut self, node: NodeId, life: Life) {
-        if life != Life::Start && Self::kubelet(&mut self.actors, node).is_some_and(|it| it.has_left_renewals()) {
+    pub(super) fn kubelet_life_changes(&mut self, node: NodeId, life: LifeChange) {
+        if life != LifeChange::Start && Self::kubelet(&mut self.actors, node).is_some_and(|it| it.has_left_renewals()) {
             self.remove_renewal(node);
-            if life != Life::Stop {
+            if life != LifeChange::Stop {
                 self.counting.void();
             }
         }

@@ -5,7 +5,7 @@ use clustersim_protocol::wire::{Address, Outbox};
 
 use super::{Actors, Engine, Process};
 use crate::engine::cloud::{MachineChange, SimCloud};
-use crate::engine::run::event::{Event, Pending};
+use crate::engine::run::event::{Event, QueuedEvent};
 use crate::engine::run::host::Host;
 
 impl<A: Actors, H: Host> Engine<A, H> {
@@ -44,7 +44,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         let cloud = &mut cluster.cloud;
         if cloud.deadline() < cloud.armed {
             cloud.armed = cloud.deadline();
-            self.queue.push(cloud.armed, Pending::any(Event::Cloud, Cause::NONE));
+            self.queue.push(cloud.armed, QueuedEvent::any(Event::Cloud, Cause::NONE));
         }
         if cloud.has_events() {
             self.rearm(Address::Autoscaler);

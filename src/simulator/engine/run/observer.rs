@@ -61,7 +61,7 @@ struct Declared {
 }
 
 impl Declared {
-    fn of(stored: Option<&Stored>) -> Declared {
+    fn from_stored(stored: Option<&Stored>) -> Declared {
         let Some(parts) = stored.and_then(|stored| stored.object.workload()) else { return Declared::default() };
         Declared { replicas: parts.replicas, min_ready_seconds: parts.min_ready_seconds, available: parts.available }
     }
@@ -358,7 +358,7 @@ impl Observer {
             self.runs.change(commit.at, top, old, object, cron_job);
         }
         if let Some(&number) = workload.as_ref().and_then(|_| self.numbers.get(key)) {
-            self.workloads[number as usize].declared = Declared::of(new.as_ref());
+            self.workloads[number as usize].declared = Declared::from_stored(new.as_ref());
         }
         self.truth.set(key, new);
         workload
@@ -463,7 +463,8 @@ impl Observer {
         }
         let number = u32::try_from(self.workloads.len()).expect("a run has fewer than 2^32 workloads");
         self.numbers.insert(workload.clone(), number);
-        let (key, order, declared) = (workload.clone(), LazyOrder::default(), Declared::of(self.truth.get(workload)));
+        let (key, order, declared) =
+            (workload.clone(), LazyOrder::default(), Declared::from_stored(self.truth.get(workload)));
         self.workloads.push(WorkloadPods {
             key,
             pods: Vec::new(),
@@ -526,7 +527,7 @@ impl Observer {
     /// Recounts the pods of a workload, and records a fact if the counts have changed.
     fn retally(&mut self, at: Time, number: u32, cause: Cause, recorder: &mut Recorder, out: &mut Outbox) {
         let workload = &mut self.workloads[number as usize];
-        debug_assert_eq!(workload.declared, Declared::of(self.truth.get(&workload.key)));
+        debug_assert_eq!(workload.declared, Declared::from_stored(self.truth.get(&workload.key)));
         let tally = workload.count();
         if workload.recorded.replace(tally) != Some(tally) {
             let Tally { wanted, current, ready, available } = tally;

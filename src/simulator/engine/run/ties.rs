@@ -11,7 +11,7 @@ use clustersim_base::{Order, SortedMap, Stream};
 use clustersim_protocol::wire::{Address, Input};
 
 use super::{Actors, Directory, Engine};
-use crate::engine::run::event::{Event, Pending};
+use crate::engine::run::event::{Event, QueuedEvent};
 use crate::engine::run::host::Host;
 
 /// How a run orders the events of one instant.
@@ -37,7 +37,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     /// Delivers `first` and the queued events of its instant. `tied` is an empty buffer that is
     /// reused.
     #[inline(never)]
-    pub(super) fn deliver_ties(&mut self, first: Pending, tied: &mut Vec<Pending>) {
+    pub(super) fn deliver_ties(&mut self, first: QueuedEvent, tied: &mut Vec<QueuedEvent>) {
         tied.push(first);
         while self.queue.has_tie() {
             tied.push(self.queue.pop_item());
@@ -64,7 +64,7 @@ fn rank(event: &Event, directory: &Directory) -> Option<usize> {
 }
 
 /// Shuffles events, but keeps the order of events of the same source.
-fn shuffle(ties: &mut [Pending], stream: &mut Stream) {
+fn shuffle(ties: &mut [QueuedEvent], stream: &mut Stream) {
     let sources: Vec<_> = ties.iter().map(|pending| pending.event.source()).collect();
     let mut order: Vec<usize> = (0..ties.len()).collect();
     stream.shuffle(&mut order);

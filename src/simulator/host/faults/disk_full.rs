@@ -4,7 +4,7 @@ use clustersim_protocol::wire::Address;
 use super::{Change, Effect};
 use crate::engine::Queue;
 use crate::engine::plan::DiskFull;
-use crate::engine::run::event::Life;
+use crate::engine::run::event::LifeChange;
 use crate::host::sim::SimHost;
 use crate::host::sim::holds::Hold;
 
@@ -61,6 +61,6 @@ impl SimHost {
                 holds.begin(fault, Hold::Down, cause);
             }
         }
-        SimHost::push_life(queue, now, address, Life::Stop, first);
+        SimHost::push_life(queue, now, address, LifeChange::Stop, first);
     }
 }

@@ -1,6 +1,6 @@
 use super::{Change, Effect};
 use crate::engine::plan::Freeze;
-use crate::engine::run::event::Life;
+use crate::engine::run::event::LifeChange;
 use crate::host::sim::SimHost;
 use crate::host::sim::holds::Hold;
 
@@ -18,7 +18,7 @@ impl Effect for Freeze {
             }
             host.update_servers(now, *id, queue);
             for address in host.processes_on(*id) {
-                SimHost::push_life(queue, now, address, Life::Freeze, cause);
+                SimHost::push_life(queue, now, address, LifeChange::Freeze, cause);
                 host.fell_silent(now, address, cause, queue);
             }
         }

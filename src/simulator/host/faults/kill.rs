@@ -2,7 +2,7 @@ use clustersim_protocol::wire::Address;
 
 use super::{Change, Effect};
 use crate::engine::plan::Kill;
-use crate::engine::run::event::Life;
+use crate::engine::run::event::LifeChange;
 use crate::host::sim::SimHost;
 use crate::host::sim::holds::Hold;
 
@@ -25,7 +25,7 @@ pub(super) fn kill(host: &mut SimHost, processes: &[Address], change: Change<'_>
         if is_frozen {
             process.condemned = true;
         } else {
-            SimHost::push_life(change.queue, change.now, *address, Life::Stop, change.cause);
+            SimHost::push_life(change.queue, change.now, *address, LifeChange::Stop, change.cause);
         }
     }
 }

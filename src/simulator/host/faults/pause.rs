@@ -1,6 +1,6 @@
 use super::{Change, Effect};
 use crate::engine::plan::Pause;
-use crate::engine::run::event::Life;
+use crate::engine::run::event::LifeChange;
 use crate::host::sim::SimHost;
 use crate::host::sim::holds::Hold;
 
@@ -10,7 +10,7 @@ impl Effect for Pause {
             let process = host.process(*address);
             // A process that is down can't be stopped.
             if process.up && process.holds.begin(change.fault, Hold::Still, change.cause) {
-                SimHost::push_life(change.queue, change.now, *address, Life::Freeze, change.cause);
+                SimHost::push_life(change.queue, change.now, *address, LifeChange::Freeze, change.cause);
                 host.fell_silent(change.now, *address, change.cause, change.queue);
             }
         }
@@ -26,7 +26,7 @@ impl Effect for Pause {
         for address in &resumed {
             let machine = host.process(*address).machine;
             if host.machine(machine).frozen.is_none() {
-                SimHost::push_life(queue, now, *address, Life::Thaw, cause);
+                SimHost::push_life(queue, now, *address, LifeChange::Thaw, cause);
             }
         }
         host.send_held_messages(now, |address, _| resumed.contains(&address), queue);

@@ -28,7 +28,7 @@ pub const ACCEPTED_KEEP_ALIVE: KeepAlive = KeepAlive::of(15, 135);
 
 /// One end of a connection. This type has the fields that are needed for each message.
 #[derive(Clone, Debug)]
-pub struct End {
+pub struct ConnectionEnd {
     pub address: Address,
     pub machine: MachineId,
     pub state: EndState,
@@ -68,7 +68,7 @@ pub struct Silence {
     cause: Cause,
 }
 
-impl Deref for End {
+impl Deref for ConnectionEnd {
     type Target = Silence;
 
     fn deref(&self) -> &Silence {
@@ -76,7 +76,7 @@ impl Deref for End {
     }
 }
 
-impl DerefMut for End {
+impl DerefMut for ConnectionEnd {
     fn deref_mut(&mut self) -> &mut Silence {
         self.was_silent = true;
         &mut self.silence
@@ -97,7 +97,7 @@ pub enum EndState {
 #[derive(Clone, Debug)]
 #[repr(align(64))]
 pub struct Connection {
-    pub ends: [End; 2],
+    pub ends: [ConnectionEnd; 2],
 }
 const _: () = assert!(size_of::<Option<Connection>>() == 64);
 
@@ -171,7 +171,7 @@ impl Connections {
                 pending_close: None,
                 cause: Cause::NONE,
             };
-            End {
+            ConnectionEnd {
                 address,
                 machine,
                 state: EndState::Open,
@@ -231,7 +231,7 @@ impl Connections {
     }
 
     /// The connections of a process or pod on this machine, sorted by number.
-    pub fn of(&self, address: Address, machine: MachineId) -> Vec<(Conn, Side)> {
+    pub fn owned_by(&self, address: Address, machine: MachineId) -> Vec<(Conn, Side)> {
         let mut sorted: Vec<_> = self.sockets_of(address, machine).map(|socket| (socket.conn, socket.side)).collect();
         sorted.order();
         sorted
@@ -299,7 +299,7 @@ impl Connections {
     }
 }
 
-impl End {
+impl ConnectionEnd {
     #[inline]
     pub fn is_open_at(&self, address: Address) -> bool {
         self.address == address && self.state == EndState::Open

@@ -7,8 +7,8 @@ use clustersim_base::random::Seed;
 use clustersim_protocol::wire::usage::Resource;
 use clustersim_protocol::wire::{Address, NodeId};
 
-use super::machines::Machine;
-use super::{Process, SimHost};
+use super::machines::SimMachine;
+use super::{SimHost, SimProcess};
 use crate::engine::cloud::MachineTable;
 use crate::engine::plan::{self, Images, NodePlan, Plan, Runtime};
 use crate::models::container_engine::ContainerEngine;
@@ -57,10 +57,10 @@ impl SimHost {
         let node = table.node(id);
         let planned = table.machine(node.machine);
         assert_eq!(node.machine.0 as usize, self.machines.len(), "machines are added in the order of their ids");
-        let mut machine = Machine::new(planned, now, Seed(self.plan.seed));
+        let mut machine = SimMachine::new(planned, now, Seed(self.plan.seed));
         machine.host_node(id, node);
         self.machines.push(machine);
-        self.processes.push(Address::Kubelet(id), Process::on(node.machine));
+        self.processes.push(Address::Kubelet(id), SimProcess::on(node.machine));
         self.links.add_machine(&place_of(planned));
         self.connections.add_machine();
         self.registry.add_machine(planned.name.clone(), &planned.zone, planned.bandwidth);

@@ -237,7 +237,7 @@ impl Start<'_> {
 
     fn finish_volumes(&mut self) {
         // A change may lead to the next: a volume is created, then bound.
-        let mut backlog = volumes::Backlog::of(&self.volumes);
+        let mut backlog = volumes::Backlog::from_cache(&self.volumes);
         while let Some(changes) = backlog.next_changes(&self.volumes) {
             for object in changes {
                 let known = self.volumes.get(&object.key()).is_some();

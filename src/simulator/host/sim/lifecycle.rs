@@ -10,13 +10,13 @@ use clustersim_protocol::wire::{Address, MachineId};
 use super::SimHost;
 use super::holds::Hold;
 use crate::engine::plan::Registry;
-use crate::engine::run::event::{HostEvent, Life};
+use crate::engine::run::event::{HostEvent, LifeChange};
 use crate::engine::{Host, Queue};
 use crate::host::faults::Change;
 use crate::models::registry::Trouble;
 
 impl SimHost {
-    pub(in crate::host) fn process(&mut self, address: Address) -> &mut super::Process {
+    pub(in crate::host) fn process(&mut self, address: Address) -> &mut super::SimProcess {
         self.processes.get_mut(&address).expect("faults hit processes of the plan")
     }
 
@@ -41,7 +41,7 @@ impl SimHost {
         let mut stream = Seed(self.plan.seed).stream(&format!("start of {address} {life}"));
         let takes = if up { Duration::ZERO } else { self.plan.starts.again.sample(&mut stream) };
         if takes == Duration::ZERO {
-            SimHost::push_life(queue, now, address, Life::Start, cause);
+            SimHost::push_life(queue, now, address, LifeChange::Start, cause);
         } else {
             SimHost::push_host(queue, now + takes, HostEvent::ProcessStarted(address), cause);
         }
@@ -89,7 +89,7 @@ impl SimHost {
             self.end_connections_of(now, address, id, in_order, cause, queue);
         }
         for address in self.processes_on(id) {
-            SimHost::push_life(queue, now, address, Life::Stop, cause);
+            SimHost::push_life(queue, now, address, LifeChange::Stop, cause);
         }
     }
 
@@ -120,9 +120,9 @@ impl SimHost {
         for address in self.processes_on(id) {
             let process = self.process(address);
             if std::mem::take(&mut process.condemned) {
-                SimHost::push_life(queue, now, address, Life::Stop, cause);
+                SimHost::push_life(queue, now, address, LifeChange::Stop, cause);
             } else if !process.holds.any(Hold::Still) {
-                SimHost::push_life(queue, now, address, Life::Thaw, cause);
+                SimHost::push_life(queue, now, address, LifeChange::Thaw, cause);
             }
             self.start(now, address, cause, queue);
             self.queue_health_check(now, address, queue);
@@ -135,7 +135,7 @@ impl SimHost {
     /// Called when a process stops answering. Queues the checks by which its peers and the load
     /// balancer notice that.
     pub(in crate::host) fn fell_silent(&mut self, now: Time, address: Address, cause: Cause, queue: &mut Queue) {
-        for (conn, _) in self.connections.of(address, self.processes[&address].machine) {
+        for (conn, _) in self.connections.owned_by(address, self.processes[&address].machine) {
             if let Some(connection) = self.connections.get(conn) {
                 connection.fall_silent(cause);
             }

@@ -11,7 +11,7 @@ use crate::models::cores::{Cores, WorkTimes};
 use crate::models::disk::Disk;
 use crate::models::server::Servers;
 
-pub struct Machine {
+pub struct SimMachine {
     pub powered: bool,
     /// Whether the machine was shut down in order: files were synced, and the kernel closed
     /// connections.
@@ -47,7 +47,7 @@ pub struct Machine {
     pub servers_armed: Time,
 }
 
-impl Machine {
+impl SimMachine {
     /// Whether the machine has power and is not frozen.
     pub fn runs(&self) -> bool {
         self.powered && self.frozen.is_none()
@@ -62,12 +62,12 @@ impl Machine {
         }
     }
 
-    pub(super) fn new(machine: &plan::Machine, start: Time, seed: Seed) -> Machine {
+    pub(super) fn new(machine: &plan::Machine, start: Time, seed: Seed) -> SimMachine {
         let mut disk = Disk::new(machine.fsync.clone(), seed.stream(&format!("disk {}", machine.name)));
         if let Some(pattern) = &machine.stalls {
             disk = disk.with_stalls(pattern.clone(), start, seed.stream(&format!("disk stalls {}", machine.name)));
         }
-        Machine {
+        SimMachine {
             powered: true,
             shut_down: false,
             shutdown: None,
@@ -115,9 +115,9 @@ pub struct Slowdown {
 pub const NOT_PROVISIONED: u32 = u32::MAX;
 
 /// All machines of a plan.
-pub fn all(plan: &plan::Plan, seed: Seed) -> Vec<Machine> {
-    let mut machines: Vec<Machine> =
-        plan.machines.iter().map(|machine| Machine::new(machine, plan.start, seed)).collect();
+pub fn all(plan: &plan::Plan, seed: Seed) -> Vec<SimMachine> {
+    let mut machines: Vec<SimMachine> =
+        plan.machines.iter().map(|machine| SimMachine::new(machine, plan.start, seed)).collect();
     for (number, node) in plan.nodes.iter().enumerate() {
         machines[node.machine.0 as usize].host_node(NodeId(number as u32), node);
     }

@@ -44,7 +44,7 @@ use connections::{Connections, EndState};
 use holds::{Hold, Holds};
 #[doc(hidden)]
 pub use inspection::Reach;
-use machines::Machine;
+use machines::SimMachine;
 pub(super) use machines::Slowdown;
 use processes::Processes;
 pub use run::Run;
@@ -54,7 +54,7 @@ use storage::Storage;
 use crate::engine::cloud::{MachineChange, MachineTable};
 use crate::engine::plan::{Fault, NodePlan, Plan};
 use crate::engine::record::Overload;
-use crate::engine::run::event::{Event, HostEvent, Life, Pending, push};
+use crate::engine::run::event::{Event, HostEvent, LifeChange, QueuedEvent, push};
 use crate::engine::{Host, Queue};
 use crate::host::faults::{Change, effect, partition};
 use crate::models::container_engine::{Answer, ContainerEngine};
@@ -64,12 +64,12 @@ use crate::models::shared_daemon::SharedDaemon;
 use crate::models::workload::Workloads;
 
 /// A process of the plan.
-pub struct Process {
+pub struct SimProcess {
     pub(super) machine: MachineId,
     pub(super) up: bool,
     pub(super) incarnation: Incarnation,
     /// The faults that affect the process itself. Those that affect its machine are in
-    /// [`Machine::holds`].
+    /// [`SimMachine::holds`].
     pub(super) holds: Holds,
     /// Whether the process was killed while its machine was frozen. It then ends when the machine
     /// resumes.
@@ -80,10 +80,10 @@ pub struct Process {
     balanced: bool,
 }
 
-impl Process {
-    fn on(machine: MachineId) -> Process {
+impl SimProcess {
+    fn on(machine: MachineId) -> SimProcess {
         let (incarnation, holds) = (Incarnation(0), Holds::default());
-        Process { machine, up: false, incarnation, holds, condemned: false, healthy: false, balanced: false }
+        SimProcess { machine, up: false, incarnation, holds, condemned: false, healthy: false, balanced: false }
     }
 }
 
@@ -100,7 +100,7 @@ struct Unanswered {
 /// The host of a simulated run.
 pub struct SimHost {
     pub(super) plan: std::sync::Arc<Plan>,
-    pub(super) machines: Vec<Machine>,
+    pub(super) machines: Vec<SimMachine>,
     pub(super) processes: Processes,
     pub(super) links: Links,
     pub(super) connections: Connections,
@@ -169,7 +169,7 @@ impl SimHost {
         SimHost {
             machines: machines::all(&plan, seed),
             processes: Processes::new(
-                addresses.iter().map(|(address, machine)| (*address, Process::on(*machine))).collect(),
+                addresses.iter().map(|(address, machine)| (*address, SimProcess::on(*machine))).collect(),
             ),
             links: Links::new(plan.network.clone(), &places, seed),
             connections: Connections::new(plan.machines.len()),
@@ -235,7 +235,7 @@ impl SimHost {
         self.storage.preload(address, records);
     }
 
-    pub(super) fn machine(&mut self, id: MachineId) -> &mut Machine {
+    pub(super) fn machine(&mut self, id: MachineId) -> &mut SimMachine {
         &mut self.machines[id.0 as usize]
     }
 
@@ -256,11 +256,11 @@ impl SimHost {
     }
 
     pub(super) fn push_host(queue: &mut Queue, at: Time, event: HostEvent, cause: Cause) {
-        queue.push(at, Pending::any(Event::Host(event), cause));
+        queue.push(at, QueuedEvent::any(Event::Host(event), cause));
     }
 
-    pub(super) fn push_life(queue: &mut Queue, at: Time, address: Address, life: Life, cause: Cause) {
-        queue.push(at, Pending::any(Event::Life(address, life), cause));
+    pub(super) fn push_life(queue: &mut Queue, at: Time, address: Address, life: LifeChange, cause: Cause) {
+        queue.push(at, QueuedEvent::any(Event::Life(address, life), cause));
     }
 
     /// Queues a wake-up of a machine's container runtime, unless one is queued that is early
@@ -416,7 +416,7 @@ impl Host for SimHost {
             }
             Effect::Disk(DiskOp::Repair) => self.storage.repair(from),
             Effect::Exit => {
-                SimHost::push_life(queue, now, from, Life::Stop, cause);
+                SimHost::push_life(queue, now, from, LifeChange::Stop, cause);
                 if let Address::Kubelet(_) = from {
                     self.finish_shutdown(now, self.processes[&from].machine, queue);
                 }
@@ -446,7 +446,7 @@ impl Host for SimHost {
             Effect::Provision(provision) => {
                 let Provision { process, disk } = *provision;
                 self.storage.provision(process, disk);
-                SimHost::push_life(queue, now, process, Life::Stop, cause);
+                SimHost::push_life(queue, now, process, LifeChange::Stop, cause);
                 self.start(now, process, cause, queue);
             }
             // The engine handles these itself.
@@ -502,7 +502,7 @@ impl Host for SimHost {
             HostEvent::Registry => self.wake_registry(now, queue),
             HostEvent::Synced(number) => self.synced(now, number, cause, queue),
             HostEvent::HealthChecked(server) => self.check_health(server),
-            HostEvent::ProcessStarted(address) => SimHost::push_life(queue, now, address, Life::Start, cause),
+            HostEvent::ProcessStarted(address) => SimHost::push_life(queue, now, address, LifeChange::Start, cause),
             HostEvent::ShutDown { fault, machine } => self.end_shutdown(now, fault, machine, queue),
             HostEvent::Rebooted { fault, machine } => self.power_on(now, fault, machine, cause, queue),
             HostEvent::Flap(fault) => partition::flap(self, now, fault, queue),

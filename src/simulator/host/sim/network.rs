@@ -540,7 +540,7 @@ impl SimHost {
         cause: Cause,
         queue: &mut Queue,
     ) {
-        for (conn, side) in self.connections.of(address, machine) {
+        for (conn, side) in self.connections.owned_by(address, machine) {
             if powered {
                 self.close_peer(now, conn, side, CloseReason::Reset, cause, queue);
                 self.connections.end(conn, side, EndState::Gone);

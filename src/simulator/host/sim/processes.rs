@@ -4,48 +4,48 @@ use std::ops::Index;
 
 use clustersim_protocol::wire::Address;
 
-use super::Process;
+use super::SimProcess;
 use crate::engine::run::Directory;
 
 /// All processes. Pods, services and the load balancer are not processes, so their addresses are
 /// not found here.
 pub struct Processes {
     directory: Directory,
-    all: Vec<(Address, Process)>,
+    all: Vec<(Address, SimProcess)>,
 }
 
 impl Processes {
     /// `all` must be in the order that [`Directory::new`] requires.
-    pub(super) fn new(all: Vec<(Address, Process)>) -> Processes {
+    pub(super) fn new(all: Vec<(Address, SimProcess)>) -> Processes {
         let addresses: Vec<Address> = all.iter().map(|(address, _)| *address).collect();
         Processes { directory: Directory::new(&addresses), all }
     }
 
-    pub(super) fn push(&mut self, address: Address, process: Process) {
+    pub(super) fn push(&mut self, address: Address, process: SimProcess) {
         self.directory.add(address, self.all.len());
         self.all.push((address, process));
     }
 
     #[inline]
-    pub(in crate::host) fn get(&self, address: &Address) -> Option<&Process> {
+    pub(in crate::host) fn get(&self, address: &Address) -> Option<&SimProcess> {
         let (found, process) = self.all.get(self.directory.index(*address))?;
         (found == address).then_some(process)
     }
 
-    pub(super) fn get_mut(&mut self, address: &Address) -> Option<&mut Process> {
+    pub(super) fn get_mut(&mut self, address: &Address) -> Option<&mut SimProcess> {
         let (found, process) = self.all.get_mut(self.directory.index(*address))?;
         (found == address).then_some(process)
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&Address, &Process)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&Address, &SimProcess)> {
         self.all.iter().map(|(address, process)| (address, process))
     }
 }
 
 impl Index<&Address> for Processes {
-    type Output = Process;
+    type Output = SimProcess;
 
-    fn index(&self, address: &Address) -> &Process {
+    fn index(&self, address: &Address) -> &SimProcess {
         self.get(address).expect("the host knows every process")
     }
 }

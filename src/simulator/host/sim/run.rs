@@ -162,7 +162,7 @@ impl Run {
         let whereabouts = engine.whereabouts();
         let mut record = Record {
             scenario: scenario_info(&plan, &engine.actors, now),
-            inventory: Inventory::of(&plan, engine.actors.observer()),
+            inventory: Inventory::collect(&plan, engine.actors.observer()),
             expectations,
             unfinished,
             failed_steps,

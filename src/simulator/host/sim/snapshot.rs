@@ -35,7 +35,7 @@ impl Run {
             assumptions,
             ending: ending::of(now, observer, facts, events),
             objects: observer.settings(),
-            inventory: Inventory::of(&self.plan, observer),
+            inventory: Inventory::collect(&self.plan, observer),
             rentals: recorder.ledger.rentals.clone(),
             ..Record::default()
         }

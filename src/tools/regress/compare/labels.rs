@@ -4,7 +4,7 @@ use clustersim_base::SortedSet;
 use clustersim_base::text::shorten;
 use serde_json::Value;
 
-use super::Run;
+use super::ComparedRun;
 
 /// The maximum number of settings in a label.
 const MOST_SETTINGS: usize = 2;
@@ -12,7 +12,7 @@ const LETTERS: usize = 48;
 
 /// The label of each run: its name, seed and settings, as far as they differ. Runs that differ in
 /// none of these have the names by which the user called them.
-pub fn of(runs: [&Run; 2]) -> [String; 2] {
+pub fn distinguish(runs: [&ComparedRun; 2]) -> [String; 2] {
     let [a, b] = runs.map(|run| &run.record.scenario);
     let mut labels: [Vec<String>; 2] = Default::default();
     if a.name != b.name {
@@ -37,7 +37,8 @@ pub fn of(runs: [&Run; 2]) -> [String; 2] {
             label.push(format!("seed {}", scenario.seed));
         }
     }
-    let named = |(label, run): (Vec<String>, &Run)| if label.is_empty() { run.label.clone() } else { label.join(", ") };
+    let named =
+        |(label, run): (Vec<String>, &ComparedRun)| if label.is_empty() { run.label.clone() } else { label.join(", ") };
     let [a, b] = labels;
     [(a, runs[0]), (b, runs[1])].map(named)
 }
@@ -94,10 +95,10 @@ mod tests {
 
     use super::*;
 
-    fn run(name: &str, seed: u64, scenario: &str) -> Run {
+    fn run(name: &str, seed: u64, scenario: &str) -> ComparedRun {
         let scenario_info = ScenarioInfo { name: name.into(), seed, ..ScenarioInfo::default() };
         let record = Record { scenario: scenario_info, ..Record::default() };
-        Run { label: format!("output/{name}"), scenario: scenario.to_owned(), record }
+        ComparedRun { label: format!("output/{name}"), scenario: scenario.to_owned(), record }
     }
 
     #[test]
@@ -106,10 +107,10 @@ mod tests {
             format!(r#"{{"name":"web","seed":{seed},"cluster":{{"nodes":[{{"count":{count},"zones":["a"]}}]}}}}"#)
         };
         let (four, six) = (run("web", 1, &text(4, 1)), run("web", 1, &text(6, 1)));
-        assert_eq!(of([&four, &six]), ["cluster.nodes[0].count=4", "cluster.nodes[0].count=6"]);
+        assert_eq!(distinguish([&four, &six]), ["cluster.nodes[0].count=4", "cluster.nodes[0].count=6"]);
         let other = run("web", 2, &text(4, 2));
-        assert_eq!(of([&four, &other]), ["seed 1", "seed 2"]);
-        assert_eq!(of([&four, &run("shop", 2, &text(6, 2))]), ["web, seed 1", "shop, seed 2"]);
-        assert_eq!(of([&four, &four]), ["output/web", "output/web"]);
+        assert_eq!(distinguish([&four, &other]), ["seed 1", "seed 2"]);
+        assert_eq!(distinguish([&four, &run("shop", 2, &text(6, 2))]), ["web, seed 1", "shop, seed 2"]);
+        assert_eq!(distinguish([&four, &four]), ["output/web", "output/web"]);
     }
 }

@@ -12,18 +12,18 @@ use clustersim_manifest::InputError;
 use clustersim_report::files::{make_folder, remove, write_whole};
 use clustersim_report::{Report, ReportError};
 use clustersim_simulator::engine::record::Record;
-pub use rows::Row;
+pub use rows::ComparedFigure;
 
-use super::difference::{self, Difference, Search};
+use super::difference::{self, DifferenceSearch, FirstDifference};
 use super::facts::Facts;
 use super::figures::shown;
 use super::text;
 use crate::layout::{columns, indented};
 use crate::sweep;
-use crate::sweep::slide::{self, Group, Wanted};
+use crate::sweep::slide::{self, LaneGroup, WantedFigure};
 
 /// A run. Reports call the two runs A and B.
-pub struct Run {
+pub struct ComparedRun {
     /// The name by which the user called it.
     pub label: String,
     /// The scenario with all settings applied, as JSON. Empty if it is not known.
@@ -32,29 +32,29 @@ pub struct Run {
 }
 
 /// The comparison of two runs.
-pub struct Comparison<'r> {
-    pub a: &'r Run,
-    pub b: &'r Run,
+pub struct RunComparison<'r> {
+    pub a: &'r ComparedRun,
+    pub b: &'r ComparedRun,
     /// What differs between the runs: name, seed, settings.
     pub labels: [String; 2],
-    pub rows: Vec<Row>,
+    pub rows: Vec<ComparedFigure>,
     /// (description, results of A and B). The outer `None`: that run has no such expectation. The
     /// inner `None`: it ended too early to judge it.
     pub expectations: Vec<(String, [Option<Option<bool>>; 2])>,
-    pub difference: Option<Box<Difference>>,
+    pub difference: Option<Box<FirstDifference>>,
 }
 
-impl<'r> Comparison<'r> {
-    pub fn new(a: &'r Run, b: &'r Run) -> Comparison<'r> {
-        let difference = match difference::first(&Facts::of(&a.record), &Facts::of(&b.record)) {
-            Search::Difference(difference) => Some(difference),
-            Search::Equal | Search::Incomplete => None,
+impl<'r> RunComparison<'r> {
+    pub fn new(a: &'r ComparedRun, b: &'r ComparedRun) -> RunComparison<'r> {
+        let difference = match difference::first(&Facts::from_record(&a.record), &Facts::from_record(&b.record)) {
+            DifferenceSearch::Difference(difference) => Some(difference),
+            DifferenceSearch::Equal | DifferenceSearch::Incomplete => None,
         };
-        Comparison {
+        RunComparison {
             a,
             b,
-            labels: labels::of([a, b]),
-            rows: rows::of(&a.record, &b.record),
+            labels: labels::distinguish([a, b]),
+            rows: rows::side_by_side(&a.record, &b.record),
             expectations: expectations(&a.record, &b.record),
             difference,
         }
@@ -67,7 +67,7 @@ impl<'r> Comparison<'r> {
 
     /// The terminal output.
     pub fn text(&self) -> String {
-        let described = |letter: &str, label: &str, run: &Run| {
+        let described = |letter: &str, label: &str, run: &ComparedRun| {
             let scenario = &run.record.scenario;
             let length = scenario.end.since(scenario.start).as_secs();
             let called = if label == run.label { String::new() } else { format!("{}: ", run.label) };
@@ -106,11 +106,11 @@ impl<'r> Comparison<'r> {
     }
 
     /// Draws one figure of both runs, for a slide.
-    pub fn slide(&self, wanted: &Wanted) -> Result<Canvas, InputError> {
-        let [a, b] = [self.a, self.b].map(|run| [sweep::Outcome::of(&run.record)]);
+    pub fn slide(&self, wanted: &WantedFigure) -> Result<Canvas, InputError> {
+        let [a, b] = [self.a, self.b].map(|run| [sweep::Outcome::from_record(&run.record)]);
         let groups = [
-            Group { label: self.labels[0].clone(), outcomes: &a },
-            Group { label: self.labels[1].clone(), outcomes: &b },
+            LaneGroup { label: self.labels[0].clone(), outcomes: &a },
+            LaneGroup { label: self.labels[1].clone(), outcomes: &b },
         ];
         slide::draw(wanted, &self.a.record.scenario.name, &groups)
     }

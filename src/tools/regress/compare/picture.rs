@@ -10,7 +10,7 @@ use clustersim_report::model::{Bucket, Replicas, path_name};
 use clustersim_report::picture::axis::{Panel, Stagger, round_up};
 use clustersim_report::picture::marks;
 
-use super::Comparison;
+use super::RunComparison;
 
 /// The maximum number of workloads in the picture: those with the largest differences.
 const MOST_PANELS: usize = 4;
@@ -27,7 +27,7 @@ struct Pair<'r> {
     b: &'r [Replicas],
 }
 
-pub fn draw(comparison: &Comparison, a: &Report, b: &Report) -> Canvas {
+pub fn draw(comparison: &RunComparison, a: &Report, b: &Report) -> Canvas {
     let pairs = pairs(a, b);
     let (shown, others) = pairs.split_at(pairs.len().min(MOST_PANELS));
     let height = match shown.len() {
@@ -149,7 +149,7 @@ fn draw_failures(canvas: &mut Canvas, panel: &Panel, failures: &Failures, report
     canvas.text(panel.left - 10.0, middle, "0").size(13.0).colour(palette::SUBTLE).right().draw();
 }
 
-fn header(canvas: &mut Canvas, comparison: &Comparison) {
+fn header(canvas: &mut Canvas, comparison: &RunComparison) {
     canvas.text(MARGIN, 34.0, "Two runs compared").size(25.0).bold().draw();
     let [a, b] = [comparison.a, comparison.b].map(|run| &run.record.scenario);
     let name = if a.name == b.name { a.name.to_string() } else { format!("{} and {}", a.name, b.name) };
@@ -181,7 +181,7 @@ fn is_same(a: &(Time, String, Colour), b: &(Time, String, Colour)) -> bool {
 }
 
 /// The faults and steps of both runs and the first difference, in order of time.
-fn marks_of(comparison: &Comparison, a: &Report, b: &Report, panel: &Panel) -> Stagger {
+fn marks_of(comparison: &RunComparison, a: &Report, b: &Report, panel: &Panel) -> Stagger {
     let (of_a, of_b) = (events(a), events(b));
     let mut marks: Vec<(Time, String, Colour)> = Vec::new();
     for event in &of_a {

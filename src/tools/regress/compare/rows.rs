@@ -8,7 +8,7 @@ use crate::sweep::Outcome;
 use crate::sweep::figure::{self, Source, What};
 
 /// A figure of both runs. The outer `None`: that run has no such figure.
-pub struct Row {
+pub struct ComparedFigure {
     /// The name in `compare.csv`: `fault1.default/web.ready_again_after`.
     pub name: String,
     /// The same in words: `power loss of worker-3: default/web ready again`.
@@ -18,19 +18,19 @@ pub struct Row {
 }
 
 /// The figures of both runs, in the order of A.
-pub fn of(a: &Record, b: &Record) -> Vec<Row> {
-    let outcomes = [Outcome::of(a), Outcome::of(b)];
+pub fn side_by_side(a: &Record, b: &Record) -> Vec<ComparedFigure> {
+    let outcomes = [Outcome::from_record(a), Outcome::from_record(b)];
     let (a, b) = (figures_of(a, &outcomes[0], &outcomes[0]), figures_of(b, &outcomes[1], &outcomes[0]));
     let of =
         |figures: &[Figure], name: &str| figures.iter().find(|figure| figure.name == name).map(|figure| figure.value);
     let only_b = b.iter().filter(|figure| of(&a, &figure.name).is_none());
-    let row = |figure: &Figure| Row {
+    let row = |figure: &Figure| ComparedFigure {
         name: figure.name.clone(),
         words: figure.words.clone(),
         unit: figure.unit,
         values: [of(&a, &figure.name), of(&b, &figure.name)],
     };
-    let mut rows: Vec<Row> = a.iter().chain(only_b).map(row).collect();
+    let mut rows: Vec<ComparedFigure> = a.iter().chain(only_b).map(row).collect();
     // Totals stay at the end. The sort is stable.
     rows.order_by_key(|row| row.name.starts_with("counts."));
     rows
@@ -42,7 +42,7 @@ fn figures_of(record: &Record, outcome: &Outcome, first: &Outcome) -> Vec<Figure
     let numbers = Numbers::new(outcome, first);
     let renumbered = |figure: figure::Figure| {
         let measured = figures::measured(&figure, outcome);
-        Figure { name: figure::Figure { source: numbers.of(&figure.source), ..figure }.name(), ..measured }
+        Figure { name: figure::Figure { source: numbers.renumber(&figure.source), ..figure }.name(), ..measured }
     };
     figure::figures(std::slice::from_ref(outcome)).into_iter().map(renumbered).chain(figures::others(record)).collect()
 }
@@ -62,7 +62,7 @@ impl Numbers {
     /// The fault or step of the other run with the same description. Of several, the one at the
     /// same place among them. A fault that the other run lacks gets a number after those that it
     /// has.
-    fn of(&self, source: &Source) -> Source {
+    fn renumber(&self, source: &Source) -> Source {
         let Some(place) = self.ours.iter().position(|(ours, _)| ours == source) else { return source.clone() };
         let words = &self.ours[place].1;
         let before = self.ours[..place].iter().filter(|(_, other)| other == words).count();
@@ -91,7 +91,7 @@ fn sources(outcome: &Outcome) -> Vec<(Source, String)> {
     sources
 }
 
-impl Row {
+impl ComparedFigure {
     /// Both values and their difference for people. Values have one decimal place, or two below 10.
     /// They get more if they differ and would look the same.
     pub fn cells(&self) -> [String; 3] {
@@ -105,6 +105,6 @@ impl Row {
 }
 
 /// Whether a figure is zero or missing in both runs, so that its row says nothing.
-pub fn is_empty(row: &Row) -> bool {
+pub fn is_empty(row: &ComparedFigure) -> bool {
     row.name.ends_with(What::FailedRequests.name()) && row.values.iter().all(|value| value.flatten().unwrap_or(0) == 0)
 }

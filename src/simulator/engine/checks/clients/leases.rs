@@ -15,7 +15,7 @@ const MILLION: u64 = 1_000_000;
 
 /// The leases that clients reported, and their keys.
 #[derive(Default)]
-pub struct Leases {
+pub struct ReportedLeases {
     leases: Map<LeaseId, Lease>,
     lease_of: Map<Key, LeaseId>,
     /// Leases that ended in the revision that is being checked.
@@ -32,7 +32,7 @@ struct Lease {
     keys: SortedSet<Key>,
 }
 
-impl Leases {
+impl ReportedLeases {
     /// Sets how much faster than true time the leader's clock may run, in parts per million.
     pub fn tolerate(&mut self, ppm: u64) {
         self.clocks_ppm = ppm;
@@ -111,7 +111,7 @@ impl Leases {
 
     /// After a restore from a snapshot, a new leader gives all leases their full TTL again.
     pub fn restored(&mut self, snapshot: &StoreSnapshot) {
-        *self = Leases { clocks_ppm: self.clocks_ppm, ..Leases::default() };
+        *self = ReportedLeases { clocks_ppm: self.clocks_ppm, ..ReportedLeases::default() };
         for kv in &snapshot.kvs {
             if let Some(key) = Key::of(&kv.key) {
                 self.put(key, kv.lease, snapshot.revision, &mut Vec::new());

@@ -11,7 +11,7 @@ use clustersim_protocol::wire::history::{Key, Written};
 
 /// The state of a key from a revision on. `value` is `None` if that revision deleted the key.
 #[derive(Clone, Debug)]
-pub struct Version {
+pub struct LoggedVersion {
     pub revision: Revision,
     pub value: Option<Written>,
     pub create: Revision,
@@ -22,7 +22,7 @@ pub struct Version {
 /// All versions of the load generator's keys, by key and by revision.
 pub struct Log {
     newest: Revision,
-    keys: Map<Key, Vec<Version>>,
+    keys: Map<Key, Vec<LoggedVersion>>,
     /// The revisions that changed keys of the load generator. The number is the index in `changed`
     /// of the revision's first key.
     revisions: Vec<(Revision, usize)>,
@@ -95,9 +95,9 @@ impl Log {
     }
 
     /// The version of a key at a revision; `None` if the key has not existed before.
-    pub fn at(&self, key: Key, revision: Revision) -> Option<&Version> {
+    pub fn at(&self, key: Key, revision: Revision) -> Option<&LoggedVersion> {
         let versions = self.keys.get(&key)?;
-        let is_old_enough = |version: &Version| version.revision <= revision;
+        let is_old_enough = |version: &LoggedVersion| version.revision <= revision;
         // Most responses are about one of the two newest versions.
         let recent = versions.iter().rev().take(2).find(|version| is_old_enough(version));
         recent.or_else(|| versions[..versions.partition_point(is_old_enough)].last())
@@ -132,7 +132,7 @@ impl Log {
     }
 }
 
-fn version(kv: &KeyValue) -> Version {
+fn version(kv: &KeyValue) -> LoggedVersion {
     let value = if kv.version == 0 { None } else { Written::of(&kv.value) };
-    Version { revision: kv.mod_revision, value, create: kv.create_revision, version: kv.version }
+    LoggedVersion { revision: kv.mod_revision, value, create: kv.create_revision, version: kv.version }
 }

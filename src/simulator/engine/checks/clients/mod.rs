@@ -13,7 +13,7 @@
 //!
 //! At the end of a run, `linearizability` also checks the responses without using revisions.
 //!
-//! When the etcd cluster is restored from a snapshot, a new *era* begins ([`Clients::restored`]).
+//! When the etcd cluster is restored from a snapshot, a new *era* begins ([`ClientChecks::restored`]).
 //! Everything after the snapshot is lost by design, so operations, watches and leases that span two
 //! eras are not checked.
 
@@ -26,15 +26,15 @@ mod watches;
 use clustersim_base::{Map, Revision, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::etcd::{Applied, StoreSnapshot};
 use clustersim_protocol::wire::history::{HistoryEvent, Key, Operation, OperationId, Outcome, Step, Written};
-use leases::Leases;
+use leases::ReportedLeases;
 use log::Log;
 use watches::Watches;
 
-use super::linearizability::{self, Initial};
+use super::linearizability::{self, InitialContents};
 
 /// The state of the checks of etcd clients in a run.
 #[derive(Default)]
-pub struct Clients {
+pub struct ClientChecks {
     log: Log,
     pending: Map<OperationId, Pending>,
     unreported_writes: bool,
@@ -45,11 +45,11 @@ pub struct Clients {
     /// its lease may still exist.
     deleters: Map<Key, u32>,
     watches: Watches,
-    leases: Leases,
+    leases: ReportedLeases,
     /// The current era: the index of its first event in the record's history, and the store's
     /// contents at that time. `earlier_violations` holds the violations of previous eras.
     era_from: usize,
-    initial: Initial,
+    initial: InitialContents,
     earlier_violations: Vec<String>,
 }
 
@@ -76,7 +76,7 @@ struct Effect {
     changes: SortedMap<Key, Option<Written>>,
 }
 
-impl Clients {
+impl ClientChecks {
     /// Sets by how many parts per million clocks may be wrong. A lease expires by its leader's
     /// clock.
     pub fn tolerate(&mut self, ppm: u64) {

@@ -12,7 +12,7 @@ use super::*;
 #[derive(Default)]
 struct Fixture {
     store: Store,
-    clients: Clients,
+    clients: ClientChecks,
     history: Vec<(Time, HistoryEvent)>,
     violations: Vec<String>,
     now: Time,
@@ -27,7 +27,7 @@ fn write(key: Key, value: u64) -> Step {
     Step::Write(key, Written(value))
 }
 
-fn of(steps: &[Step]) -> Operation {
+fn operation_of(steps: &[Step]) -> Operation {
     Operation { then: steps.into(), ..Operation::default() }
 }
 
@@ -89,14 +89,14 @@ impl Fixture {
 
     /// Calls, applies and completes a write.
     fn write(&mut self, steps: &[Step]) -> u64 {
-        let id = self.call(of(steps));
+        let id = self.call(operation_of(steps));
         let revision = self.apply(steps);
         self.done(id, &[], revision);
         revision
     }
 
     fn read(&mut self, key: Key, saw: Option<u64>, revision: u64) {
-        let id = self.call(of(&[Step::Read(key)]));
+        let id = self.call(operation_of(&[Step::Read(key)]));
         self.done(id, &[saw], revision);
     }
 
@@ -141,7 +141,7 @@ fn a_read_must_match_the_store_at_its_revision() {
 #[test]
 fn serializable_reads_may_be_old_but_not_wrong() {
     let serializable = |fixture: &mut Fixture, saw, revision| {
-        let id = fixture.call(Operation { serializable: true, ..of(&[Step::Read(X)]) });
+        let id = fixture.call(Operation { serializable: true, ..operation_of(&[Step::Read(X)]) });
         fixture.done(id, &[Some(saw)], revision);
     };
     let mut sound = fixture();
@@ -155,11 +155,11 @@ fn serializable_reads_may_be_old_but_not_wrong() {
 #[test]
 fn an_acknowledged_write_is_applied_completely_and_once() {
     let mut lost = fixture();
-    let id = lost.call(of(&[write(X, 4)]));
+    let id = lost.call(operation_of(&[write(X, 4)]));
     lost.done(id, &[], 3);
     assert!(lost.violation().contains("does not contain the write"), "{}", lost.violation());
     let mut half = fixture();
-    let id = half.call(of(&[write(X, 4), write(Y, 5)]));
+    let id = half.call(operation_of(&[write(X, 4), write(Y, 5)]));
     let revision = half.apply(&[write(X, 4)]);
     half.done(id, &[], revision);
     assert!(
@@ -168,7 +168,7 @@ fn an_acknowledged_write_is_applied_completely_and_once() {
         half.violation()
     );
     let mut twice = fixture();
-    let id = twice.call(of(&[write(X, 4)]));
+    let id = twice.call(operation_of(&[write(X, 4)]));
     twice.record(HistoryEvent::Returned(id, Outcome::Unknown));
     twice.apply(&[write(X, 4)]);
     assert_eq!(twice.violation(), "");
@@ -187,7 +187,7 @@ fn an_acknowledged_write_is_applied_completely_and_once() {
 fn a_failed_write_is_never_applied() {
     for before in [true, false] {
         let mut fixture = fixture();
-        let id = fixture.call(of(&[write(X, 4)]));
+        let id = fixture.call(operation_of(&[write(X, 4)]));
         if before {
             fixture.apply(&[write(X, 4)]);
         }
@@ -205,7 +205,7 @@ fn a_failed_write_is_never_applied() {
 
 #[test]
 fn comparisons_are_evaluated_when_the_write_is_applied() {
-    let swap = Operation { compares: vec![(X, Some(Written(2)))], ..of(&[write(X, 4)]) };
+    let swap = Operation { compares: vec![(X, Some(Written(2)))], ..operation_of(&[write(X, 4)]) };
     let mut sound = fixture();
     let id = sound.call(swap.clone());
     let revision = sound.apply(&[write(X, 4)]);
@@ -228,7 +228,7 @@ fn comparisons_are_evaluated_when_the_write_is_applied() {
 fn versions_increase_by_one() {
     let altered = |alter: fn(&mut WatchEvent)| {
         let mut fixture = fixture();
-        fixture.call(of(&[write(X, 4)]));
+        fixture.call(operation_of(&[write(X, 4)]));
         fixture.apply_as(&[write(X, 4)], 0, |applied| alter(&mut applied.events[0]));
         fixture.violation().to_owned()
     };
@@ -344,7 +344,7 @@ fn leased() -> Fixture {
         asked: Duration::from_secs(1),
     });
     for (key, value) in [(X, 4), (Y, 5)] {
-        let id = fixture.call(of(&[write(key, value)]));
+        let id = fixture.call(operation_of(&[write(key, value)]));
         let revision = fixture.apply_as(&[write(key, value)], 7, |_| {});
         fixture.done(id, &[], revision);
     }
@@ -422,7 +422,7 @@ fn writes_after_the_snapshot_are_lost_by_a_restore() {
     };
     let snapshot = StoreSnapshot { revision: Revision(3), compacted: Revision(3), ..snapshot };
     let lost = fixture.write(&[write(X, 4)]);
-    let across = fixture.call(of(&[write(X, 6)]));
+    let across = fixture.call(operation_of(&[write(X, 6)]));
     fixture.store = Store::from_snapshot(&snapshot);
     fixture.clients.restored(&snapshot, &fixture.history);
     fixture.read(X, Some(2), 3);

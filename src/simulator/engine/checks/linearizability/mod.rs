@@ -34,7 +34,7 @@ use clustersim_protocol::wire::history::{HistoryEvent, Key, OperationId, Written
 pub use witness::linearization;
 
 /// The contents of the store when a history begins.
-pub type Initial = SortedMap<Key, Written>;
+pub type InitialContents = SortedMap<Key, Written>;
 
 /// Maximum number of configurations per history. They take some seconds at worst. A correct run of
 /// 3,000 operations needs about as many.
@@ -42,7 +42,7 @@ pub const BUDGET: u64 = 500_000;
 
 /// The result of [`check`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Verdict {
+pub enum Linearizability {
     /// The history is linearizable. `explored` is the number of configurations that were examined.
     Linearizable { operations: usize, explored: u64 },
     /// This operation cannot have taken effect at any time. The text gives the reason and the
@@ -53,13 +53,13 @@ pub enum Verdict {
     Unknown { explored: u64 },
 }
 
-impl Verdict {
+impl Linearizability {
     /// A description of the problem, or `None` if the history is linearizable.
     pub fn violation(&self) -> Option<String> {
         match self {
-            Verdict::Linearizable { .. } => None,
-            Verdict::Violation { text, .. } => Some(format!("not linearizable: {text}")),
-            Verdict::Unknown { explored } => {
+            Linearizability::Linearizable { .. } => None,
+            Linearizability::Violation { text, .. } => Some(format!("not linearizable: {text}")),
+            Linearizability::Unknown { explored } => {
                 Some(format!("not known to be linearizable: given up after {explored} configurations of the store"))
             }
         }
@@ -67,9 +67,9 @@ impl Verdict {
 }
 
 /// Checks a history in true order that began with the state `initial`.
-pub fn check(history: &[(Time, HistoryEvent)], initial: &Initial, budget: u64) -> Verdict {
+pub fn check(history: &[(Time, HistoryEvent)], initial: &InitialContents, budget: u64) -> Linearizability {
     let verdict = check_whole(history, initial, budget);
-    if !matches!(verdict, Verdict::Violation { .. }) {
+    if !matches!(verdict, Linearizability::Violation { .. }) {
         return verdict;
     }
     // The search knows how each operation will end, so it may fail before the event that made the
@@ -79,14 +79,14 @@ pub fn check(history: &[(Time, HistoryEvent)], initial: &Initial, budget: u64) -
     while possible + 1 < impossible {
         let middle = possible.midpoint(impossible);
         match check_whole(&history[..middle], initial, budget) {
-            Verdict::Violation { .. } => impossible = middle,
+            Linearizability::Violation { .. } => impossible = middle,
             _ => possible = middle,
         }
     }
     let last = history[..impossible].last();
     let Some((_, HistoryEvent::Returned(operation, _))) = last else { return verdict };
     match prepare::prepare(&history[..impossible], initial) {
-        Ok(prepared) => Verdict::Violation {
+        Ok(prepared) => Linearizability::Violation {
             operation: *operation,
             text: explain::explain(&history[..impossible], &prepared, *operation),
         },
@@ -94,22 +94,22 @@ pub fn check(history: &[(Time, HistoryEvent)], initial: &Initial, budget: u64) -
     }
 }
 
-fn check_whole(history: &[(Time, HistoryEvent)], initial: &Initial, budget: u64) -> Verdict {
+fn check_whole(history: &[(Time, HistoryEvent)], initial: &InitialContents, budget: u64) -> Linearizability {
     let prepared = match prepare::prepare(history, initial) {
         Ok(prepared) => prepared,
-        Err(prepare::Malformed { operation, text }) => return Verdict::Violation { operation, text },
+        Err(prepare::Malformed { operation, text }) => return Linearizability::Violation { operation, text },
     };
     let mut explored = 0;
     for group in &prepared.groups {
         // If the search gives up in one group, a violation in another group still counts.
         if let search::SearchResult::Impossible(item) = search::search(group, budget, &mut explored) {
             let operation = group.items[item].id;
-            return Verdict::Violation { operation, text: explain::explain(history, &prepared, operation) };
+            return Linearizability::Violation { operation, text: explain::explain(history, &prepared, operation) };
         }
     }
     if explored >= budget {
-        Verdict::Unknown { explored }
+        Linearizability::Unknown { explored }
     } else {
-        Verdict::Linearizable { operations: prepared.operations, explored }
+        Linearizability::Linearizable { operations: prepared.operations, explored }
     }
 }

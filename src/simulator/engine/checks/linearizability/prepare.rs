@@ -19,7 +19,7 @@
 use clustersim_base::{Map, Order, SortedMap, Time};
 use clustersim_protocol::wire::history::{HistoryEvent, Key, Operation, OperationId, Outcome, Step, Written};
 
-use super::Initial;
+use super::InitialContents;
 
 /// The encoded contents of a key: [`ABSENT`], [`UNSEEN`] for a value that no operation reads or
 /// compares, or a number from [`FIRST_SEEN`] on for any other value. The codes in between are
@@ -47,7 +47,7 @@ pub struct Way<K, V> {
 
 /// An operation that takes part in the search.
 #[derive(Clone, Debug)]
-pub struct Item {
+pub struct SearchOperation {
     pub id: OperationId,
     pub called: Position,
     /// The operation must have taken effect by this position; [`NEVER`] if it need not take effect.
@@ -61,18 +61,18 @@ pub struct Item {
 
 /// Operations whose keys are connected by transactions, and those keys.
 #[derive(Default, Debug)]
-pub struct Group {
+pub struct OperationGroup {
     pub keys: Vec<Key>,
     pub initial: Vec<Code>,
     /// In the order of their calls.
-    pub items: Vec<Item>,
+    pub items: Vec<SearchOperation>,
     /// Number of codes, including the reserved ones.
     pub codes: usize,
 }
 
 /// The input of the search.
 pub struct Prepared {
-    pub groups: Vec<Group>,
+    pub groups: Vec<OperationGroup>,
     /// Number of operations in the history, without serializable reads.
     pub operations: usize,
     /// The operation that was to write each value, whatever its outcome.
@@ -97,7 +97,7 @@ struct Candidate<'a> {
     ways: Vec<Way<Key, Option<Written>>>,
 }
 
-pub fn prepare(history: &[(Time, HistoryEvent)], initial: &Initial) -> Result<Prepared, Malformed> {
+pub fn prepare(history: &[(Time, HistoryEvent)], initial: &InitialContents) -> Result<Prepared, Malformed> {
     let (mut candidates, writers) = read(history)?;
     for one in &mut candidates {
         one.ways = ways(one.operation, one.outcome);
@@ -312,7 +312,7 @@ fn drop_unneeded(candidates: &mut Vec<Candidate<'_>>) {
 
 /// Splits the operations into groups without common keys, and numbers the keys and values of each
 /// group.
-fn group(candidates: &[Candidate<'_>], initial: &Initial) -> Vec<Group> {
+fn group(candidates: &[Candidate<'_>], initial: &InitialContents) -> Vec<OperationGroup> {
     let mut keys: SortedMap<Key, usize> = SortedMap::new();
     let mut parents: Vec<usize> = Vec::new();
     let mut candidate_keys: Vec<usize> = Vec::with_capacity(candidates.len());
@@ -336,7 +336,7 @@ fn group(candidates: &[Candidate<'_>], initial: &Initial) -> Vec<Group> {
         }));
     }
     let mut numbers: Vec<Option<usize>> = vec![None; parents.len()];
-    let mut groups: Vec<Group> = Vec::new();
+    let mut groups: Vec<OperationGroup> = Vec::new();
     let mut members: Vec<Vec<&Candidate<'_>>> = Vec::new();
     for (one, at) in candidates.iter().zip(candidate_keys) {
         let number = *numbers[root(&mut parents, at)].get_or_insert_with(|| {
@@ -359,7 +359,7 @@ fn root(parents: &mut [usize], mut at: usize) -> usize {
     at
 }
 
-fn number(members: &[&Candidate<'_>], initial: &Initial) -> Group {
+fn number(members: &[&Candidate<'_>], initial: &InitialContents) -> OperationGroup {
     let mut keys: SortedMap<Key, u32> = SortedMap::new();
     let mut codes: Map<Written, Code> = Map::default();
     let ways = || members.iter().flat_map(|one| &one.ways);
@@ -383,7 +383,7 @@ fn number(members: &[&Candidate<'_>], initial: &Initial) -> Group {
     let numbered = |way: &Way<_, _>| Way { sees: all(&way.sees), differs: all(&way.differs), writes: all(&way.writes) };
     let item = |one: &&Candidate<'_>| {
         let Candidate { id, called, returned, .. } = **one;
-        Item {
+        SearchOperation {
             id,
             called,
             returned,
@@ -391,7 +391,7 @@ fn number(members: &[&Candidate<'_>], initial: &Initial) -> Group {
             ways: one.ways.iter().map(numbered).collect(),
         }
     };
-    Group {
+    OperationGroup {
         initial: keys.keys().map(|key| code(&initial.get(key).copied())).collect(),
         items: members.iter().map(item).collect(),
         codes: FIRST_SEEN as usize + codes.len(),

@@ -30,7 +30,7 @@
 
 use clustersim_base::{Map, Order, Set};
 
-use super::prepare::{ABSENT, Code, FIRST_SEEN, Group, Item, NEVER, Position, UNSEEN, Way};
+use super::prepare::{ABSENT, Code, FIRST_SEEN, NEVER, OperationGroup, Position, SearchOperation, UNSEEN, Way};
 
 /// Codes for an absent key and for an unseen value that an optional operation wrote and that no
 /// operation has used yet.
@@ -73,7 +73,7 @@ struct Class {
 }
 
 struct Search<'a> {
-    group: &'a Group,
+    group: &'a OperationGroup,
     /// Pending items: those that only read, and those that also write.
     observers: Vec<u32>,
     writers: Vec<u32>,
@@ -95,7 +95,7 @@ struct Search<'a> {
 
 /// Searches for a linearization of a group's history. Adds the number of examined configurations to
 /// `explored`.
-pub fn search(group: &Group, budget: u64, explored: &mut u64) -> SearchResult {
+pub fn search(group: &OperationGroup, budget: u64, explored: &mut u64) -> SearchResult {
     let mut found = SearchResult::GaveUp;
     for quick in [true, false] {
         let mut search = Search::new(group, quick, budget, *explored);
@@ -118,7 +118,7 @@ enum EventKind {
 }
 
 impl<'a> Search<'a> {
-    fn new(group: &'a Group, quick: bool, budget: u64, explored: u64) -> Search<'a> {
+    fn new(group: &'a OperationGroup, quick: bool, budget: u64, explored: u64) -> Search<'a> {
         let keys = group.keys.len();
         let mut differs = vec![false; keys];
         let mut pending_readers = vec![Vec::new(); group.codes];
@@ -134,7 +134,7 @@ impl<'a> Search<'a> {
                 }
             }
         }
-        let invisible = |item: &Item| {
+        let invisible = |item: &SearchOperation| {
             let [way] = &item.ways[..] else { return false };
             let blind = way.sees.is_empty() && way.differs.is_empty();
             item.returned != NEVER
@@ -495,7 +495,7 @@ impl Remaining {
 }
 
 /// Finds the classes of optional items, and the class of each item.
-fn classes(group: &Group) -> (Vec<Class>, Vec<Option<u32>>) {
+fn classes(group: &OperationGroup) -> (Vec<Class>, Vec<Option<u32>>) {
     let mut numbers: Map<&[Way<u32, Code>], u32> = Map::default();
     let mut classes = Vec::new();
     let mut of_items = Vec::with_capacity(group.items.len());
@@ -524,7 +524,7 @@ fn touched(way: &Way<u32, Code>) -> impl Iterator<Item = u32> + Clone + '_ {
     way.sees.iter().chain(&way.differs).chain(&way.writes).map(|(key, _)| *key)
 }
 
-fn touches(group: &Group, number: u32, related: &[bool]) -> bool {
+fn touches(group: &OperationGroup, number: u32, related: &[bool]) -> bool {
     group.items[number as usize].ways.iter().flat_map(touched).any(|key| related[key as usize])
 }
 

@@ -7,7 +7,7 @@
 use clustersim_base::{Map, Revision, SortedMap, Time};
 use clustersim_protocol::wire::history::{HistoryEvent, Key, Operation, OperationId, Outcome, Step, Written};
 
-use super::Initial;
+use super::InitialContents;
 
 /// An operation that took effect between two positions of the history.
 struct Item<'a> {
@@ -27,7 +27,7 @@ struct Item<'a> {
 /// revision by deleting keys.
 pub fn linearization(
     history: &[(Time, HistoryEvent)],
-    initial: &Initial,
+    initial: &InitialContents,
     revision_of: impl Fn(OperationId, &Operation) -> Option<Revision>,
     deleted: impl Fn(OperationId) -> bool,
 ) -> Option<usize> {
@@ -131,7 +131,7 @@ mod tests {
     }
 
     fn linearized(history: &[(Time, HistoryEvent)]) -> Option<usize> {
-        linearization(history, &Initial::new(), |id, _| (id.number == 9).then_some(Revision(5)), |_| false)
+        linearization(history, &InitialContents::new(), |id, _| (id.number == 9).then_some(Revision(5)), |_| false)
     }
 
     #[test]

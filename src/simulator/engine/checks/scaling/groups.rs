@@ -3,9 +3,9 @@
 
 use clustersim_protocol::wire::scaling::{Need, Owner, Scaling};
 
-use super::State;
+use super::ScaledCluster;
 
-pub fn check(node: &str, fact: &Scaling, state: &State) -> Option<String> {
+pub fn check(node: &str, fact: &Scaling, state: &ScaledCluster) -> Option<String> {
     let Scaling::Ordered {
         owner: Some(owner @ Owner::Group(name)), need: Need::Pods { .. } | Need::MinimumSize, ..
     } = fact

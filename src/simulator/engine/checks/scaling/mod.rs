@@ -23,7 +23,7 @@ use crate::engine::run::observer::Observer;
 const SLACK: Duration = Duration::from_secs(120);
 
 /// The cluster after a step of the autoscaler.
-pub struct State<'a> {
+pub struct ScaledCluster<'a> {
     pub now: Time,
     pub plan: &'a CloudPlan,
     pub instances: &'a SortedMap<Name, Instance>,
@@ -47,7 +47,7 @@ pub struct ScalingChecks {
 }
 
 impl ScalingChecks {
-    pub fn fact(&mut self, node: &str, fact: &Scaling, state: &State) -> Option<String> {
+    pub fn fact(&mut self, node: &str, fact: &Scaling, state: &ScaledCluster) -> Option<String> {
         let mut found = groups::check(node, fact, state).or_else(|| self.pools.check(node, fact, state));
         if let Scaling::Removing { why, .. } = fact {
             self.removals.insert(node.into(), *why);
@@ -64,14 +64,14 @@ impl ScalingChecks {
         found
     }
 
-    pub fn request(&self, verb: &Verb, state: &State) -> Option<String> {
+    pub fn request(&self, verb: &Verb, state: &ScaledCluster) -> Option<String> {
         let Verb::Delete { key, .. } = verb else { return None };
         let pod = state.observer.get(key)?.object.as_pod()?;
         ended_without_eviction(pod, *self.removals.get(pod.node.as_ref()?)?, state)
     }
 
     /// Called once per second.
-    pub fn orders(&mut self, is_working: bool, state: &State) -> Option<String> {
+    pub fn orders(&mut self, is_working: bool, state: &ScaledCluster) -> Option<String> {
         if !is_working {
             self.hindered_at = state.now;
         }
@@ -99,7 +99,7 @@ impl ScalingChecks {
     }
 }
 
-fn ended_without_eviction(pod: &Pod, why: Removal, state: &State) -> Option<String> {
+fn ended_without_eviction(pod: &Pod, why: Removal, state: &ScaledCluster) -> Option<String> {
     let node = pod.node.as_ref().filter(|_| why.is_voluntary() && is_movable(pod) && pod.is_ready())?;
     if let Some(Owner::Pool(pool)) = &state.ledger.rental(node)?.owner {
         // This field overrides all budgets. A drifted node may have it from an earlier template.

@@ -7,7 +7,7 @@ use clustersim_base::{Name, SortedMap};
 use clustersim_objects::{Kind, Quantity};
 use clustersim_protocol::wire::scaling::{Need, Owner, Removal, Scaling, Stay};
 
-use super::State;
+use super::ScaledCluster;
 
 #[derive(Default)]
 pub struct PoolChecks {
@@ -16,7 +16,7 @@ pub struct PoolChecks {
 }
 
 impl PoolChecks {
-    pub fn check(&mut self, node: &str, fact: &Scaling, state: &State) -> Option<String> {
+    pub fn check(&mut self, node: &str, fact: &Scaling, state: &ScaledCluster) -> Option<String> {
         match fact {
             Scaling::Ordered { owner, need, .. } => return self.limits(node, owner.as_ref()?, need, state),
             Scaling::Removing { why, .. } => return self.begin(node, (*why, true), state),
@@ -40,7 +40,7 @@ impl PoolChecks {
         None
     }
 
-    fn limits(&self, node: &str, owner: &Owner, need: &Need, state: &State) -> Option<String> {
+    fn limits(&self, node: &str, owner: &Owner, need: &Need, state: &ScaledCluster) -> Option<String> {
         let pool = pool_of(owner, state).filter(|_| *need != Need::Step)?;
         let counts = |name: &Name| {
             (name == node || state.ledger.rental(name).is_some())
@@ -57,7 +57,7 @@ impl PoolChecks {
         })
     }
 
-    fn begin(&mut self, node: &str, (why, drains): (Removal, bool), state: &State) -> Option<String> {
+    fn begin(&mut self, node: &str, (why, drains): (Removal, bool), state: &ScaledCluster) -> Option<String> {
         let is_new = self.going.insert(node.into(), (why, drains)).is_none();
         let owner = state.ledger.rental(node)?.owner.as_ref().filter(|_| is_new && why.is_voluntary())?;
         let (pool, mut nodes, mut going) = (pool_of(owner, state)?, 0, 0);
@@ -72,7 +72,7 @@ impl PoolChecks {
     }
 }
 
-fn pool_of(owner: &Owner, state: &State) -> Option<NodePool> {
+fn pool_of(owner: &Owner, state: &ScaledCluster) -> Option<NodePool> {
     let Owner::Pool(name) = owner else { return None };
     NodePool::of(&state.cache.find(Kind::node_pool(), "", name)?.object)
 }

@@ -3,7 +3,7 @@
 
 use clustersim_base::planted::Bug;
 use clustersim_base::{Index, Revision, Time};
-use clustersim_etcd::raft::Role;
+use clustersim_etcd::raft::RaftRole;
 use clustersim_etcd::store::Rewrites;
 use clustersim_etcd::{EtcdMember, HEARTBEAT_WAIT};
 use clustersim_kubelet::Kubelet;
@@ -47,10 +47,10 @@ impl Cluster {
     fn is_idle(&self, rewrites: Rewrites) -> bool {
         let mut members = self.first_members().map(|member| member?.idle_at(rewrites));
         let Some(Some((position, role))) = members.next() else { return false };
-        let mut leaders = usize::from(role == Role::Leader);
+        let mut leaders = usize::from(role == RaftRole::Leader);
         for member in members {
             let Some((_, role)) = member.filter(|(other, _)| *other == position) else { return false };
-            leaders += usize::from(role == Role::Leader);
+            leaders += usize::from(role == RaftRole::Leader);
         }
         let watches: Option<usize> = self.servers.iter().map(|server| server.as_ref()?.idle_lease_watches()).sum();
         let mut leading = self.managers.iter().flatten().filter(|manager| manager.is_leading());

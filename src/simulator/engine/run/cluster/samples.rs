@@ -39,11 +39,11 @@ impl Cluster {
             let Some(status) = member.status() else { return down };
             EtcdSample {
                 role: match status.role {
-                    clustersim_etcd::raft::Role::Leader => Role::Leader,
-                    clustersim_etcd::raft::Role::Candidate | clustersim_etcd::raft::Role::PreCandidate => {
+                    clustersim_etcd::raft::RaftRole::Leader => Role::Leader,
+                    clustersim_etcd::raft::RaftRole::Candidate | clustersim_etcd::raft::RaftRole::PreCandidate => {
                         Role::Candidate
                     }
-                    clustersim_etcd::raft::Role::Follower => Role::Follower,
+                    clustersim_etcd::raft::RaftRole::Follower => Role::Follower,
                 },
                 term: status.term.0,
                 commit: status.commit.0,

@@ -7,7 +7,7 @@ use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_protocol::wire::{Address, NodeId};
 
 use super::{Cluster, samples};
-use crate::engine::checks::scaling::{ScalingChecks, State};
+use crate::engine::checks::scaling::{ScaledCluster, ScalingChecks};
 use crate::engine::record::recorder::Recorder;
 
 impl Cluster {
@@ -51,11 +51,11 @@ impl Cluster {
         &mut self,
         now: Time,
         recorder: &mut Recorder,
-        check: &dyn Fn(&mut ScalingChecks, &State) -> Option<String>,
+        check: &dyn Fn(&mut ScalingChecks, &ScaledCluster) -> Option<String>,
     ) {
         let (Some(plan), Some(autoscaler)) = (&self.plan.cloud, &self.autoscaler) else { return };
         let (instances, cache) = (self.cloud.instances(), autoscaler.cache());
-        let state = State { now, plan, instances, ledger: &recorder.ledger, observer: &self.observer, cache };
+        let state = ScaledCluster { now, plan, instances, ledger: &recorder.ledger, observer: &self.observer, cache };
         let violation = check(&mut self.checks.scaling, &state);
         recorder.violations.extend(violation);
     }
