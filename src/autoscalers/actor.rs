@@ -50,7 +50,7 @@ pub struct Autoscaler {
     notes: Notes,
     /// The nodes whose machines the cloud has taken. Each is deleted once it is not Ready.
     taken: SortedSet<Name>,
-    /// When to look at nodes with start-up taints.
+    /// When to check whether each node can lose its start-up taints.
     starting: SortedSet<(Time, Name)>,
 }
 
@@ -168,7 +168,7 @@ impl Autoscaler {
         }
     }
 
-    /// Updates the indexes.
+    /// Updates the snapshot, the budgets and the pending pods.
     fn follow(&mut self, change: &Change) {
         self.fit.follow(change);
         self.budgets.follow(change);
@@ -201,13 +201,13 @@ impl Autoscaler {
                 self.edits.delete(now.next_tick(Time::ZERO, NODE_MONITOR_PERIOD), &node.meta.name, change.cause);
             }
         }
-        self.call(now, cloud, out, &|it, cx| {
-            it.policy.changed(change, cx);
+        self.call(now, cloud, out, &|running, cx| {
+            running.policy.changed(change, cx);
             cx.out.because(change.cause);
-            if it.policy.deployment() == Some(&change.key) {
-                it.follow_deployment(cx);
+            if running.policy.deployment() == Some(&change.key) {
+                running.follow_deployment(cx);
             } else if let Some(key) =
-                it.policy.deployment().filter(|_| !it.is_up && cx.pending.contains_key(&change.key))
+                running.policy.deployment().filter(|_| !running.is_up && cx.pending.contains_key(&change.key))
             {
                 cx.no_node(&change.key, vec![(None, NoNode::AutoscalerDown(key.clone()))]);
             }
@@ -241,9 +241,9 @@ impl Autoscaler {
             }
         }
         out.because(Cause::NONE);
-        self.call(now, cloud, out, &|it, cx| {
-            if it.is_up && it.policy.deadline() <= now {
-                it.policy.run(cx);
+        self.call(now, cloud, out, &|running, cx| {
+            if running.is_up && running.policy.deadline() <= now {
+                running.policy.run(cx);
             }
         });
         let down: Vec<&str> = self.policies.iter().filter(|it| !it.is_up).map(|it| it.policy.component()).collect();
@@ -272,7 +272,7 @@ impl Autoscaler {
         }
         match self.session.cache().node(node).map(Node::is_ready) {
             Some(is_ready) if is_expected || !is_ready => self.edits.delete(now, node, cause),
-            // A Node that the cache lacks may be on its way.
+            // A Node that the cache lacks may be about to register.
             Some(_) | None => _ = self.taken.insert(node.clone()),
         }
     }
@@ -302,7 +302,7 @@ impl Autoscaler {
 }
 
 impl Running {
-    /// Stops or continues with the pods that run the autoscaler.
+    /// Stops the policy while its Deployment has no ready pod, and resumes it afterwards.
     fn follow_deployment(&mut self, cx: &mut Context<'_>) {
         let Some(key) = self.policy.deployment() else { return };
         self.is_up = cx.cache.deployment(key).is_some_and(|it| it.status.ready_replicas > 0);

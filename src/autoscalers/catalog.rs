@@ -50,7 +50,7 @@ pub fn is_of_zone(label: &str) -> bool {
     ["/zone", "/zone-id", "/region"].iter().any(|end| label.ends_with(end))
 }
 
-/// Everything that can be ordered.
+/// The instance types and zones in which machines can be ordered.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
     pub provider: Provider,
@@ -119,7 +119,7 @@ pub fn is_reserved(labels: &Labels) -> bool {
     labels.get(CAPACITY_TYPE).is_some_and(|it| it == "reserved")
 }
 
-/// The offering that the labels of a node show.
+/// The instance type, zone and capacity type in the labels of a node.
 pub fn offering_of(labels: &Labels) -> Offering {
     let label = |key: &str| labels.get(key).cloned();
     let is_spot = SPOT_LABELS.into_iter().any(|(key, value)| label(key).is_some_and(|it| it == *value));

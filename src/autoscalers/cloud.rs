@@ -53,10 +53,10 @@ pub struct Instance {
     pub owner: Option<Owner>,
     pub offering: Offering,
     pub price: Option<Price>,
-    /// The Node that it registers, without conditions and start-up taints.
+    /// The Node that the machine registers, without conditions and start-up taints.
     pub node: Arc<Node>,
     pub startup_taints: Vec<Taint>,
-    /// When it was ordered. For an imported node, this is the creation of its Node.
+    /// When the machine was ordered. For an imported node, this is the creation of its Node.
     pub ordered: Time,
     /// The fact of the order. [`Cause::NONE`] if the run began with the machine.
     pub cause: Cause,
@@ -65,8 +65,8 @@ pub struct Instance {
 /// A change in the cloud.
 #[derive(Clone, Debug)]
 pub enum CloudEvent {
-    /// A machine has been ordered by another party than the autoscaler: by a step, or by a node
-    /// group in place of an interrupted machine.
+    /// A machine has been ordered without the autoscaler: by a step, or by a node group in place of
+    /// an interrupted machine.
     Ordered(Name),
     /// The cloud will take this spot machine back at `ends`.
     Interrupted { node: Name, ends: Time },

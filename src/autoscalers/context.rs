@@ -36,8 +36,8 @@ pub struct Context<'a> {
 pub(crate) struct Notes(Map<Key, Vec<(&'static str, Scaling)>>);
 
 impl Notes {
-    /// Records a reason unless it is the last one. Returns whether it is new. The cause of `out`
-    /// stays as it is.
+    /// Records a reason unless it equals the last recorded one. Returns whether it is new. The
+    /// cause of `out` stays as it is.
     pub fn note(&mut self, by: &'static str, about: Key, what: Scaling, out: &mut Outbox) -> bool {
         let notes = self.0.entry(about.clone()).or_default();
         if notes.iter().any(|(author, last)| *author == by && *last == what) {

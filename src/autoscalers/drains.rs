@@ -1,6 +1,6 @@
 //! Drains nodes for both autoscalers. Which pods a drain can remove, its requests and the meaning
-//! of their answers are those of [`Drain`]. An autoscaler adds an order, and reads its cache where
-//! kubectl polls.
+//! of their answers are those of [`Drain`]. Unlike kubectl, an autoscaler evicts pods in waves, and
+//! reads its cache instead of polling.
 
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Cause, Duration, Name, SortedMap, SortedSet, Time};
@@ -20,16 +20,17 @@ use crate::{Budgets, is_movable, is_of_daemon_set};
 pub struct DrainRules {
     /// The time before the first eviction.
     pub delay: Duration,
-    /// Not asked about mirror pods and pods that ended by themselves.
+    /// Decides what happens to each pod, except mirror pods and pods that have ended.
     pub rule: fn(&Pod) -> PodRule,
     /// The pause before a refused eviction is repeated.
     pub retry: Duration,
     pub longest_grace_seconds: Option<u64>,
     /// How long after its grace period the drain waits for a terminating pod.
     pub patience: Duration,
-    /// The drain fails if a pod has not been evicted by then. May be [`Time::NEVER`].
+    /// The drain fails if a pod has not been evicted by this time. May be [`Time::NEVER`].
     pub gives_up: Time,
-    /// Pods are deleted in time to end by then, whatever protects them. May be [`Time::NEVER`].
+    /// Pods are deleted early enough to end by this time, even if they are protected. May be
+    /// [`Time::NEVER`].
     pub forced_by: Time,
     /// The reason and the message of the event about each evicted pod.
     pub event: (&'static str, Name),
@@ -40,7 +41,7 @@ pub struct DrainRules {
 pub enum PodRule {
     /// The pod ends with its machine.
     Leave,
-    /// The pod is evicted when those of all lower waves are gone.
+    /// The pod is evicted when the pods of all lower waves are gone.
     Evict { wave: u8 },
     /// The drain waits in this wave until the pod ends by itself, or evicts it at `until`.
     Await { wave: u8, blocker: Blocker, until: Time },
@@ -52,12 +53,13 @@ struct Draining {
     cause: Cause,
     rules: DrainRules,
     begins: Time,
-    /// Its time in `Drains::due`.
+    /// When the drain continues. It is also the drain's key in `Drains::due`.
     next: Time,
     asked: SortedMap<Uid, EvictionState>,
     /// The pods that the node had when the evictions began.
     first_pods: Option<SortedSet<Uid>>,
-    /// The pod that the last note is about. Only its eviction makes room for another note.
+    /// The last pod that was recorded as blocking the drain. No other is recorded until it is
+    /// evicted.
     blocked_by: Option<Uid>,
 }
 
@@ -132,8 +134,8 @@ impl Drains {
         self.due.first().map_or(Time::NEVER, |(at, _)| *at)
     }
 
-    /// Continues the drains that are due, except those of the components that are `down`. Stops at
-    /// one that ends, and leaves its cause in `out`.
+    /// Continues the drains that are due, except those of the components that are `down`. Returns
+    /// the first drain that ends, and leaves its cause in `out`.
     pub fn run(
         &mut self,
         now: Time,
@@ -213,7 +215,7 @@ fn admits(node: &Node, pod: &Pod) -> bool {
 }
 
 impl Draining {
-    /// Sends the evictions that are due. Returns the time of the next look, or the drain's end.
+    /// Sends the evictions that are due. Returns when to continue, or how the drain has ended.
     fn go_on(
         &mut self,
         now: Time,
@@ -227,10 +229,12 @@ impl Draining {
         let cache = session.cache();
         let all = || cache.pods_on(node).filter_map(|(key, stored)| Some((key, stored.object.as_pod()?)));
         let first_pods = self.first_pods.get_or_insert_with(|| all().map(|(_, pod)| pod.meta.uid.clone()).collect());
-        // The successors of a pod that tolerates the taints would come back without end.
+        // The successors of a pod that tolerates the taints would return to this node again and
+        // again.
         let is_back =
             |pod: &Pod| !first_pods.contains(&pod.meta.uid) && cache.node(node).is_some_and(|it| admits(it, pod));
-        // An ended pod is awaited until it is gone. Without its kubelet, it would block its name.
+        // Wait for a terminating pod until it is gone. Without its kubelet, it would remain and
+        // block its name.
         let is_awaited = |pod: &Pod| match pod.meta.is_deleting() {
             true => now < waits_until(pod),
             false => pod.is_active() && !is_back(pod) && (now < rules.gives_up || !is_of_daemon_set(pod)),

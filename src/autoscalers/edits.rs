@@ -50,11 +50,11 @@ impl NodeEdit {
     }
 }
 
-/// The request of an edit.
+/// The API request that an edit is waiting for.
 #[derive(Clone, Copy, Debug)]
 pub enum Call {
     Read,
-    /// Writes the first so many edits.
+    /// Writes this number of edits, from the start of the list.
     Write(usize),
     Delete,
 }

@@ -1,7 +1,7 @@
 //! Asks the scheduler's filters where pods would fit in a cluster with more or fewer nodes.
 //!
-//! A trial changes the one snapshot of the cluster, and [`Fit::undo`] takes the changes back. So it
-//! costs what it changes, not a copy of the cluster.
+//! A trial changes the one snapshot of the cluster, and [`Fit::undo`] takes the changes back. So
+//! its cost depends on the number of changes, not on the size of the cluster.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub fn is_of_daemon_set(pod: &Pod) -> bool {
     pod.meta.controller().is_some_and(|owner| owner.kind == "DaemonSet")
 }
 
-/// Whether a pod would need room elsewhere if its node went.
+/// Whether a pod would need room elsewhere if its node were removed.
 pub fn is_movable(pod: &Pod) -> bool {
     pod.is_active() && !is_of_daemon_set(pod) && !pod.is_mirror()
 }

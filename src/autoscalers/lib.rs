@@ -3,6 +3,11 @@
 //! Each is a [`Policy`], which only decides. The actor [`Autoscaler`] does what both need: it
 //! watches the API, keeps a [`Fit`] for questions to the scheduler's filters, edits and drains
 //! nodes, and deletes the Nodes of machines that are gone. Machines come from a [`Cloud`].
+//!
+//! A policy answers "would these pods fit?" with a *trial*: it changes the snapshot in the [`Fit`],
+//! asks the filters, and undoes the changes before it returns. It records a typed reason for each
+//! node that stays and each pod that gets no node. It is woken only by a change or at a time that
+//! it has named, so an idle cluster costs nothing.
 
 mod actor;
 mod budgets;
@@ -32,7 +37,7 @@ pub use fit::{Fit, UndoMark, is_movable, is_of_daemon_set, is_unschedulable};
 pub struct Config {
     pub groups: Option<cluster_autoscaler::Config>,
     pub pools: Option<karpenter::Config>,
-    /// A bug, for tests of the checks.
+    /// A deliberate bug, to test that the invariant checks find it.
     pub planted: Planted,
 }
 
@@ -68,11 +73,11 @@ pub trait Policy {
     /// When [`Policy::run`] has something to do. Must be O(1).
     fn deadline(&self) -> Time;
 
-    /// Does what is due. It must leave `cx.fit` as it found it.
+    /// Makes the decisions that are due. It must undo its changes of `cx.fit`.
     fn run(&mut self, cx: &mut Context<'_>);
 }
 
-/// News for a [`Policy`] that does not come from the API.
+/// A notification for a [`Policy`] that does not come from the API.
 #[derive(Clone, Debug)]
 pub enum ScalingNotice {
     Cloud(CloudEvent),

@@ -271,8 +271,8 @@ impl Plan {
         let needed = || {
             let unless = if has_gaps { ", as far as is known" } else { "" };
             let growing = groups.iter().zip(&found.added).filter(|(_, more)| **more > 0);
-            let needs = |(it, more): (&Group, &u64)| {
-                format!("{}: {more} more needed, {} in all{unless}\n", it.name, it.nodes + more)
+            let needs = |(group, more): (&Group, &u64)| {
+                format!("{}: {more} more needed, {} in all{unless}\n", group.name, group.nodes + more)
             };
             match (growing.map(needs).collect::<String>(), count) {
                 (lines, _) if !lines.is_empty() => lines,

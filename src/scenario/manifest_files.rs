@@ -243,7 +243,7 @@ fn of_other_file(shown: &str, bytes: &[u8]) -> Skip {
 }
 
 fn is_manifest(path: &Path) -> bool {
-    path.extension().is_some_and(|it| it == "yaml" || it == "yml" || it == "json")
+    path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml" || extension == "json")
 }
 
 /// The number of manifest files in the subfolders of a folder.

@@ -98,7 +98,9 @@ impl Plain<'_> {
             let source =
                 Source { file: GENERATED.to_owned(), text: scenario.to_string().into(), folder: Some(".".into()) };
             load_with(&source, sets, &files).map_err(|mut errors| {
-                errors.iter_mut().for_each(|it| attribute(shown, &mut it.file, &mut it.place, &mut it.path));
+                errors
+                    .iter_mut()
+                    .for_each(|error| attribute(shown, &mut error.file, &mut error.place, &mut error.path));
                 errors
             })
         };
@@ -128,7 +130,7 @@ impl Plain<'_> {
         for warnings in [&mut loaded.warnings, &mut loaded.assumptions] {
             // The warnings about the cluster's own manifests have their places in its file.
             warnings.retain(|it| cluster.is_none() || it.file != GENERATED || !it.path.starts_with("workload"));
-            warnings.iter_mut().for_each(|it| attribute(shown, &mut it.file, &mut it.place, &mut it.path));
+            warnings.iter_mut().for_each(|error| attribute(shown, &mut error.file, &mut error.place, &mut error.path));
         }
         if let Some(cluster) = cluster {
             loaded.warnings.extend(cluster.warnings.into_iter().filter(|it| it.path.starts_with("workload")));
@@ -250,7 +252,7 @@ fn set_namespace(files: &mut [ManifestFile], namespace: &str) {
 
 /// An error if a file has Nodes. Applying them would give them no machines.
 fn refuse_dump(file: &ManifestFile) -> Result<(), InputError> {
-    let is_node = |it: &&Node| text(it, "apiVersion") == "v1" && ["Node", "NodeList"].contains(&text(it, "kind"));
+    let is_node = |item: &&Node| text(item, "apiVersion") == "v1" && ["Node", "NodeList"].contains(&text(item, "kind"));
     let Some(node) = file.documents.iter().chain(file.objects()).find(is_node) else { return Ok(()) };
     let message = "this is the dump of a cluster, since it has nodes: sim import and sim whatif read it".to_owned();
     Err(InputError::new(&file.shown, node.place, "", message))

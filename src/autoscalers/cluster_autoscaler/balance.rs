@@ -62,7 +62,7 @@ fn is_close(a: i64, b: i64, ratio: f64) -> bool {
     a == b || a.abs_diff(b) as f64 <= a.max(b) as f64 * ratio
 }
 
-/// The number of machines that a group has, and the most that it may have.
+/// The number of machines that a group has, and its maximum size.
 #[derive(Clone, Copy, Debug)]
 pub struct GroupSize {
     pub now: usize,

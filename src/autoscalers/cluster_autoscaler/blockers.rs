@@ -1,4 +1,4 @@
-//! The pods that keep their node (upstream `simulator/drainability/rules`).
+//! The pods that prevent the removal of their node (upstream `simulator/drainability/rules`).
 
 use clustersim_base::Time;
 use clustersim_objects::{Key, Pod};
@@ -23,8 +23,8 @@ pub fn must_move(pod: &Pod) -> bool {
     crate::is_movable(pod) && !is_daemon(pod)
 }
 
-/// Why a pod that [`must_move`] may not, and when time alone changes that. `budgets` are the pod's
-/// PodDisruptionBudgets with the disruptions that they still allow.
+/// Why a pod that [`must_move`] can't be evicted, and when that reason expires. `budgets` are the
+/// pod's PodDisruptionBudgets with the disruptions that they still allow.
 pub fn blocker(pod: &Pod, budgets: &[(&Key, u64)], now: Time, config: &Config) -> Option<(Blocker, Time)> {
     let lasting = |blocker| Some((blocker, Time::NEVER));
     match pod.meta.annotation(SAFE_TO_EVICT).map(|value| value.as_str()) {

@@ -47,7 +47,7 @@ impl ClusterAutoscaler {
         self.schedule.look_at(now);
     }
 
-    /// A new process knows no timers and no back-offs.
+    /// Forgets all timers and back-offs, as a restarted autoscaler does.
     fn lose_memory(&mut self) {
         self.histories.fill(GroupHistory::default());
         self.members.values_mut().for_each(|member| (member.verdict, member.stay) = (Removability::Open, None));
@@ -94,7 +94,8 @@ impl ClusterAutoscaler {
 
     fn follow_node(&mut self, now: Time, change: &Change, [old, new]: [Option<&Node>; 2]) -> bool {
         let name = &change.object().meta().name;
-        let [before, after] = [old, new].map(|it| it.map(|it| (it.is_ready(), &it.meta, &it.status.allocatable)));
+        let [before, after] =
+            [old, new].map(|it| it.map(|node| (node.is_ready(), &node.meta, &node.status.allocatable)));
         if before == after && old.map(|it| &it.spec) == new.map(|it| &it.spec) {
             return false;
         }
@@ -112,7 +113,7 @@ impl ClusterAutoscaler {
             member.phase = MachinePhase::Registered;
             self.deleted.remove(name);
         } else if let (true, Some(old), None) = (member.is_registered(), old, new) {
-            // The machine still runs, so the autoscaler takes it for one that is starting.
+            // The machine still runs, so the autoscaler treats it as one that is starting.
             member.phase = MachinePhase::Awaited { since: now, expected: Arc::new(template::like(old)) };
             (member.verdict, member.has_soft_taint, member.cause) = (Removability::Open, false, change.cause);
             self.deleted.insert(name.clone());

@@ -32,7 +32,7 @@ pub struct Group {
     pub capacity_type: CapacityType,
     /// At least one.
     pub zones: Vec<Name>,
-    /// The group has no nodes or `max` (upstream's `ZeroOrMaxNodeScaling`).
+    /// The group has either no nodes or `max` nodes (upstream's `ZeroOrMaxNodeScaling`).
     pub is_atomic: bool,
     pub options: GroupOptions,
 }
@@ -78,7 +78,8 @@ pub struct Config {
     pub termination_handler: bool,
     /// Whether a node whose utilization equals the threshold can be removed.
     pub removes_at_threshold: bool,
-    /// Leaves out no pass. A test compares the results with and without this.
+    /// Runs every periodic pass, even if it can find nothing. A test compares the results with and
+    /// without this.
     pub polls: bool,
     pub totals: Totals,
     pub scan_interval: Duration,

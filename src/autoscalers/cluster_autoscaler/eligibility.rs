@@ -37,7 +37,7 @@ pub fn counts_until(pod: &Pod) -> Time {
     pod.meta.deletion_timestamp.map_or(Time::NEVER, |at| just_after(at + grace() + PATIENCE))
 }
 
-/// The requests of ignored pods are taken off both sides of the fraction.
+/// The requests of ignored pods are subtracted from both the requested and the allocatable amount.
 pub fn utilization(node: &NodeInfo, now: Time, options: &GroupOptions, config: &Config) -> Utilization {
     let (mut room, mut requested, mut daemons) = (node.allocatable.clone(), Amounts::default(), Amounts::default());
     for info in &node.pods {

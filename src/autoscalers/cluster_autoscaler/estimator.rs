@@ -9,8 +9,8 @@ use clustersim_scheduler::{Amounts, PodInfo};
 
 use crate::Fit;
 
-/// The pods of each needed node. The pods of a class are equal for the scheduler, and no class is
-/// empty. Pods that fit on none of `most` nodes are left out. `cache` has the DaemonSets.
+/// Returns the pods of each needed node. The pods of a class are equal for the scheduler, and no
+/// class is empty. Pods that fit on none of `most` nodes are left out. `cache` has the DaemonSets.
 pub fn estimate(
     classes: &[&[PodInfo]],
     template: &Node,
@@ -78,8 +78,8 @@ impl NewNodes<'_> {
         Some(found)
     }
 
-    /// A new node can lift the skew that kept a pod from other hosts, so such a pod also tries
-    /// those. As upstream, an existing node that gets it counts as a needed one.
+    /// A new node can remove the skew that kept a pod off other nodes, so such a pod also tries all
+    /// nodes. As upstream, an existing node that gets it counts as a needed one.
     fn last_node_for(&self, pod: &PodInfo) -> Option<Name> {
         let last = self.added.last()?;
         let Some(rejection) = self.fit.rejects(pod, last) else { return Some(last.clone()) };
@@ -92,7 +92,7 @@ impl NewNodes<'_> {
         if self.added.len() >= most || self.added.last().is_some_and(|last| !self.positions.contains_key(last)) {
             return None;
         }
-        // No real name has a colon.
+        // No real node has a colon in its name.
         let name = Name::from(format!("new:{}", self.added.len()));
         self.fit.set_node(&name, template);
         self.fit.add_daemons(&name, cache);

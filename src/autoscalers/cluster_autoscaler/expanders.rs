@@ -89,8 +89,10 @@ impl Expander {
 /// The price of the nodes divided by the value of the pods. A small pod is added to both.
 fn overpayment(option: &Expansion) -> Option<f64> {
     // Dollars per hour for a core, a GiB and a GPU (upstream `gce_price_info.go`).
-    let value = |it: &Amounts| {
-        it.cpu as f64 / 1e3 * 0.033174 + it.memory as f64 / f64::from(1 << 30) * 0.004446 + it.scalar(GPU) as f64 * 0.7
+    let value = |amounts: &Amounts| {
+        amounts.cpu as f64 / 1e3 * 0.033174
+            + amounts.memory as f64 / f64::from(1 << 30) * 0.004446
+            + amounts.scalar(GPU) as f64 * 0.7
     };
     let small = value(&Amounts { cpu: 500, memory: 500 << 20, ..Amounts::default() });
     Some((option.price?.dollars() * option.nodes as f64 + small) / (value(&option.requests) + small))

@@ -23,15 +23,15 @@ pub struct GroupMachine {
     pub phase: MachinePhase,
     pub usage: CachedEligibility,
     pub verdict: Removability,
-    /// The order, or else the last change that could have made the node unneeded.
+    /// The machine's order, or else the last change that could have made the node unneeded.
     pub cause: Cause,
     pub has_soft_taint: bool,
-    /// The last recorded reason.
+    /// The last recorded reason why the node stays.
     pub stay: Option<Stay>,
 }
 
 pub enum MachinePhase {
-    /// The autoscaler counts on a node like `expected`, which may differ from the real one.
+    /// The autoscaler expects a node like `expected`, which may differ from the real one.
     Awaited {
         since: Time,
         expected: Arc<Node>,
@@ -112,8 +112,8 @@ impl ClusterAutoscaler {
         });
     }
 
-    /// Stops waiting for machines after `max-node-provision-time`, and returns those that have no
-    /// Node.
+    /// Stops waiting for machines after `max-node-provision-time`, and gives those without a Node
+    /// back to the cloud.
     pub(super) fn give_up_on_late_machines(&mut self, cx: &mut Context<'_>) {
         let mut late = Vec::new();
         for (name, member) in self.members.iter_mut() {
@@ -149,7 +149,7 @@ impl ClusterAutoscaler {
         cx.out.record(Fact { subject: Subject::Actor(Address::Autoscaler), what: What::Scaling(Box::new(what)) });
     }
 
-    /// The numbers of each group.
+    /// Counts the machines of each group.
     pub(super) fn census(&self) -> Vec<GroupCensus> {
         let mut census = vec![GroupCensus::default(); self.config.groups.len()];
         for member in self.members.values() {
@@ -164,7 +164,7 @@ impl ClusterAutoscaler {
         census
     }
 
-    /// Nodes that are starting or going don't count as not Ready.
+    /// Nodes that are starting or being removed don't count as not Ready.
     pub(super) fn is_cluster_healthy(&self, cx: &Context<'_>) -> bool {
         let counts = |name: &&Name| {
             cx.cloud.instances().contains_key(*name) && self.members.get(*name).is_none_or(GroupMachine::is_registered)

@@ -40,7 +40,7 @@ use unneeded::{CachedEligibility, Removability};
 
 use crate::{CloudEvent, Context, Policy, ScalingNotice};
 
-/// Upstream's timeouts expire after their end, not at it. That often costs one more pass.
+/// Upstream's timeouts expire just after their deadline, not at it. That often costs one more pass.
 fn just_after(at: Time) -> Time {
     at + Duration::from_nanos(1)
 }
@@ -52,7 +52,7 @@ pub struct ClusterAutoscaler {
     schedule: PassSchedule,
     /// The machines of all groups, by the names of their nodes.
     members: SortedMap<Name, GroupMachine>,
-    /// One for each group.
+    /// The history of each group, in the order of the configuration.
     histories: Vec<GroupHistory>,
     /// The nodes that are not Ready, in a group or not.
     unready: SortedSet<Name>,
@@ -72,7 +72,7 @@ pub struct ClusterAutoscaler {
     room_made_by: Cause,
     /// For each budget that has kept a node, the last change that allowed more disruptions.
     allowed_by: SortedMap<Key, Cause>,
-    /// When changed figures of busy nodes are next recorded.
+    /// The next time at which a changed utilization of busy nodes is recorded.
     figures_due: Time,
     keeps_nodes: bool,
 }
@@ -99,7 +99,7 @@ impl ClusterAutoscaler {
         }
     }
 
-    /// Gives all nodes the same reason to stay. Their waits begin anew afterwards.
+    /// Gives all nodes the same reason to stay. Their unneeded time starts again afterwards.
     fn keep_all(&mut self, why: &Stay, cx: &mut Context<'_>) {
         for (name, member) in self.members.iter_mut().filter(|(_, member)| !member.is_going()) {
             member.verdict = Removability::Open;

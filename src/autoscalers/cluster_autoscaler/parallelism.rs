@@ -2,7 +2,7 @@
 
 use super::Config;
 
-/// Numbers of nodes that go without and with a drain.
+/// The numbers of nodes that are being removed without and with a drain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Deletions {
     pub empty: usize,
@@ -54,7 +54,7 @@ pub fn admit(due: &[Due], mut running: Deletions, config: &Config) -> Vec<usize>
 /// its nodes is.
 fn batches(due: &[Due], is_atomic: bool, is_empty: bool) -> Vec<Vec<usize>> {
     let (mut seen, mut batches) = (Vec::new(), Vec::new());
-    for first in due.iter().filter(|it| (it.is_atomic, it.is_empty) == (is_atomic, is_empty)) {
+    for first in due.iter().filter(|node| (node.is_atomic, node.is_empty) == (is_atomic, is_empty)) {
         if seen.contains(&first.group) {
             continue;
         }

@@ -33,7 +33,8 @@ fn created(pod: &PodInfo) -> Time {
     pod.pod().meta.creation_timestamp.unwrap_or(Time::ZERO)
 }
 
-/// Until when a scale-up for these pods waits for more of them, and the age that it waits for.
+/// Until when a scale-up for these pods waits for more of them, and the age that the oldest pod
+/// must reach.
 pub fn end_of_burst(classes: &[Vec<PodInfo>]) -> Option<(Time, Duration)> {
     let pods = classes.iter().flatten();
     let with_gpu = pods.clone().filter(|pod| pod.shape.requests.scalar(GPU) > 0).map(created).min();
@@ -52,8 +53,8 @@ impl ClusterAutoscaler {
         cx.pending.get(&pod.key).copied().or_else(drained).unwrap_or(Cause::NONE)
     }
 
-    /// Makes the trial the cluster that the autoscaler expects. Returns the pods that have no room
-    /// in it, in classes of pods that are equal for the scheduler.
+    /// Changes the trial to the cluster that the autoscaler expects. Returns the pods that have no
+    /// room in it, in classes of pods that are equal for the scheduler.
     pub(super) fn pods_without_room(&mut self, cx: &mut Context<'_>) -> Vec<Vec<PodInfo>> {
         self.expendable.iter().for_each(|pod| cx.fit.remove_pod(pod));
         let mut pods = self.take_pods_of_going_nodes(cx);
@@ -95,8 +96,8 @@ impl ClusterAutoscaler {
         classes
     }
 
-    /// Removes the going nodes from the trial. Returns the pods that the autoscaler will evict and
-    /// controllers will replace.
+    /// Takes the nodes that are being removed out of the trial. Returns the pods that the
+    /// autoscaler will evict and controllers will replace.
     fn take_pods_of_going_nodes(&self, cx: &mut Context<'_>) -> Vec<PodInfo> {
         let mut pods = Vec::new();
         for (name, member) in self.members.iter().filter(|(_, member)| member.is_going()) {

@@ -21,7 +21,8 @@ const EVICT_DAEMON: &str = "cluster-autoscaler.kubernetes.io/enable-ds-eviction"
 pub const PATIENCE: Duration = Duration::from_secs(30);
 /// The pause before a refused eviction is repeated (upstream `DefaultEvictionRetryTime`).
 const RETRY: Duration = Duration::from_secs(10);
-/// The same for a termination handler, which uses the drain of kubectl.
+/// The pause before a refused eviction is repeated by a termination handler, which uses the drain
+/// of kubectl.
 const HANDLER_RETRY: Duration = Duration::from_secs(5);
 
 /// The value of the autoscaler's taints is their Unix time.
@@ -83,7 +84,8 @@ impl ClusterAutoscaler {
             cx.event(ObjectEvent::normal(node, "ScaleDown", "marked the node as toBeDeleted/unschedulable"));
         }
         (member.phase, member.verdict, member.stay) = (MachinePhase::Removing { is_empty }, Removability::Open, None);
-        // Expected anywhere else, the pods could end the wait of another unneeded node.
+        // If the pods were expected on any other node, they could make an unneeded node needed
+        // again.
         for (pod, _) in cx.cache.pods_on(name) {
             if let Some(node) = self.moves.node_of(pod) {
                 self.arrivals.remember(pod, node);
@@ -129,7 +131,7 @@ impl ClusterAutoscaler {
         cx.edit(name, NodeEdit::Cordon(true));
     }
 
-    /// Continues what the taints of an imported node show: its wait, or its removal.
+    /// Continues the unneeded time or the removal that the taints of an imported node show.
     pub(super) fn resume(&mut self, node: &Node, cx: &mut Context<'_>) {
         let name = &node.meta.name;
         let Some(member) = self.members.get_mut(name).filter(|member| member.is_registered()) else { return };

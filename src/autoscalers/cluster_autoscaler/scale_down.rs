@@ -1,4 +1,4 @@
-//! Chooses the unneeded nodes that go now (upstream `core/scaledown/unneeded`).
+//! Chooses the unneeded nodes to remove now (upstream `core/scaledown/unneeded`).
 
 use clustersim_base::{Duration, Order, Time};
 use clustersim_protocol::wire::scaling::Stay;
@@ -35,7 +35,7 @@ impl ClusterAutoscaler {
         self.members.get_mut(&node.name).expect("an unneeded node is a member").stays(&node.name, why, cx);
     }
 
-    /// The wait of a node that ends last: its end, its flag, and the flag's value.
+    /// The longest delay before a node's removal: its end, its flag, and the flag's value.
     fn longest_wait(&self, node: &Unneeded) -> (Time, &'static str, Duration) {
         let (config, options) = (&self.config, &self.config.groups[node.group].options);
         let (flag, lasts) = match self.unready.contains(&node.name) {
@@ -56,8 +56,8 @@ impl ClusterAutoscaler {
         delays.fold((just_after(node.since + lasts), flag, lasts), Ord::max)
     }
 
-    /// Drops the nodes that a group or the totals need, and those of an atomic group that can't go
-    /// as a whole.
+    /// Takes those nodes off the list that a group's minimum or the cluster's totals need, and
+    /// those of an atomic group that can't be removed as a whole.
     fn keep_minimums(&mut self, nodes: &mut Vec<Unneeded>, census: &[GroupCensus], cx: &mut Context<'_>) {
         let mut cluster = members::capacity(cx, &|node| !cx.is_going(node));
         let mut taken = vec![0; census.len()];

@@ -95,17 +95,19 @@ impl ClusterAutoscaler {
         self.config.groups[group].zones.iter().map(|zone| (zone.clone(), size(zone))).collect()
     }
 
-    /// The nodes that the autoscaler may expect from a group: like a Ready one of each zone, or
-    /// else as the cloud describes it. The zone of the next machine comes first.
+    /// Templates for a new node of a group: a copy of a Ready node of each zone, or else the
+    /// cloud's description. The zone of the next machine comes first.
     fn templates(&self, at: usize, cx: &Context<'_>) -> Vec<Node> {
         let mut zones = self.zones(at);
         zones.order_by_key(|(_, size)| *size);
         let sample = |(zone, _): &(Name, usize)| {
-            let members =
-                self.members.iter().filter(|(_, it)| it.group == at && it.zone == *zone && it.is_registered());
+            let members = self
+                .members
+                .iter()
+                .filter(|(_, member)| member.group == at && member.zone == *zone && member.is_registered());
             let nodes = members.filter_map(|(name, _)| cx.fit.node(name)).map(NodeInfo::node);
             let taints = |node: &Node| node.spec.taints.iter().filter(|taint| template::is_lasting(taint)).count();
-            nodes.filter(|it| takes_pods(it)).min_by_key(|it| (taints(it), Reverse(it.meta.creation_timestamp)))
+            nodes.filter(|it| takes_pods(it)).min_by_key(|node| (taints(node), Reverse(node.meta.creation_timestamp)))
         };
         let samples: Vec<Node> = zones.iter().filter_map(sample).map(template::like).collect();
         let group = &self.config.groups[at];

@@ -1,4 +1,5 @@
-//! When the next pass runs. Passes that could find nothing are left out, and keep their rhythm.
+//! When the next pass runs. Passes that could find nothing are skipped, and the others keep their
+//! times.
 
 use clustersim_base::{Duration, Time};
 
@@ -26,7 +27,7 @@ impl PassSchedule {
         self.next
     }
 
-    /// Forgets all requests. The pass repeats those that still matter.
+    /// Forgets all requests for a pass. This pass repeats those that still matter.
     pub fn begin_pass(&mut self, now: Time) {
         (self.earliest, self.tick, self.next) = (now + PASS, now + self.interval, Time::NEVER);
     }

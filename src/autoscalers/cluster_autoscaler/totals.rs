@@ -43,7 +43,7 @@ pub struct Totals {
 }
 
 impl Totals {
-    /// How many such nodes a cluster can get, or the flag that allows none.
+    /// How many nodes of this capacity can be added, or the flag that forbids any.
     pub fn room(&self, cluster: TotalCapacity, node: TotalCapacity) -> Result<usize, Name> {
         let nodes = (self.nodes.end() - cluster.nodes) / node.nodes.max(1);
         let cores = (self.cores.end() - cluster.cores) / node.cores.max(1);

@@ -11,7 +11,7 @@ use super::members::{GroupCensus, GroupMachine};
 use super::{ClusterAutoscaler, Config};
 use crate::Context;
 
-/// How often the figures of nodes that remain too busy are recorded (our choice).
+/// How often the utilization figures of nodes that remain too busy are recorded (our choice).
 const FIGURES_PERIOD: Duration = Duration::from_secs(300);
 
 /// The last result of [`ineligible`].
@@ -48,7 +48,7 @@ impl Removability {
     }
 }
 
-/// What the removal of a node takes. The easiest nodes go first.
+/// The effort of removing a node. The easiest nodes are removed first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effort {
     Empty,
@@ -57,7 +57,7 @@ pub enum Effort {
     SlowDrain,
 }
 
-/// A node that can go together with all other unneeded ones.
+/// A node that can be removed together with all other unneeded ones.
 pub struct Unneeded {
     pub name: Name,
     pub group: usize,
@@ -66,7 +66,7 @@ pub struct Unneeded {
 }
 
 impl GroupMachine {
-    /// Why the node is not idle, and when time alone can change that.
+    /// Why the node is not idle, and when that reason may expire.
     fn busy(&mut self, name: &str, config: &Config, cx: &Context<'_>) -> (Option<Stay>, Time) {
         if let CachedEligibility::Known { stay, until } = &self.usage
             && cx.now < *until
@@ -93,7 +93,7 @@ fn next_check(at: Time, checked: Time, config: &Config) -> Time {
     at.next_tick(checked + config.unremovable_node_recheck_timeout, config.unremovable_node_recheck_timeout)
 }
 
-/// The reason of a node that waits for its next check. The pod or budget may have given way.
+/// Why a node stays until its next check. The pod or budget that blocked it may be gone.
 fn until_next_check(why: &Stay, config: &Config, cx: &Context<'_>) -> Stay {
     let is_gone = |key| cx.cache.get(key).is_none();
     if matches!(why, Stay::Pod { pod, .. } | Stay::NoRoom { pod, .. } if is_gone(pod))
@@ -196,8 +196,8 @@ impl ClusterAutoscaler {
         candidates.into_iter().map(|(_, name)| name).collect()
     }
 
-    /// Removes a node from the trial and moves its pods, which `disrupted` counts by budget. An
-    /// error changes neither, and has the time at which the reason ends by itself.
+    /// Removes a node from the trial and moves its pods, which `disrupted` counts by budget. On an
+    /// error, the trial and `disrupted` are unchanged. The error says when its reason expires.
     fn try_removal(
         &mut self,
         name: &str,

@@ -28,7 +28,7 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// A claim without pods. `left` is the rest of each limit of the pool.
+    /// A claim without pods. `left` is the unused part of each limit of the pool.
     pub fn new(pool: usize, offers: &Offers, left: &[i64]) -> Claim {
         let sizes = offers.sizes.iter().map(|size| size.usage.iter().zip(left).all(|(used, left)| used <= left));
         let choice = OfferSet { sizes: sizes.collect(), sites: vec![true; offers.sites.len()] };
@@ -71,7 +71,7 @@ impl Claim {
         })
     }
 
-    /// Gives up on-demand if spot is allowed. Returns whether it is.
+    /// Removes the on-demand offers if spot is allowed. Returns whether spot is allowed.
     pub fn insist_on_spot(&mut self, offers: &Offers) -> bool {
         let spot = offers.sites.partition_point(|site| site.capacity_type == CapacityType::Spot);
         let is_allowed = self.choice.sites[..spot].contains(&true);

@@ -19,7 +19,7 @@ pub const PERIOD: Duration = Duration::from_secs(10);
 /// The time until a consolidation is checked again.
 const VALIDATION: Duration = Duration::from_secs(15);
 
-/// The pause after a command. Upstream has none, but its requests take time.
+/// The pause after a command. Upstream does not pause, but its requests take time.
 const AT_ONCE: Duration = Duration::from_millis(1);
 
 /// A command is given up if its replacements are not initialised after this time.
@@ -29,7 +29,7 @@ const REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(600);
 pub struct DisruptionLoop {
     /// The next pass that may find something.
     pub due: Time,
-    /// The loop passes at this time, and once per period after it.
+    /// The loop runs a pass at this time, and once per period after it.
     pub phase: Time,
     /// The consolidation that waits for its validation, with its cause and draw.
     pub proposed: Option<(Command, Cause, usize)>,

@@ -7,7 +7,7 @@ use clustersim_protocol::wire::scaling::{Blocker, NoNode, Owner, Stay};
 use super::pods::DO_NOT_DISRUPT;
 use crate::Context;
 
-/// A setting that keeps a node.
+/// A setting that prevents the disruption of a node.
 #[derive(Clone, Copy)]
 pub enum Setting {
     Annotation,

@@ -52,13 +52,13 @@ pub struct PoolMachine {
     pub nominated_until: Time,
     /// Since when and why it no longer matches its pool.
     pub drifted: Option<(Time, Cause)>,
-    /// It had drifted before the import.
+    /// Whether the node had drifted before the import.
     pub is_outdated: bool,
     /// `None` after a change of its pods.
     pub tenants: Option<Tenants>,
     /// Why the last attempt to consolidate it has failed.
     pub verdict: Option<Stay>,
-    /// The last recorded reason.
+    /// The last recorded reason why the node stays.
     pub reported: Option<Stay>,
 }
 
@@ -104,7 +104,7 @@ impl PoolMachine {
     /// Whether a taint keeps the node from being initialised.
     pub fn is_startup_taint(&self, taint: &Taint) -> bool {
         EPHEMERAL_TAINTS.contains(&&*taint.key)
-            || self.instance.startup_taints.iter().any(|it| it.key == taint.key && it.effect == taint.effect)
+            || self.instance.startup_taints.iter().any(|own| own.key == taint.key && own.effect == taint.effect)
     }
 
     pub fn consolidatable_at(&self, market: &Market) -> Time {
@@ -112,7 +112,7 @@ impl PoolMachine {
             .map_or(Time::NEVER, |at| market.pools[at].pool.consolidatable_at(self.initialized, self.last_pod_event))
     }
 
-    /// Whether its `consolidateAfter` is running.
+    /// Whether the node's `consolidateAfter` has begun and not passed yet.
     pub fn is_settling(&self, market: &Market, now: Time) -> bool {
         let end = self.consolidatable_at(market);
         now < end && end != Time::NEVER
@@ -127,7 +127,8 @@ impl PoolMachine {
     }
 }
 
-/// The rest of each limit, for each pool. As upstream, the nodes that go don't count.
+/// The unused part of each limit, for each pool. As upstream, nodes that are being removed don't
+/// count.
 pub fn limits_left(fleet: &PoolMachines, market: &Market, planted: Planted) -> Vec<Vec<i64>> {
     let limits = market.pools.iter().map(|offers| offers.pool.limits.iter().map(|it| it.1.milli_value()).collect());
     let mut left: Vec<Vec<i64>> = limits.collect();

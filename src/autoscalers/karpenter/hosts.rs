@@ -8,7 +8,8 @@ use super::fleet::PoolMachines;
 use super::market::{Market, Mover, PlacementAttempt};
 use crate::{Context, Fit};
 
-/// Free milli-CPU, memory and pods. This only spares most nodes the scheduler's filters.
+/// Free milli-CPU, memory and pods. This quick test rejects most nodes before the scheduler's
+/// filters run.
 #[derive(Clone, Copy)]
 struct FreeRoom(i64, i64, i64);
 
@@ -40,8 +41,8 @@ pub struct HostNodes {
 }
 
 impl HostNodes {
-    /// Changes `cx.fit` to the cluster as it will be: without the nodes that go, and with those
-    /// that come.
+    /// Changes `cx.fit` to the cluster as it will be: without the nodes that are being removed, and
+    /// with those that are starting.
     pub fn new(fleet: &PoolMachines, market: &Market, cx: &mut Context<'_>) -> HostNodes {
         let mut names = Vec::with_capacity(fleet.len());
         for (name, member) in fleet {
@@ -102,7 +103,7 @@ impl HostNodes {
         })
     }
 
-    /// The first host for a consolidated pod, if its volumes and the other pods did not matter.
+    /// The first host for a consolidated pod, ignoring the rules about volumes and other pods.
     pub fn first_roughly(&mut self, pod: &PodInfo, attempt: &PlacementAttempt, fit: &mut Fit) -> Option<usize> {
         let roomy = self.roomy.entry(attempt.id).or_insert_with(|| with_room(&self.rooms, attempt));
         for rank in 0..roomy.len() {

@@ -126,7 +126,7 @@ impl Karpenter {
         }
     }
 
-    /// Drains a node, and returns its machine.
+    /// Drains a node, and gives its machine back to the cloud.
     pub(super) fn terminate(&mut self, name: &Name, why: Removal, cx: &mut Context<'_>) {
         let Some(member) = self.fleet.get_mut(name).filter(|member| member.phase != Phase::Drains) else {
             return;

@@ -23,7 +23,7 @@ const SOLD_OUT: Duration = Duration::from_secs(180);
 /// When the attempts of this many specs are stored, all are dropped. This only limits memory.
 const SPECS_MAX: usize = 16_384;
 
-/// Everything that Karpenter can order.
+/// The offers of all pools, and those that are sold out.
 #[derive(Default)]
 pub struct Market {
     /// The highest weight first.
@@ -63,14 +63,14 @@ pub struct PlacementAttempt {
 impl Mover {
     /// The largest first, then the oldest (upstream `scheduling/queue.go`).
     pub fn order(&self, other: &Mover) -> Ordering {
-        let size = |it: &Mover| Reverse((it.info.shape.requests.cpu, it.info.shape.requests.memory));
+        let size = |mover: &Mover| Reverse((mover.info.shape.requests.cpu, mover.info.shape.requests.memory));
         let age = |it: &Mover| it.info.pod().meta.creation_timestamp;
         size(self).cmp(&size(other)).then_with(|| (age(self), &self.info.key).cmp(&(age(other), &other.info.key)))
     }
 }
 
 impl PlacementAttempt {
-    /// The pod with this spec.
+    /// A copy of the pod with the spec of this attempt.
     pub fn applied_to(&self, pod: &PodInfo, fit: &mut Fit) -> PodInfo {
         if self.spec == pod.pod().spec {
             return pod.clone();
@@ -81,7 +81,7 @@ impl PlacementAttempt {
 
     pub fn untolerated<'a>(&self, taints: &'a [Taint]) -> Option<&'a Taint> {
         let mut taints =
-            taints.iter().filter(|it| self.minds_soft_taints || it.effect != TaintEffect::PreferNoSchedule);
+            taints.iter().filter(|taint| self.minds_soft_taints || taint.effect != TaintEffect::PreferNoSchedule);
         taints.find(|taint| !self.spec.tolerates(taint))
     }
 
@@ -197,7 +197,7 @@ impl Market {
         now + SOLD_OUT
     }
 
-    /// Offers again what has been avoided long enough.
+    /// Makes those offerings available again that have been avoided long enough.
     pub fn restock(&mut self, now: Time) {
         self.sold_out.retain(|_, (until, _)| now < *until);
         self.take_stock();

@@ -8,7 +8,8 @@
 //! | `pods`, `savings`, `survey` | which nodes should go |
 //! | `provisioning`, `disruption`, `lifecycle`, `events` | the loops, which alone have effects |
 //!
-//! This file passes each change to the loops for which it may matter. Without one, they sleep.
+//! This file passes each change to the loops for which it may matter. Without a change, the loops
+//! sleep.
 
 pub mod budget;
 mod claim;
@@ -106,7 +107,7 @@ pub struct Karpenter {
     exhausted: SortedSet<Key>,
     /// Each timer has the name of its node, if it has one.
     timers: SortedMap<(Time, Timer, Name), Cause>,
-    /// While nodes are kept: those that have expired.
+    /// `Some` while `keep_nodes` is on: the nodes that have expired meanwhile.
     kept: Option<Vec<(Name, Cause)>>,
     provisioning: Provisioning,
     disruption: DisruptionLoop,
@@ -136,12 +137,13 @@ impl Karpenter {
         }
     }
 
-    /// A random number that changes only with an order, so that a pass without one has no effect.
+    /// A random number that changes only with an order, so that a pass that orders nothing has no
+    /// effect.
     fn draw(&self) -> usize {
         (stable_hash(&(self.seed, self.orders)) >> 40) as usize
     }
 
-    /// Something has changed for both loops.
+    /// Wakes provisioning and disruption after a change that matters to both.
     fn reconsider(&mut self, cx: &Context<'_>) {
         self.provisioning.wake(cx);
         self.disruption.wake(cx.now);
@@ -150,12 +152,13 @@ impl Karpenter {
     fn pod_changed(&mut self, key: &Key, old: Option<&Pod>, new: Option<&Pod>, cx: &mut Context<'_>) {
         let Some(pod) = new.or(old) else { return };
         self.is_stale |= old.is_none() && self.market.learn(pod);
-        let waits = |it: &Pod| is_unschedulable(it).then(|| (it.status.nominated_node_name.clone(), it.spec.clone()));
+        let waits =
+            |pod: &Pod| is_unschedulable(pod).then(|| (pod.status.nominated_node_name.clone(), pod.spec.clone()));
         let has_begun_or_ended_waiting = old.and_then(waits) != new.and_then(waits);
         if has_begun_or_ended_waiting && cx.pending.contains_key(key) {
             return self.provisioning.trigger(cx.now, &self.config);
         }
-        let state = |it: &Pod| it.node.is_some().then(|| (it.meta.is_deleting(), it.status.phase.is_terminal()));
+        let state = |pod: &Pod| pod.node.is_some().then(|| (pod.meta.is_deleting(), pod.status.phase.is_terminal()));
         let has_moved = old.and_then(state) != new.and_then(state);
         if has_moved || has_begun_or_ended_waiting {
             self.end_nomination(key, cx.now);
@@ -261,7 +264,7 @@ impl Policy for Karpenter {
         } else if kind.is_of_volumes() || kind == Kind::Namespace {
             self.reconsider(cx);
         } else if self.deployment() == Some(key) {
-            // While Karpenter is down, the actor records that as the reason.
+            // While Karpenter is down, the actor records that as the reason why nodes stay.
             self.fleet.values_mut().for_each(|member| member.reported = None);
             self.reconsider(cx);
         }

@@ -30,7 +30,7 @@ const SITES_MAX: usize = 4096;
 /// An instance type that the pool allows.
 pub struct OfferedSize {
     pub kind: InstanceType,
-    /// The resources and the number of pods that DaemonSets leave.
+    /// The resources and the number of pods that remain after the pods of DaemonSets.
     room: Amounts,
     pods: i64,
     /// See [`NodePool::usage`].
@@ -61,7 +61,7 @@ pub(super) struct OfferSet {
     pub sites: Vec<bool>,
 }
 
-/// All that a pool can order.
+/// All offers of a pool.
 pub struct Offers {
     pub pool: Rc<NodePool>,
     /// The smallest first.
@@ -73,7 +73,7 @@ pub struct Offers {
     /// The labels in requirements that the catalogue does not have. Karpenter chooses their values.
     pub own_labels: Vec<Name>,
     labels_of_sizes: SortedSet<Name>,
-    /// More than any pod requests, of each resource that a size has.
+    /// For each resource that any size has: an amount that exceeds every request.
     pub(super) boundless: Shared<ResourceList>,
 }
 
@@ -238,7 +238,7 @@ impl Offers {
         node
     }
 
-    /// The offers that meet these requirements, or the label that leaves none.
+    /// The offers that meet these requirements, or the label whose requirement excludes all offers.
     pub(super) fn matching(&self, requirements: &[Requirement]) -> Result<OfferSet, Name> {
         if let Some(label) = &self.conflict {
             return Err(label.clone());

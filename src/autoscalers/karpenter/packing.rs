@@ -50,9 +50,9 @@ pub struct PackingTrial<'a> {
     pub cache: &'a Cache,
     pub hosts: &'a mut HostNodes,
     pub fit: &'a mut Fit,
-    /// The rest of each limit, for each pool.
+    /// The unused part of each limit, for each pool.
     pub left: Vec<Vec<i64>>,
-    /// Chooses among equal zones.
+    /// A random number that chooses among equal zones.
     pub draw: usize,
 }
 
@@ -182,7 +182,8 @@ impl Packer<'_> {
         attempt.domains.iter().copied().filter(|domain| filters.accept(self.node(&self.probes[domain]))).collect()
     }
 
-    /// The offers that remain for a pod if its claim shows this one, and the smallest size of them.
+    /// The offers that remain for a pod if its claim shows this one, and the smallest size among
+    /// them.
     fn narrowed(
         &self,
         claim: &Claim,
@@ -216,8 +217,8 @@ impl Packer<'_> {
         }
     }
 
-    /// The first claim from a rank on that takes the pod as it is, or may take it if it shows
-    /// another offer.
+    /// The first claim from the rank `from` on that has room for the pod, either with the offer
+    /// that it shows now or with another one.
     fn next_claim(
         &self,
         from: usize,
@@ -231,7 +232,7 @@ impl Packer<'_> {
             let accepted = attempt.choices[claim.pool].as_ref().ok()?;
             claim.size_with(&self.trial.market.pools[claim.pool], &attempt.requests, accepted)?;
             let mut domains =
-                open.iter().filter(|it| it.0 == claim.pool && claim.choice.sites[it.1.site]).map(|it| it.1);
+                open.iter().filter(|domain| domain.0 == claim.pool && claim.choice.sites[domain.1.site]).map(|it| it.1);
             if filters.accept(self.node(&self.names[*at])) {
                 if let Some(narrowed) = self.narrowed(claim, attempt, open, claim.shown) {
                     return Some((rank, claim.shown, narrowed));

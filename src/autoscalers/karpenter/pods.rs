@@ -52,7 +52,8 @@ pub fn drain_rule(pod: &Pod) -> PodRule {
     }
 }
 
-/// A StatefulSet replaces a pod only when it is gone, so the terminating pod stands for the next.
+/// A StatefulSet replaces a pod only when it is gone, so a terminating pod stands for its
+/// successor.
 pub fn is_reschedulable(pod: &Pod) -> bool {
     is_movable(pod) || (pod.meta.is_deleting() && pod.meta.controller().is_some_and(|it| it.kind == "StatefulSet"))
 }

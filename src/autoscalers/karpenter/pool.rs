@@ -24,7 +24,7 @@ pub struct NodePool {
     pub name: Name,
     pub template: Template,
     pub requirements: Vec<Requirement>,
-    /// The least number of values of a label among the instance types of a new node.
+    /// The minimum number of different values of a label among the instance types of a new node.
     pub min_values: Vec<(Name, usize)>,
     pub limits: Vec<(Name, Quantity)>,
     pub weight: i64,
@@ -36,7 +36,8 @@ pub struct NodePool {
     pub is_static: bool,
 }
 
-/// The settings that a node keeps from its order. It has drifted if those of its pool differ.
+/// The settings that a node keeps from its order. The node has drifted if its pool's settings
+/// differ.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Template {
     pub labels: Labels,
@@ -119,8 +120,9 @@ impl NodePool {
     /// longer matches it. The nodes of a scenario may lack labels that real ones have. So a missing
     /// label counts only if it is the user's own, and its requirement is new.
     pub fn has_drifted(&self, origin: &NodePool, labels: &Labels) -> bool {
-        let is_known = |it: &Requirement| {
-            labels.contains_key(&it.key) || !(is_of_provider(&it.key) || origin.requirements.contains(it))
+        let is_known = |requirement: &Requirement| {
+            labels.contains_key(&requirement.key)
+                || !(is_of_provider(&requirement.key) || origin.requirements.contains(requirement))
         };
         self.template != origin.template || self.requirements.iter().any(|it| !it.matches(labels) && is_known(it))
     }
@@ -170,9 +172,9 @@ fn labels(map: &Value) -> Labels {
 
 /// The order of taints does not count for drift.
 fn taints(list: &Value) -> Vec<Taint> {
-    let taint = |it: &Value| {
-        let (key, value) = (it["key"].as_str()?.into(), it["value"].as_str().unwrap_or_default().into());
-        Some(Taint { key, value, effect: serde_json::from_value(it["effect"].clone()).ok()?, time_added: None })
+    let taint = |written: &Value| {
+        let (key, value) = (written["key"].as_str()?.into(), written["value"].as_str().unwrap_or_default().into());
+        Some(Taint { key, value, effect: serde_json::from_value(written["effect"].clone()).ok()?, time_added: None })
     };
     let mut taints: Vec<Taint> = elements(list).iter().filter_map(taint).collect();
     taints.order_by_key(|it| (it.key.clone(), it.effect));

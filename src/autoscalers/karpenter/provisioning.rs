@@ -19,7 +19,7 @@ const RETRY: Duration = Duration::from_secs(10);
 pub struct Provisioning {
     /// When the open batch began, and when it closes.
     batch: Option<(Time, Time)>,
-    /// When the pods of earlier batches get another look.
+    /// When the pods of earlier batches are tried again.
     retry: Time,
     last: Time,
     /// The node on which each waiting pod is expected.
@@ -43,7 +43,7 @@ impl Provisioning {
         self.batch = Some((began, (now + config.batch_idle).min(began + config.batch_max)));
     }
 
-    /// Asks for another look at the waiting pods, if there are any.
+    /// Schedules another attempt for the waiting pods, if there are any.
     pub fn wake(&mut self, cx: &Context<'_>) {
         if !cx.pending.is_empty() || !self.expected.is_empty() {
             self.retry = self.retry.min(self.next_look(cx.now));
@@ -56,8 +56,9 @@ impl Provisioning {
 }
 
 impl Karpenter {
-    /// Places the Pending pods and those of the nodes that go, and takes them off again. Returns
-    /// each pod with its cause. A pod keeps the node on which it is expected, if it still fits.
+    /// Places the Pending pods and those of nodes that are being removed, and undoes the trial.
+    /// Returns each pod with its cause. A pod keeps the node on which it is expected, if it still
+    /// fits.
     pub(super) fn pack_waiting(
         &self,
         hosts: &mut HostNodes,
@@ -125,7 +126,8 @@ impl Karpenter {
                 cx.no_node(pod, vec![(None, NoNode::HasRoom(node.clone()))]);
             }
         }
-        // The orders have taken less of the limits than they might have, or have been refused.
+        // Try again: an order may have been refused, or may have used less of the limits than was
+        // reserved for it.
         if has_failed && !claims.is_empty() {
             self.provisioning.retry = cx.now + RETRY;
         }
@@ -158,7 +160,7 @@ impl Karpenter {
         self.protect(node, now);
     }
 
-    /// A pod no longer waits. Upstream would have renewed its nomination at each look until now.
+    /// A pod no longer waits. Upstream would have renewed its nomination at each attempt until now.
     pub(super) fn end_nomination(&mut self, pod: &Key, now: Time) {
         if let Some(node) = self.provisioning.expected.remove(pod) {
             self.protect(&node, self.provisioning.next_look(now) - RETRY);

@@ -1,4 +1,4 @@
-//! Whether a consolidation pays (upstream `disruption/{consolidation,balanced}.go`).
+//! Whether a consolidation saves enough (upstream `disruption/{consolidation,balanced}.go`).
 
 use clustersim_base::{Name, Order};
 use clustersim_objects::Key;
@@ -10,13 +10,13 @@ use super::fleet::PoolMachine;
 use super::market::Mover;
 use super::offers::Offers;
 
-/// The cheaper types that the replacement of one spot node needs.
+/// Minimum number of cheaper instance types for a spot-to-spot replacement.
 const SPOT_TYPES: usize = 15;
 
 /// The least score that the policy `Balanced` accepts.
 const SCORE_NEEDED: f64 = 0.5;
 
-/// A node that nothing protects.
+/// A node that Karpenter may disrupt.
 #[derive(Clone, Copy)]
 pub struct Candidate<'a> {
     pub name: &'a Name,
@@ -29,7 +29,7 @@ pub struct Candidate<'a> {
     pub movers: &'a [Mover],
 }
 
-/// Dollars per hour beside a cost of disruption.
+/// The price of nodes in dollars per hour, and the cost of disrupting them.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PriceAndCost {
     pub dollars: f64,
@@ -62,7 +62,8 @@ pub fn balance(moved: PriceAndCost, pool: PriceAndCost) -> Result<(), Stay> {
     Err(Stay::SavesTooLittle { score: ((100.0 * score).round() as u32).min(needed - 1), needed })
 }
 
-/// Narrows a claim to the offers that are worth replacing these nodes by. `pod` is one of its pods.
+/// Narrows a claim to the offers that are cheap enough to replace these nodes. `pod` is one of its
+/// pods.
 pub fn keep_cheaper(
     claim: &mut Claim,
     offers: &Offers,
@@ -85,7 +86,7 @@ pub fn keep_cheaper(
         return Err(Stay::NoSpotCapacity);
     }
     if nodes.len() > 1 {
-        // To replace several nodes by one of them is to delete the others.
+        // Replacing several nodes by the type of one of them is the same as deleting the others.
         let is_offered = |name: &Name| claim.sizes(offers).any(|(size, ..)| offers.sizes[size].kind.name == *name);
         let same = machines().filter(|it| is_offered(&it.offering.instance_type)).filter_map(|it| it.price).min();
         cheaper = claim.keep_below(offers, same.unwrap_or(price));

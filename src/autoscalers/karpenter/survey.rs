@@ -20,10 +20,10 @@ use super::pool::Consolidation;
 use super::savings::{self, Candidate, PriceAndCost};
 use crate::Fit;
 
-/// The most nodes that one consolidation replaces.
+/// Maximum number of nodes that one consolidation replaces.
 const NODES_MAX: usize = 100;
 
-/// The ways to find nodes, in the order in which a pass tries them.
+/// The methods of finding nodes to remove, in the order in which a pass tries them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Method {
     Empty,
@@ -80,7 +80,7 @@ pub struct SurveyFindings {
     pub stays: Vec<Option<Stay>>,
     /// The new values of [`PoolMachine::verdict`].
     pub verdicts: Vec<(Name, Stay)>,
-    /// When the passing of time alone may change the result.
+    /// When the result may change even if the cluster does not.
     pub holds_until: Time,
 }
 
@@ -96,7 +96,7 @@ pub struct Candidates<'a> {
 #[derive(Clone, Default)]
 struct PoolTally {
     initialized: u64,
-    /// The initialised nodes that are not Ready, or go.
+    /// The initialised nodes that are not Ready or are being removed.
     disrupted: u64,
     weight: PriceAndCost,
 }
@@ -242,7 +242,7 @@ impl<'a> DisruptionSurvey<'a> {
         }
     }
 
-    /// Bisects for the most nodes from the start of the list that can go together.
+    /// Finds by binary search the longest prefix of the list that can be removed together.
     fn several(&mut self, all: &Candidates, nodes: &[Candidate]) -> Option<Command> {
         let (mut least, mut most, mut best) = (2, nodes.len(), None);
         while least <= most {
@@ -394,8 +394,8 @@ struct Simulated<'a> {
 }
 
 impl<'a> Simulated<'a> {
-    /// A pod that needs a new node. To keep a recorded reason, this is `last` if possible, and else
-    /// the pod that free room reaches last.
+    /// A pod that needs a new node. This is `last` if possible, so that a recorded reason stays the
+    /// same, and else the last such pod in the order of packing.
     fn homeless(&self, last: Option<&Key>) -> Option<&'a Key> {
         let all = self.pods.iter().zip(&self.packing.places).filter(|(_, place)| matches!(place, PodPlace::Claim(_)));
         let mut keys = all.rev().map(|(pod, _)| &pod.info.key);

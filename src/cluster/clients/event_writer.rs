@@ -149,8 +149,8 @@ impl EventWriter {
     fn answered(&mut self, now: Time, token: EventRequest, error: Option<ApiError>, out: &mut Outbox) {
         // A refusal is final, for example that of a namespace that is being deleted.
         let reason = error.map(|error| error.reason);
-        let may_pass = reason.is_some_and(|it| {
-            it.outcome_unknown() || matches!(it, Reason::ServiceUnavailable | Reason::TooManyRequests)
+        let may_pass = reason.is_some_and(|reason| {
+            reason.outcome_unknown() || matches!(reason, Reason::ServiceUnavailable | Reason::TooManyRequests)
         });
         if may_pass {
             self.paused_until = now + RETRY;

@@ -41,7 +41,7 @@ impl<'a> Recognition<'a> {
         let clues = || self.clues.iter().copied();
         let programs = clues().filter_map(|it| if let Clue::ClusterAutoscaler(it) = it { Some(it) } else { None });
         let program = programs.min_by_key(|program| program.rank());
-        let status = clues().find_map(|it| if let Clue::Status(groups) = it { Some(groups) } else { None });
+        let status = clues().find_map(|clue| if let Clue::Status(groups) = clue { Some(groups) } else { None });
         if program.is_none() && status.is_none() {
             return;
         }
@@ -67,13 +67,13 @@ impl<'a> Recognition<'a> {
         let written: Map<String, Value> = groups.iter().filter_map(|group| self.written(group, &groups)).collect();
         if !written.is_empty() {
             let groups = groups.iter().filter(|group| written.contains_key(&group.name));
-            let groups = groups.map(|it| {
+            let groups = groups.map(|group| {
                 format!(
                     "{} ({}, limits {} to {})",
-                    it.name,
-                    count(it.nodes.len(), "node"),
-                    it.listed.min,
-                    it.listed.max
+                    group.name,
+                    count(group.nodes.len(), "node"),
+                    group.listed.min,
+                    group.listed.max
                 )
             });
             self.found.summary.push(format!("Cluster Autoscaler, node groups: {}", line_of(groups, self.verbose)));
@@ -110,7 +110,7 @@ impl<'a> Recognition<'a> {
     /// Notes that no autoscaler manages the nodes outside of these groups and the NodePools.
     pub(super) fn note_fixed_pools(&mut self, groups: &[FoundGroup]) {
         let scaled: SortedSet<&String> = groups.iter().flat_map(|it| &it.nodes).map(|node| &node.name).collect();
-        let others = self.machines.iter().filter(|it| !it.is_of_karpenter && !scaled.contains(&it.name));
+        let others = self.machines.iter().filter(|machine| !machine.is_of_karpenter && !scaled.contains(&machine.name));
         let pools: SortedSet<Option<String>> = others.map(|machine| machine.pool.clone()).collect();
         self.state.knowledge.fixed_pools =
             pools.iter().map(|pool| pool.as_ref().map_or(UNLABELLED.to_owned(), |it| self.shown(it))).collect();

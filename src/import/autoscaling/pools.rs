@@ -26,7 +26,7 @@ const VARIABLES: [(&str, &str, Reader); 5] = [
     ("BATCH_MAX_DURATION", "batchMaxDuration", span),
     ("FEATURE_GATES", "spotToSpotConsolidation", |it| Some(json!(it.contains("SpotToSpotConsolidation=true")))),
     ("INTERRUPTION_QUEUE", "interruptionQueue", |it| Some(json!(!it.is_empty()))),
-    ("PREFERENCE_POLICY", "preferencePolicy", |it| ["Respect", "Ignore"].contains(&it).then(|| json!(it))),
+    ("PREFERENCE_POLICY", "preferencePolicy", |value| ["Respect", "Ignore"].contains(&value).then(|| json!(value))),
 ];
 
 fn span(text: &str) -> Option<Value> {
@@ -40,7 +40,7 @@ pub fn is_node_pool(api_version: &str, kind: &str) -> bool {
 impl Recognition<'_> {
     pub(super) fn karpenter(&mut self) {
         let described = |(key, pool): (&Key, &clustersim_objects::Object)| {
-            let nodes = self.state.nodes().filter(|it| it.meta.label(NODE_POOL).is_some_and(|it| it == key.name()));
+            let nodes = self.state.nodes().filter(|node| node.meta.label(NODE_POOL).is_some_and(|it| it == key.name()));
             let policy = pool.to_json().at("spec.disruption.consolidationPolicy").as_str().map(|it| format!(", {it}"));
             format!("{} ({}{})", key.name(), count(nodes.count(), "node"), policy.unwrap_or_default())
         };
@@ -50,10 +50,10 @@ impl Recognition<'_> {
         }
         self.found.summary.push(format!("Karpenter, NodePools: {}", line_of(pools, self.verbose)));
         let clues = || self.clues.iter().copied();
-        let programs = clues().filter_map(|it| if let Clue::Karpenter(it) = it { Some(it) } else { None });
+        let programs = clues().filter_map(|clue| if let Clue::Karpenter(found) = clue { Some(found) } else { None });
         let program = programs.min_by_key(|program| program.rank());
         let claims: Vec<&NodeClaimClue> =
-            clues().filter_map(|it| if let Clue::Claim(it) = it { Some(it) } else { None }).collect();
+            clues().filter_map(|clue| if let Clue::Claim(found) = clue { Some(found) } else { None }).collect();
         let mut fields = program.map(|program| self.variables(program)).unwrap_or_default();
         self.state.knowledge.hidden_autoscalers.extend(program.is_none().then(|| KARPENTER.to_owned()));
         let lifetimes: Map<String, Value> = claims.iter().filter_map(|claim| self.own_lifetime(claim)).collect();

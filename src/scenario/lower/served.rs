@@ -34,7 +34,7 @@ impl Lowering<'_> {
                     self.error(
                         &format!("served.without[{index}]"),
                         format!("there is no component \"{name}\""),
-                        |it| it.expecting(format!("one of {}", known.join(", "))).suggesting(name, all),
+                        |error| error.expecting(format!("one of {}", known.join(", "))).suggesting(name, all),
                     );
                 }
             }

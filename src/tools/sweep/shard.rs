@@ -129,9 +129,9 @@ pub fn merge(folders: &[PathBuf]) -> Result<Merged, Vec<InputError>> {
         }
     }
     // Most shards decide what the sweep is, so that the errors name the few others.
-    let identity = |it: &Contents| (it.sweep.identity(), it.header.shard.total, it.header.build.clone());
+    let identity = |shard: &Contents| (shard.sweep.identity(), shard.header.shard.total, shard.header.build.clone());
     let mut votes: SortedMap<_, (usize, &Sweep)> = SortedMap::new();
-    found.iter().for_each(|(_, it)| votes.entry(identity(it)).or_insert((0, &it.sweep)).0 += 1);
+    found.iter().for_each(|(_, shard)| votes.entry(identity(shard)).or_insert((0, &shard.sweep)).0 += 1);
     let Some(((same, total, build), (_, sweep))) = votes.into_iter().max_by_key(|(_, (votes, _))| *votes) else {
         return Err(errors);
     };
@@ -189,9 +189,11 @@ fn read(file: &Path) -> Result<Contents, String> {
     }
     let bytes = fs::read(file).map_err(|error| format!("cannot be read: {error}"))?;
     let HeaderOnly { header } = serde_json::from_slice(&bytes).map_err(|error| format!("is not a shard: {error}"))?;
-    let is_whole = |it: &Contents| {
-        let runs = || header.shard.runs(it.sweep.len()).len();
-        header.format == FORMAT && it.sweep.is_valid() && it.outcomes.as_ref().is_none_or(|own| own.len() == runs())
+    let is_whole = |shard: &Contents| {
+        let runs = || header.shard.runs(shard.sweep.len()).len();
+        header.format == FORMAT
+            && shard.sweep.is_valid()
+            && shard.outcomes.as_ref().is_none_or(|own| own.len() == runs())
     };
     let contents = serde_json::from_slice(&bytes).ok().filter(is_whole);
     contents.ok_or_else(|| format!("shard {} is damaged, or from another build of sim: {}", header.shard, header.build))

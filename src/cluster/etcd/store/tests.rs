@@ -322,8 +322,10 @@ fn the_store_behaves_like_a_naive_model() {
         }
         let from = store.compacted().next();
         let keys = KeyRange::Prefix("".into());
-        let events: Vec<_> =
-            store.events_since(from, &keys).map(|it| (it.kv.mod_revision, it.kv.key.to_string(), it.deleted)).collect();
+        let events: Vec<_> = store
+            .events_since(from, &keys)
+            .map(|event| (event.kv.mod_revision, event.kv.key.to_string(), event.deleted))
+            .collect();
         let changed: Vec<_> = model.changes.iter().filter(|(revision, ..)| *revision >= from).cloned().collect();
         assert_eq!(events, changed, "seed {seed}");
         for event in store.events_since(from, &keys) {

@@ -147,7 +147,7 @@ impl Lowering<'_> {
 
     /// Whether an autoscaler may add nodes that the plan does not have.
     pub fn grows(&self) -> bool {
-        self.cloud.as_ref().is_some_and(|it| it.autoscalers.groups.is_some() || it.autoscalers.pools.is_some())
+        self.cloud.as_ref().is_some_and(|cloud| cloud.autoscalers.groups.is_some() || cloud.autoscalers.pools.is_some())
     }
 
     fn catalog(&mut self, written: &file::Cloud, types: &Types, cluster: &file::Cluster) -> Catalog {
@@ -180,7 +180,7 @@ impl Lowering<'_> {
         // A disk comes from the node class, not from the type.
         let of_pools =
             self.topology.nodes.iter().map(|node| &node.shape).filter(|it| it.labels.contains_key(NODE_POOL));
-        let disks = of_pools.filter_map(|it| Some([*it.capacity.get(DISK)?, *it.allocatable.get(DISK)?]));
+        let disks = of_pools.filter_map(|node| Some([*node.capacity.get(DISK)?, *node.allocatable.get(DISK)?]));
         let disk = disks.min_by_key(|[_, usable]| usable.value());
         for (name, entry) in &types.entries {
             match (instance_type(entry, models.get(name.as_str()).copied(), disk, &catalog, share), &entry.own) {

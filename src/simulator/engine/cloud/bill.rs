@@ -37,7 +37,7 @@ impl Rental {
 
     /// How many of these machines exist at an instant and have not joined yet.
     pub fn starting(rentals: &[Rental], at: Time) -> usize {
-        let is_starting = |it: &&Rental| it.ordered.is_some() && it.joined.is_none_or(|joined| at < joined);
+        let is_starting = |rental: &&Rental| rental.ordered.is_some() && rental.joined.is_none_or(|joined| at < joined);
         rentals.iter().filter(|it| it.exists_at(at)).filter(is_starting).count()
     }
 

@@ -274,7 +274,7 @@ impl SimCloud {
 
     /// `web-7`: the name of the owner, and the lowest number that no node has had.
     fn new_name(&mut self, owner: &Owner) -> Name {
-        let letter = |it: char| if it.is_ascii_alphanumeric() { it.to_ascii_lowercase() } else { '-' };
+        let letter = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '-' };
         let prefix: String = owner.name().chars().take(50).map(letter).collect();
         let prefix = Some(prefix.trim_matches('-')).filter(|it| !matches!(*it, "" | "control-plane")).unwrap_or("node");
         let number = self.numbers.entry(prefix.into()).or_default();

@@ -71,7 +71,7 @@ fn waiting(now: Time, observer: &Observer, finder: &Finder) -> Vec<WaitingPods> 
     let of_workloads = finder.of_workloads();
     let is_pinned = |obstacle: &Obstacle| !matches!(obstacle, Obstacle::Refused { .. });
     // They are few. A run may end with a million available pods.
-    let pods = observer.truth().select(|it| it.object.as_pod().is_some_and(|pod| waits(&it.key, pod)));
+    let pods = observer.truth().select(|stored| stored.object.as_pod().is_some_and(|pod| waits(&stored.key, pod)));
     for (key, pod) in pods.into_iter().filter_map(|stored| Some((&stored.key, stored.object.as_pod()?))) {
         let workload = observer.workload_of_pod(key);
         let Some(obstacle) = finder.of_pod(key, pod) else { continue };
@@ -92,7 +92,7 @@ fn waiting(now: Time, observer: &Observer, finder: &Finder) -> Vec<WaitingPods> 
     for (workload, obstacle) in &of_workloads {
         let tally = observer.tally(workload);
         let started =
-            || observer.pods(workload).filter(|it| it.is_active() && !it.status.container_statuses.is_empty());
+            || observer.pods(workload).filter(|pod| pod.is_active() && !pod.status.container_statuses.is_empty());
         let (state, has) =
             if is_pinned(obstacle) { (NOT_RUNNING, started().count() as u64) } else { (NOT_CREATED, tally.current) };
         if has < tally.wanted {

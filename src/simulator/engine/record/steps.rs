@@ -33,8 +33,12 @@ pub fn unfinished(plan: &Plan, end: Time, observer: &Observer, facts: &[Entry]) 
     let on_objects = (0..).zip(&plan.steps).filter(|(number, it)| is_left(*number, it.at));
     let on_etcd = (plan.steps.len() as u32..).zip(&plan.etcd_steps).filter(|(number, it)| is_left(*number, it.at));
     on_objects
-        .map(|(_, it)| step(it.at, &it.description, waiting_for(&it.action, observer), it.may_fail))
-        .chain(on_etcd.map(|(_, it)| step(it.at, &it.description, "etcd had not answered".to_owned(), it.may_fail)))
+        .map(|(_, planned)| {
+            step(planned.at, &planned.description, waiting_for(&planned.action, observer), planned.may_fail)
+        })
+        .chain(on_etcd.map(|(_, planned)| {
+            step(planned.at, &planned.description, "etcd had not answered".to_owned(), planned.may_fail)
+        }))
         .collect()
 }
 

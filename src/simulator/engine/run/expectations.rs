@@ -320,7 +320,7 @@ fn available(observer: &Observer, workload: &Key) -> (bool, String) {
         return (pod.is_ready() || phase == Phase::Succeeded, seen);
     }
     let tally = observer.tally(workload);
-    match stored.object.rollout().filter(|it| it.is_update && it.state != RolloutState::Complete) {
+    match stored.object.rollout().filter(|rollout| rollout.is_update && rollout.state != RolloutState::Complete) {
         Some(rollout) => (false, rollout.progress),
         None => (tally.available >= tally.wanted, format!("{} of {} available", tally.available, tally.wanted)),
     }
