@@ -103,15 +103,6 @@ impl Catalog {
         labels.extend([(ZONE.into(), zone.clone()), (REGION.into(), self.region.clone())]);
         labels
     }
-
-    /// A Node of this type in a zone, without a name.
-    pub fn template(&self, kind: &InstanceType, zone: &Name) -> Node {
-        let (mut node, mut labels) = (Node::default(), kind.labels.clone());
-        labels.extend(self.labels_in(zone));
-        node.meta.labels = Shared::new(labels);
-        (node.status.capacity, node.status.allocatable) = (kind.capacity.clone(), kind.allocatable.clone());
-        node
-    }
 }
 
 /// Whether a node uses a capacity reservation, which is paid for whether it is used or not.

@@ -83,11 +83,6 @@ impl<T: Ord> SortedSet<T> {
         self.0.insert(item, ()).is_none()
     }
 
-    /// Removes and returns the items from `first` on.
-    pub fn split_off(&mut self, first: &T) -> Self {
-        SortedSet(self.0.split_off(first))
-    }
-
     pub fn difference<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a T> + Clone {
         self.iter().filter(|item| !other.contains(*item))
     }

@@ -202,11 +202,6 @@ impl<T> EtcdClient<T> {
         }
     }
 
-    /// Whether at least one member is connected.
-    pub fn is_connected(&self) -> bool {
-        self.endpoints.iter().any(|endpoint| matches!(endpoint.link, Link::Open(_)))
-    }
-
     /// Sends a request that must be answered by `deadline`. It carries the outbox's current cause.
     pub fn send(&mut self, _now: Time, operation: Operation, deadline: Time, token: T, out: &mut Outbox) {
         let id = self.new_id();
@@ -272,11 +267,6 @@ impl<T> EtcdClient<T> {
             let id = self.new_id();
             write(out, conn, id, Operation::WatchProgress { watch: stream });
         }
-    }
-
-    /// Whether this is one of the client's connections. Its inputs must be passed to `handle`.
-    pub fn owns(&self, conn: Conn) -> bool {
-        self.endpoint_of(conn).is_some()
     }
 
     /// Processes an input. Returns it unchanged if it belongs to another connection or to the actor

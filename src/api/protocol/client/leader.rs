@@ -185,17 +185,6 @@ impl LeaderElector {
         Some(Leadership::Lost)
     }
 
-    /// Gives up the lease in an orderly shutdown (`ReleaseOnCancel`). If this returns true, the
-    /// next `poll` returns the last request of the leader. The response to an earlier request must
-    /// not be passed to `answer` after this.
-    pub fn release(&mut self) -> bool {
-        let holds = self.leading && self.holder() == &self.config.identity;
-        self.leading = false;
-        self.renew_by = Time::NEVER;
-        self.state = if holds { State::Next(Step::Release) } else { State::Stopped };
-        holds
-    }
-
     /// The current leader as far as this candidate knows; empty if there is none.
     pub fn holder(&self) -> &Name {
         self.observed.as_ref().map_or(&self.no_holder, |observed| &observed.spec.holder_identity)

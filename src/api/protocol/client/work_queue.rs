@@ -128,11 +128,6 @@ impl<K: Clone + Ord + Hash> WorkQueue<K> {
         self.failures.remove(item);
     }
 
-    /// How often the item was added with a rate limit since its last `forget`.
-    pub fn failures(&self, item: &K) -> u32 {
-        self.failures.get(item).copied().unwrap_or(0)
-    }
-
     /// Removes and returns the next item to process, with its cause. The caller must call `done`
     /// for it.
     pub fn pop(&mut self, now: Time) -> Option<(K, Cause)> {
@@ -165,15 +160,6 @@ impl<K: Clone + Ord + Hash> WorkQueue<K> {
     /// When the next delayed item becomes ready, even if other items are already waiting.
     pub fn next_delayed(&self) -> Time {
         self.delayed.first().map_or(Time::NEVER, |(at, ..)| *at)
-    }
-
-    /// Number of items that are ready. Delayed items are included only after the next `pop`.
-    pub fn len(&self) -> usize {
-        self.queue.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.queue.is_empty()
     }
 
     fn add_due(&mut self, now: Time) {

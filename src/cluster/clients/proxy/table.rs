@@ -29,14 +29,6 @@ impl EndpointLog {
         self.log.push(Logged { at, cause, change });
     }
 
-    pub fn len(&self) -> usize {
-        self.log.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.log.is_empty()
-    }
-
     /// How many pods share the connections to each of these services, from each change on.
     pub fn sizes(&self, services: &SortedSet<Key>) -> SortedMap<Key, Vec<(Time, u64)>> {
         let mut sizes: SortedMap<Key, Vec<(Time, u64)>> = SortedMap::new();

@@ -131,10 +131,6 @@ impl Recorder {
         self.event_objects.reserve(6 * new_pods);
     }
 
-    pub fn start(&self) -> Time {
-        self.start
-    }
-
     /// Sets the process that `name` refers to. The name is that of a node or an identity in a
     /// leader election.
     pub fn set_process_of_name(&mut self, name: Name, address: Address) {
