@@ -264,7 +264,7 @@ impl<'a> Walker<'a> {
             }
             return;
         }
-        let short_form = rest.iter().find(|branch| Unit::of(branch).is_some());
+        let short_form = rest.iter().find(|branch| Unit::from_schema(branch).is_some());
         if let Some(branch) = short_form.filter(|_| !matches!(node.value, Value::Map(_))) {
             return self.node(node, branch, path);
         }

@@ -127,6 +127,16 @@ impl Scheduler {
         }
     }
 
+    /// The number of pods that wait for a node, including gated ones.
+    pub fn waiting(&self) -> usize {
+        self.queue.len()
+    }
+
+    /// The state of the cluster that the next decision is based on.
+    pub fn snapshot(&self) -> &Snapshot {
+        &self.snapshot
+    }
+
     /// The informer caches, for invariant checks.
     pub fn informers(&self) -> Informers<'_> {
         self.session.informers()

@@ -53,7 +53,7 @@ pub fn place_all(
         .order()
         .iter()
         .enumerate()
-        .map(|(order, slot)| Candidate::of(snapshot.nodes().info(*slot), order))
+        .map(|(order, slot)| Candidate::from_node(snapshot.nodes().info(*slot), order))
         .collect();
     // No pods are evicted, because the result is the initial state of a running cluster.
     let configs: Vec<ProfileConfig> =
@@ -156,11 +156,11 @@ type Candidate = (Reverse<Load>, Slot);
 type Load = (i64, i64, usize);
 
 trait Loaded {
-    fn of(info: &NodeInfo, order: usize) -> Candidate;
+    fn from_node(info: &NodeInfo, order: usize) -> Candidate;
 }
 
 impl Loaded for Candidate {
-    fn of(info: &NodeInfo, order: usize) -> Candidate {
+    fn from_node(info: &NodeInfo, order: usize) -> Candidate {
         let share = |used: i64, allocatable: i64| match allocatable {
             0 => 1_000_000,
             _ => (i128::from(used) * 1_000_000 / i128::from(allocatable)) as i64,
@@ -195,7 +195,7 @@ fn least_allocated(
     while let Some(mut best) = heap.peek_mut() {
         let (Reverse((.., order)), slot) = *best;
         let node = &infos[slot.index()];
-        let present = Candidate::of(node, order);
+        let present = Candidate::from_node(node, order);
         if present != *best {
             *best = present;
         } else if filters.iter().all(|filter| filter.fits(node)) {

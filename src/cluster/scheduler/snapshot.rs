@@ -107,6 +107,12 @@ impl Snapshot {
         &self.namespaces
     }
 
+    /// The node on which a pod counts.
+    pub fn node_of(&self, pod: &Key) -> Option<&Name> {
+        let (placed, _) = self.find(pod, stable_hash(pod))?;
+        Some(&self.nodes.info(placed.slot).name)
+    }
+
     /// The entry of a counted pod, and its position among the pods of its node.
     fn find(&self, pod: &Key, hash: u64) -> Option<(Placed, usize)> {
         let mut candidates = self.pods.iter_hash(hash).filter(|placed| placed.hash == hash);

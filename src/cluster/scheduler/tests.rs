@@ -256,7 +256,7 @@ fn an_updated_snapshot_gives_the_same_decisions_as_a_new_one() {
 
 /// The node that [`decide`] must choose according to the simple version: one of the best nodes,
 /// drawn in the order in which they are checked.
-fn expected_decision(explained: &Explanation, snapshot: &Snapshot, ties: &mut Stream) -> Option<Name> {
+fn expected_decision(explained: &CycleExplanation, snapshot: &Snapshot, ties: &mut Stream) -> Option<Name> {
     let order = snapshot.nodes().order().iter().map(|slot| snapshot.nodes().info(*slot).name.clone());
     let best: Vec<Name> = order.filter(|name| explained.best.contains(name)).collect();
     match best.len() {
@@ -358,11 +358,11 @@ fn a_dry_run_of_preemption_does_not_change_the_filters() {
         incoming["spec"]["priority"] = json!(10);
         let info = snapshot.pod_info(&object("Pod", incoming));
         let profile = Profile::default();
-        let Ok(mut filters) = filters::Filters::of(&profile, Cycle { pod: &info, snapshot: &snapshot }) else {
+        let Ok(mut filters) = filters::Filters::prepare(&profile, Cycle { pod: &info, snapshot: &snapshot }) else {
             continue;
         };
         let before = filters.rejections(None);
-        let may_help = refusal::Refusal::of(snapshot.nodes().len(), &before).may_help;
+        let may_help = refusal::NodeRejections::new(snapshot.nodes().len(), &before).may_help;
         preemption::preempt(CandidateLimits::ALL, &mut filters, &may_help, &mut Seed(seed).stream("offsets"));
         assert_eq!(filters.rejections(None), before, "world {seed}");
     }

@@ -163,10 +163,10 @@ impl<'n> Nodes<'n> {
     /// Why none of the nodes takes a pod. `all` is the number of the cluster's nodes.
     fn refuse(&self, pod: &PodInfo, profiles: &Profiles, all: usize) -> Option<String> {
         let (spec, table) = (pod.spec(), self.snapshot.nodes());
-        let profile = profiles.of(spec).or_else(|| profiles.of(&PodSpec::default()))?;
+        let profile = profiles.profile_for(spec).or_else(|| profiles.profile_for(&PodSpec::default()))?;
         let mut rejected: [Vec<&NodeShape>; 3] = Default::default();
         // Only a contradictory node affinity is rejected without a look at the nodes.
-        if let Ok(mut filters) = Filters::of(profile, Cycle { pod, snapshot: &self.snapshot }) {
+        if let Ok(mut filters) = Filters::prepare(profile, Cycle { pod, snapshot: &self.snapshot }) {
             for shape in &self.shapes {
                 let plugin = filters.rejects(table.info(table.slot(&shape.name)?))?.plugin;
                 rejected[CHECKS.iter().position(|check| *check == plugin)?].push(shape);

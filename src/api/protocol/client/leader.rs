@@ -105,7 +105,7 @@ enum State {
     /// The attempt continues with this request.
     Next(Step),
     Awaiting(Step),
-    /// The lease was lost or released.
+    /// The lease was lost.
     Stopped,
 }
 
@@ -116,7 +116,6 @@ enum Step {
     Update,
     /// Renews the lease without reading it first. If this fails, the next step is `Get`.
     Renew,
-    Release,
 }
 
 impl LeaderElector {
@@ -152,7 +151,6 @@ impl LeaderElector {
             Step::Get => Verb::Get { key: key.clone(), fresh: true },
             Step::Create => Verb::Create { object: Arc::new(self.claim(now)) },
             Step::Update | Step::Renew => self.update(self.claim(now)),
-            Step::Release => self.update(self.release_record(now)),
         })
     }
 
@@ -164,7 +162,6 @@ impl LeaderElector {
             Err(_) => false,
         };
         match (step, result) {
-            (Step::Release, _) => self.state = State::Stopped,
             (Step::Get, Ok(_)) if seen && self.may_take(now) => self.state = State::Next(Step::Update),
             (Step::Get, Err(error)) if error.reason == Reason::NotFound => self.state = State::Next(Step::Create),
             (Step::Create | Step::Update | Step::Renew, Ok(_)) if seen => return self.succeeded(now),
@@ -309,20 +306,6 @@ impl LeaderElector {
         } else {
             spec.lease_transitions = observed.spec.lease_transitions + 1;
         }
-        Lease { meta: observed.meta.clone(), spec }.into()
-    }
-
-    /// The lease record of a released lease: no holder, and a duration of 1 s.
-    fn release_record(&self, now: Time) -> Object {
-        let now = now.truncate_to_micro();
-        let observed = self.observed.as_ref().expect("only a lease that was held can be released");
-        let spec = LeaseSpec {
-            holder_identity: Name::default(),
-            lease_duration_seconds: 1,
-            acquire_time: Some(now),
-            renew_time: Some(now),
-            ..observed.spec.clone()
-        };
         Lease { meta: observed.meta.clone(), spec }.into()
     }
 
@@ -472,19 +455,5 @@ mod tests {
         let gained = run(&mut a, &mut store, secs(6), secs(11));
         assert!(matches!(gained[..], [(_, Leadership::Gained)]), "{gained:?}");
         assert_eq!((store.spec().lease_transitions, a.silent_holder()), (0, None));
-    }
-
-    #[test]
-    fn a_released_lease_is_taken_at_the_next_attempt() {
-        let (mut store, mut a, mut b) = (Store::default(), elector("a", 1), elector("b", 1));
-        run(&mut a, &mut store, secs(1), secs(2));
-        run(&mut b, &mut store, secs(2), secs(2));
-        assert!(a.release());
-        let verb = a.poll(secs(2)).unwrap();
-        assert_eq!(a.answer(secs(2), store.handle(verb).as_ref().map(Option::as_ref)), None);
-        assert_eq!((a.is_leading(), a.deadline(), store.spec().holder_identity.as_str()), (false, Time::NEVER, ""));
-        let gained = run(&mut b, &mut store, secs(2), secs(7));
-        assert!(matches!(gained[..], [(_, Leadership::Gained)]), "{gained:?}");
-        assert_eq!((b.holder().as_str(), b.silent_holder(), store.spec().lease_transitions), ("b", None, 1));
     }
 }

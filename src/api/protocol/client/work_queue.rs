@@ -243,7 +243,7 @@ mod tests {
             queue.pop(now).unwrap();
             queue.done(&"a");
         }
-        assert_eq!(queue.failures(&"a"), 4);
+        assert_eq!(queue.failures.get(&"a").copied().unwrap_or(0), 4);
         queue.forget(&"a");
         queue.add_rate_limited(now, "a", cause(1));
         assert_eq!(queue.deadline().since(now), Duration::from_millis(5));

@@ -454,6 +454,11 @@ impl Outbox {
         id
     }
 
+    /// The effects written so far, in order.
+    pub fn effects(&self) -> impl Iterator<Item = &Effect> {
+        self.effects.iter().map(|(_, effect)| effect)
+    }
+
     /// Removes and returns the effects, in order, with their causes.
     pub fn drain(&mut self) -> std::collections::vec_deque::Drain<'_, (Cause, Effect)> {
         self.effects.drain(..)

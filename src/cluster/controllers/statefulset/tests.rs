@@ -65,7 +65,7 @@ impl Model {
             self.revisions.retain(|other| other.meta.name != revision.meta.name);
             self.revisions.push(revision);
         }
-        let revisions = Revisions::of(&self.set, &self.revisions).expect("a revision was recorded");
+        let revisions = Revisions::choose(&self.set, &self.revisions).expect("a revision was recorded");
         let pods: Vec<&Pod> = self.pods.iter().collect();
         let OrdinalPlan { creations, deletions: deleted, status } =
             decide(&self.set, &self.roster(&revisions), &revisions, KubernetesVersion::default());

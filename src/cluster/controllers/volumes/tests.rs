@@ -345,10 +345,10 @@ fn the_initial_state_binds_only_usable_volumes_and_attaches_a_single_node_volume
         });
     };
     name(&mut world, "taken");
-    assert_eq!(Backlog::of(&world.cache).next_changes(&world.cache), None);
+    assert_eq!(Backlog::from_cache(&world.cache).next_changes(&world.cache), None);
     disk(&mut world, "free");
     name(&mut world, "free");
-    let mut backlog = Backlog::of(&world.cache);
+    let mut backlog = Backlog::from_cache(&world.cache);
     while let Some(changes) = backlog.next_changes(&world.cache) {
         for object in changes {
             world.store(&object.key(), Some(object));

@@ -204,15 +204,15 @@ mod tests {
         }
         assert_eq!(
             tally(&group(&[1, 2, 3]), Planted::default(), |member| (member.0 < 3).then_some(member.0 == 1)),
-            Tally::Pending
+            VoteTally::Pending
         );
         assert_eq!(
             tally(&group(&[1, 2, 3]), Planted::default(), |member| (member.0 < 3).then_some(false)),
-            Tally::Lost
+            VoteTally::Lost
         );
         assert_eq!(
             tally(&Configuration::default(), Planted::default(), |_| Some(true)),
-            Tally::Lost,
+            VoteTally::Lost,
             "a group without voters cannot win a vote"
         );
     }

@@ -30,7 +30,7 @@ struct World {
 
 impl World {
     fn new() -> World {
-        World::of(Config::default())
+        World::with_config(Config::default())
     }
 
     fn with_config(config: Config) -> World {
@@ -301,7 +301,7 @@ fn an_unschedulable_pod_reports_why_and_waits_for_an_event_that_may_help() {
 
 #[test]
 fn the_next_cycle_waits_until_the_status_of_an_unschedulable_pod_is_written() {
-    let mut world = World::of(Config { client_qps_milli: 1000, client_burst: 1, ..Config::default() });
+    let mut world = World::with_config(Config { client_qps_milli: 1000, client_burst: 1, ..Config::default() });
     world.add_node("small", "1");
     world.run_until(Time::from_secs(60));
     for name in ["large-1", "large-2", "large-3"] {

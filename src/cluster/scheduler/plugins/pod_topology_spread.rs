@@ -299,7 +299,7 @@ struct PodsByNode {
 }
 
 impl PodsByNode {
-    fn count(constraint: &Constraint<'_>, cycle: Cycle<'_>) -> PodsByNode {
+    fn new(constraint: &Constraint<'_>, cycle: Cycle<'_>) -> PodsByNode {
         let mut occupied = vec![0; cycle.snapshot.nodes().slots().div_ceil(64)];
         // This capacity is enough for most workloads.
         let mut counts = Vec::with_capacity(32);
@@ -351,7 +351,7 @@ impl<'a> Soft<'a> {
         let mut prepared: Vec<(Counts, f64)> = Vec::with_capacity(constraints.len());
         // The constraints of a pod usually have the same selector, so the pods are counted once.
         for alike in constraints.chunk_by(|one, other| one.selector == other.selector) {
-            let pods = Rc::new(PodsByNode::count(&alike[0], cycle));
+            let pods = Rc::new(PodsByNode::new(&alike[0], cycle));
             for Constraint { topology, inclusion, .. } in alike {
                 if *topology.key() == *HOSTNAME {
                     prepared.push((Counts::ByNode(pods.clone()), maths::ln((scored.len() + 2) as f64)));

@@ -70,6 +70,15 @@ impl Typical {
         typical
     }
 
+    /// The number of kinds.
+    pub fn len(&self) -> usize {
+        self.kinds.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.kinds.is_empty()
+    }
+
     /// Free GPU capacity of the node that typical pods can't use, in thousandths of GPUs.
     ///
     /// The sums are computed in the study's order. Scores are truncated to integers, so even the

@@ -7,8 +7,8 @@ fn demand(cpu: i64, gpus: usize, gpu_milli: i64) -> Demand {
 }
 
 /// A node with 64 cores and this free capacity on its GPUs.
-fn node(free: &[i64]) -> Machine {
-    let mut machine = Machine::new(64_000, 1 << 40, 100, free.len(), 0);
+fn node(free: &[i64]) -> FreeResources {
+    let mut machine = FreeResources::new(64_000, 1 << 40, 100, free.len(), 0);
     for (device, free) in free.iter().enumerate() {
         machine.free[device] = *free as i16;
     }
@@ -23,7 +23,7 @@ fn make(name: &str) -> Box<dyn Policy> {
     named(name).unwrap().make(&prospect())
 }
 
-fn score(name: &str, pod: &Demand, node: &Machine) -> i64 {
+fn score(name: &str, pod: &Demand, node: &FreeResources) -> i64 {
     make(name).score(pod, node)
 }
 
@@ -96,7 +96,7 @@ fn fragmentation_descent_keeps_free_gpus_for_pods_that_need_whole_ones() {
 
 #[test]
 fn fragmentation_weights_unusable_capacity_by_the_frequency_of_pods() {
-    let typical = Typical::of(&[demand(4_000, 1, 500), demand(4_000, 1, 1000)]);
+    let typical = Typical::from_demands(&[demand(4_000, 1, 500), demand(4_000, 1, 1000)]);
     assert_eq!(typical.len(), 2);
     // Half of the pods need a whole GPU and can't use the half-free one.
     assert_eq!(typical.fragment(&node(&[500, 1000])), 250.0);
@@ -106,12 +106,12 @@ fn fragmentation_weights_unusable_capacity_by_the_frequency_of_pods() {
     // The kinds are used until they cover 95 % of all pods.
     let mut pods = vec![demand(1_000, 1, 500); 96];
     pods.extend([demand(2_000, 1, 500), demand(3_000, 1, 500), demand(4_000, 1, 500), demand(5_000, 1, 500)]);
-    assert_eq!(Typical::of(&pods).len(), 1);
+    assert_eq!(Typical::from_demands(&pods).len(), 1);
 }
 
 #[test]
 fn weighted_scores_are_added_and_the_policy_with_the_highest_weight_chooses_the_gpu() {
-    let choice = Choice(vec![(named("gpu-packing").unwrap(), 2), (named("best-fit").unwrap(), 1)]);
+    let choice = PolicyMix(vec![(named("gpu-packing").unwrap(), 2), (named("best-fit").unwrap(), 1)]);
     assert_eq!(
         (choice.name(), choice.label()),
         ("2*gpu-packing+best-fit".to_owned(), "2*gpu-packing+best-fit".to_owned())
@@ -127,7 +127,8 @@ fn weighted_scores_are_added_and_the_policy_with_the_highest_weight_chooses_the_
 fn scores_use_memory_in_a_cluster_without_gpus() {
     let largest = Largest { cpu: 4_000, gpu: 0, memory: 16 << 30 };
     let pod = Demand { cpu: 1_000, memory: 4 << 30, gpus: 0, gpu_milli: 0, models: Models::ANY };
-    let (empty, mut fuller) = (Machine::new(4_000, 16 << 30, 110, 0, 0), Machine::new(4_000, 16 << 30, 110, 0, 0));
+    let (empty, mut fuller) =
+        (FreeResources::new(4_000, 16 << 30, 110, 0, 0), FreeResources::new(4_000, 16 << 30, 110, 0, 0));
     fuller.memory = 6 << 30;
     let best = named("best-fit").unwrap().make(&Prospect { pods: vec![pod], largest });
     assert_eq!((best.score(&pod, &empty), best.score(&pod, &fuller)), (25, 56));

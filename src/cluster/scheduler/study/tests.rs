@@ -10,7 +10,7 @@ fn world(chance: &mut Stream) -> (Vec<Node>, Vec<Pod>) {
         let cpu = 8_000 * (1 + chance.below(8) as i64);
         Node {
             name: format!("node-{number:02}").into(),
-            empty: Machine::new(cpu, 64 << 30, 1001, gpus, chance.below(3) as u8),
+            empty: FreeResources::new(cpu, 64 << 30, 1001, gpus, chance.below(3) as u8),
         }
     };
     let pod = |number: usize, chance: &mut Stream| {
@@ -28,7 +28,7 @@ fn world(chance: &mut Stream) -> (Vec<Node>, Vec<Pod>) {
 fn study(nodes: &[Node], pods: &[Pod], policy: usize) -> Study {
     Study {
         workload: "small".into(),
-        policy: Choice(vec![(&POLICIES[policy], 1)]),
+        policy: PolicyMix(vec![(&POLICIES[policy], 1)]),
         nodes: nodes.into(),
         pods: pods.into(),
         order: None,
@@ -51,7 +51,7 @@ fn cached_scores_equal_newly_computed_scores() {
         for arrival in &order.pods {
             let pod = arrival.pod as usize;
             let chosen = world.choose(pod, &*policy, &mut chance);
-            let anew = |machine: &Machine| match machine.fits(&demands[pod]) {
+            let anew = |machine: &FreeResources| match machine.fits(&demands[pod]) {
                 true => policy.score(&demands[pod], machine) as i32,
                 false => UNFIT,
             };
@@ -90,7 +90,7 @@ fn a_pod_only_gets_gpu_models_that_it_accepts() {
 fn nodes_larger_than_those_of_the_study_are_used() {
     let mut chance = Seed(11).stream("study test");
     let (_, pods) = world(&mut chance);
-    let empty = Machine::new(1_024_000, 4096 << 30, 1001, 16, 0);
+    let empty = FreeResources::new(1_024_000, 4096 << 30, 1001, 16, 0);
     let nodes: Vec<Node> = (0..3).map(|number| Node { name: format!("node-{number}").into(), empty }).collect();
     for (policy, registered) in POLICIES.iter().enumerate() {
         // The pods request half of the GPUs, and there is more than enough CPU.

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::plugins::{Code, PluginId};
 use crate::queue::ClusterEvent;
-use crate::{Explanation, FILTERS, PodInfo, Profile, ProfileConfig, Snapshot, explain, plugins};
+use crate::{CycleExplanation, FILTERS, PodInfo, Profile, ProfileConfig, Snapshot, explain, plugins};
 
 fn object(kind: &str, name: &str, mut value: Value) -> Arc<Object> {
     value["kind"] = Value::from(kind);
@@ -102,7 +102,7 @@ fn snapshot(objects: &[Arc<Object>]) -> Snapshot {
     Snapshot::from_objects(&[node("a"), node("b")], &[], objects)
 }
 
-fn explained(objects: &[Arc<Object>], pod: Value) -> Explanation {
+fn explained(objects: &[Arc<Object>], pod: Value) -> CycleExplanation {
     let mut snapshot = snapshot(objects);
     let info = snapshot.pod_info(&object("Pod", "web", pod));
     explain(&Profile::default(), &info, &snapshot, &mut Seed(1).stream("ties"))
@@ -110,7 +110,7 @@ fn explained(objects: &[Arc<Object>], pod: Value) -> Explanation {
 
 /// The rejections as `node: plugin: reason`, in the order of the nodes. `*` stands for a rejection
 /// for all nodes.
-fn rejections(explained: &Explanation) -> Vec<String> {
+fn rejections(explained: &CycleExplanation) -> Vec<String> {
     let at_once = explained.rejected_at_once.iter().map(|rejection| ("*".to_owned(), rejection));
     let by_node = explained.rejected.iter().map(|(node, rejection)| (node.to_string(), rejection));
     at_once

@@ -111,7 +111,7 @@ impl Counting {
         Counting { from, fault_edges, eventful, planted, has_slack, ..Counting::none() }
     }
 
-    /// Like [`Counting::of`], for a run that gets `faults` at times that are not known yet.
+    /// Like [`Counting::for_plan`], for a run that gets `faults` at times that are not known yet.
     /// Statuses are never counted then, because a fault needs those of the minutes before it. The
     /// same holds if a step without a time deletes a Node.
     pub fn of_open_plan(plan: &Plan, faults: usize) -> Counting {

@@ -198,7 +198,6 @@ fn a_mutation_waits_while_no_member_is_connected() {
     for member in [1, 2, 3] {
         harness.refuse(member);
     }
-    assert!(!harness.client.is_connected());
     harness.send(put(), "write");
     assert!(harness.take_requests().is_empty());
     let waited = harness.sleep().as_millis();

@@ -12,7 +12,7 @@ fn world(provisioner: &str) -> World {
 }
 
 fn world_of(provisioner: &str, config: Config) -> World {
-    let mut world = World::of(Config { kinds: ServedKinds::with(volume::KINDS), ..config });
+    let mut world = World::with_config(Config { kinds: ServedKinds::with(volume::KINDS), ..config });
     world.add_node("node", "4");
     let class =
         json!({"metadata": {"name": "later"}, "provisioner": provisioner, "volumeBindingMode": "WaitForFirstConsumer"});
