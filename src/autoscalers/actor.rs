@@ -10,10 +10,10 @@ use clustersim_protocol::wire::scaling::{NoNode, Owner, Removal, Stay};
 use clustersim_protocol::wire::{Address, ClientMessage, Input, Outbox};
 
 use crate::context::Notes;
-use crate::drains::{Drains, Ended, Evicting};
+use crate::drains::{DrainEnd, Drains, PodEviction};
 use crate::edits::{Call, Edits};
 use crate::{
-    Budgets, Cloud, CloudEvent, Config, Context, Fit, NodeEdit, Notice, Policy, cluster_autoscaler, karpenter,
+    Budgets, Cloud, CloudEvent, Config, Context, Fit, NodeEdit, Policy, ScalingNotice, cluster_autoscaler, karpenter,
 };
 
 /// How often the cloud controller manager looks for the machines of nodes that are not Ready
@@ -27,7 +27,7 @@ const DAEMONS_APPEAR: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug)]
 pub enum Token {
     Edit(Name, Call),
-    Evict(Evicting),
+    Evict(PodEviction),
 }
 
 struct Running {
@@ -50,7 +50,7 @@ pub struct Autoscaler {
     notes: Notes,
     /// The nodes whose machines the cloud has taken. Each is deleted once it is not Ready.
     taken: SortedSet<Name>,
-    /// When to look at nodes with start-up taints.
+    /// When to check whether each node can lose its start-up taints.
     starting: SortedSet<(Time, Name)>,
 }
 
@@ -168,7 +168,7 @@ impl Autoscaler {
         }
     }
 
-    /// Updates the indexes.
+    /// Updates the snapshot, the budgets and the pending pods.
     fn follow(&mut self, change: &Change) {
         self.fit.follow(change);
         self.budgets.follow(change);
@@ -201,13 +201,13 @@ impl Autoscaler {
                 self.edits.delete(now.next_tick(Time::ZERO, NODE_MONITOR_PERIOD), &node.meta.name, change.cause);
             }
         }
-        self.call(now, cloud, out, &|it, cx| {
-            it.policy.changed(change, cx);
+        self.call(now, cloud, out, &|running, cx| {
+            running.policy.changed(change, cx);
             cx.out.because(change.cause);
-            if it.policy.deployment() == Some(&change.key) {
-                it.follow_deployment(cx);
+            if running.policy.deployment() == Some(&change.key) {
+                running.follow_deployment(cx);
             } else if let Some(key) =
-                it.policy.deployment().filter(|_| !it.is_up && cx.pending.contains_key(&change.key))
+                running.policy.deployment().filter(|_| !running.is_up && cx.pending.contains_key(&change.key))
             {
                 cx.no_node(&change.key, vec![(None, NoNode::AutoscalerDown(key.clone()))]);
             }
@@ -227,7 +227,7 @@ impl Autoscaler {
             if let CloudEvent::Gone { node, owner, why } = &event {
                 self.machine_gone(now, node, (owner, *why), cause);
             }
-            let notice = Notice::Cloud(event);
+            let notice = ScalingNotice::Cloud(event);
             self.call(now, cloud, out, &|it, cx| it.policy.noticed(&notice, cx));
         }
         while self.starting.first().is_some_and(|(at, _)| *at <= now)
@@ -241,9 +241,9 @@ impl Autoscaler {
             }
         }
         out.because(Cause::NONE);
-        self.call(now, cloud, out, &|it, cx| {
-            if it.is_up && it.policy.deadline() <= now {
-                it.policy.run(cx);
+        self.call(now, cloud, out, &|running, cx| {
+            if running.is_up && running.policy.deadline() <= now {
+                running.policy.run(cx);
             }
         });
         let down: Vec<&str> = self.policies.iter().filter(|it| !it.is_up).map(|it| it.policy.component()).collect();
@@ -251,12 +251,12 @@ impl Autoscaler {
             self.drains.run(now, (&self.edits, &down), &mut self.session, &mut self.notes, out)
         {
             match ended {
-                Ended::Empty(why) => {
+                DrainEnd::Empty(why) => {
                     cloud.give_back(now, &node, why, out);
                     self.edits.delete(now, &node, out.cause());
                 }
-                Ended::Failed => {
-                    let notice = Notice::DrainFailed(node);
+                DrainEnd::Failed => {
+                    let notice = ScalingNotice::DrainFailed(node);
                     self.call(now, cloud, out, &|it, cx| it.policy.noticed(&notice, cx));
                 }
             }
@@ -272,7 +272,7 @@ impl Autoscaler {
         }
         match self.session.cache().node(node).map(Node::is_ready) {
             Some(is_ready) if is_expected || !is_ready => self.edits.delete(now, node, cause),
-            // A Node that the cache lacks may be on its way.
+            // A Node that the cache lacks may be about to register.
             Some(_) | None => _ = self.taken.insert(node.clone()),
         }
     }
@@ -302,7 +302,7 @@ impl Autoscaler {
 }
 
 impl Running {
-    /// Stops or continues with the pods that run the autoscaler.
+    /// Stops the policy while its Deployment has no ready pod, and resumes it afterwards.
     fn follow_deployment(&mut self, cx: &mut Context<'_>) {
         let Some(key) = self.policy.deployment() else { return };
         self.is_up = cx.cache.deployment(key).is_some_and(|it| it.status.ready_replicas > 0);

@@ -1,10 +1,10 @@
 //! Drains nodes for both autoscalers. Which pods a drain can remove, its requests and the meaning
-//! of their answers are those of [`Drain`]. An autoscaler adds an order, and reads its cache where
-//! kubectl polls.
+//! of their answers are those of [`Drain`]. Unlike kubectl, an autoscaler evicts pods in waves, and
+//! reads its cache instead of polling.
 
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Cause, Duration, Name, SortedMap, SortedSet, Time};
-use clustersim_clients::operator::drain::{Drain, Eviction};
+use clustersim_clients::operator::drain::{Drain, EvictionAnswer};
 use clustersim_objects::{Key, Node, Pod, TaintEffect, Uid};
 use clustersim_protocol::client::{Reply, Session};
 use clustersim_protocol::wire::scaling::{Blocker, Removal, Scaling, Stay};
@@ -20,16 +20,17 @@ use crate::{Budgets, is_movable, is_of_daemon_set};
 pub struct DrainRules {
     /// The time before the first eviction.
     pub delay: Duration,
-    /// Not asked about mirror pods and pods that ended by themselves.
+    /// Decides what happens to each pod, except mirror pods and pods that have ended.
     pub rule: fn(&Pod) -> PodRule,
     /// The pause before a refused eviction is repeated.
     pub retry: Duration,
     pub longest_grace_seconds: Option<u64>,
     /// How long after its grace period the drain waits for a terminating pod.
     pub patience: Duration,
-    /// The drain fails if a pod has not been evicted by then. May be [`Time::NEVER`].
+    /// The drain fails if a pod has not been evicted by this time. May be [`Time::NEVER`].
     pub gives_up: Time,
-    /// Pods are deleted in time to end by then, whatever protects them. May be [`Time::NEVER`].
+    /// Pods are deleted early enough to end by this time, even if they are protected. May be
+    /// [`Time::NEVER`].
     pub forced_by: Time,
     /// The reason and the message of the event about each evicted pod.
     pub event: (&'static str, Name),
@@ -40,7 +41,7 @@ pub struct DrainRules {
 pub enum PodRule {
     /// The pod ends with its machine.
     Leave,
-    /// The pod is evicted when those of all lower waves are gone.
+    /// The pod is evicted when the pods of all lower waves are gone.
     Evict { wave: u8 },
     /// The drain waits in this wave until the pod ends by itself, or evicts it at `until`.
     Await { wave: u8, blocker: Blocker, until: Time },
@@ -52,25 +53,26 @@ struct Draining {
     cause: Cause,
     rules: DrainRules,
     begins: Time,
-    /// Its time in `Drains::due`.
+    /// When the drain continues. It is also the drain's key in `Drains::due`.
     next: Time,
-    asked: SortedMap<Uid, Asked>,
+    asked: SortedMap<Uid, EvictionState>,
     /// The pods that the node had when the evictions began.
     first_pods: Option<SortedSet<Uid>>,
-    /// The pod that the last note is about. Only its eviction makes room for another note.
+    /// The last pod that was recorded as blocking the drain. No other is recorded until it is
+    /// evicted.
     blocked_by: Option<Uid>,
 }
 
 /// The eviction that an answer belongs to.
 #[derive(Clone, Debug)]
-pub struct Evicting {
+pub struct PodEviction {
     node: Name,
     pod: InvolvedObject,
     is_of_daemon_set: bool,
 }
 
 /// How a drain has ended.
-pub enum Ended {
+pub enum DrainEnd {
     Empty(Removal),
     Failed,
 }
@@ -132,8 +134,8 @@ impl Drains {
         self.due.first().map_or(Time::NEVER, |(at, _)| *at)
     }
 
-    /// Continues the drains that are due, except those of the components that are `down`. Stops at
-    /// one that ends, and leaves its cause in `out`.
+    /// Continues the drains that are due, except those of the components that are `down`. Returns
+    /// the first drain that ends, and leaves its cause in `out`.
     pub fn run(
         &mut self,
         now: Time,
@@ -141,7 +143,7 @@ impl Drains {
         session: &mut Session<Token>,
         notes: &mut Notes,
         out: &mut Outbox,
-    ) -> Option<(Name, Ended)> {
+    ) -> Option<(Name, DrainEnd)> {
         while self.deadline() <= now {
             let (_, node) = self.due.pop_first()?;
             let drain = self.open.get_mut(&node).expect("a due drain is open");
@@ -162,27 +164,27 @@ impl Drains {
     pub fn answered(
         &mut self,
         now: Time,
-        (Evicting { node, pod, is_of_daemon_set }, result): (Evicting, &Result<Reply, ApiError>),
+        (PodEviction { node, pod, is_of_daemon_set }, result): (PodEviction, &Result<Reply, ApiError>),
         (session, budgets): (&Session<Token>, &Budgets),
         notes: &mut Notes,
         out: &mut Outbox,
     ) {
         let Some(drain) = self.open.get_mut(&node) else { return };
-        let blocker = match Eviction::of(result) {
-            Eviction::Done => {
+        let blocker = match EvictionAnswer::from_result(result) {
+            EvictionAnswer::Done => {
                 if result.is_ok() && !is_of_daemon_set {
                     out.because(drain.cause);
                     out.record(fact(pod.key.clone(), Scaling::Evicted { node: node.clone(), why: drain.why }));
                     let (reason, message) = &drain.rules.event;
                     out.event(drain.component, ObjectEvent::normal(pod.clone(), reason, message.clone()));
                 }
-                drain.asked.insert(pod.uid, Asked::Done);
+                drain.asked.insert(pod.uid, EvictionState::Done);
                 return self.look_at(now, &node);
             }
-            Eviction::Lost => None,
-            Eviction::Protected(error) | Eviction::Failed(error) => {
+            EvictionAnswer::Lost => None,
+            EvictionAnswer::Protected(error) | EvictionAnswer::Failed(error) => {
                 let cache = session.cache();
-                Some(match cache.pod(&pod.key).map(|pod| budgets.of(pod, cache)).as_deref() {
+                Some(match cache.pod(&pod.key).map(|pod| budgets.selecting(pod, cache)).as_deref() {
                     Some([(budget, it)]) if it.status.disruptions_allowed == 0 => Blocker::Budget((*budget).clone()),
                     Some([_, _, ..]) => Blocker::SeveralBudgets,
                     _ => Blocker::EvictionRefused(error.to_string().into()),
@@ -193,14 +195,14 @@ impl Drains {
             out.because(drain.cause);
             drain.note(&node, (&pod.key, &pod.uid), blocker, notes, out);
         }
-        drain.asked.insert(pod.uid, Asked::Again(now + drain.rules.retry));
+        drain.asked.insert(pod.uid, EvictionState::Again(now + drain.rules.retry));
         self.look_at(now, &node);
     }
 }
 
 /// The state of the last request about a pod.
 #[derive(Clone, Copy, PartialEq)]
-enum Asked {
+enum EvictionState {
     Open,
     Done,
     Again(Time),
@@ -213,7 +215,7 @@ fn admits(node: &Node, pod: &Pod) -> bool {
 }
 
 impl Draining {
-    /// Sends the evictions that are due. Returns the time of the next look, or the drain's end.
+    /// Sends the evictions that are due. Returns when to continue, or how the drain has ended.
     fn go_on(
         &mut self,
         now: Time,
@@ -221,16 +223,18 @@ impl Draining {
         session: &mut Session<Token>,
         notes: &mut Notes,
         out: &mut Outbox,
-    ) -> Result<Time, Ended> {
+    ) -> Result<Time, DrainEnd> {
         let rules = self.rules.clone();
         let waits_until = |pod: &Pod| pod.meta.deletion_timestamp.map_or(Time::NEVER, |end| end + rules.patience);
         let cache = session.cache();
         let all = || cache.pods_on(node).filter_map(|(key, stored)| Some((key, stored.object.as_pod()?)));
         let first_pods = self.first_pods.get_or_insert_with(|| all().map(|(_, pod)| pod.meta.uid.clone()).collect());
-        // The successors of a pod that tolerates the taints would come back without end.
+        // The successors of a pod that tolerates the taints would return to this node again and
+        // again.
         let is_back =
             |pod: &Pod| !first_pods.contains(&pod.meta.uid) && cache.node(node).is_some_and(|it| admits(it, pod));
-        // An ended pod is awaited until it is gone. Without its kubelet, it would block its name.
+        // Wait for a terminating pod until it is gone. Without its kubelet, it would remain and
+        // block its name.
         let is_awaited = |pod: &Pod| match pod.meta.is_deleting() {
             true => now < waits_until(pod),
             false => pod.is_active() && !is_back(pod) && (now < rules.gives_up || !is_of_daemon_set(pod)),
@@ -245,27 +249,28 @@ impl Draining {
         };
         let pods: Vec<(u8, &Key, &Pod, Option<_>)> = pods.filter_map(with_rule).collect();
         let Some(first) = pods.iter().map(|(wave, ..)| *wave).min().filter(|_| now < rules.forced_by) else {
-            if self.asked.values().any(|asked| *asked == Asked::Open) {
+            if self.asked.values().any(|asked| *asked == EvictionState::Open) {
                 return Ok(Time::NEVER);
             }
-            for (key, _) in all().filter(|(_, it)| is_movable(it) && self.asked.get(&it.meta.uid) != Some(&Asked::Done))
+            for (key, _) in
+                all().filter(|(_, it)| is_movable(it) && self.asked.get(&it.meta.uid) != Some(&EvictionState::Done))
             {
                 out.record(fact(key.clone(), Scaling::Abandoned { node: node.clone(), why: self.why }));
                 out.because(self.cause);
             }
-            return Err(Ended::Empty(self.why));
+            return Err(DrainEnd::Empty(self.why));
         };
         self.blocked_by.take_if(|uid| !pods.iter().any(|(_, _, pod, _)| pod.meta.uid == *uid && pod.is_active()));
         let (mut next, mut requests) = (rules.forced_by, Vec::new());
         for (wave, key, pod, blocker) in pods {
-            let asked = self.asked.get(&pod.meta.uid).copied().unwrap_or(Asked::Again(now));
-            let (Asked::Again(again), false) = (asked, pod.meta.is_deleting()) else {
+            let asked = self.asked.get(&pod.meta.uid).copied().unwrap_or(EvictionState::Again(now));
+            let (EvictionState::Again(again), false) = (asked, pod.meta.is_deleting()) else {
                 next = next.min(waits_until(pod));
                 continue;
             };
             if now >= rules.gives_up && wave == first {
                 out.record(fact(Key::node(node), Scaling::DrainFailed { pod: key.clone() }));
-                return Err(Ended::Failed);
+                return Err(DrainEnd::Failed);
             }
             let own = pod.spec.termination_grace_period_seconds.unwrap_or(30);
             let left = rules.forced_by.since(now);
@@ -282,9 +287,9 @@ impl Draining {
                     ..Drain::forced(node.clone(), None)
                 };
                 let about = InvolvedObject::new(key.clone(), pod.meta.uid.clone());
-                let token = Evicting { node: node.clone(), pod: about, is_of_daemon_set: is_of_daemon_set(pod) };
+                let token = PodEviction { node: node.clone(), pod: about, is_of_daemon_set: is_of_daemon_set(pod) };
                 requests.push((drain.request(key, Some(&pod.meta.uid)), token));
-                self.asked.insert(pod.meta.uid.clone(), Asked::Open);
+                self.asked.insert(pod.meta.uid.clone(), EvictionState::Open);
                 continue;
             }
             next = next.min(due).min(if wave == first { rules.gives_up } else { Time::NEVER });

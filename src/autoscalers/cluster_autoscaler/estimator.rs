@@ -9,8 +9,8 @@ use clustersim_scheduler::{Amounts, PodInfo};
 
 use crate::Fit;
 
-/// The pods of each needed node. The pods of a class are equal for the scheduler, and no class is
-/// empty. Pods that fit on none of `most` nodes are left out. `cache` has the DaemonSets.
+/// Returns the pods of each needed node. The pods of a class are equal for the scheduler, and no
+/// class is empty. Pods that fit on none of `most` nodes are left out. `cache` has the DaemonSets.
 pub fn estimate(
     classes: &[&[PodInfo]],
     template: &Node,
@@ -18,7 +18,7 @@ pub fn estimate(
     fit: &mut Fit,
     cache: &Cache,
 ) -> Vec<Vec<PodInfo>> {
-    let room = Amounts::of(&template.status.allocatable);
+    let room = Amounts::from_list(&template.status.allocatable);
     let size = |class: &[PodInfo]| {
         let wanted = &class[0].shape.requests;
         wanted.cpu as f64 / room.cpu.max(1) as f64 + wanted.memory as f64 / room.memory.max(1) as f64
@@ -26,7 +26,7 @@ pub fn estimate(
     let mut classes = classes.to_vec();
     classes.order_by(|a, b| size(b).total_cmp(&size(a)));
     let mark = fit.mark();
-    let mut packing = Packing { fit, added: Vec::new(), next: 0, positions: Map::default(), pods: Vec::new() };
+    let mut packing = NewNodes { fit, added: Vec::new(), next: 0, positions: Map::default(), pods: Vec::new() };
     for class in classes {
         let mut pods = class.iter().peekable();
         while let Some(pod) = pods.peek()
@@ -45,7 +45,7 @@ pub fn estimate(
     packing.pods
 }
 
-struct Packing<'a> {
+struct NewNodes<'a> {
     fit: &'a mut Fit,
     /// The new nodes. Only the last one can be empty.
     added: Vec<Name>,
@@ -56,7 +56,7 @@ struct Packing<'a> {
     pods: Vec<Vec<PodInfo>>,
 }
 
-impl Packing<'_> {
+impl NewNodes<'_> {
     fn place(&mut self, pod: &PodInfo, node: Name) {
         self.fit.place(pod, &node);
         let at = *self.positions.entry(node).or_insert(self.pods.len());
@@ -78,8 +78,8 @@ impl Packing<'_> {
         Some(found)
     }
 
-    /// A new node can lift the skew that kept a pod from other hosts, so such a pod also tries
-    /// those. As upstream, an existing node that gets it counts as a needed one.
+    /// A new node can remove the skew that kept a pod off other nodes, so such a pod also tries all
+    /// nodes. As upstream, an existing node that gets it counts as a needed one.
     fn last_node_for(&self, pod: &PodInfo) -> Option<Name> {
         let last = self.added.last()?;
         let Some(rejection) = self.fit.rejects(pod, last) else { return Some(last.clone()) };
@@ -92,7 +92,7 @@ impl Packing<'_> {
         if self.added.len() >= most || self.added.last().is_some_and(|last| !self.positions.contains_key(last)) {
             return None;
         }
-        // No real name has a colon.
+        // No real node has a colon in its name.
         let name = Name::from(format!("new:{}", self.added.len()));
         self.fit.set_node(&name, template);
         self.fit.add_daemons(&name, cache);

@@ -43,7 +43,7 @@ impl Priorities {
     }
 
     /// The highest priority whose pattern matches a part of the name.
-    pub fn of(&self, group: &str) -> Option<i64> {
+    pub fn highest_for(&self, group: &str) -> Option<i64> {
         self.0.iter().filter(|(_, pattern)| pattern.is_match(group)).map(|(priority, _)| *priority).max()
     }
 }
@@ -81,7 +81,7 @@ impl Expander {
             Expander::MostPods => Some(-(option.pods as f64)),
             Expander::LeastNodes => Some(*nodes as f64),
             Expander::Price => Some(overpayment(option)? * misfit(option, cluster_size)),
-            Expander::Priority => priorities.of(&option.group).map(|priority| -(priority as f64)),
+            Expander::Priority => priorities.highest_for(&option.group).map(|priority| -(priority as f64)),
         }
     }
 }
@@ -89,8 +89,10 @@ impl Expander {
 /// The price of the nodes divided by the value of the pods. A small pod is added to both.
 fn overpayment(option: &Expansion) -> Option<f64> {
     // Dollars per hour for a core, a GiB and a GPU (upstream `gce_price_info.go`).
-    let value = |it: &Amounts| {
-        it.cpu as f64 / 1e3 * 0.033174 + it.memory as f64 / f64::from(1 << 30) * 0.004446 + it.scalar(GPU) as f64 * 0.7
+    let value = |amounts: &Amounts| {
+        amounts.cpu as f64 / 1e3 * 0.033174
+            + amounts.memory as f64 / f64::from(1 << 30) * 0.004446
+            + amounts.scalar(GPU) as f64 * 0.7
     };
     let small = value(&Amounts { cpu: 500, memory: 500 << 20, ..Amounts::default() });
     Some((option.price?.dollars() * option.nodes as f64 + small) / (value(&option.requests) + small))

@@ -8,8 +8,8 @@ use clustersim_protocol::wire::scaling::Removal;
 
 use super::ClusterAutoscaler;
 use super::blockers::{is_daemon, must_move};
-use super::members::Phase;
-use super::unneeded::Verdict;
+use super::members::MachinePhase;
+use super::unneeded::Removability;
 use crate::{Context, DrainRules, NodeEdit, PodRule};
 
 pub const TO_BE_DELETED: &str = "ToBeDeletedByClusterAutoscaler";
@@ -21,7 +21,8 @@ const EVICT_DAEMON: &str = "cluster-autoscaler.kubernetes.io/enable-ds-eviction"
 pub const PATIENCE: Duration = Duration::from_secs(30);
 /// The pause before a refused eviction is repeated (upstream `DefaultEvictionRetryTime`).
 const RETRY: Duration = Duration::from_secs(10);
-/// The same for a termination handler, which uses the drain of kubectl.
+/// The pause before a refused eviction is repeated by a termination handler, which uses the drain
+/// of kubectl.
 const HANDLER_RETRY: Duration = Duration::from_secs(5);
 
 /// The value of the autoscaler's taints is their Unix time.
@@ -82,8 +83,9 @@ impl ClusterAutoscaler {
         if let Some(node) = cx.cache.get(&Key::node(name)) {
             cx.event(ObjectEvent::normal(node, "ScaleDown", "marked the node as toBeDeleted/unschedulable"));
         }
-        (member.phase, member.verdict, member.stay) = (Phase::Removing { is_empty }, Verdict::Open, None);
-        // Expected anywhere else, the pods could end the wait of another unneeded node.
+        (member.phase, member.verdict, member.stay) = (MachinePhase::Removing { is_empty }, Removability::Open, None);
+        // If the pods were expected on any other node, they could make an unneeded node needed
+        // again.
         for (pod, _) in cx.cache.pods_on(name) {
             if let Some(node) = self.moves.node_of(pod) {
                 self.arrivals.remember(pod, node);
@@ -103,7 +105,7 @@ impl ClusterAutoscaler {
 
     pub(super) fn drain_failed(&mut self, name: &Name, cx: &mut Context<'_>) {
         let Some(member) = self.members.get_mut(name) else { return };
-        member.phase = Phase::Registered;
+        member.phase = MachinePhase::Registered;
         self.histories[member.group].failed_to_shrink = Some(cx.now);
         self.release(name, cx);
         if let Some(node) = cx.cache.get(&Key::node(name)) {
@@ -114,7 +116,7 @@ impl ClusterAutoscaler {
     /// The work of a termination handler after a spot notice.
     pub(super) fn drain_interrupted(&mut self, name: &Name, cx: &mut Context<'_>) {
         let Some(member) = self.members.get_mut(name).filter(|member| member.is_registered()) else { return };
-        (member.phase, member.verdict) = (Phase::Interrupted, Verdict::Open);
+        (member.phase, member.verdict) = (MachinePhase::Interrupted, Removability::Open);
         let rules = DrainRules {
             delay: Duration::ZERO,
             rule: |pod| if crate::is_of_daemon_set(pod) { PodRule::Leave } else { PodRule::Evict { wave: 0 } },
@@ -129,13 +131,13 @@ impl ClusterAutoscaler {
         cx.edit(name, NodeEdit::Cordon(true));
     }
 
-    /// Continues what the taints of an imported node show: its wait, or its removal.
+    /// Continues the unneeded time or the removal that the taints of an imported node show.
     pub(super) fn resume(&mut self, node: &Node, cx: &mut Context<'_>) {
         let name = &node.meta.name;
         let Some(member) = self.members.get_mut(name).filter(|member| member.is_registered()) else { return };
         if let Some(taint) = node.taint(DELETION_CANDIDATE, TaintEffect::PreferNoSchedule) {
             member.has_soft_taint = true;
-            member.verdict = Verdict::Unneeded { since: time_of(taint).map_or(cx.now, |at| at.min(cx.now)) };
+            member.verdict = Removability::Unneeded { since: time_of(taint).map_or(cx.now, |at| at.min(cx.now)) };
         }
         if node.taint(TO_BE_DELETED, TaintEffect::NoSchedule).is_some() {
             let group = member.group;

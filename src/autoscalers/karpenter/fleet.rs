@@ -1,4 +1,4 @@
-//! The machines of all NodePools. A [`Member`] has the state that upstream keeps in a NodeClaim.
+//! The machines of all NodePools. A [`PoolMachine`] has the state that upstream keeps in a NodeClaim.
 
 use std::rc::Rc;
 
@@ -21,7 +21,7 @@ const EPHEMERAL_TAINTS: [&str; 4] =
     [NOT_READY, UNREACHABLE, "node.cloudprovider.kubernetes.io/uninitialized", UNREGISTERED];
 
 /// The members by the names of their nodes.
-pub type Fleet = SortedMap<Name, Member>;
+pub type PoolMachines = SortedMap<Name, PoolMachine>;
 
 /// How far the removal of a node has come.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub enum Phase {
     Drains,
 }
 
-pub struct Member {
+pub struct PoolMachine {
     pub instance: Instance,
     pub pool_name: Name,
     /// The index in [`Market::pools`], if the pool exists.
@@ -52,19 +52,19 @@ pub struct Member {
     pub nominated_until: Time,
     /// Since when and why it no longer matches its pool.
     pub drifted: Option<(Time, Cause)>,
-    /// It had drifted before the import.
+    /// Whether the node had drifted before the import.
     pub is_outdated: bool,
     /// `None` after a change of its pods.
     pub tenants: Option<Tenants>,
     /// Why the last attempt to consolidate it has failed.
     pub verdict: Option<Stay>,
-    /// The last recorded reason.
+    /// The last recorded reason why the node stays.
     pub reported: Option<Stay>,
 }
 
-impl Member {
-    pub fn new(instance: Instance, pool_name: Name, origin: Option<Rc<NodePool>>) -> Member {
-        Member {
+impl PoolMachine {
+    pub fn new(instance: Instance, pool_name: Name, origin: Option<Rc<NodePool>>) -> PoolMachine {
+        PoolMachine {
             cause: instance.cause,
             instance,
             pool_name,
@@ -104,7 +104,7 @@ impl Member {
     /// Whether a taint keeps the node from being initialised.
     pub fn is_startup_taint(&self, taint: &Taint) -> bool {
         EPHEMERAL_TAINTS.contains(&&*taint.key)
-            || self.instance.startup_taints.iter().any(|it| it.key == taint.key && it.effect == taint.effect)
+            || self.instance.startup_taints.iter().any(|own| own.key == taint.key && own.effect == taint.effect)
     }
 
     pub fn consolidatable_at(&self, market: &Market) -> Time {
@@ -112,7 +112,7 @@ impl Member {
             .map_or(Time::NEVER, |at| market.pools[at].pool.consolidatable_at(self.initialized, self.last_pod_event))
     }
 
-    /// Whether its `consolidateAfter` is running.
+    /// Whether the node's `consolidateAfter` has begun and not passed yet.
     pub fn is_settling(&self, market: &Market, now: Time) -> bool {
         let end = self.consolidatable_at(market);
         now < end && end != Time::NEVER
@@ -127,8 +127,9 @@ impl Member {
     }
 }
 
-/// The rest of each limit, for each pool. As upstream, the nodes that go don't count.
-pub fn limits_left(fleet: &Fleet, market: &Market, planted: Planted) -> Vec<Vec<i64>> {
+/// The unused part of each limit, for each pool. As upstream, nodes that are being removed don't
+/// count.
+pub fn limits_left(fleet: &PoolMachines, market: &Market, planted: Planted) -> Vec<Vec<i64>> {
     let limits = market.pools.iter().map(|offers| offers.pool.limits.iter().map(|it| it.1.milli_value()).collect());
     let mut left: Vec<Vec<i64>> = limits.collect();
     for member in fleet.values().filter(|member| !member.is_going() && !planted.has(Bug::PoolLimitIgnored)) {

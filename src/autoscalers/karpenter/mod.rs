@@ -8,7 +8,8 @@
 //! | `pods`, `savings`, `survey` | which nodes should go |
 //! | `provisioning`, `disruption`, `lifecycle`, `events` | the loops, which alone have effects |
 //!
-//! This file passes each change to the loops for which it may matter. Without one, they sleep.
+//! This file passes each change to the loops for which it may matter. Without a change, the loops
+//! sleep.
 
 pub mod budget;
 mod claim;
@@ -33,15 +34,15 @@ use clustersim_base::{Cause, Duration, Name, SortedMap, SortedSet, Stream, Time,
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_protocol::client::Change;
 use clustersim_protocol::wire::scaling::{Owner, Refusal, Removal};
-use disruption::Disruption;
-use fleet::Fleet;
+use disruption::DisruptionLoop;
+use fleet::PoolMachines;
 use market::Market;
 pub use offers::{Offers, unoffered};
 pub use pool::{Consolidation, NodePool, is_of_provider};
 use provisioning::Provisioning;
-pub use savings::{Weight, balance};
+pub use savings::{PriceAndCost, balance};
 
-use crate::{CloudEvent, Context, NodeEdit, Notice, Policy, is_of_daemon_set, is_unschedulable};
+use crate::{CloudEvent, Context, NodeEdit, Policy, ScalingNotice, is_of_daemon_set, is_unschedulable};
 
 /// A machine whose node has not registered after this time is returned (upstream
 /// `nodeclaim/lifecycle/liveness.go`).
@@ -99,17 +100,17 @@ pub struct Karpenter {
     market: Market,
     /// Whether the market has to be rebuilt before the next decision.
     is_stale: bool,
-    fleet: Fleet,
+    fleet: PoolMachines,
     /// The number of machines that have been ordered.
     orders: u64,
     /// The PodDisruptionBudgets that allow no disruption.
     exhausted: SortedSet<Key>,
     /// Each timer has the name of its node, if it has one.
     timers: SortedMap<(Time, Timer, Name), Cause>,
-    /// While nodes are kept: those that have expired.
+    /// `Some` while `keep_nodes` is on: the nodes that have expired meanwhile.
     kept: Option<Vec<(Name, Cause)>>,
     provisioning: Provisioning,
-    disruption: Disruption,
+    disruption: DisruptionLoop,
 }
 
 impl Karpenter {
@@ -120,13 +121,13 @@ impl Karpenter {
             seed: stream.next_u64(),
             stream,
             is_stale: false,
-            fleet: Fleet::new(),
+            fleet: PoolMachines::new(),
             orders: 0,
             exhausted: SortedSet::new(),
             timers: SortedMap::new(),
             kept: None,
             provisioning: Provisioning::default(),
-            disruption: Disruption {
+            disruption: DisruptionLoop {
                 due: Time::NEVER,
                 phase: Time::ZERO,
                 proposed: None,
@@ -136,12 +137,13 @@ impl Karpenter {
         }
     }
 
-    /// A random number that changes only with an order, so that a pass without one has no effect.
+    /// A random number that changes only with an order, so that a pass that orders nothing has no
+    /// effect.
     fn draw(&self) -> usize {
         (stable_hash(&(self.seed, self.orders)) >> 40) as usize
     }
 
-    /// Something has changed for both loops.
+    /// Wakes provisioning and disruption after a change that matters to both.
     fn reconsider(&mut self, cx: &Context<'_>) {
         self.provisioning.wake(cx);
         self.disruption.wake(cx.now);
@@ -150,12 +152,13 @@ impl Karpenter {
     fn pod_changed(&mut self, key: &Key, old: Option<&Pod>, new: Option<&Pod>, cx: &mut Context<'_>) {
         let Some(pod) = new.or(old) else { return };
         self.is_stale |= old.is_none() && self.market.learn(pod);
-        let waits = |it: &Pod| is_unschedulable(it).then(|| (it.status.nominated_node_name.clone(), it.spec.clone()));
+        let waits =
+            |pod: &Pod| is_unschedulable(pod).then(|| (pod.status.nominated_node_name.clone(), pod.spec.clone()));
         let has_begun_or_ended_waiting = old.and_then(waits) != new.and_then(waits);
         if has_begun_or_ended_waiting && cx.pending.contains_key(key) {
             return self.provisioning.trigger(cx.now, &self.config);
         }
-        let state = |it: &Pod| it.node.is_some().then(|| (it.meta.is_deleting(), it.status.phase.is_terminal()));
+        let state = |pod: &Pod| pod.node.is_some().then(|| (pod.meta.is_deleting(), pod.status.phase.is_terminal()));
         let has_moved = old.and_then(state) != new.and_then(state);
         if has_moved || has_begun_or_ended_waiting {
             self.end_nomination(key, cx.now);
@@ -261,16 +264,16 @@ impl Policy for Karpenter {
         } else if kind.is_of_volumes() || kind == Kind::Namespace {
             self.reconsider(cx);
         } else if self.deployment() == Some(key) {
-            // While Karpenter is down, the actor records that as the reason.
+            // While Karpenter is down, the actor records that as the reason why nodes stay.
             self.fleet.values_mut().for_each(|member| member.reported = None);
             self.reconsider(cx);
         }
     }
 
-    fn noticed(&mut self, notice: &Notice, cx: &mut Context<'_>) {
+    fn noticed(&mut self, notice: &ScalingNotice, cx: &mut Context<'_>) {
         match notice {
-            Notice::Cloud(CloudEvent::Ordered(node)) => self.adopt(node, None, cx),
-            Notice::Cloud(CloudEvent::Interrupted { node, .. }) => {
+            ScalingNotice::Cloud(CloudEvent::Ordered(node)) => self.adopt(node, None, cx),
+            ScalingNotice::Cloud(CloudEvent::Interrupted { node, .. }) => {
                 let Some(member) = self.fleet.get(node).filter(|_| self.config.interruption_queue) else { return };
                 let until = self.market.sell_out(cx.now, vec![(member.instance.offering.clone(), Refusal::NoCapacity)]);
                 self.timers.insert((until, Timer::Restock, Name::default()), cx.out.cause());
@@ -278,7 +281,7 @@ impl Policy for Karpenter {
                 events::warning(&Key::node(node), "SpotInterrupted", message, cx);
                 self.remove_soon(node, Removal::Interrupted, cx);
             }
-            Notice::Cloud(CloudEvent::Gone { node, .. }) => {
+            ScalingNotice::Cloud(CloudEvent::Gone { node, .. }) => {
                 let Some(member) = self.fleet.remove(node) else { return };
                 if member.is_registered {
                     cx.edit(node, NodeEdit::Finalizer(lifecycle::FINALIZER.into(), false));
@@ -287,7 +290,7 @@ impl Policy for Karpenter {
                 self.reconsider(cx);
             }
             // Karpenter's drains don't give up.
-            Notice::DrainFailed(_) => {}
+            ScalingNotice::DrainFailed(_) => {}
         }
     }
 

@@ -6,9 +6,9 @@ use clustersim_protocol::wire::scaling::{Need, NoNode, Owner, Refusal};
 
 use super::claim::Claim;
 use super::fleet::limits_left;
-use super::hosts::Hosts;
+use super::hosts::HostNodes;
 use super::market::Mover;
-use super::packing::{Packing, Place, Purpose, Trial};
+use super::packing::{Packing, PackingTrial, PodPlace, Purpose};
 use super::{Config, Karpenter, Timer, events, pods};
 use crate::{Context, Order};
 
@@ -19,7 +19,7 @@ const RETRY: Duration = Duration::from_secs(10);
 pub struct Provisioning {
     /// When the open batch began, and when it closes.
     batch: Option<(Time, Time)>,
-    /// When the pods of earlier batches get another look.
+    /// When the pods of earlier batches are tried again.
     retry: Time,
     last: Time,
     /// The node on which each waiting pod is expected.
@@ -43,7 +43,7 @@ impl Provisioning {
         self.batch = Some((began, (now + config.batch_idle).min(began + config.batch_max)));
     }
 
-    /// Asks for another look at the waiting pods, if there are any.
+    /// Schedules another attempt for the waiting pods, if there are any.
     pub fn wake(&mut self, cx: &Context<'_>) {
         if !cx.pending.is_empty() || !self.expected.is_empty() {
             self.retry = self.retry.min(self.next_look(cx.now));
@@ -56,11 +56,12 @@ impl Provisioning {
 }
 
 impl Karpenter {
-    /// Places the Pending pods and those of the nodes that go, and takes them off again. Returns
-    /// each pod with its cause. A pod keeps the node on which it is expected, if it still fits.
+    /// Places the Pending pods and those of nodes that are being removed, and undoes the trial.
+    /// Returns each pod with its cause. A pod keeps the node on which it is expected, if it still
+    /// fits.
     pub(super) fn pack_waiting(
         &self,
-        hosts: &mut Hosts,
+        hosts: &mut HostNodes,
         draw: usize,
         cx: &mut Context<'_>,
     ) -> (Vec<(Mover, Cause)>, Packing) {
@@ -81,7 +82,7 @@ impl Karpenter {
         all.order_by(|one, other| one.0.is_none().cmp(&other.0.is_none()).then_with(|| one.1.0.order(&other.1.0)));
         let (wishes, waiting): (Vec<_>, Vec<_>) = all.into_iter().unzip();
         let (mark, left) = (cx.fit.mark(), limits_left(&self.fleet, &self.market, cx.planted));
-        let trial = Trial {
+        let trial = PackingTrial {
             purpose: Purpose::Provisioning,
             market: &self.market,
             cache: cx.cache,
@@ -98,7 +99,7 @@ impl Karpenter {
 
     pub(super) fn provision(&mut self, cx: &mut Context<'_>) {
         let (mark, draw) = (cx.fit.mark(), self.draw());
-        let mut hosts = Hosts::new(&self.fleet, &self.market, cx);
+        let mut hosts = HostNodes::new(&self.fleet, &self.market, cx);
         let (waiting, Packing { places, claims }) = self.pack_waiting(&mut hosts, draw, cx);
         cx.fit.undo(mark);
         self.provisioning = Provisioning { last: cx.now, ..Provisioning::default() };
@@ -107,14 +108,14 @@ impl Karpenter {
             let key = &pod.info.key;
             cx.out.because(*cause);
             let node = match place {
-                Place::Host(at) => Ok(hosts.all[at].name.clone()),
-                Place::Claim(at) => {
+                PodPlace::Host(at) => Ok(hosts.all[at].name.clone()),
+                PodPlace::Claim(at) => {
                     let (claim, first) = (&claims[at], key.clone());
                     let launch = || self.launch(claim, Need::Pods { first, count: claim.pods as u32 }, cx);
                     let node = launched[at].get_or_insert_with(launch).clone();
                     node.map_err(|why| vec![(Some(self.market.pools[claim.pool].owner()), NoNode::Refused(why))])
                 }
-                Place::Nowhere(reasons) => Err(reasons),
+                PodPlace::Nowhere(reasons) => Err(reasons),
             };
             has_failed |= node.is_err();
             self.tell(key, node, cx);
@@ -125,7 +126,8 @@ impl Karpenter {
                 cx.no_node(pod, vec![(None, NoNode::HasRoom(node.clone()))]);
             }
         }
-        // The orders have taken less of the limits than they might have, or have been refused.
+        // Try again: an order may have been refused, or may have used less of the limits than was
+        // reserved for it.
         if has_failed && !claims.is_empty() {
             self.provisioning.retry = cx.now + RETRY;
         }
@@ -158,7 +160,7 @@ impl Karpenter {
         self.protect(node, now);
     }
 
-    /// A pod no longer waits. Upstream would have renewed its nomination at each look until now.
+    /// A pod no longer waits. Upstream would have renewed its nomination at each attempt until now.
     pub(super) fn end_nomination(&mut self, pod: &Key, now: Time) {
         if let Some(node) = self.provisioning.expected.remove(pod) {
             self.protect(&node, self.provisioning.next_look(now) - RETRY);

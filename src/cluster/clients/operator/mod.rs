@@ -28,7 +28,7 @@ use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Propagation, Re
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, StepRole};
 use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, MachineOp, Outbox};
-use drain::Eviction;
+use drain::EvictionAnswer;
 use replace::PairTask;
 
 pub use add::Addition;
@@ -504,9 +504,9 @@ impl Operator {
         if task.stage == Stage::Finished {
             return;
         }
-        let again = match Eviction::of(result) {
-            Eviction::Done => false,
-            Eviction::Protected(error) => {
+        let again = match EvictionAnswer::from_result(result) {
+            EvictionAnswer::Done => false,
+            EvictionAnswer::Protected(error) => {
                 if task.protected.insert(pod.clone()) {
                     let (drain, retry) = (&task.description, EVICTION_RETRY.as_secs());
                     let text = format!("{drain}: eviction refused (will retry after {retry}s): {error}").into();
@@ -515,9 +515,9 @@ impl Operator {
                 }
                 true
             }
-            Eviction::Lost => true,
+            EvictionAnswer::Lost => true,
             // kubectl stops at the first error of any other kind.
-            Eviction::Failed(error) => {
+            EvictionAnswer::Failed(error) => {
                 return self.fail(number, &ApiError::new(error.reason, format!("{}: {error}", pod.name())), out);
             }
         };

@@ -5,7 +5,7 @@
 //! The cache's indexes must match its objects. The pods that a kubelet admitted must fit its node.
 //!
 //! A cache may lag behind the store, so it is compared with the store's past state. Kinds that no
-//! reflector has listed yet and revisions that [`History`] no longer has are skipped.
+//! reflector has listed yet and revisions that [`StoreHistory`] no longer has are skipped.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +14,11 @@ use clustersim_objects::{Key, Pod, Quantity, Stored};
 use clustersim_protocol::client::Informers;
 use clustersim_protocol::wire::Address;
 
-use super::history::History;
+use super::history::StoreHistory;
 use crate::engine::checks::{Breach, breach};
 
 /// Compares the informer caches of one process with the store.
-pub fn informers(process: Address, informers: &Informers<'_>, history: &History, violations: &mut Vec<Breach>) {
+pub fn informers(process: Address, informers: &Informers<'_>, history: &StoreHistory, violations: &mut Vec<Breach>) {
     informers.cache.check();
     for (kind, scope, revision) in &informers.reflected {
         if *revision > history.revision() {

@@ -9,7 +9,7 @@
 use std::collections::VecDeque;
 
 use clustersim_base::{Index, Map, Revision, SortedMap, Term};
-use clustersim_etcd::raft::{Raft, Role};
+use clustersim_etcd::raft::{Raft, RaftRole};
 use clustersim_etcd::{EtcdMember, MemberStatus};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::raft::{Body, Configuration, Entry, Message};
@@ -49,7 +49,7 @@ struct MemberState {
     /// The highest term in messages that a member may send only when the term is durable.
     sent_term: Term,
     term: Term,
-    role: Option<Role>,
+    role: Option<RaftRole>,
     commit: Index,
     applied: Index,
     compacted: Revision,
@@ -173,12 +173,12 @@ impl Members {
                 status.last_index
             ));
         }
-        if matches!(role, Role::Candidate | Role::Leader) {
+        if matches!(role, RaftRole::Candidate | RaftRole::Leader) {
             self.begun = self.begun.max(term);
         } else if term > self.begun {
             violations.push(breach!("{me}: entered term {term}, for which no candidate has started an election"));
         }
-        let led = seen.role == Some(Role::Leader) && seen.term == term && role == Role::Leader;
+        let led = seen.role == Some(RaftRole::Leader) && seen.term == term && role == RaftRole::Leader;
         // Invariant 2: a leader never replaces its own entries. Invariant 3: equal entries have
         // equal predecessors.
         let from = Members::unchanged_until(raft, &seen);
@@ -219,7 +219,7 @@ impl Members {
         }
         // Invariants 1 and 4: the term has no other leader, and the new leader has all committed
         // entries.
-        if role == Role::Leader && !led {
+        if role == RaftRole::Leader && !led {
             let first = *self.leaders.entry(term).or_insert(me);
             if first != me {
                 violations.push(breach!("two leaders in term {term}: {first} and {me}"));
@@ -321,7 +321,7 @@ impl Members {
             }
             // Invariant 9: a leader begins a membership change only after the previous one is
             // committed.
-            let leads = raft.role() == Role::Leader && entry.term == raft.term();
+            let leads = raft.role() == RaftRole::Leader && entry.term == raft.term();
             let is_change = |index: &u64| raft.entry(Index(*index)).is_some_and(|entry| entry.change.is_some());
             if leads
                 && entry.change.is_some()

@@ -194,7 +194,7 @@ impl SimCloud {
             || self.table.node_count() >= MOST_NODES;
         let is_elsewhere = settings.catalog.zones.contains(&offering.zone)
             && settings.catalog.find(&offering.instance_type).is_some_and(|it| !it.zones.contains(&offering.zone));
-        match self.trouble(faults::Effect::Refuses, offering, group) {
+        match self.trouble(faults::OrderEffect::Refuses, offering, group) {
             None if !is_elsewhere => is_over_limit.then_some((Refusal::Quota, None)),
             fault => Some((Refusal::NoCapacity, fault)),
         }
@@ -216,7 +216,7 @@ impl SimCloud {
         let name = &node.meta.name;
         let cause = record(name, Scaling::Ordered { owner, offering: offering.clone(), price, need }, out);
         self.insert(Instance { cause, ..instance });
-        match self.trouble(faults::Effect::NeverJoins, &offering, self.group_of(name)) {
+        match self.trouble(faults::OrderEffect::NeverJoins, &offering, self.group_of(name)) {
             Some(fault) => {
                 out.because(fault);
                 record(name, Scaling::NeverJoins, out);
@@ -274,7 +274,7 @@ impl SimCloud {
 
     /// `web-7`: the name of the owner, and the lowest number that no node has had.
     fn new_name(&mut self, owner: &Owner) -> Name {
-        let letter = |it: char| if it.is_ascii_alphanumeric() { it.to_ascii_lowercase() } else { '-' };
+        let letter = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '-' };
         let prefix: String = owner.name().chars().take(50).map(letter).collect();
         let prefix = Some(prefix.trim_matches('-')).filter(|it| !matches!(*it, "" | "control-plane")).unwrap_or("node");
         let number = self.numbers.entry(prefix.into()).or_default();

@@ -11,7 +11,7 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::history::HistoryEvent;
 use clustersim_protocol::wire::raft::Configuration;
 
-use super::clients::Clients;
+use super::clients::ClientCounts;
 use super::event_objects::EventObjects;
 use super::{Checkpoint, Entry, FaultInfo, Record, Sample, digest};
 use crate::engine::checks::{Breach, breach};
@@ -103,7 +103,7 @@ pub struct Recorder {
     etcd_leaders: Map<Term, Address>,
     /// (sent, failed) of each traffic client.
     pub traffic: Map<u32, (u64, u64)>,
-    pub clients: Clients,
+    pub clients: ClientCounts,
     pub ledger: crate::engine::cloud::ledger::Ledger,
     pub event_objects: EventObjects,
     /// The leader of etcd at the last check.
@@ -129,10 +129,6 @@ impl Recorder {
         _ = self.facts.try_reserve(5 * running_pods + 14 * new_pods);
         _ = self.of_revision.ascending.try_reserve(2 * running_pods + 8 * new_pods);
         self.event_objects.reserve(6 * new_pods);
-    }
-
-    pub fn start(&self) -> Time {
-        self.start
     }
 
     /// Sets the process that `name` refers to. The name is that of a node or an identity in a

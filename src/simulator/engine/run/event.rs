@@ -26,7 +26,7 @@ pub enum Event {
     EtcdClient(u32, Input<ServerMessage>),
     Etcdctl(Input<ServerMessage>),
     /// A process is started, stopped, frozen or thawed.
-    Life(Address, Life),
+    Life(Address, LifeChange),
     /// An event of the host itself, for example of its network or disk models.
     Host(HostEvent),
     /// The fault with this index in the plan begins or ends.
@@ -44,11 +44,11 @@ pub enum Event {
 }
 
 const _: () = assert!(size_of::<Event>() <= 32);
-const _: () = assert!(size_of::<Option<Pending>>() <= 48);
+const _: () = assert!(size_of::<Option<QueuedEvent>>() <= 48);
 
 /// A change of a process's state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Life {
+pub enum LifeChange {
     Start,
     /// The process ends at once and sends nothing more.
     Stop,
@@ -95,7 +95,7 @@ const _: () = assert!(size_of::<HostEvent>() <= 16);
 
 /// A queued event with its addressee's incarnation and its cause.
 #[derive(Clone, Debug, Default)]
-pub struct Pending {
+pub struct QueuedEvent {
     pub event: Event,
     /// The incarnation of the addressee that this event is for. The event is dropped if the process
     /// has been restarted since. 0 means any incarnation.
@@ -104,7 +104,7 @@ pub struct Pending {
 }
 
 /// The pending-event queue of a run.
-pub type Queue = clustersim_base::Queue<Pending>;
+pub type Queue = clustersim_base::Queue<QueuedEvent>;
 
 impl Event {
     /// Creates an event for any input except data. Panics if `to` is not an actor.
@@ -202,19 +202,21 @@ impl Event {
 
     /// The kind of the input and the number in it, without the payload.
     #[inline]
-    pub fn shape(&self) -> Shape {
+    pub fn shape(&self) -> EventShape {
         match self {
-            Event::Etcd(_, input) => Shape::of_input(input),
-            Event::Api(_, input) | Event::EtcdClient(_, input) | Event::Etcdctl(input) => Shape::of_input(input),
-            Event::Manager(_, input) | Event::Scheduler(_, input) | Event::Kubelet(_, input) => Shape::of_input(input),
-            Event::Proxy(input) | Event::Operator(input) | Event::Outside(input) | Event::Autoscaler(input) => {
-                Shape::of_input(input)
+            Event::Etcd(_, input) => EventShape::from_input(input),
+            Event::Api(_, input) | Event::EtcdClient(_, input) | Event::Etcdctl(input) => EventShape::from_input(input),
+            Event::Manager(_, input) | Event::Scheduler(_, input) | Event::Kubelet(_, input) => {
+                EventShape::from_input(input)
             }
-            Event::Traffic(_, input) => Shape::of_input(input),
-            Event::Life(_, Life::Start) => Tag::Start.with(0),
-            Event::Life(_, Life::Stop) => Tag::Stop.with(0),
-            Event::Life(_, Life::Freeze) => Tag::Freeze.with(0),
-            Event::Life(_, Life::Thaw) => Tag::Thaw.with(0),
+            Event::Proxy(input) | Event::Operator(input) | Event::Outside(input) | Event::Autoscaler(input) => {
+                EventShape::from_input(input)
+            }
+            Event::Traffic(_, input) => EventShape::from_input(input),
+            Event::LifeChange(_, LifeChange::Start) => Tag::Start.with(0),
+            Event::LifeChange(_, LifeChange::Stop) => Tag::Stop.with(0),
+            Event::LifeChange(_, LifeChange::Freeze) => Tag::Freeze.with(0),
+            Event::LifeChange(_, LifeChange::Thaw) => Tag::Thaw.with(0),
             Event::Host(_) => Tag::Host.with(0),
             Event::Fault { fault, begins: false } => Tag::FaultEnds.with(u64::from(*fault)),
             Event::Fault { fault, begins: true } => Tag::FaultBegins.with(u64::from(*fault)),
@@ -271,19 +273,19 @@ pub enum Tag {
 
 impl Tag {
     #[inline]
-    fn with(self, number: u64) -> Shape {
-        Shape { tag: self, number }
+    fn with(self, number: u64) -> EventShape {
+        EventShape { tag: self, number }
     }
 }
 
 /// The kind of an event and the number in it; see [`Event::shape`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Shape {
+pub struct EventShape {
     pub tag: Tag,
     pub number: u64,
 }
 
-impl Shape {
+impl EventShape {
     /// The connection that the input refers to, if any.
     pub fn conn(self) -> Option<Conn> {
         use Tag::{Accepted, Blocked, Closed, Data, Opened, Refused, Writable};
@@ -292,7 +294,7 @@ impl Shape {
     }
 
     #[inline]
-    fn of_input<M>(input: &Input<M>) -> Shape {
+    fn from_input<M>(input: &Input<M>) -> EventShape {
         match input {
             Input::Boot(boot) => Tag::Boot.with(u64::from(boot.incarnation.0)),
             Input::Wake => Tag::Wake.with(0),
@@ -328,14 +330,14 @@ fn retype<M>(input: Input<std::convert::Infallible>) -> Input<M> {
     }
 }
 
-impl Pending {
+impl QueuedEvent {
     /// An event for whichever incarnation of the addressee is current when the event is due.
-    pub fn any(event: Event, cause: Cause) -> Pending {
-        Pending { event, incarnation: Incarnation(0), cause }
+    pub fn any(event: Event, cause: Cause) -> QueuedEvent {
+        QueuedEvent { event, incarnation: Incarnation(0), cause }
     }
 }
 
 /// Queues an event. Panics if `at` is earlier than the time that the queue has reached.
 pub fn push(queue: &mut Queue, at: Time, event: Event, incarnation: Incarnation, cause: Cause) {
-    queue.push(at, Pending { event, incarnation, cause });
+    queue.push(at, QueuedEvent { event, incarnation, cause });
 }

@@ -3,10 +3,10 @@
 
 use clustersim_protocol::wire::scaling::{Need, Owner, Scaling};
 
-use super::State;
+use super::ScaledCluster;
 use crate::engine::checks::{Breach, breach};
 
-pub fn check(node: &str, fact: &Scaling, state: &State) -> Option<Breach> {
+pub fn check(node: &str, fact: &Scaling, state: &ScaledCluster) -> Option<Breach> {
     let Scaling::Ordered {
         owner: Some(owner @ Owner::Group(name)), need: Need::Pods { .. } | Need::MinimumSize, ..
     } = fact

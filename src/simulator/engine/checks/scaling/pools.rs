@@ -7,7 +7,7 @@ use clustersim_base::{Name, SortedMap};
 use clustersim_objects::{Kind, Quantity};
 use clustersim_protocol::wire::scaling::{Need, Owner, Removal, Scaling, Stay};
 
-use super::State;
+use super::ScaledCluster;
 use crate::engine::checks::{Breach, breach};
 
 #[derive(Default)]
@@ -17,7 +17,7 @@ pub struct PoolChecks {
 }
 
 impl PoolChecks {
-    pub fn check(&mut self, node: &str, fact: &Scaling, state: &State) -> Option<Breach> {
+    pub fn check(&mut self, node: &str, fact: &Scaling, state: &ScaledCluster) -> Option<Breach> {
         match fact {
             Scaling::Ordered { owner, need, .. } => return self.limits(node, owner.as_ref()?, need, state),
             Scaling::Removing { why, .. } => return self.begin(node, (*why, true), state),
@@ -41,7 +41,7 @@ impl PoolChecks {
         None
     }
 
-    fn limits(&self, node: &str, owner: &Owner, need: &Need, state: &State) -> Option<Breach> {
+    fn limits(&self, node: &str, owner: &Owner, need: &Need, state: &ScaledCluster) -> Option<Breach> {
         let pool = pool_of(owner, state).filter(|_| *need != Need::Step)?;
         let counts = |name: &Name| {
             (name == node || state.ledger.rental(name).is_some())
@@ -58,7 +58,7 @@ impl PoolChecks {
         })
     }
 
-    fn begin(&mut self, node: &str, (why, drains): (Removal, bool), state: &State) -> Option<Breach> {
+    fn begin(&mut self, node: &str, (why, drains): (Removal, bool), state: &ScaledCluster) -> Option<Breach> {
         let is_new = self.going.insert(node.into(), (why, drains)).is_none();
         let owner = state.ledger.rental(node)?.owner.as_ref().filter(|_| is_new && why.is_voluntary())?;
         let (pool, mut nodes, mut going) = (pool_of(owner, state)?, 0, 0);
@@ -73,7 +73,7 @@ impl PoolChecks {
     }
 }
 
-fn pool_of(owner: &Owner, state: &State) -> Option<NodePool> {
+fn pool_of(owner: &Owner, state: &ScaledCluster) -> Option<NodePool> {
     let Owner::Pool(name) = owner else { return None };
     NodePool::of(&state.cache.find(Kind::node_pool(), "", name)?.object)
 }
