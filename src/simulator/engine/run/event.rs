@@ -213,10 +213,10 @@ impl Event {
                 EventShape::from_input(input)
             }
             Event::Traffic(_, input) => EventShape::from_input(input),
-            Event::LifeChange(_, LifeChange::Start) => Tag::Start.with(0),
-            Event::LifeChange(_, LifeChange::Stop) => Tag::Stop.with(0),
-            Event::LifeChange(_, LifeChange::Freeze) => Tag::Freeze.with(0),
-            Event::LifeChange(_, LifeChange::Thaw) => Tag::Thaw.with(0),
+            Event::Life(_, LifeChange::Start) => Tag::Start.with(0),
+            Event::Life(_, LifeChange::Stop) => Tag::Stop.with(0),
+            Event::Life(_, LifeChange::Freeze) => Tag::Freeze.with(0),
+            Event::Life(_, LifeChange::Thaw) => Tag::Thaw.with(0),
             Event::Host(_) => Tag::Host.with(0),
             Event::Fault { fault, begins: false } => Tag::FaultEnds.with(u64::from(*fault)),
             Event::Fault { fault, begins: true } => Tag::FaultBegins.with(u64::from(*fault)),
