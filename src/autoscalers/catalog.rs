@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use clustersim_base::Name;
 use clustersim_objects::node::labels::{REGION, ZONE};
-use clustersim_objects::{Labels, Node, Quantity, Shared};
+use clustersim_objects::{Labels, Quantity, Shared};
 use clustersim_protocol::wire::scaling::{CapacityType, Offering, Price};
 
 pub const INSTANCE_TYPE: &str = "node.kubernetes.io/instance-type";
