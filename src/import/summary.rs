@@ -82,7 +82,8 @@ pub fn unused_lines(files: &[(String, String)], verbose: bool) -> Vec<String> {
 
 fn in_words(kinds: &[String]) -> String {
     let named = IMPORTANT.iter().filter(|(name, ..)| kinds.iter().any(|kind| kind == name));
-    let (webhooks, others): (Vec<_>, Vec<_>) = named.partition(|(name, ..)| name.ends_with("WebhookConfiguration"));
+    let (webhooks, others): (Vec<&(&str, &str, &str)>, _) =
+        named.partition(|(name, ..)| name.ends_with("WebhookConfiguration"));
     let webhooks = if webhooks.len() > 1 { Some("webhooks") } else { webhooks.first().map(|(.., word)| *word) };
     line_of(others.iter().map(|(.., word)| *word).chain(webhooks), true)
 }

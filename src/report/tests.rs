@@ -7,6 +7,7 @@ use clustersim_base::{Name, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::StepRole;
 
 use super::origin::Origin;
 use super::synthetic::{Story, at, etcd_samples, node_failure, zone_outage};
@@ -158,12 +159,17 @@ fn a_pod_that_a_drain_evicts_is_not_charged_to_the_fault_of_its_node() {
     story.replicas(4_000, None, &web, 1, 1, 1);
     story.fault(50_000, "slow link", &["worker-1"], None);
     let description = Name::new("drain worker-1");
-    let drain = story.tell(100_000, None, Subject::Run, What::StepBegan { step: 0, description: description.clone() });
+    let drain = story.tell(
+        100_000,
+        None,
+        Subject::Run,
+        What::StepBegan { step: 0, description: description.clone(), role: StepRole::Drain },
+    );
     let evicted = story.delete(100_010, Some(drain), &pod);
     story.replicas(100_010, Some(evicted), &web, 1, 0, 0);
     story.pod(100_020, Some(evicted), &web, "web-2", 1);
     story.replicas(104_000, Some(evicted), &web, 1, 1, 1);
-    story.tell(105_000, Some(drain), Subject::Run, What::StepDone { step: 0, description, role: Default::default() });
+    story.tell(105_000, Some(drain), Subject::Run, What::StepDone { step: 0, description, role: StepRole::Drain });
     let record = story.record(etcd_samples(1_000..1_000));
     let row = Report::new(&record).recovery.remove(0);
     assert_eq!((row.lost, row.unavailable, row.detected, row.ready_again), (0, 0, None, None));

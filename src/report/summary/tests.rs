@@ -4,7 +4,7 @@ use clustersim_base::Name;
 use clustersim_objects::{Change, Key, Kind, Phase};
 use clustersim_protocol::wire::container::RuntimeError;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_protocol::wire::reasons::PullError;
+use clustersim_protocol::wire::reasons::{PullError, StepRole};
 use clustersim_protocol::wire::{Address, InvolvedObject, NodeId};
 use clustersim_simulator::engine::record::{EventObject, EventVersion, Role, UnfinishedRollout, WaitingPods};
 
@@ -162,11 +162,16 @@ fn a_drain_names_the_pods_that_nothing_creates_again() {
     let created = What::Created { revision, uid: Name::new("uid-tool"), owner: None };
     story.tell(100, None, Subject::Object(tool.clone()), created);
     let description = Name::new("drain worker-1");
-    let drain = story.tell(100_000, None, Subject::Run, What::StepBegan { step: 0, description: description.clone() });
+    let drain = story.tell(
+        100_000,
+        None,
+        Subject::Run,
+        What::StepBegan { step: 0, description: description.clone(), role: StepRole::Drain },
+    );
     for pod in [&owned, &tool] {
         story.delete(100_010, Some(drain), pod);
     }
-    story.tell(100_500, Some(drain), Subject::Run, What::StepDone { step: 0, description, role: Default::default() });
+    story.tell(100_500, Some(drain), Subject::Run, What::StepDone { step: 0, description, role: StepRole::Drain });
     let line = "drain worker-1 deleted 1 pod that nothing creates again: default/tool";
     assert_eq!(untimed(&record(story)), [line]);
 }

@@ -124,7 +124,7 @@ mod tests {
     /// The conclusion about an object at this second of a run in which worker-3 loses power.
     fn concluded(key: Key, second: u64) -> Vec<String> {
         let record = node_failure();
-        of(&World::new(&record, at(second * 1000)), &Topic::Object(key), &[])
+        sentences(&World::new(&record, at(second * 1000)), &Topic::Object(key), &[])
     }
 
     #[test]
