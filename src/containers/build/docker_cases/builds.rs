@@ -1,4 +1,4 @@
-//! Plays a recorded case: a build, a change, and the next build.
+//! Runs a recorded case: a build, a change, and the next build.
 
 use std::path::Path;
 
@@ -302,8 +302,8 @@ fn archive(files: &serde_json::Map<String, Value>) -> Vec<u8> {
     bytes
 }
 
-/// Plays a case and returns all differences.
-pub fn play(case: &Value) -> Vec<String> {
+/// Runs a case and returns all differences.
+pub fn run_case(case: &Value) -> Vec<String> {
     let builder = if case["builder"] == "classic" { Builder::Classic } else { Builder::BuildKit };
     let mut engine = Engine::new(builder);
     let mut comparison = Comparison::default();
@@ -376,7 +376,7 @@ pub fn play(case: &Value) -> Vec<String> {
     comparison.differences
 }
 
-/// Plays `printf 'TEXT' > <path>; docker build -t NAME -f <path> .`
+/// Runs `printf 'TEXT' > <path>; docker build -t NAME -f <path> .`
 fn prepare(engine: &mut Engine, command: &str) -> Result<(), String> {
     let unknown = || format!("unknown command: {command}");
     let (text, build) = command.strip_prefix("printf '").and_then(|rest| rest.split_once("' >")).ok_or_else(unknown)?;

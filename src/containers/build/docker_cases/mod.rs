@@ -1,6 +1,6 @@
-//! Plays recorded builds of a real Docker Engine 20.10 (`tests/docker-cases/`) with this module.
+//! Runs recorded builds of a real Docker Engine 20.10 (`tests/docker-cases/`) with this module.
 //!
-//! `SIM_DOCKER_CASES` names another folder with recordings. Its cases are played and counted, but
+//! `SIM_DOCKER_CASES` names another folder with recordings. Its cases are run and counted, but
 //! don't fail.
 
 mod builds;
@@ -11,17 +11,17 @@ use serde_json::Value;
 
 #[test]
 fn docker_cases_of_the_classic_builder() {
-    check("build/classic", builds::play);
+    check("build/classic", builds::run_case);
 }
 
 #[test]
 fn docker_cases_of_buildkit() {
-    check("build/buildkit", builds::play);
+    check("build/buildkit", builds::run_case);
 }
 
-/// Plays the cases of a folder: a file for each, or one file with all of them. Ours must agree,
+/// Runs the cases of a folder: a file for each, or one file with all of them. Ours must agree,
 /// except those that `build-differences.txt` explains.
-fn check(folder: &str, play: fn(&Value) -> Vec<String>) {
+fn check(folder: &str, run_case: fn(&Value) -> Vec<String>) {
     let ours = clustersim_test_support::repository().join("tests/docker-cases");
     let other = other_cases("SIM_DOCKER_CASES");
     let cases = read_cases(&other.as_ref().unwrap_or(&ours).join(folder));
@@ -30,7 +30,7 @@ fn check(folder: &str, play: fn(&Value) -> Vec<String>) {
     let mut used = Vec::new();
     for case in &cases {
         let name = case["name"].as_str().expect("a case has a name");
-        let differences = std::panic::catch_unwind(|| play(case)).unwrap_or_else(|_| vec!["panicked".to_owned()]);
+        let differences = std::panic::catch_unwind(|| run_case(case)).unwrap_or_else(|_| vec!["panicked".to_owned()]);
         let id = format!("{folder}/{name}");
         match explained.get(&id) {
             _ if differences.is_empty() => {}

@@ -1,7 +1,7 @@
 //! Repeats recordings of a real engine and compares what happened: states, events, exit codes,
 //! flags, messages and waits.
 //!
-//! `SIM_DOCKER_CASES=DIR cargo test docker_cases -- --nocapture` plays the cases of another folder
+//! `SIM_DOCKER_CASES=DIR cargo test docker_cases -- --nocapture` runs the cases of another folder
 //! (`DIR/lifecycle/*.json`) and prints how many agree. Ours must agree unless
 //! `tests/docker-cases/lifecycle-differences.txt` has them with a reason.
 
@@ -64,7 +64,7 @@ fn the_engine_behaves_as_recorded() {
     }
 }
 
-/// Plays a case and returns how it differs.
+/// Runs a case and returns how it differs.
 fn check(case: &Value) -> Vec<String> {
     if case["long"].is_array() {
         return check_waits(case);
