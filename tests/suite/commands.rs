@@ -134,7 +134,7 @@ fn a_command_does_the_same_in_a_pod_a_job_a_compose_service_and_docker_run() {
         let words: Vec<&str> = case["command"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()).collect();
         let container = json!({ "name": "main", "image": "busybox", "securityContext": { "readOnlyRootFilesystem": is_read_only } });
         let spec = |field: &str| {
-            let containers = [with(container.clone(), json!({ field: words }))];
+            let containers = [with(container.clone(), json!({ field: words, "env": [{ "name": "N", "value": "6" }] }))];
             json!({ "restartPolicy": "Never", "terminationGracePeriodSeconds": 10, "containers": containers })
         };
         pods.push(pod(&name, spec("command")));
@@ -142,8 +142,9 @@ fn a_command_does_the_same_in_a_pod_a_job_a_compose_service_and_docker_run() {
         let escaped: Vec<String> = words.iter().map(|word| word.replace('$', "$$")).collect();
         services[&name] =
             json!({ "image": "busybox", "container_name": name, "command": escaped, "read_only": is_read_only });
+        services[&name]["environment"] = json!({ "N": "6" });
         let quoted: String = words.iter().map(|word| format!(" '{}'", word.replace('\'', r"'\''"))).collect();
-        let line = format!("docker run -d --name {name} --read-only={is_read_only} busybox{quoted}");
+        let line = format!("docker run -d --name {name} -e N=6 --read-only={is_read_only} busybox{quoted}");
         runs.push(json!({ "at": "0s", "run": line }));
         stops.extend(
             (case["stops"] == true).then(|| json!({ "at": format!("{STOP}s"), "run": format!("docker stop {name}") })),

@@ -53,7 +53,7 @@ pub(crate) fn findings(run: &ObservedRun, without: &Measured, alone: Option<&Alo
     found.extend(unknown::judge(run, alone));
     found.extend(autoscaled::pools::judge(run, alone));
     bad_image::replace_findings(run, without, &mut found);
-    found.extend(commands::judge(run, &found));
+    commands::add_findings(run, &mut found);
     // These judges simulate trials, which are not worth their cost if there is harm already.
     if !run.experiment.is_trial && found.iter().all(|finding| finding.class.verdict() > Verdict::Harm) {
         found.extend(later::without_next_pod(run));
