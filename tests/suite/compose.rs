@@ -119,7 +119,7 @@ fn a_compose_file_gets_a_run_folder_for_the_other_verbs() {
         ("view again --no-open", "status 0"),
         ("compare again output/compose-app-seed1 --no-output", "status 0"),
         ("compare again compose-app --no-output", "status 1"),
-        ("sweep compose-app --seeds 0..2 --no-output", "status 0"),
+        ("sweep compose-app --seeds 0..2 --out swept", "status 0"),
         ("get compose-app pods --at 1s", "has a Docker host: there is nothing to look at"),
     ] {
         let answer = answer(here, line);
