@@ -29,8 +29,16 @@ use crate::docker::signal::Signal;
 /// context cannot be read.
 type Contexts = SortedMap<(String, Option<PathBuf>), Option<disk::OnDisk>>;
 
+/// The error of a build in the words of Docker Compose.
+enum Failure {
+    /// The context or the Dockerfile is not there.
+    Missing(String),
+    Broken(String),
+}
+
 /// Builds the image of each service that has `build`. See [`super::Request::no_build`].
 pub fn build_all(model: &mut Node, loader: &mut Loader, scope: &Scope, no_build: Option<bool>) {
+    share_builds(model);
     let mut contexts = Contexts::new();
     for Entry { key: name, node: service, .. } in entries_mut(model, "services") {
         let Some(written) = get_mut(service, "build") else { continue };
@@ -44,24 +52,34 @@ pub fn build_all(model: &mut Node, loader: &mut Loader, scope: &Scope, no_build:
         }
         let (path, values) = (Path::new("services").key(name).key("build"), complete(&mut build, loader, scope));
         let platform = service.get("platform").map_or_else(|| DEFAULT_PLATFORM.to_owned(), scalar);
-        // An image with a name of its own is pulled first.
+        // An image with a name of its own is pulled first, so its Dockerfile need not be there.
         let policy = service.get("pull_policy").and_then(Node::as_str);
         let must_build = service.get("image").is_none() || matches!(policy, Some("build" | "never"));
         match image(&build, &path, platform, loader, &mut contexts) {
             Ok(None) => {}
             Ok(Some(image)) => inherit(service, &image, &values),
-            Err(error) if must_build => {
+            Err(Failure::Missing(error)) if !must_build => {
+                let error =
+                    stand_ins::messages(error, &values) + "; up fails unless the image is on the host or is pulled";
+                loader.warn(build.place, path.as_str(), error);
+            }
+            Err(Failure::Missing(error) | Failure::Broken(error)) => {
                 let way_on = if no_build.is_some() { " (--no-build assumes the images)" } else { "" };
                 put_below(service, "x-sim", "buildError", text(&(stand_ins::messages(error, &values) + way_on)));
             }
-            Err(error) => {
-                let error = stand_ins::messages(error, &values);
-                loader.warn(
-                    build.place,
-                    path.as_str(),
-                    error + "; up fails unless the image is on the host or is pulled",
-                );
-            }
+        }
+    }
+}
+
+/// Gives the `build` of an image to the services that only name that image.
+fn share_builds(model: &mut Node) {
+    let name = |service: &Node| service.get("image").map(|it| scalar(it).trim_end_matches(":latest").to_owned());
+    let services = entries_at(model, "services").iter();
+    let builds: SortedMap<String, Node> =
+        services.filter_map(|it| Some((name(&it.node)?, it.node.get("build")?.clone()))).collect();
+    for entry in entries_mut(model, "services").iter_mut().filter(|it| it.node.get("build").is_none()) {
+        if let Some(build) = name(&entry.node).filter(|image| !image.is_empty()).and_then(|image| builds.get(&image)) {
+            put(&mut entry.node, "build", build.clone());
         }
     }
 }
@@ -84,20 +102,19 @@ fn complete(build: &mut Node, loader: &mut Loader, scope: &Scope) -> Vec<Filled>
     values
 }
 
-/// The image of a build, or its error in the words of Docker Compose. `None` if the Dockerfile is
-/// out of reach.
+/// The image of a build. `None` if the Dockerfile is out of reach, or is in another language.
 fn image(
     build: &Node,
     path: &Path,
     platform: String,
     loader: &mut Loader,
     contexts: &mut Contexts,
-) -> Result<Option<Image>, String> {
+) -> Result<Option<Image>, Failure> {
     let given = |key: &str| build.get(key).map(scalar).filter(|text| !text.is_empty());
     let folder = given("context").unwrap_or_else(|| ".".to_owned());
     let is_local = !is_remote(&folder) && !folder.starts_with('~') && loader.sources.has_disk();
     if is_local && (loader.sources.is_missing(&folder) || loader.sources.read(&folder).is_ok()) {
-        return Err(format!("unable to prepare context: path \"{folder}\" not found"));
+        return Err(Failure::Missing(format!("unable to prepare context: path \"{folder}\" not found")));
     }
     let mut name = join(&folder, &given("dockerfile").unwrap_or_else(|| "Dockerfile".to_owned()));
     // BuildKit also accepts the usual name in lower case.
@@ -116,20 +133,26 @@ fn image(
         None => match loader.sources.read(&name) {
             Ok(bytes) => (name.as_str(), bytes),
             Err(error) => {
-                return Err(format!(
-                    "failed to solve: failed to read dockerfile: open {name}: {}",
-                    super::io_message(&error)
-                ));
+                let why = super::io_message(&error);
+                return Err(Failure::Missing(format!(
+                    "failed to solve: failed to read dockerfile: open {name}: {why}"
+                )));
             }
         },
     };
+    let first = String::from_utf8_lossy(&bytes).lines().next().unwrap_or_default().replace(' ', "");
+    if first.starts_with("#syntax=") && !first.contains("docker/dockerfile") {
+        let message = "the Dockerfile has a frontend of its own, so its image is assumed".to_owned();
+        loader.warn(build.place, path.as_str(), message);
+        return Ok(None);
+    }
     let (root, dockerfile) = (FilePath::new(&folder), FilePath::new(&name));
     let key =
         (folder.clone(), disk::ignore_files(root, dockerfile, Builder::BuildKit).into_iter().find(|it| it.exists()));
     if is_local && !contexts.contains_key(&key) {
         let listed = disk::list(root, dockerfile);
         match listed.as_ref().err().and_then(|errors| errors.first()) {
-            Some(rule) if rule.place.is_some() => return Err(format!("failed to solve: {rule}")),
+            Some(rule) if rule.place.is_some() => return Err(Failure::Broken(format!("failed to solve: {rule}"))),
             Some(error) => {
                 loader.warn(build.place, path.as_str(), format!("{error}; the context is assumed to have all files"))
             }
@@ -149,7 +172,7 @@ fn image(
     };
     let context = contexts.get(&key).and_then(Option::as_ref);
     let built = question::image(&bytes, options, context, &pairs("additional_contexts"), &mut HostRunner::default());
-    built.map_err(|fault: Fault| format!("failed to solve: {}", fault.at(shown)))
+    built.map_err(|fault: Fault| Failure::Broken(format!("failed to solve: {}", fault.at(shown))))
 }
 
 /// Gives a service the settings of its image that it lacks (moby `daemon/commit.go`, `merge`).
@@ -181,6 +204,10 @@ fn inherit(service: &mut Node, image: &Image, values: &[Filled]) {
         if let Some(value) = value.filter(|_| service.get(key).is_none_or(|own| own.value == Value::Null)) {
             put(service, key, Node::from_json(&value));
         }
+    }
+    // A command may write to the volumes of the image.
+    if !image.config.volumes.is_empty() {
+        remove(service, "read_only");
     }
     // The variables of `env_file` have precedence, and are not kept.
     let has_files = service.get("env_file").is_some();

@@ -80,8 +80,6 @@ struct Demands<'a> {
     /// The services that another one needs, or whose network it uses.
     presence: SortedSet<&'a str>,
     replicas: SortedMap<&'a str, u32>,
-    /// The images that the project builds.
-    built: SortedSet<String>,
 }
 
 /// The software of each service, in their order.
@@ -89,7 +87,6 @@ pub fn of_all(project: &Project) -> Vec<Software> {
     let mut demands = Demands::default();
     for service in &project.services {
         demands.replicas.insert(&service.name, service.replicas);
-        demands.built.extend(service.build.as_ref().map(|_| repository(&service.image_in(&project.name))));
         for dependency in &service.depends_on {
             match dependency.condition {
                 Condition::CompletedSuccessfully => _ = demands.completion.insert(&dependency.service),
@@ -241,9 +238,7 @@ fn health(service: &Service, conduct: &Conduct, program: &Program, demands: &Dem
             // Without a check, a wait for the service's health fails. Official images have none
             // (<https://github.com/docker-library/healthcheck>).
             let is_awaited = demands.health.contains(service.name.as_str());
-            let is_built = service.image.as_deref().is_some_and(|image| demands.built.contains(&repository(image)));
-            let has_one =
-                conduct.image_health_check.unwrap_or(is_awaited && (is_built || !has_official_image(service)));
+            let has_one = conduct.image_health_check.unwrap_or(is_awaited && !has_official_image(service));
             let test = ["CMD", "health-check-of-the-image"].map(str::to_owned).to_vec();
             (has_one.then(|| HealthCheck { test, ..timings.clone() }), Probe::Assumed)
         }
