@@ -67,8 +67,9 @@ fn other_texts_change_no_conclusion() {
         reworded.scenario.faults.iter_mut().for_each(|fault| mark(&mut fault.kind));
         reworded.unfinished.iter_mut().for_each(|step| mark(&mut step.reason));
         for (before, after) in outputs(&record).into_iter().zip(outputs(&reworded)) {
-            // The marks widen the columns of tables.
-            let words = |text: &str| text.replace(MARK, "").split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+            // The marks widen the columns of tables, and take the place of a sentence's capital.
+            let words =
+                |text: &str| text.replace(MARK, "").split_whitespace().map(str::to_lowercase).collect::<Vec<_>>();
             assert_eq!(words(&before), words(&after), "{}", record.scenario.name);
         }
     }
