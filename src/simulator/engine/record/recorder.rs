@@ -115,12 +115,11 @@ pub struct Recorder {
     outcome: Digester,
     keeps_unresolved: bool,
     buffer: Vec<u8>,
-    start: Time,
 }
 
 impl Recorder {
     pub fn new(start: Time) -> Recorder {
-        Recorder { start, checkpoint_every: Duration::from_secs(1), next_checkpoint: start, ..Recorder::default() }
+        Recorder { checkpoint_every: Duration::from_secs(1), next_checkpoint: start, ..Recorder::default() }
     }
 
     /// Makes room for what so many pods usually cause. Unused room takes no physical memory, but a
