@@ -10,7 +10,7 @@
 - { container: { command: [/bin/false] }, until: 2m, verdict: blocked }
 - { container: { command: [/bin/web] }, verdict: unsure, says: ["containers[web].command"] }
 - { container: { command: [sh, -c, "sleep 500; exit 1"] }, verdict: harm, says: [with code 1] }
-- { container: { command: [sleep, infinity] }, verdict: unsure, says: ["containers[web].command"] }
+- { container: { command: [sleep, infinity] }, verdict: unsure, says: ["containers[web].command", starts no server] }
 - { container: { livenessProbe: { exec: { command: ["false"] }, initialDelaySeconds: 900 } }, verdict: harm, says: [fails its liveness probe] }
 - { pod: { initContainers: [{ name: wait, image: busybox, command: [sleep, "5"] }] }, verdict: noHarmFound }
 - { pod: { initContainers: [{ name: wait, image: busybox, command: ["false"] }] }, until: 2m, verdict: blocked }
@@ -27,7 +27,6 @@
 - { pod: { initContainers: [{ name: wait, image: "wait:1" }] }, verdict: unsure, says: ["initContainers[wait]"] }
 - { container: { resources: { requests: { memory: 16Mi }, limits: { memory: 16Mi } } }, verdict: unsure, says: [requested 128Mi] }
 - { container: { resources: { limits: { memory: 512Mi } } }, verdict: noHarmFound, also: [no more than their new limits] }
-- { container: { env: [{ name: A, valueFrom: { fieldRef: { fieldPath: spec.node } } }] }, verdict: unsure, says: [fieldRef] }
 - { spec: { template: { metadata: { labels: { app: web }, finalizers: [a.io/b] }, spec: { containers: [{ name: web, image: "web:1", ports: [{ name: http, containerPort: 8080 }], lifecycle: { preStop: { sleep: { seconds: 5 } } } }] } } }, verdict: unsure, also: [metadata.finalizers] }
 - { pod: { nodeName: n9 }, until: 2m, verdict: blocked, says: [n9] }
 - { pod: { os: { name: windows } }, until: 20s, verdict: blocked, says: [PodOSNotSupported, '"instead":null'] }

@@ -8,21 +8,30 @@ use clustersim_simulator::models::script::{Duty, Script, duties};
 use super::{About, Class, Explanation, Finding};
 use crate::run::ObservedRun;
 
+const REMEDY: &str = "correct the command";
+
 /// Adds to the findings of the other judges. A workload that already has harm gets only the cause,
-/// if that is missing.
+/// if that is missing or its new pods have restarted.
 pub fn add_findings(run: &ObservedRun, found: &mut Vec<Finding>) {
     let merged = run.written.iter().filter_map(|key| run.get(key));
     for object in merged.chain(run.applied()) {
         let key = object.key();
         let Some(cause) = trouble(run, &key, object) else { continue };
-        let subject = About::from(&key);
+        let (subject, name) = (About::from(&key), path_name(&key));
+        if run.starting().any(|other| *other == key) && run.observer().restarts(&key) > 0 {
+            // The new pods have failed in the run, so the end of the old ones is not the cause.
+            for harm in found.iter_mut().filter(|it| it.class < Class::Unknown && it.workloads == [name.clone()]) {
+                (harm.cause, harm.instead, harm.remedy) = (cause.clone(), Some(REMEDY.to_owned()), None);
+            }
+        }
         if let Some(harm) = found.iter_mut().find(|it| it.class < Class::Unknown && it.subject == subject) {
             if harm.cause.is_empty() {
                 harm.cause = cause;
             }
         } else if run.old(&key).is_none_or(|old| trouble(run, &key, old).is_none()) {
-            let summary = format!("the pods of {} fail", path_name(&key));
-            let why = Explanation::new(cause).instead("correct the command");
+            let is_idle = run.pods(&key).next().is_none();
+            let summary = format!("the pods of {name} fail{}", if is_idle { " once it runs any" } else { "" });
+            let why = Explanation::new(cause).instead(REMEDY);
             found.push(Finding::of_workload(Class::Latent, &key, summary, why));
         }
     }
@@ -43,11 +52,20 @@ fn trouble(run: &ObservedRun, key: &Key, object: &Object) -> Option<String> {
 /// Whether a changed field is a container whose command is known to complete or to fail, or that
 /// command. A server that only waits stays unknown, since its clients may need it.
 pub fn is_understood(object: &Object, path: &str) -> bool {
-    let Some(spec) = object.pod_spec() else { return false };
+    let decides =
+        |(script, duty): (Script, Duty)| script.end.is_some() && (duty != Duty::Serves || script.flaw(duty).is_some());
+    scripts(object, path).into_iter().any(decides)
+}
+
+/// Whether a changed field is a plain command, or a container with one.
+pub fn is_plain(object: &Object, path: &str) -> bool {
+    scripts(object, path).iter().any(|(script, _)| script.main.is_some())
+}
+
+/// The script of the container that a path names, itself or by its command.
+fn scripts(object: &Object, path: &str) -> Vec<(Script, Duty)> {
+    let Some(spec) = object.pod_spec() else { return Vec::new() };
     let path = path.trim_end_matches(".command").trim_end_matches(".args");
-    let mut meant = duties(spec).filter(|(container, _)| path.ends_with(&format!("ontainers[{}]", container.name)));
-    meant.any(|(container, duty)| {
-        let script = Script::of_template(spec, container);
-        script.end.is_some() && (duty != Duty::Serves || script.flaw(duty).is_some())
-    })
+    let meant = duties(spec).filter(|(container, _)| path.ends_with(&format!("ontainers[{}]", container.name)));
+    meant.map(|(container, duty)| (Script::of_template(spec, container), duty)).collect()
 }

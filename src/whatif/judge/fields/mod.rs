@@ -54,7 +54,10 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
             Some(_) => "it can keep pods from starting or from getting ready",
             None => "it can affect pods or their clients",
         };
-        let why = Explanation::new(format!("{path} is not simulated, and {effect}"));
+        let why = match run.object(first).is_some_and(|object| super::commands::is_plain(object, &path)) {
+            true => format!("{path} is simulated, but it starts no server, and clients may need one"),
+            false => format!("{path} is not simulated, and {effect}"),
+        };
         found.push(Finding::unknown(name.as_str(), format!("the effect of {name} in {objects} is not known"), why));
     }
     found
