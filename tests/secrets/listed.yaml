@@ -13,8 +13,3 @@ kind: Template
 metadata: { name: app }
 objects:
   - { apiVersion: v1, kind: Secret, metadata: { name: inner }, stringData: { a: ZQinner } }
----
-apiVersion: v1
-kind: Secret
-metadata: { name: Not_Stored }
-stringData: { a: ZQrefused }

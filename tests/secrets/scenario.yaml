@@ -9,6 +9,7 @@ cluster:
   images: { registries: { hub.example: { private: true } } }
 workload:
   - file: listed.yaml
+  - manifest: { apiVersion: v1, kind: Secret, metadata: { name: Not_Stored }, stringData: { a: ZQrefused } }
   - copies: 11
     manifest: { apiVersion: v1, kind: Secret, metadata: { name: "s{copy}" }, stringData: { a: "ZQcopy{copy}" } }
   - manifest:

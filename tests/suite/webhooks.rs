@@ -56,7 +56,7 @@ fn load(manifests: &[Value], more: Value) -> Result<Loaded, String> {
     });
     let text = with(scenario, more).to_string().into_bytes();
     let source = Source { file: "admission.json".into(), text, folder: None };
-    clustersim_scenario::load(&source, &[]).map_err(|errors| errors[0].to_string())
+    clustersim_scenario::load(&source, &[]).map_err(|errors| errors.iter().map(|error| format!("{error}\n")).collect())
 }
 
 fn grow() -> Value {

@@ -69,8 +69,8 @@ impl Violation {
         Violation { flaw, path: path.into(), message: [words, separator, detail].concat(), allowed: Vec::new() }
     }
 
-    /// `value` is printed as JSON, so strings have quotes and numbers don't. Messages end up in logs
-    /// and reports, so don't pass a value that may be confidential, such as a pod template.
+    /// `value` is printed as JSON, so strings have quotes and numbers don't. Messages end up in
+    /// logs and reports, so don't pass a value that may be confidential, such as a pod template.
     pub fn invalid(path: impl Into<String>, value: impl Into<Value>, why: &str) -> Violation {
         Violation::new(Flaw::Invalid, path, format!("{}: {why}", shown(&value.into())))
     }

@@ -69,7 +69,7 @@ impl LabelSelector {
 }
 
 impl Requirement {
-    /// Checks the number of values, which depends on the operator (ValidateNodeSelectorRequirement).
+    /// Checks the number of values, which depends on the operator.
     pub(crate) fn validate(&self, at: &str, found: &mut Vec<Violation>) {
         let (flaw, why) = match (self.operator, self.values.len()) {
             (Operator::In | Operator::NotIn, 0) => {

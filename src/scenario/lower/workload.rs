@@ -190,8 +190,8 @@ impl Lowering<'_> {
         self.patched.get(key).or(self.objects.get(key)).filter(|_| !is_new)
     }
 
-    /// Checks the result of a step's patch, which is at `path`. If the result is no object, the step
-    /// fails during the run.
+    /// Checks the result of a step's patch, which is at `path`. If the result is no object, the
+    /// step fails during the run.
     pub fn check_patch(&mut self, key: &Key, fields: &serde_json::Value, path: &str) {
         let old = self.patched.get(key).or(self.objects.get(key)).cloned();
         let Some((old, node)) = old.zip(self.root.at(path).cloned()) else { return };

@@ -4,9 +4,10 @@
 //!
 //! 1. [`Intake::decode`] removes unknown fields and refuses values of a wrong type.
 //! 2. [`Intake::read`] converts the document to the stored version, gives it its normal form
-//!    (`form`) and its defaults, restores what a client cannot change, checks it, and makes an object
-//!    of it. Enumerations and ranges come from the table of fields (`values`) or from the schema of
-//!    a custom resource (`custom`). All else comes from the [`Strategy`] in the file of the kind.
+//!    (`form`) and its defaults, restores what a client cannot change, checks it, and makes an
+//!    object of it. Enumerations and ranges come from the table of fields (`values`) or from the
+//!    schema of a custom resource (`custom`). All else comes from the [`Strategy`] in the file of
+//!    the kind.
 //! 3. [`validate`] checks the object.
 //!
 //! [`Intake::accept`] takes all three steps. The API server takes them one by one, because
@@ -77,8 +78,8 @@ pub struct Reading {
 
 impl<'a> Intake<'a> {
     /// The creation of an object. For a custom resource, `version` is the element of
-    /// `spec.versions` that the document names. If it lists no fields, the simulator's own schema of
-    /// the kind applies, if there is one.
+    /// `spec.versions` that the document names. If it lists no fields, the simulator's own schema
+    /// of the kind applies, if there is one.
     pub fn new(kind: Kind, version: Option<&'a Value>) -> Intake<'a> {
         let is_meant =
             |own: &&Value| version.is_some_and(|it| it["name"] == own["name"] && !open_api(it).has("properties"));
@@ -291,8 +292,8 @@ fn simplify(kind: Kind, document: &mut Value) {
 }
 
 /// The document `new`, but with the `stored` form of all parts that equal those of the view
-/// `shown`. A view has defaults that the stored object lacks. If they stayed, a new label would look
-/// like a new pod template.
+/// `shown`. A view has defaults that the stored object lacks. If they stayed, a new label would
+/// look like a new pod template.
 fn without_view(new: &Value, shown: &Value, stored: &Value) -> Value {
     match (new, shown, stored) {
         _ if new == shown => stored.clone(),

@@ -2,8 +2,8 @@
 //! deprecated `componentstatuses` is left out.
 //!
 //! `built_in.txt` lists them in the order of discovery. A line is a group and version, or an
-//! indented kind with its `/subresources`, `@categories` and the `+marks` of its [`Storage`]. Plural,
-//! scope and short names come from the [`Kind`].
+//! indented kind with its `/subresources`, `@categories` and the `+marks` of its [`Storage`].
+//! Plural, scope and short names come from the [`Kind`].
 
 use std::sync::{Arc, OnceLock};
 

@@ -1,5 +1,5 @@
-//! The NodePool of Karpenter 1.14: the schema and the CEL rules of its CustomResourceDefinition. The
-//! constraints and the messages are upstream's.
+//! The NodePool of Karpenter 1.14: the schema and the CEL rules of its CustomResourceDefinition.
+//! The constraints and the messages are upstream's.
 
 use std::sync::LazyLock;
 
