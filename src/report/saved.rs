@@ -8,8 +8,8 @@
 //! | 3 | MessagePack with the names of variants and fields |
 //!
 //! Version 3 is written. It allows new variants, and new fields with `#[serde(default)]`. A renamed
-//! variant or field keeps its old name as `#[serde(alias = "...")]`. [`reasons`] completes records that
-//! were written before 0.4.0.
+//! variant or field keeps its old name as `#[serde(alias = "...")]`. [`reasons`] completes records
+//! that were written before 0.4.0.
 
 mod format2;
 pub(crate) mod reasons;
