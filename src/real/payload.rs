@@ -40,7 +40,8 @@ pub struct PayloadBehaviour {
 pub const RUNNING: &str = "running\n";
 /// The name of the payload's image in manifests.
 pub const PAYLOAD: &str = "payload";
-/// The first line on the standard input of a sandbox. Other payloads receive a [`PayloadBehaviour`].
+/// The first line on the standard input of a sandbox. Other payloads receive a
+/// [`PayloadBehaviour`].
 pub const SANDBOX: &str = "sandbox\n";
 /// The order to use up the memory, until the kernel kills the process.
 pub const EXHAUST: &str = "exhaust";

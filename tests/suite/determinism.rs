@@ -48,8 +48,8 @@ fn assert_equal(one: &Output, other: &Output, what: &str) {
     }
 }
 
-/// Each shipped scenario with how long it is simulated here: until two minutes after its first fault
-/// or step.
+/// Each shipped scenario with how long it is simulated here: until two minutes after its first
+/// fault or step.
 fn lengths() -> Vec<(&'static str, String)> {
     let length = |shipped: &clustersim_scenario::Shipped| {
         let plan = runs::load(shipped.name, &[]).plan;

@@ -86,10 +86,10 @@ fn members_behave_as_the_transcripts_say() {
     run_directory("raft", run);
 }
 
-/// Simulates random kills, power losses, partitions, slow disks and writes. After each round, no term
-/// has two leaders and no committed entry is lost or replaced. In the end all members agree and
-/// every acknowledged write exists. With `spares`, members are also added and removed, and logs are
-/// short, so that members exchange snapshots.
+/// Simulates random kills, power losses, partitions, slow disks and writes. After each round, no
+/// term has two leaders and no committed entry is lost or replaced. In the end all members agree
+/// and every acknowledged write exists. With `spares`, members are also added and removed, and logs
+/// are short, so that members exchange snapshots.
 fn survive(seed: u64, members: u16, spares: u16) {
     println!("seed {seed}, {members} members, {spares} spares");
     let mut stream = Seed(seed).stream("faults");

@@ -1,4 +1,5 @@
-//! The machines of all NodePools. A [`PoolMachine`] has the state that upstream keeps in a NodeClaim.
+//! The machines of all NodePools. A [`PoolMachine`] has the state that upstream keeps in a
+//! NodeClaim.
 
 use std::rc::Rc;
 

@@ -35,8 +35,8 @@ pub struct HostNodes {
     /// The room of each host before the current trial.
     rooms: Vec<FreeRoom>,
     changed: Vec<usize>,
-    /// By [`PlacementAttempt::id`]: the hosts that had room, and whether the filters that read only the node
-    /// accept them, once that is known.
+    /// By [`PlacementAttempt::id`]: the hosts that had room, and whether the filters that read only
+    /// the node accept them, once that is known.
     roomy: Map<u32, Vec<(u32, Option<bool>)>>,
 }
 

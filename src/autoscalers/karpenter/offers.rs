@@ -1,5 +1,5 @@
-//! The nodes that one NodePool can order: each is a [`OfferedSize`] at a [`OfferedSite`]. Every label belongs to
-//! one of the two, so a requirement narrows one list and leaves the other alone.
+//! The nodes that one NodePool can order: each is a [`OfferedSize`] at a [`OfferedSite`]. Every
+//! label belongs to one of the two, so a requirement narrows one list and leaves the other alone.
 
 use std::rc::Rc;
 

@@ -89,7 +89,8 @@ impl Dimension {
     }
 }
 
-/// The workload of [`Dimension::Workloads`]. All its objects share a namespace and select by labels.
+/// The workload of [`Dimension::Workloads`]. All its objects share a namespace and select by
+/// labels.
 fn applications(copies: u64) -> Value {
     let labels = json!({ "app": "web-{copy}" });
     let selector = json!({ "matchLabels": labels });

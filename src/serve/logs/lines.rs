@@ -1,5 +1,5 @@
-//! The lines of one attempt of a container: the output of its plain command, or else the facts about
-//! it in words.
+//! The lines of one attempt of a container: the output of its plain command, or else the facts
+//! about it in words.
 
 use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::ContainerState;
@@ -71,7 +71,8 @@ impl Attempt {
         Attempt { container, image, number, has_ended: false, output: None }
     }
 
-    /// Lets the log be the output of this command, whose container has a preStop hook of this length.
+    /// Lets the log be the output of this command, whose container has a preStop hook of this
+    /// length.
     pub fn print(&mut self, (command, pre_stop): (PlainCommand, Duration)) {
         let (rehearsal, lacks_values) = (command.rehearse(MOST_WORK), command.survey.prints_unknown);
         self.output = Some(Output { rehearsal, started: Time::NEVER, pre_stop, stops: None, lacks_values });

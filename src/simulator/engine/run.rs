@@ -150,8 +150,8 @@ pub struct Options {
     pub shuffle_ties: Option<u64>,
     /// Also run the expensive checks, which compare caches with the store.
     pub check_full: bool,
-    /// Simulate every heartbeat of a node and every bookmark, even if its effect is known. `check_full`
-    /// and `shuffle_ties` imply this.
+    /// Simulate every heartbeat of a node and every bookmark, even if its effect is known.
+    /// `check_full` and `shuffle_ties` imply this.
     pub exact: bool,
 }
 

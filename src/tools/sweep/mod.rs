@@ -2,9 +2,9 @@
 //!
 //! A [`Sweep`] lists the runs: every variation (all combinations of the varied values) with every
 //! seed. [`run`] simulates the runs that are not finished yet and appends each result to the
-//! [`resume`] file. [`SweepResults`] holds the outcomes in the order of the sweep, and all files are
-//! made from it alone. So the files don't depend on the number of threads, on the order in which
-//! runs end, or on interruptions. They hold no wall time and no host name.
+//! [`resume`] file. [`SweepResults`] holds the outcomes in the order of the sweep, and all files
+//! are made from it alone. So the files don't depend on the number of threads, on the order in
+//! which runs end, or on interruptions. They hold no wall time and no host name.
 //!
 //! A run keeps no record, only its [`Outcome`]: digest, results of expectations, recovery table and
 //! failed requests.

@@ -26,8 +26,8 @@ fn refusal(manifests: &[Value]) -> Option<String> {
     }
 }
 
-/// The manifest of a step that creates an object, and whether the real server found it valid. `None`
-/// if its answer is about the request, or about other objects.
+/// The manifest of a step that creates an object, and whether the real server found it valid.
+/// `None` if its answer is about the request, or about other objects.
 fn creation(step: &Value) -> Option<(Value, bool)> {
     let target = step["request"].as_str()?.strip_prefix("POST ")?;
     let (path, query) = target.split_once('?').unwrap_or((target, ""));

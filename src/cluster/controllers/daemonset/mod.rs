@@ -1,8 +1,8 @@
 //! The DaemonSet controller (k/k `pkg/controller/daemon`). It runs one pod on each eligible node.
 //! The scheduler binds the pods, because each has a node affinity for the name of its node.
 //!
-//! A sync has two stages. [`DaemonSetStage::Place`] makes each eligible node have one pod. When the cache
-//! shows the results, [`DaemonSetStage::Update`] replaces old pods.
+//! A sync has two stages. [`DaemonSetStage::Place`] makes each eligible node have one pod. When the
+//! cache shows the results, [`DaemonSetStage::Update`] replaces old pods.
 //!
 //! Invariant: the controller doesn't create or delete pods while the cache does not yet show the
 //! result of an earlier decision ([`Expectations`]).

@@ -2,9 +2,9 @@
 //! proportional scaling, pause, revisions, history, and conditions with a progress deadline.
 //!
 //! As upstream, a sync works on a copy of the objects that the cache contained when the sync began
-//! ([`DeploymentView`]), and updates that copy with each answer. Each write contains the revision that was
-//! read. A write based on an outdated copy therefore fails with a conflict, and the sync is
-//! retried.
+//! ([`DeploymentView`]), and updates that copy with each answer. Each write contains the revision
+//! that was read. A write based on an outdated copy therefore fails with a conflict, and the sync
+//! is retried.
 //!
 //! Pure functions make the decisions: `scaling` for replica counts, `status` for conditions,
 //! `revision` for templates and history.

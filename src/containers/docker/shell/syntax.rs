@@ -1,7 +1,7 @@
-//! The part of the shell's language that the interpreter simulates: lists, `&&` and `||`, background
-//! commands, `if`, `while`, `until`, `for`, groups, subshells, redirections, parameters, command
-//! substitution and arithmetic (POSIX "Shell Command Language"). Everything else is an error that
-//! names it: pipelines, functions, `case` and here-documents.
+//! The part of the shell's language that the interpreter simulates: lists, `&&` and `||`,
+//! background commands, `if`, `while`, `until`, `for`, groups, subshells, redirections, parameters,
+//! command substitution and arithmetic (POSIX "Shell Command Language"). Everything else is an
+//! error that names it: pipelines, functions, `case` and here-documents.
 
 use std::rc::Rc;
 

@@ -5,10 +5,10 @@
 //! starts. The cheap check always runs and allocates nothing per event: an event must be newer than
 //! all previous ones and newer than the last bookmark or progress notification.
 //!
-//! With the store's [`StoreHistory`] (`--check full`), three more things must hold. No skipped revision
-//! may contain a change that the stream requested. Each event must be the change that the store
-//! made, as the stream's selector sees it. A stream from revision 0 must begin with the complete
-//! state of some revision.
+//! With the store's [`StoreHistory`] (`--check full`), three more things must hold. No skipped
+//! revision may contain a change that the stream requested. Each event must be the change that the
+//! store made, as the stream's selector sees it. A stream from revision 0 must begin with the
+//! complete state of some revision.
 
 use clustersim_base::{Map, Revision, SortedMap};
 use clustersim_objects::{Key, Kind, Stored};

@@ -13,9 +13,9 @@
 //!
 //! At the end of a run, `linearizability` also checks the responses without using revisions.
 //!
-//! When the etcd cluster is restored from a snapshot, a new *era* begins ([`ClientChecks::restored`]).
-//! Everything after the snapshot is lost by design, so operations, watches and leases that span two
-//! eras are not checked.
+//! When the etcd cluster is restored from a snapshot, a new *era* begins
+//! ([`ClientChecks::restored`]). Everything after the snapshot is lost by design, so operations,
+//! watches and leases that span two eras are not checked.
 
 mod leases;
 mod log;
