@@ -6,7 +6,7 @@ use clustersim_objects::image_reference::{is_bare, is_official, repository};
 
 use super::project::{Health, Project, Service};
 use crate::build::stages::SCRATCH;
-use crate::docker::host::Condition;
+use crate::docker::host::{Act, Condition};
 use crate::docker::launch::Context;
 use crate::docker::program::{Conduct, Exit, Program, READY};
 use crate::docker::rehearsal::{Rehearsal, as_started, probe_source};
@@ -80,12 +80,23 @@ struct Demands<'a> {
     /// The services that another one needs, or whose network it uses.
     presence: SortedSet<&'a str>,
     replicas: SortedMap<&'a str, u32>,
+    /// The services that a step kills.
+    killed: SortedSet<&'a str>,
 }
 
 /// The software of each service, in their order.
 pub fn of_all(project: &Project) -> Vec<Software> {
     let mut demands = Demands::default();
+    let mut victims: SortedSet<&str> = SortedSet::new();
+    for (_, act) in &project.settings.steps {
+        if let Act::Signal { container, .. } = act {
+            victims.insert(container.as_str());
+        }
+    }
     for service in &project.services {
+        if project.containers(service).iter().any(|name| victims.contains(name.as_str())) {
+            demands.killed.insert(&service.name);
+        }
         demands.replicas.insert(&service.name, service.replicas);
         for dependency in &service.depends_on {
             match dependency.condition {
@@ -133,11 +144,11 @@ fn context(service: &Service) -> Context {
     Context::new(&service.working_dir, &service.mounts, &service.environment)
 }
 
-fn course(service: &Service, is_awaited: bool) -> Course {
+fn course(service: &Service, is_awaited: bool, is_killed: bool) -> Course {
     let unknown = |code, after| Course { words: None, end: Some(Exit { after, code }) };
-    // A bare image that `x-sim` describes stands for other software.
+    // A bare image that `x-sim` describes, or that a step kills, stands for other software.
     let is_shell_by_default =
-        has_bare_image(service) && !service.conduct.as_ref().is_some_and(Conduct::describes_anything);
+        has_bare_image(service) && !is_killed && !service.conduct.as_ref().is_some_and(Conduct::describes_anything);
     let Some(words) = service.command.clone().or(is_shell_by_default.then(|| vec!["sh".to_owned()])) else {
         let greets = service.inherited_image().is_some_and(|image| repository(image) == "hello-world");
         return if is_awaited || greets { unknown(0, READY) } else { Course::default() };
@@ -164,7 +175,7 @@ fn software(service: &Service, demands: &Demands) -> Software {
     let is_awaited = demands.completion.contains(name);
     let conduct = service.conduct.clone().unwrap_or_default();
     let is_described = conduct.describes_anything();
-    let course = course(service, is_awaited);
+    let course = course(service, is_awaited, demands.killed.contains(name));
     let mut behaviour = conduct.behaviour(course.end);
     // Any replica meets a need. Services without containers don't count.
     behaviour.needs.retain(|need| demands.replicas.get(need.container.as_str()) > Some(&0));
