@@ -419,7 +419,8 @@ fn known_work(object: &Object) -> Option<Duration> {
     const LONGEST: Duration = Duration::from_secs(6 * 3600);
     let spec = object.pod_spec().filter(|_| object.kind() != Kind::CronJob)?;
     let takes = |container| Some(Script::of_template(spec, container).end?.after);
-    let last = spec.containers.iter().filter(|_| object.kind().is_finite()).filter_map(takes).max();
+    let must_end = object.kind().is_finite() || has_flaw(object);
+    let last = spec.containers.iter().filter(|_| must_end).filter_map(takes).max();
     let initial = spec.init_containers.iter().filter(|it| !it.is_sidecar()).filter_map(takes);
     let one = initial.fold(last.unwrap_or_default(), |sum, takes| sum + takes);
     let Some(job) = object.as_job().map(|job| &job.spec) else { return Some(one.min(LONGEST)) };

@@ -83,7 +83,7 @@ fn a_field_or_kind_that_is_not_modelled_causes_a_warning_with_its_path() {
         [
             "web.yaml:2:7: kind: ConfigMap has no simulated behaviour: its objects are only stored",
             "web.yaml:9:53: spec.volumes[1].nfs: not modelled",
-            "web.yaml:13:10: spec.containers[0].workingDir: not modelled",
+            "web.yaml:13:17: spec.containers[0].workingDir: not modelled",
         ]
     );
 }

@@ -49,6 +49,11 @@ pub fn is_official(name: &str) -> bool {
     !normal(name).contains('/')
 }
 
+/// Whether `name` means an image, also if that has a digest after its tag.
+pub fn is_named(image: &str, name: &str) -> bool {
+    is_same(image, name) || image.split_once('@').is_some_and(|(tagged, _)| is_same(tagged, name))
+}
+
 /// Whether an image has only a system or an interpreter: it has no entrypoint, and its default
 /// command only reads its input. Mirrors of these official images count, and every `busybox`.
 pub fn is_bare(image: &str) -> bool {

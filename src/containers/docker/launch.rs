@@ -33,7 +33,11 @@ impl Mounts {
 
     /// The mounts that can have a file, innermost first. A relative path can be in any of them.
     fn around(&self, file: &str) -> impl Iterator<Item = (&String, &bool)> {
-        let has = move |path: &str| file.strip_prefix(path.trim_end_matches('/'));
+        /// In most images, `/var/run` is a link to `/run`.
+        fn resolved(path: &str) -> &str {
+            if path == "/var/run" || path.starts_with("/var/run/") { &path["/var".len()..] } else { path }
+        }
+        let has = move |path: &str| resolved(file).strip_prefix(resolved(path).trim_end_matches('/'));
         let has = move |path: &str| has(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
         self.0.iter().rev().filter(move |(path, _)| !file.starts_with('/') || has(path))
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_manifest::{Concern, suggestion};
-use clustersim_objects::image_reference::is_same;
+use clustersim_objects::image_reference::is_named;
 use clustersim_objects::{Quantity, Reference};
 use clustersim_protocol::wire::usage::{Level, Usage};
 use clustersim_simulator::engine::plan;
@@ -75,7 +75,7 @@ impl Lowering<'_> {
         let specs = self.objects.values().filter_map(|object| object.pod_spec());
         let set = steps.iter().filter_map(|step| Some(step.set_image.as_ref()?.image.as_str()));
         let used: Vec<&str> = specs.flat_map(|spec| containers(spec)).map(|it| it.image.as_str()).chain(set).collect();
-        if !used.iter().any(|used| is_same(used, image)) {
+        if !used.iter().any(|used| is_named(used, image)) {
             let message = format!("no manifest and no setImage has this image{}", suggestion(image, used));
             self.warn(Concern::Other, path, message);
         }

@@ -54,7 +54,7 @@ impl Lowering<'_> {
                 for (text, _) in assumptions.into_iter().filter(|(_, applies)| *applies) {
                     assumed.entry(text).or_default().insert(Reference::to(key).to_string());
                 }
-                let flaw = script.flaw(duty);
+                let flaw = script.flaw(duty).filter(|_| has_command || script.main.is_none());
                 flaws.extend(
                     flaw.map(|flaw| format!("{}: the container {} {flaw}", Reference::to(key), container.name)),
                 );

@@ -16,14 +16,18 @@
 //!
 //! Invariant: every start is followed by exactly one `Exited`, unless the machine loses power.
 
+mod addresses;
 mod disk;
 mod images;
 mod past;
 mod pause;
 mod probes;
+mod times;
 
 use std::sync::Arc;
 
+use addresses::Addresses;
+pub use addresses::block_of;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, Stream, Time};
 use clustersim_objects::Uid;
 use clustersim_objects::pod::PodIp;
@@ -35,49 +39,18 @@ use clustersim_protocol::wire::container::{
 use clustersim_protocol::wire::usage::Resource;
 pub use past::Past;
 pub use probes::Probe;
+pub use times::RuntimeTimes;
 
 use super::consumption::Consumption;
-use super::distribution::Distribution;
 use super::image_store::ImageStore;
 use super::images::Defect;
 use super::memory::{Shortage, UsageLimits};
 use super::presets;
 use super::registry::Registry;
 use super::script::Script;
-use super::shared_daemon::{Sharing, Verb};
+use super::shared_daemon::Verb;
 use super::start_ups::{StartUps, throttled};
 use super::workload::{Life, Role, Workloads};
-
-/// How long a container runtime takes for each operation. The defaults are in `presets`.
-#[derive(Clone, Debug, PartialEq)]
-pub struct RuntimeTimes {
-    pub sandbox: Distribution,
-    pub create: Distribution,
-    pub start: Distribution,
-    pub stop: Distribution,
-    pub remove: Distribution,
-    pub probe: Distribution,
-    /// From the end of a process until the daemon reports it.
-    pub exit: Distribution,
-    /// Set if all machines share one daemon, which slows down when it works on several operations
-    /// at once.
-    pub sharing: Option<Arc<Sharing>>,
-}
-
-impl Default for RuntimeTimes {
-    fn default() -> RuntimeTimes {
-        RuntimeTimes {
-            sandbox: presets::sandbox(),
-            create: presets::create(),
-            start: presets::start(),
-            stop: presets::engine_stop(),
-            remove: presets::engine_remove(),
-            probe: presets::probe(),
-            exit: Distribution::Constant(Duration::ZERO),
-            sharing: None,
-        }
-    }
-}
 
 /// The exit code of a process that was killed: 128 + SIGKILL (`docker run` reference, exit status).
 pub const KILLED: i32 = 137;
@@ -202,37 +175,6 @@ enum Pending {
     Usage(Requester),
     /// Tells the kubelet that this fault has filled the disk.
     Alarm(Cause),
-}
-
-/// A machine's block of pod addresses: a /24 of 10.0.0.0/8, selected by the machine's number, in
-/// the same way as a cluster's pod CIDR is divided. Addresses are handed out in turn, so that one
-/// is not reused soon.
-struct Addresses {
-    first: u32,
-    next: u32,
-}
-
-impl Addresses {
-    const BASE: u32 = 10 << 24;
-    const COUNT: u32 = 254;
-
-    fn of(block: u32) -> Addresses {
-        assert!(block < 1 << 16, "block {block} is out of range: 10.0.0.0/8 has 65,536 blocks of 256 addresses");
-        Addresses { first: Self::BASE + (block << 8) + 1, next: 0 }
-    }
-
-    fn take(&mut self, used: &Map<PodIp, Uid>) -> Option<PodIp> {
-        (0..Self::COUNT).find_map(|_| {
-            let ip = PodIp(self.first + self.next);
-            self.next = (self.next + 1) % Self::COUNT;
-            (!used.contains_key(&ip)).then_some(ip)
-        })
-    }
-}
-
-/// The number of the machine's block that an address belongs to.
-pub fn block_of(ip: PodIp) -> Option<u32> {
-    (ip.0 >> 24 == 10).then_some((ip.0 >> 8) & 0xffff)
 }
 
 impl ContainerEngine {

@@ -2,7 +2,7 @@
 
 use clustersim_base::words::span_rounded_up as span;
 use clustersim_base::{Duration, Name, SortedSet};
-use clustersim_objects::imported::UNHEALTHY;
+use clustersim_objects::imported::{REDACTED, UNHEALTHY};
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::{Action, NodePlan};
@@ -84,7 +84,7 @@ fn about_the_run(run: &ObservedRun, alone: Option<&Alone>) -> Vec<String> {
     all
 }
 
-fn about_objects(run: &ObservedRun) -> [Option<Assumption>; 12] {
+fn about_objects(run: &ObservedRun) -> [Option<Assumption>; 13] {
     let plan = &run.experiment.plan;
 
     let known = run.before.values().flat_map(|stored| state::containers(&stored.object));
@@ -123,6 +123,11 @@ fn about_objects(run: &ObservedRun) -> [Option<Assumption>; 12] {
     let finalized = run.before.keys().filter(is_gone).filter(had_finalizers);
     let untimed = run.starting().filter(|key| !is_timed(key));
     let masked = masked_objects(run).into_iter().chain(masked_annotations(run).into_iter().map(|(key, _)| key));
+    let masked_commands = ended(&|pod| {
+        let containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
+        let mut words = containers.flat_map(|container| [container.rest.get("command"), container.rest.get("args")]);
+        words.any(|words| words.is_some_and(|words| words[0] == REDACTED))
+    });
     let (masked, unhealthy) =
         (masked.map(|key| path_name(&key)), ended(&|pod| pod.meta.annotation(UNHEALTHY).is_some()));
     [
@@ -133,6 +138,7 @@ fn about_objects(run: &ObservedRun) -> [Option<Assumption>; 12] {
         Assumption::naming("each new image exists, and starts as fast as the old one: {}", new_images),
         Assumption::naming("containers of {} need no time to start", untimed.map(path_name)),
         Assumption::naming("masked values in {} equal those of the manifests (--base shows changes)", masked),
+        Assumption::naming("the masked commands of {} work in new pods", masked_commands),
         Assumption::naming("no program fails because of the change of {}", stored),
         Assumption::naming("the load of {} makes no autoscaler act", scaled.map(path_name)),
         Assumption::naming("{} can lose the data in emptyDir volumes", ended(&has_local_data)),

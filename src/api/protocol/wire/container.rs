@@ -2,7 +2,7 @@
 //! (kubernetes/cri-api, `pkg/apis/runtime/v1/api.proto`).
 
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
-use clustersim_objects::image_reference::is_same;
+use clustersim_objects::image_reference::is_named;
 use clustersim_objects::pod::{Commands, PodIp, pull_secrets};
 use clustersim_objects::{Key, Pod, Uid};
 use serde::{Deserialize, Serialize};
@@ -212,7 +212,7 @@ pub fn names(workload: &str) -> impl Iterator<Item = &str> {
 /// The name under which the behaviour of a workload describes a container: `CONTAINER@IMAGE` if
 /// `entries` has that name, and otherwise the container's own.
 pub fn entry_name<'a>(mut entries: impl Iterator<Item = &'a Name>, container: &'a Name, image: &str) -> &'a Name {
-    let is_meant = |(name, other): (&str, &str)| *container == *name && is_same(image, other);
+    let is_meant = |(name, other): (&str, &str)| *container == *name && is_named(image, other);
     entries.find(|entry| entry.split_once('@').is_some_and(is_meant)).unwrap_or(container)
 }
 

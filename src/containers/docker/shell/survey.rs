@@ -131,6 +131,12 @@ impl Walk {
         BOTH
     }
 
+    /// Whether a path is a pattern or a folder that may stand for files of the script.
+    fn may_cover_written_files(&self, path: &str) -> bool {
+        let folder = format!("{}/", path.trim_end_matches('/'));
+        self.found.writes.iter().any(|file| path.contains(['*', '?']) || file.starts_with(&folder))
+    }
+
     fn is_read_only(&self, path: &str) -> bool {
         path != VARIABLE && self.mounts.is_read_only(path)
     }
@@ -385,7 +391,10 @@ impl Walk {
                 self.found.may_last = true;
                 BOTH
             }
+            // The interpreter has neither patterns nor folders.
+            "rm" if operands().any(|path| self.may_cover_written_files(&path)) => self.outside(),
             "rm" if has_flag(&['f']) => BOTH,
+            "mkdir" if has_flag(&['p']) && !operands().any(|path| self.is_read_only(&path)) => OK,
             "cat" | "rm" if operands().next().is_some() => {
                 // A device can have no end.
                 self.found.may_last |= operands().any(|path| path.starts_with("/dev/") && path != "/dev/null");
