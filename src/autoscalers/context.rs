@@ -57,7 +57,7 @@ impl Notes {
 }
 
 pub(crate) fn fact(about: Key, what: Scaling) -> Fact {
-    Fact { subject: Subject::Object(about), what: What::Scaling(Box::new(what)) }
+    Fact::new(Subject::Object(about), What::Scaling(Box::new(what)))
 }
 
 impl Context<'_> {

@@ -66,7 +66,7 @@ mod tests {
             id: FactId(id),
             at: Time::from_millis(millis),
             cause,
-            fact: Fact { subject: subject.clone(), what },
+            fact: Fact::new(subject.clone(), what),
         };
         let bound = || What::PodBound { revision: Revision(7), node: "worker-1".into() };
         let kubelet = Subject::Actor(Address::Kubelet(NodeId(0)));

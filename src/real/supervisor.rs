@@ -580,7 +580,7 @@ impl Supervisor {
     fn record(&mut self, cause: Cause, subject: Subject, what: What) -> Cause {
         let id = FactId(self.next_fact);
         self.next_fact += 1;
-        self.facts.push(Entry { id, at: self.clock.now(), cause: cause.as_fact(), fact: Fact { subject, what } });
+        self.facts.push(Entry { id, at: self.clock.now(), cause: cause.as_fact(), fact: Fact::new(subject, what) });
         Cause::fact(id)
     }
 

@@ -80,11 +80,11 @@ fn restart_behind<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
 /// The fault that made a pull fail, if the fact reports such a pull. The fact's own cause is the
 /// reason for the attempt.
 pub(crate) fn fault_behind<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
-    let (Subject::Object(pod), What::PullFailed { image, failure: Some(PullError::Runtime(error)), .. }) =
-        (&entry.fact.subject, &entry.fact.what)
+    let (Subject::Object(pod), What::PullFailed { image, .. }, Some(PullError::Runtime(error))) =
+        (&entry.fact.subject, &entry.fact.what, entry.fact.pull_error())
     else {
         return None;
     };
     let pull = last_pull(record, pod, image, entry.at)?;
-    record.fact(pull.fault.filter(|_| pull.error == Some(*error))?)
+    record.fact(pull.fault.filter(|_| pull.error == Some(error))?)
 }

@@ -77,8 +77,8 @@ fn trouble(record: &Record, entry: &Entry) -> String {
     // What came before a pod's binding, or before the start of its container, did not end it.
     let is_start = |what: &What| matches!(what, What::ContainerStarted { .. } | What::PodBound { .. });
     let mut recent = chain.iter().take_while(|it| !is_start(&it.fact.what));
-    let found = recent.find_map(|entry| match &entry.fact.what {
-        What::Decided { decision: Decision::Evicted(why), .. } => Some(format!("a kubelet evicted a pod ({why})")),
+    let found = recent.find_map(|entry| match entry.fact.decision() {
+        Decision::Evicted(why) => Some(format!("a kubelet evicted a pod ({why})")),
         _ => Obstacle::of_fact(&record.facts, entry).map(|obstacle| match obstacle {
             Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. } => {
                 format!("{obstacle}, and restarts after a back-off")
@@ -187,7 +187,7 @@ mod tests {
     #[test]
     fn each_failed_request_belongs_to_its_fault_or_step() {
         let mut story = Story::new("two causes", 2, 60);
-        let step = What::StepBegan { step: 3, description: Name::new("drain worker-1"), role: Default::default() };
+        let step = What::StepBegan { step: 3, description: Name::new("drain worker-1") };
         let step = story.tell(20_000, None, Subject::Run, step);
         let fault = story.fault(21_500, "power loss", &["worker-2"], None);
         story.requests(9, None, 0, 5);

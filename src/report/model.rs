@@ -7,7 +7,7 @@ use clustersim_base::{Duration, Map, Name, Order, SortedMap, Time};
 use clustersim_clients::operator::WORKLOAD;
 use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::Address;
-use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_protocol::wire::scaling::{Removal, Scaling};
 use clustersim_simulator::engine::record::{FaultInfo, Record};
@@ -319,13 +319,13 @@ impl<'r> Model<'r> {
     }
 
     /// The first fact in the chain of causes of a fact.
-    pub fn root(&self, fact: usize) -> &'r What {
-        &self.record.facts[self.roots[fact] as usize].fact.what
+    pub fn root(&self, fact: usize) -> &'r Fact {
+        &self.record.facts[self.roots[fact] as usize].fact
     }
 
     /// The number of the fault that caused a fact.
     pub fn fault_of(&self, fact: usize) -> Option<usize> {
-        match self.root(fact) {
+        match &self.root(fact).what {
             What::FaultInjected { fault, .. } => Some(self.fault_order(*fault)),
             _ => None,
         }
@@ -604,9 +604,9 @@ fn steps(record: &Record) -> Vec<Step<'_>> {
     let mut places: SortedMap<u32, usize> = SortedMap::new();
     for entry in &record.facts {
         let (number, description, ended) = match &entry.fact.what {
-            What::StepBegan { step, description, .. } => (*step, description, None),
-            What::StepDone { step, description, .. } => (*step, description, Some(entry.at)),
-            What::StepFailed { step, error, .. } if *step != WORKLOAD => (*step, error, Some(entry.at)),
+            What::StepBegan { step, description } => (*step, description, None),
+            What::StepDone { step, description } => (*step, description, Some(entry.at)),
+            What::StepFailed { step, error } if *step != WORKLOAD => (*step, error, Some(entry.at)),
             _ => continue,
         };
         let has_failed = matches!(entry.fact.what, What::StepFailed { .. });
@@ -614,7 +614,7 @@ fn steps(record: &Record) -> Vec<Step<'_>> {
             Some(&place) => steps[place] = Step { ended: ended.or(steps[place].ended), has_failed, ..steps[place] },
             None => {
                 places.insert(number, steps.len());
-                let role = entry.fact.what.step_role().unwrap_or_default();
+                let role = entry.fact.step_role();
                 steps.push(Step { number, description, role, began: entry.at, ended, has_failed });
             }
         }

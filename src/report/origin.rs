@@ -28,10 +28,11 @@ pub enum Origin {
 impl Model<'_> {
     /// The fault or step that caused a fact.
     pub fn origin(&self, fact: usize) -> Origin {
-        match self.root(fact) {
+        let root = self.root(fact);
+        match &root.what {
             What::FaultInjected { fault, .. } => Origin::Fault(self.fault_order(*fault)),
             // What happens later is not due to the creation of the workload.
-            what if what.step_role() == Some(StepRole::Workload) => Origin::Unknown,
+            _ if root.step_role() == StepRole::Workload => Origin::Unknown,
             What::StepBegan { step, .. } | What::StepDone { step, .. } | What::StepFailed { step, .. } => {
                 Origin::Step(*step)
             }

@@ -178,7 +178,7 @@ fn detected(model: &Model, number: usize, fault: &FaultInfo) -> Option<Time> {
     let targets_are = |prefix: &str| fault.targets.iter().any(|target| target.starts_with(prefix));
     let reacts = |&&index: &&usize| {
         let entry = &model.record.facts[index];
-        match model.root(index) {
+        match &model.root(index).what {
             What::FaultInjected { fault: by, .. } => return model.fault_order(*by) == number,
             What::StepBegan { .. } | What::StepDone { .. } | What::StepFailed { .. } => return false,
             _ => {}

@@ -7,6 +7,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Digest, Duration, FactId, Name, Revision, SortedMap, Stream, Term, Time};
 use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::reasons::Detail;
 use clustersim_protocol::wire::{Address, Member};
 use clustersim_simulator::engine::record::{
     Checkpoint, Counts, Entry, EtcdSample, FaultInfo, FaultKind, NodeInfo, Record, Role, Sample, ScenarioInfo, Verdict,
@@ -76,8 +77,14 @@ impl Story {
 
     /// Adds a fact. Returns its handle, so that later facts can name it as their cause.
     pub fn tell(&mut self, millis: u64, cause: Option<usize>, subject: Subject, what: What) -> usize {
-        self.facts.push((at(millis), cause, Fact { subject, what }));
+        self.facts.push((at(millis), cause, Fact::new(subject, what)));
         self.facts.len() - 1
+    }
+
+    /// Gives the latest fact the data of its text.
+    pub fn detail(&mut self, detail: Detail) {
+        let (_, _, fact) = self.facts.last_mut().expect("a fact was added");
+        *fact = fact.clone().with(detail);
     }
 
     pub fn revision(&mut self) -> Revision {

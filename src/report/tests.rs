@@ -7,6 +7,7 @@ use clustersim_base::{Name, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::Detail;
 use clustersim_protocol::wire::reasons::StepRole;
 
 use super::origin::Origin;
@@ -98,8 +99,7 @@ fn a_step_that_takes_pods_away_has_a_row_and_one_that_adds_pods_has_none() {
     let mut story = Story::new("drained", 3, 300);
     let web = story.deployment(0, "web");
     story.replicas(10_000, None, &web, 4, 4, 4);
-    let began =
-        |step, description| What::StepBegan { step, description: Name::new(description), role: Default::default() };
+    let began = |step, description| What::StepBegan { step, description: Name::new(description) };
     let drain = story.tell(100_000, None, Subject::Run, began(0, "drain worker-1"));
     story.replicas(101_000, Some(drain), &web, 4, 3, 3);
     story.replicas(111_000, Some(drain), &web, 4, 4, 4);
@@ -136,12 +136,8 @@ fn a_shortfall_that_a_step_began_is_not_charged_to_the_fault_before_it() {
     let fault = story.fault(50_000, "kill", &["etcd-1"], None);
     let etcd = Subject::Actor(clustersim_protocol::wire::Address::Etcd(clustersim_protocol::wire::Member(2)));
     story.tell(51_500, Some(fault), etcd, What::BecameLeader { term: clustersim_base::Term(3) });
-    let step = story.tell(
-        100_000,
-        None,
-        Subject::Run,
-        What::StepDone { step: 0, description: Name::new("scale web to 5"), role: Default::default() },
-    );
+    let step =
+        story.tell(100_000, None, Subject::Run, What::StepDone { step: 0, description: Name::new("scale web to 5") });
     story.replicas(100_100, Some(step), &web, 5, 2, 2);
     story.replicas(110_100, Some(step), &web, 5, 5, 5);
     let record = story.record(etcd_samples(50..60));
@@ -159,17 +155,14 @@ fn a_pod_that_a_drain_evicts_is_not_charged_to_the_fault_of_its_node() {
     story.replicas(4_000, None, &web, 1, 1, 1);
     story.fault(50_000, "slow link", &["worker-1"], None);
     let description = Name::new("drain worker-1");
-    let drain = story.tell(
-        100_000,
-        None,
-        Subject::Run,
-        What::StepBegan { step: 0, description: description.clone(), role: StepRole::Drain },
-    );
+    let drain = story.tell(100_000, None, Subject::Run, What::StepBegan { step: 0, description: description.clone() });
+    story.detail(Detail::Step(StepRole::Drain));
     let evicted = story.delete(100_010, Some(drain), &pod);
     story.replicas(100_010, Some(evicted), &web, 1, 0, 0);
     story.pod(100_020, Some(evicted), &web, "web-2", 1);
     story.replicas(104_000, Some(evicted), &web, 1, 1, 1);
-    story.tell(105_000, Some(drain), Subject::Run, What::StepDone { step: 0, description, role: StepRole::Drain });
+    story.tell(105_000, Some(drain), Subject::Run, What::StepDone { step: 0, description });
+    story.detail(Detail::Step(StepRole::Drain));
     let record = story.record(etcd_samples(1_000..1_000));
     let row = Report::new(&record).recovery.remove(0);
     assert_eq!((row.lost, row.unavailable, row.detected, row.ready_again), (0, 0, None, None));

@@ -19,7 +19,7 @@ pub(crate) fn at_once(record: &Record, until: Time) -> Vec<(&Key, Time, String)>
             }
             _ if key.kind() != Kind::DaemonSet => {}
             What::Replicas { wanted, ready, available, .. } => counts.extend([(key, (*wanted, *ready, *available))]),
-            What::Changed { change: Change::Template, .. } => {
+            _ if *entry.fact.change() == Change::Template => {
                 let Some(&(wanted, ready, available)) = counts.get(key) else { continue };
                 let Some(set) = record.object(key).and_then(Object::as_daemon_set) else { continue };
                 let most = set.spec.update_strategy.rolling_update.as_ref().and_then(|it| it.max_unavailable.as_ref());

@@ -86,14 +86,10 @@ impl Client {
             Input::Refused(_) => "refused".to_owned(),
             Input::Closed(_, reason) => format!("closed {reason:?}"),
             Input::Data(_, response) => {
-                out.record(Fact {
-                    subject: Subject::Run,
-                    what: What::StepDone {
-                        step: response.id as u32,
-                        description: Name::new("answer"),
-                        role: Default::default(),
-                    },
-                });
+                out.record(Fact::new(
+                    Subject::Run,
+                    What::StepDone { step: response.id as u32, description: Name::new("answer") },
+                ));
                 format!("answer {}", response.id)
             }
             other => panic!("a client got {other:?}"),

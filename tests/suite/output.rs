@@ -75,7 +75,7 @@ fn text_from_a_scenario_stays_text_in_the_output_of_every_verb() {
         &["minimize", scenario, "-o", "small.json"],
     ];
     for arguments in commands {
-        let output = sim(folder.path(), &arguments);
+        let output = sim(folder.path(), arguments);
         let printed = String::from_utf8(output.stdout).unwrap();
         assert_has(&printed, "=1+1 | a,b | \\u001b[2Jcleared | \\u001b]0;title\\u0007 | line\\nbreak");
     }

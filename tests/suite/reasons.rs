@@ -6,6 +6,7 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_report::page::{Interest, Page};
 use clustersim_report::{Report, story};
 use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Entry;
 use clustersim_simulator::engine::record::Record;
 
 use crate::runs;
@@ -23,15 +24,9 @@ fn a_record_with_texts_only_gets_the_same_data_as_a_new_one() {
     let file = folder.path().join("record.bin.zst");
     for record in records() {
         let mut old = Record { has_reasons: false, ..record.clone() };
-        for entry in &mut old.facts {
-            match &mut entry.fact.what {
-                What::StepBegan { role, .. } | What::StepDone { role, .. } => *role = Default::default(),
-                What::Changed { change, .. } => *change = Default::default(),
-                What::Decided { decision, .. } => *decision = Default::default(),
-                What::PullFailed { failure, .. } => *failure = None,
-                _ => {}
-            }
-        }
+        // The reasons of failed steps are not restored: the record lists these steps with them.
+        let is_restored = |entry: &&mut Entry| !matches!(entry.fact.what, What::StepFailed { .. });
+        old.facts.iter_mut().filter(is_restored).for_each(|entry| entry.fact.detail = None);
         old.scenario.faults.iter_mut().for_each(|fault| fault.variant = Default::default());
         old.unfinished.iter_mut().for_each(|step| step.number = None);
         assert_ne!((&old.facts, &old.scenario), (&record.facts, &record.scenario), "{}", record.scenario.name);

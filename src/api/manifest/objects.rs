@@ -46,8 +46,10 @@ pub enum Strictness {
 pub struct Destination<'a> {
     pub strictness: Strictness,
     /// If the object of a manifest exists: its live version, and what `kubectl apply` makes of it.
-    pub update: &'a dyn Fn(&Object) -> Option<(Arc<Object>, Object)>,
+    pub update: &'a dyn Fn(&Object) -> Option<LiveAndApplied>,
 }
+
+type LiveAndApplied = (Arc<Object>, Object);
 
 const EMPTY_CLUSTER: Destination = Destination { strictness: Strictness::Ignore, update: &|_| None };
 

@@ -146,7 +146,7 @@ impl ClusterAutoscaler {
         self.histories[group].refusal = refusal;
         let lasts = self.histories[group].backoff.fail(cx.now, &self.config);
         let what = Scaling::BacksOff { owner: self.config.groups[group].owner(), lasts };
-        cx.out.record(Fact { subject: Subject::Actor(Address::Autoscaler), what: What::Scaling(Box::new(what)) });
+        cx.out.record(Fact::new(Subject::Actor(Address::Autoscaler), What::Scaling(Box::new(what))));
     }
 
     /// Counts the machines of each group.

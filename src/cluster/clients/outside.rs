@@ -83,7 +83,7 @@ impl Outside {
         if let Verb::Submit(submission) = &verb
             && let Some(text) = intent(submission)
         {
-            out.record(Fact { subject: Subject::Actor(Address::Outside), what: What::decided(text) });
+            out.record(Fact::new(Subject::Actor(Address::Outside), What::decided(text)));
         }
         let deadline = now + TIMEOUT;
         self.open.insert(id, Open { is_watch: matches!(verb, Verb::Watch { .. }), deadline });

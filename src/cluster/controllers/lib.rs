@@ -489,5 +489,5 @@ impl Answers {
 
 /// A fact about a decision that a controller made.
 pub fn decided(subject: clustersim_protocol::wire::fact::Subject, text: impl Into<Name>) -> Fact {
-    Fact { subject, what: What::decided(text) }
+    Fact::new(subject, What::decided(text))
 }

@@ -217,9 +217,9 @@ impl Manager {
         leading.phases = is_first.then_some(seed);
         if let Some(predecessor) = process.predecessor.take() {
             out.because(predecessor.because);
-            out.record(Fact { subject: subject.clone(), what: predecessor.silence_fact(now) });
+            out.record(Fact::new(subject.clone(), predecessor.silence_fact(now)));
         }
-        out.record(Fact { subject, what: What::Leading });
+        out.record(Fact::new(subject, What::Leading));
         process.leading = Some(leading);
         process.leading.as_mut().expect("the controllers were created above").session.start(now, out);
     }
@@ -229,8 +229,8 @@ impl Manager {
         let mut process = self.process.take();
         let since = process.as_ref().map_or(Duration::ZERO, |process| process.elector.since_renewal(now));
         let silent = What::Silent { of: Subject::Actor(self.server), since };
-        out.record(Fact { subject: self.subject(), what: silent });
-        out.record(Fact { subject: self.subject(), what: What::StoppedLeading });
+        out.record(Fact::new(self.subject(), silent));
+        out.record(Fact::new(self.subject(), What::StoppedLeading));
         self.losses += 1;
         let mut kept = None;
         if let Some(process) = &mut process {

@@ -507,9 +507,8 @@ impl Running {
         let me = Subject::Actor(Address::Etcd(self.me));
         for change in changes {
             out.because(fact.or(change.cause));
-            let silent = |of: Member, since| Fact {
-                subject: me.clone(),
-                what: What::Silent { of: Subject::Actor(Address::Etcd(of)), since },
+            let silent = |of: Member, since| {
+                Fact::new(me.clone(), What::Silent { of: Subject::Actor(Address::Etcd(of)), since })
             };
             let what = match change.to {
                 RaftRole::Follower => {
@@ -533,7 +532,7 @@ impl Running {
                 }
                 RaftRole::Leader => What::BecameLeader { term: change.term },
             };
-            fact = out.record(Fact { subject: me.clone(), what });
+            fact = out.record(Fact::new(me.clone(), what));
             if matches!(change.to, RaftRole::PreCandidate | RaftRole::Candidate) {
                 self.candidacy = fact;
             }

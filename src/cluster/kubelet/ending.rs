@@ -8,6 +8,7 @@ use clustersim_objects::Uid;
 use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::container::{ContainerId, ContainersUsage};
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::Detail;
 use clustersim_protocol::wire::reasons::{Decision, Eviction};
 
 use super::Env;
@@ -32,7 +33,7 @@ impl PodWorker {
         env: &mut Env,
     ) {
         let text = format!("{}: {}", failure.reason, failure.message.trim()).into();
-        self.record_fact(What::Decided { text, decision }, env);
+        self.cause = env.out.record(self.fact(What::Decided { text }).with(Detail::Decision(decision)));
         self.failure = Some(Arc::new(PodFailure { disrupted: true, ..failure }));
         self.terminate(grace.min(self.spec_grace()), shared, env);
     }

@@ -669,7 +669,11 @@ impl PodWorker {
     }
 
     pub fn record_fact(&mut self, what: What, env: &mut Env) {
-        self.cause = env.out.record(Fact { subject: Subject::Object(pod_key(&self.stored)), what });
+        self.cause = env.out.record(self.fact(what));
+    }
+
+    pub fn fact(&self, what: What) -> Fact {
+        Fact::new(Subject::Object(pod_key(&self.stored)), what)
     }
 }
 

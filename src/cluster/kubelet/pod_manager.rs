@@ -10,6 +10,7 @@ use clustersim_protocol::client::Change;
 use clustersim_protocol::wire::container::{
     ContainerEvent, ContainerId, ContainerInfo, ContainerOp, ProbeKind, PullFor, RuntimeError, SandboxInfo,
 };
+use clustersim_protocol::wire::reasons::Detail;
 use clustersim_protocol::wire::reasons::PullError;
 use clustersim_protocol::wire::{ApiError, ObjectEvent, Outbox, fact};
 use smallvec::SmallVec;
@@ -474,13 +475,13 @@ impl PodManager {
     fn pull_ended(&mut self, request: &PullRequest, error: Option<PullError>, env: &mut Env) {
         let Some(worker) = self.workers.get_mut(&request.pod) else { return };
         worker.pull_reported(request, error.map_or_else(|| Ok(self.shared.images.size(&request.image)), Err), env);
-        let subject = fact::Subject::Object(pod_key(&worker.stored));
         let image = request.image.clone();
-        let what = match error {
-            None => fact::What::Pulled { image },
-            Some(error) => fact::What::PullFailed { image, error: error.words().into(), failure: Some(error) },
-        };
-        worker.cause = env.out.record(fact::Fact { subject, what });
+        worker.cause = env.out.record(match error {
+            None => worker.fact(fact::What::Pulled { image }),
+            Some(error) => {
+                worker.fact(fact::What::PullFailed { image, error: error.words().into() }).with(Detail::Pull(error))
+            }
+        });
         match error {
             None => self.shared.images.succeeded(&request.pod, &request.image),
             Some(_) => self.shared.images.failed(env.now, &request.pod, &request.image, env.config),

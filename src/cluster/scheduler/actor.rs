@@ -259,14 +259,14 @@ impl Scheduler {
                 if let Some((holder, since)) = self.elector.silent_holder()
                     && let Some(of) = scheduler_with_identity(&holder)
                 {
-                    out.record(Fact { subject: subject.clone(), what: What::Silent { of: Subject::Actor(of), since } });
+                    out.record(Fact::new(subject.clone(), What::Silent { of: Subject::Actor(of), since }));
                 }
-                out.record(Fact { subject, what: What::Leading });
+                out.record(Fact::new(subject, What::Leading));
             }
             Leadership::Lost => {
                 let silent = What::Silent { of: Subject::Actor(self.server), since: self.elector.since_renewal(now) };
-                out.record(Fact { subject: subject.clone(), what: silent });
-                out.record(Fact { subject, what: What::StoppedLeading });
+                out.record(Fact::new(subject.clone(), silent));
+                out.record(Fact::new(subject, What::StoppedLeading));
             }
         }
         if leadership == Leadership::Lost {
@@ -361,7 +361,7 @@ impl Scheduler {
             best,
         };
         let cause = out.cause();
-        out.record(Fact { subject: Subject::Object(info.key.clone()), what });
+        out.record(Fact::new(Subject::Object(info.key.clone()), what));
         // Restore the cause, so that later facts have the same causes as in a run without this
         // fact.
         out.because(cause);
@@ -371,7 +371,7 @@ impl Scheduler {
         let Failure { plugins, message, nominated } = failure;
         let subject = Subject::Object(queued.info.key.clone());
         // If no other event moves the pod later, this fact is the cause of its next attempt.
-        queued.cause = out.record(Fact { subject, what: What::Unschedulable { message: message.clone() } });
+        queued.cause = out.record(Fact::new(subject, What::Unschedulable { message: message.clone() }));
         let info = queued.info.clone();
         self.report_failure(&info, &message, out);
         let node = match &nominated {
@@ -433,7 +433,7 @@ impl Scheduler {
         let Some(object) = stored.filter(|object| object.as_pod().is_some_and(is_pending)) else { return };
         let message = Name::new(why);
         let what = What::decided(message.clone());
-        queued.cause = out.record(Fact { subject: Subject::Object(key.clone()), what });
+        queued.cause = out.record(Fact::new(Subject::Object(key.clone()), what));
         queued.info = self.snapshot.pod_info(&object);
         self.report_failure(&queued.info, why, out);
         if let Some(patch) = not_scheduled(now, &queued.info, "SchedulerError", &message, Some(Name::default())) {

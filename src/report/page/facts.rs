@@ -2,7 +2,7 @@
 
 use clustersim_base::words::grouped;
 use clustersim_objects::{Kind, Phase};
-use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::Decision;
 use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_simulator::engine::record::{Entry, Record};
@@ -52,7 +52,7 @@ pub fn add(items: &mut Items, opening: Option<FactNumber>, page: &mut Page) {
         if let Some(why) = cause.is_none().then(|| story::own_end(record, entry)).flatten() {
             text = format!("{text}, because {why}");
         }
-        let line = Line { at: Some(items.millis(entry.at)), ..Line::new(tone(&entry.fact.what), text) };
+        let line = Line { at: Some(items.millis(entry.at)), ..Line::new(tone(&entry.fact), text) };
         page.facts.push(FactNumber(position), cause, item, line);
     }
     if count < all {
@@ -68,7 +68,7 @@ pub fn add(items: &mut Items, opening: Option<FactNumber>, page: &mut Page) {
 fn by_importance(items: &Items, has_all_pods: bool) -> (Vec<FactNumber>, usize) {
     let (mut ranks, mut all): ([Vec<FactNumber>; 4], _) = (Default::default(), 0);
     for (position, entry) in items.model.record.facts.iter().enumerate() {
-        let tone = tone(&entry.fact.what);
+        let tone = tone(&entry.fact);
         let is_sum = matches!(
             entry.fact.what,
             What::Traffic { .. } | What::ResponseTimes { .. } | What::EtcdOperations { .. } | What::Committed { .. }
@@ -91,8 +91,8 @@ fn by_importance(items: &Items, has_all_pods: bool) -> (Vec<FactNumber>, usize) 
 }
 
 /// Facts that are neither good nor bad news are plain.
-pub fn tone(what: &What) -> Tone {
-    match what {
+pub fn tone(fact: &Fact) -> Tone {
+    match &fact.what {
         What::FaultInjected { .. } => Tone::Fault,
         What::FaultEnded { .. } | What::StepBegan { .. } | What::StepDone { .. } => Tone::Busy,
         What::PodReady { reason, .. } if reason == "PodCompleted" => Tone::Plain,
@@ -113,7 +113,7 @@ pub fn tone(what: &What) -> Tone {
         | What::ProbeFailed { .. }
         | What::Hindered { .. }
         | What::Nominated { .. } => Tone::Warn,
-        What::Decided { decision: Decision::EvictionRefused { .. }, .. } => Tone::Warn,
+        What::Decided { .. } if matches!(fact.decision(), Decision::EvictionRefused { .. }) => Tone::Warn,
         What::Replicas { wanted, available, .. } if available < wanted => Tone::Warn,
         What::Replicas { .. }
         | What::PodReady { .. }

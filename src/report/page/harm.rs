@@ -105,7 +105,7 @@ fn blocked_step(items: &Items) -> Option<Harm> {
         return None;
     }
     let refusal = facts.iter().zip(&items.subjects).position(|(entry, pod)| {
-        matches!(&entry.fact.what, What::Decided { decision: Decision::EvictionRefused { .. }, .. })
+        matches!(entry.fact.decision(), Decision::EvictionRefused { .. })
             && pod.is_none_or(|pod| !matches!(items[pod].last_look(), Look::Absent | Look::Terminating))
     });
     let failure = || facts.iter().position(|entry| matches!(entry.fact.what, What::StepFailed { .. }));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Change, Kind, Phase};
 use clustersim_protocol::wire::Address;
-use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::Decision;
 use clustersim_simulator::engine::record::{Role, Sample};
 
@@ -32,10 +32,10 @@ pub fn add(items: &mut Items) {
         let at = items.millis(entry.at);
         let look = match subject {
             Subject::Object(key) if key.kind() == Kind::Pod => {
-                refine_pod(items.model, &mut items[id], at, what);
+                refine_pod(items.model, &mut items[id], at, &entry.fact);
                 None
             }
-            Subject::Object(_) => nodes.get_mut(id.0).map(|node| node.after(what)),
+            Subject::Object(_) => nodes.get_mut(id.0).map(|node| node.after(&entry.fact)),
             Subject::Actor(address) if items.processes.contains_key(address) => {
                 of_process(*address, items[id].last_look(), what)
             }
@@ -101,15 +101,15 @@ fn add_pods(items: &mut Items) {
 }
 
 /// Adds a state that says why a pod waits. It lasts until the pod's next state.
-fn refine_pod(model: &Model, pod: &mut Item, at: Millis, what: &What) {
+fn refine_pod(model: &Model, pod: &mut Item, at: Millis, fact: &Fact) {
     let next = pod.states.partition_point(|(since, _)| *since <= at);
     let Some((_, before)) = pod.states[..next].last() else { return };
-    let look = match (what, before) {
+    let look = match (&fact.what, before) {
         (What::Unschedulable { .. }, Look::Pending) => Look::Unschedulable,
         (What::PullFailed { .. }, Look::Starting | Look::NotReady) => Look::NoImage,
         (What::Pulled { .. } | What::ContainerStarted { .. }, Look::NoImage) => Look::Starting,
         (What::ContainerExited { code, .. }, Look::Starting | Look::NotReady) if *code != 0 => Look::Crashing,
-        (What::Decided { decision: Decision::EvictionRefused { step }, .. }, Look::Ready) => {
+        (_, Look::Ready) if let Decision::EvictionRefused { step } = fact.decision() => {
             let millis = |time| Millis::between(model.start, time);
             let is_first = |end: &Millis| at <= *end && pod.states.get(next).is_none_or(|(later, _)| end < later);
             if let Some(given_up) = model.step(*step).and_then(|step| step.ended).map(millis).filter(is_first) {
@@ -131,16 +131,16 @@ struct NodeState {
 }
 
 impl NodeState {
-    fn after(&mut self, what: &What) -> Look {
-        match what {
+    fn after(&mut self, fact: &Fact) -> Look {
+        match &fact.what {
             What::Created { .. } => self.exists = true,
             What::Removed { .. } => *self = NodeState::default(),
             What::NodeReady { status, .. } => {
                 self.exists = true;
                 self.is_ready = (self.is_ready.is_some() || status != "False").then_some(status == "True");
             }
-            What::Changed { change: Change::Cordoned, .. } => self.is_cordoned = true,
-            What::Changed { change: Change::Uncordoned, .. } => self.is_cordoned = false,
+            _ if *fact.change() == Change::Cordoned => self.is_cordoned = true,
+            _ if *fact.change() == Change::Uncordoned => self.is_cordoned = false,
             _ => {}
         }
         match self.is_ready {

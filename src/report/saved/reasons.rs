@@ -7,7 +7,7 @@ use clustersim_base::{Map, Name, SortedSet};
 use clustersim_objects::{Change, Key};
 use clustersim_protocol::wire::container::RuntimeError;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_protocol::wire::reasons::{Decision, Eviction, PullError, StepRole};
+use clustersim_protocol::wire::reasons::{Decision, Detail, Eviction, PullError, StepRole};
 use clustersim_simulator::engine::record::{FaultKind, Record};
 
 pub fn restore(record: &mut Record) {
@@ -17,17 +17,18 @@ pub fn restore(record: &mut Record) {
     // The latest step with each description.
     let mut steps: Map<Name, u32> = Map::default();
     for entry in &mut record.facts {
-        match &mut entry.fact.what {
-            What::StepBegan { step, description, role } => {
+        let detail = match &entry.fact.what {
+            What::StepBegan { step, description } => {
                 steps.insert(description.clone(), *step);
-                *role = step_role(description);
+                Detail::Step(step_role(description))
             }
-            What::StepDone { description, role, .. } => *role = step_role(description),
-            What::Changed { text, change: data, .. } => *data = change(text),
-            What::PullFailed { error, failure, .. } => *failure = pull_error(error),
-            What::Decided { text, decision: data } => *data = decision(text, &steps),
-            _ => {}
-        }
+            What::StepDone { description, .. } => Detail::Step(step_role(description)),
+            What::Changed { text, .. } => Detail::Change(change(text)),
+            What::PullFailed { error, .. } if let Some(error) = pull_error(error) => Detail::Pull(error),
+            What::Decided { text } => Detail::Decision(decision(text, &steps)),
+            _ => continue,
+        };
+        entry.fact = entry.fact.clone().with(detail);
     }
     for step in &mut record.unfinished {
         step.number = steps.get(&step.description).copied();

@@ -163,7 +163,7 @@ impl<'r> Begun<'r> {
     /// The steps that the scenario lists, in the order in which they began.
     pub fn steps(record: &'r Record) -> Vec<Begun<'r>> {
         Begun::all(record)
-            .filter(|begun| !begun.is_fault && begun.began.fact.what.step_role() != Some(StepRole::Workload))
+            .filter(|begun| !begun.is_fault && begun.began.fact.step_role() != StepRole::Workload)
             .collect()
     }
 }
@@ -313,14 +313,14 @@ fn line<'r>(record: &Record, topic: &Topic, group: &Group<'r>) -> Line<'r> {
     let start = record.scenario.start;
     if all.len() == 1 || counts {
         // Of a count that changes step by step, only the last value is shown.
-        let words = words::words(record, &last.fact.subject, &last.fact.what).happened;
+        let words = words::words(record, &last.fact).happened;
         let mut text = sentence(record, topic, last, &words);
         if all.len() > 1 {
             text.push_str(&format!(", after {} changes since {} s", all.len(), tenths(first.at.since(start))));
         }
         return Line { at: last.at, text, entry: Some(last), stands_for };
     }
-    let words = words::of_several(record, &first.fact.subject, &first.fact.what);
+    let words = words::of_several(record, &first.fact);
     let until =
         if last.at == first.at { String::new() } else { format!(", the last at {} s", tenths(last.at.since(start))) };
     let kind = match &first.fact.subject {

@@ -119,7 +119,7 @@ pub(crate) fn own_end(record: &Record, exited: &Entry) -> Option<String> {
 
 /// A fact in words, with its subject: "worker-3 became Ready=Unknown".
 pub fn sentence(record: &Record, entry: &Entry) -> String {
-    let happened = words::words(record, &entry.fact.subject, &entry.fact.what).happened;
+    let happened = words::words(record, &entry.fact).happened;
     if words::impersonal(&entry.fact.what) {
         happened
     } else {
@@ -137,7 +137,7 @@ fn state<'r>(record: &Record, topic: &Topic, facts: &[&'r Entry], at: Time) -> V
     let mut state: SortedMap<(&Subject, Aspect), &Entry> = SortedMap::new();
     for entry in facts.iter().copied().filter(|entry| entry.at <= at) {
         let subject = &entry.fact.subject;
-        let words = words::words(record, subject, &entry.fact.what);
+        let words = words::words(record, &entry.fact);
         match words.ends {
             Ends::Nothing => {}
             Ends::One(aspect) => {
@@ -191,7 +191,7 @@ impl Explanation<'_> {
                     text.push_str("  nothing is known of it yet\n");
                 }
                 for entry in &story.state {
-                    let words = words::words(self.record, &entry.fact.subject, &entry.fact.what);
+                    let words = words::words(self.record, &entry.fact);
                     let state = words.lasts.map_or(words.happened, |(_, state)| state);
                     let line = facts::sentence(self.record, &story.topic, entry, &state);
                     let since = tenths(entry.at.since(scenario.start));
@@ -286,7 +286,7 @@ impl Explanation<'_> {
             }
             if self.at.is_some() {
                 let state = story.state.iter().map(|entry| {
-                    let words = words::words(self.record, &entry.fact.subject, &entry.fact.what);
+                    let words = words::words(self.record, &entry.fact);
                     whole(story, entry, &words.lasts.map_or(words.happened, |(_, state)| state))
                 });
                 json["state"] = state.collect();

@@ -5,7 +5,7 @@ use clustersim_base::Name;
 use clustersim_base::words::tenths;
 use clustersim_objects::{Change, Key, Kind};
 use clustersim_protocol::wire::Address;
-use clustersim_protocol::wire::fact::{Subject, What, out_of_memory_text};
+use clustersim_protocol::wire::fact::{Fact, Subject, What, out_of_memory_text};
 use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_simulator::engine::record::{Entry, Record};
 
@@ -66,18 +66,19 @@ impl Words {
     }
 }
 
-/// The words for a fact about `subject`.
-pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
-    phrases(record, subject, what, ["was", "its"])
+/// The words for a fact.
+pub fn words(record: &Record, fact: &Fact) -> Words {
+    phrases(record, fact, ["was", "its"])
 }
 
-/// What happened to several subjects, of which `first` is the first.
-pub fn of_several(record: &Record, first: &Subject, what: &What) -> String {
-    phrases(record, first, what, ["were", "their"]).happened
+/// What happened to several subjects. `first` is the fact about the first of them.
+pub fn of_several(record: &Record, first: &Fact) -> String {
+    phrases(record, first, ["were", "their"]).happened
 }
 
 /// `was` and `its` have the grammatical number of the subject. States are always about one subject.
-fn phrases(record: &Record, subject: &Subject, what: &What, [was, its]: [&str; 2]) -> Words {
+fn phrases(record: &Record, fact: &Fact, [was, its]: [&str; 2]) -> Words {
+    let Fact { subject, what, .. } = fact;
     match what {
         What::FaultInjected { fault, description } => lasting(
             format!("a fault began: {description}"),
@@ -116,7 +117,7 @@ fn phrases(record: &Record, subject: &Subject, what: &What, [was, its]: [&str; 2
         What::StoppedLeading => lasting("lost the leadership", Aspect::Role, "had lost the leadership"),
 
         What::Created { .. } => lasting(format!("{was} created"), Aspect::Existence, "existed").ending(Ends::All),
-        What::Changed { change, text, .. } => match change {
+        What::Changed { text, .. } => match fact.change() {
             Change::Cordoned => lasting(format!("{was} cordoned"), Aspect::Cordon, "was cordoned"),
             Change::Uncordoned => once(format!("{was} uncordoned")).ending(Ends::One(Aspect::Cordon)),
             Change::Template => once("got a new pod template"),
@@ -301,7 +302,7 @@ pub fn impersonal(what: &What) -> bool {
 /// fault: power loss of worker-3, at 120.0 s".
 pub fn reason(record: &Record, entry: &Entry) -> String {
     let at = tenths(entry.at.since(record.scenario.start));
-    let Words { happened, lasts, .. } = words(record, &entry.fact.subject, &entry.fact.what);
+    let Words { happened, lasts, .. } = words(record, &entry.fact);
     match &entry.fact.what {
         What::FaultInjected { description, .. } => format!("of a fault: {description}, at {at} s"),
         What::FaultEnded { description, .. } => format!("of the end of a fault: {description}, at {at} s"),

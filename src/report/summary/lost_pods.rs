@@ -17,8 +17,9 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     for pod in model.pods.iter().filter(|pod| pod.workload.is_none()) {
         let Some(deleted) = pod.deleted else { continue };
         let had_ended = pod.states.iter().any(|&(at, state)| state == PodState::Finished && at < deleted.at);
-        match model.root(deleted.fact) {
-            What::StepBegan { description, role: StepRole::Drain, .. } if !had_ended => {
+        let root = model.root(deleted.fact);
+        match &root.what {
+            What::StepBegan { description, .. } if root.step_role() == StepRole::Drain && !had_ended => {
                 lost.entry(description).or_default().push(pod);
             }
             _ => {}

@@ -255,9 +255,9 @@ fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
                 began.insert(*step, entry.at);
                 (what.to_string(), false)
             }
-            what @ What::StepDone { step, description, role } => match began.get(step) {
+            what @ What::StepDone { step, description } => match began.get(step) {
                 Some(&start) => (format!("{what}, after {} s", tenths(entry.at.since(start))), false),
-                None if *role == StepRole::Workload => ("the workload is applied".to_owned(), false),
+                None if entry.fact.step_role() == StepRole::Workload => ("the workload is applied".to_owned(), false),
                 None => (format!("step: {description}"), false),
             },
             What::BecameLeader { term } => {
@@ -277,7 +277,7 @@ fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
 /// Adds one line per fault after which nodes were no longer Ready.
 fn nodes_lost(model: &Model, lines: &mut Vec<Line>) {
     let not_ready = |&index: &usize| match &model.record.facts[index] {
-        Entry { at, fact: Fact { subject: Subject::Object(node), what: What::NodeReady { .. } }, .. } => {
+        Entry { at, fact: Fact { subject: Subject::Object(node), what: What::NodeReady { .. }, .. }, .. } => {
             Some((*at, node.name(), model.fault_of(index)))
         }
         _ => None,

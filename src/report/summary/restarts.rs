@@ -162,7 +162,7 @@ pub(super) fn evictions<'r>(model: &Model<'r>) -> SortedMap<&'r str, Evicted<'r>
             What::PodBound { node, .. } => {
                 bound.insert(pod, node);
             }
-            What::Decided { decision: Decision::Evicted(Eviction::LowOn(resource)), .. } => {
+            _ if let Decision::Evicted(Eviction::LowOn(resource)) = entry.fact.decision() => {
                 resources.insert(pod, resource);
             }
             What::PodPhase { phase: Phase::Failed, reason, .. } if *reason == "Evicted" => {

@@ -63,7 +63,8 @@ fn add_replaced(model: &Model, lines: &mut Vec<Line>) {
     for entry in &model.record.facts {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         let what = &entry.fact.what;
-        if let What::Changed { change, .. } = what {
+        if let What::Changed { .. } = what {
+            let change = entry.fact.change();
             if *change == Change::Template {
                 let replaced = going.insert(key, Going { since: entry.at, why: None });
                 let Some(Going { since, why: Some(why) }) = replaced else { continue };

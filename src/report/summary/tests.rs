@@ -4,6 +4,7 @@ use clustersim_base::Name;
 use clustersim_objects::{Change, Key, Kind, Phase};
 use clustersim_protocol::wire::container::RuntimeError;
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::Detail;
 use clustersim_protocol::wire::reasons::{PullError, StepRole};
 use clustersim_protocol::wire::{Address, InvolvedObject, NodeId};
 use clustersim_simulator::engine::record::{EventObject, EventVersion, Role, UnfinishedRollout, WaitingPods};
@@ -162,16 +163,13 @@ fn a_drain_names_the_pods_that_nothing_creates_again() {
     let created = What::Created { revision, uid: Name::new("uid-tool"), owner: None };
     story.tell(100, None, Subject::Object(tool.clone()), created);
     let description = Name::new("drain worker-1");
-    let drain = story.tell(
-        100_000,
-        None,
-        Subject::Run,
-        What::StepBegan { step: 0, description: description.clone(), role: StepRole::Drain },
-    );
+    let drain = story.tell(100_000, None, Subject::Run, What::StepBegan { step: 0, description: description.clone() });
+    story.detail(Detail::Step(StepRole::Drain));
     for pod in [&owned, &tool] {
         story.delete(100_010, Some(drain), pod);
     }
-    story.tell(100_500, Some(drain), Subject::Run, What::StepDone { step: 0, description, role: StepRole::Drain });
+    story.tell(100_500, Some(drain), Subject::Run, What::StepDone { step: 0, description });
+    story.detail(Detail::Step(StepRole::Drain));
     let line = "drain worker-1 deleted 1 pod that nothing creates again: default/tool";
     assert_eq!(untimed(&record(story)), [line]);
 }
@@ -187,19 +185,17 @@ fn a_roll_out_that_another_one_replaced_says_what_was_wrong_with_it() {
             millis,
             None,
             Subject::Object(shop.clone()),
-            What::Changed { revision, text: change.to_string().into(), change },
+            What::Changed { revision, text: change.to_string().into() },
         );
+        story.detail(Detail::Change(change));
     };
     change(&mut story, 60_000, Change::Template);
     let (pod, revision) = (Key::pod("default", "shop-new"), story.revision());
     let created = What::Created { revision, uid: Name::new("uid-new"), owner: Some(shop.clone()) };
     story.tell(60_100, None, Subject::Object(pod.clone()), created);
-    let failed = What::PullFailed {
-        image: Name::new("shop:2"),
-        error: Name::new("image not found"),
-        failure: Some(PullError::Runtime(RuntimeError::ImageNotFound)),
-    };
+    let failed = What::PullFailed { image: Name::new("shop:2"), error: Name::new("image not found") };
     story.tell(61_000, None, Subject::Object(pod), failed);
+    story.detail(Detail::Pull(PullError::Runtime(RuntimeError::ImageNotFound)));
     change(&mut story, 300_000, Change::Template);
     change(&mut story, 310_000, Change::Progress("NewReplicaSetAvailable".into()));
     change(&mut story, 400_000, Change::Template);

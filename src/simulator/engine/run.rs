@@ -652,7 +652,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     /// Records a fact of the engine itself.
     fn record_fact(&mut self, cause: Cause, subject: Subject, what: What) -> Cause {
         let id = self.out.next_fact_id();
-        self.recorder.record(self.now, id, cause, Fact { subject, what });
+        self.recorder.record(self.now, id, cause, Fact::new(subject, what));
         Cause::fact(id)
     }
 

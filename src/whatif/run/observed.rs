@@ -349,9 +349,9 @@ impl<'e> ObservedRun<'e> {
         };
         let is_own = match what {
             What::StepDone { step, .. } => end_step(step, Ok(())),
-            What::StepFailed { step, error, reason, needs_force } => {
-                let (error, reason) = (error.clone(), reason.clone());
-                end_step(step, Err(StepFailure { error, reason, needs_force: needs_force.clone() }))
+            What::StepFailed { step, error } => {
+                let (reason, needs_force) = entry.fact.step_failure();
+                end_step(step, Err(StepFailure { error: error.clone(), reason, needs_force: needs_force.to_vec() }))
             }
             What::StepBegan { step, .. } => self.steps.contains_key(step),
             What::FaultInjected { fault, .. } => *fault as usize >= self.experiment.plan.faults.len(),

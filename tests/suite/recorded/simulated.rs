@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use clustersim_base::{Duration, Revision, Time};
 use clustersim_protocol::wire::etcd::KeyRange;
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
@@ -96,7 +97,7 @@ fn learned(run: &Run, timeline: &Timeline, record: &Record, script: &Script) -> 
     let maps = timeline.things.iter().filter(|thing| thing.kind == "ConfigMap");
     let uids = maps.map(|thing| (format!("{}/{}", thing.kind, thing.name), thing.uid.clone())).collect();
     let drains = record.facts.iter().filter_map(|entry| match &entry.fact.what {
-        What::StepDone { step, role: clustersim_protocol::wire::reasons::StepRole::Drain, .. } => {
+        What::StepDone { step, .. } if entry.fact.step_role() == StepRole::Drain => {
             Some((*step as usize, millis(entry.at, record.scenario.start) - script.origin))
         }
         _ => None,

@@ -11,7 +11,7 @@ use clustersim::scheduler::study::Placement;
 use clustersim::wire::etcd::{KeyValue, LeaseId, Value, WatchEvent};
 use clustersim::wire::fact::{Fact, Subject, What};
 use clustersim::wire::history::{self, HistoryEvent, Operation, OperationId, Outcome, Step, Written};
-use clustersim::wire::reasons::StepRole;
+use clustersim::wire::reasons::{Detail, StepRole};
 use clustersim::wire::{Address, Member, NodeId, Replica, Server};
 
 /// A fact of each kind, with subjects and addresses of each kind.
@@ -26,8 +26,8 @@ pub fn every_fact() -> Vec<Entry> {
     let facts = vec![
         (Subject::Run, What::FaultInjected { fault: 0, description: name("power loss of worker-1") }),
         (Subject::Place(name("zone a")), What::FaultEnded { fault: 200, description: name("Übung") }),
-        (Subject::Run, What::StepDone { step: 1, description: name("drain worker-1"), role: StepRole::Drain }),
-        (Subject::Run, What::StepFailed { step: 2, error: name(""), reason: name(""), needs_force: Vec::new() }),
+        (Subject::Run, What::StepDone { step: 1, description: name("drain worker-1") }),
+        (Subject::Run, What::StepFailed { step: 2, error: name("") }),
         (Subject::Actor(Address::Api(Server(1))), What::Started),
         (Subject::Actor(Address::Manager(Replica(2))), What::Stopped),
         (member(1), What::Silent { of: member(2), since: Duration::from_secs(40) }),
@@ -44,10 +44,7 @@ pub fn every_fact() -> Vec<Entry> {
             What::Created { revision, uid: name("00000000-0000-0000-0000-000000000001"), owner: Some(web.clone()) },
         ),
         (Subject::Object(web.clone()), What::Created { revision, uid: name("2"), owner: None }),
-        (
-            Subject::Object(web.clone()),
-            What::Changed { revision, text: name("scaled to 5"), change: Change::ScaledTo(5) },
-        ),
+        (Subject::Object(web.clone()), What::Changed { revision, text: name("scaled to 5") }),
         (Subject::Object(pod.clone()), What::DeletionMarked { revision, grace_seconds: 30 }),
         (Subject::Object(pod.clone()), What::Removed { revision }),
         (Subject::Object(pod.clone()), What::PodBound { revision, node: name("worker-1") }),
@@ -75,7 +72,7 @@ pub fn every_fact() -> Vec<Entry> {
         (Subject::Actor(Address::Kubelet(NodeId(70_000))), What::Pulled { image: name("nginx:1.29") }),
         (
             Subject::Actor(Address::Kubelet(NodeId(0))),
-            What::PullFailed { image: name("nginx:1.29"), error: name("registry down"), failure: None },
+            What::PullFailed { image: name("nginx:1.29"), error: name("registry down") },
         ),
         (Subject::Object(pod.clone()), What::ContainerStarted { container: name("nginx"), attempt: 128 }),
         (
@@ -87,7 +84,7 @@ pub fn every_fact() -> Vec<Entry> {
             What::ContainerExited { container: name("nginx"), code: -1, out_of_memory: None },
         ),
         (Subject::Object(pod.clone()), What::ProbeFailed { container: name("nginx"), probe: name("readiness") }),
-        (Subject::Actor(Address::Operator), What::decided("waits")),
+        (Subject::Actor(Address::Operator), What::Decided { text: name("waits") }),
         (
             Subject::Actor(Address::Traffic(1)),
             What::Traffic { until, sent: 200, ok: 100, refused: 50, reset: 30, timeout: 20, p50, p99 },
@@ -121,7 +118,13 @@ pub fn every_fact() -> Vec<Entry> {
     let entry = |(number, (subject, what)): (usize, (Subject, What))| {
         let number = number as u64 + 1;
         let cause = number.checked_sub(3).filter(|cause| *cause > 0).map(FactId);
-        Entry { id: FactId(number), at: Time::from_millis(number * 700), cause, fact: Fact { subject, what } }
+        // The reader derives these from the texts.
+        let fact = match what {
+            What::StepDone { .. } => Fact::new(subject, what).with(Detail::Step(StepRole::Drain)),
+            What::Changed { .. } => Fact::new(subject, what).with(Detail::Change(Change::ScaledTo(5))),
+            _ => Fact::new(subject, what),
+        };
+        Entry { id: FactId(number), at: Time::from_millis(number * 700), cause, fact }
     };
     facts.into_iter().enumerate().map(entry).collect()
 }

@@ -1,7 +1,7 @@
-//! The released library: the items that `docs/library.md` promises, and every type that their
+//! The released library: the items that the manual promises, and every type that their
 //! public fields lead to. The compiler does all checks, so there is nothing to run. These modules
 //! don't compile if a path, field, variant or method is gone, or has another type. New ones are
-//! allowed.
+//! allowed, except for fields of a variant: a pattern may list all of those.
 //!
 //! The plan is only passed from `load` to `run`. Its own fields are listed, but not their fields.
 
@@ -53,7 +53,7 @@ macro_rules! variant {
     ($enum:ident, $variant:ident { $($field:ident: $of:ty),* $(,)? }) => {
         let _: fn(&$enum) = |value| {
             #[allow(irrefutable_let_patterns, reason = "an enum may have only one variant")]
-            if let $enum::$variant { $($field,)* .. } = value {
+            if let $enum::$variant { $($field,)* } = value {
                 $(let _: *const $of = &raw const *$field;)*
             }
         };

@@ -46,7 +46,7 @@ fn version(object: &Value) -> u64 {
 fn assert_replays(stopped: &Stopped, options: &[&str]) {
     assert_eq!(stopped.status, Some(0), "{}", stopped.stderr);
     let summary: Value = fs::read_to_string(stopped.file("summary.json")).unwrap().parse().unwrap();
-    let replay = sim(&stopped.file(""), &[&["run", "scenario.json", "-q", "--no-output"], options].concat());
+    let replay = sim(stopped.file(""), &[&["run", "scenario.json", "-q", "--no-output"], options].concat());
     let expected = format!("digest {}\n", summary["digest"].as_str().unwrap());
     assert_eq!(text(&replay.stdout), expected, "{}", text(&replay.stderr));
 }
@@ -61,7 +61,7 @@ fn a_replay_warns_of_a_journal_that_is_cut_or_edited() {
     let saved = fs::read_to_string(stopped.file("journal.jsonl")).unwrap();
     let warnings = |journal: &str| {
         fs::write(stopped.file("journal.jsonl"), journal).unwrap();
-        text(&sim(&stopped.file(""), &["run", "scenario.json", "--no-output"]).stderr).to_owned()
+        text(&sim(stopped.file(""), &["run", "scenario.json", "--no-output"]).stderr).to_owned()
     };
     assert!(!warnings(&saved).contains("journal"));
     assert!(warnings(&saved.replace("\"one\"", "\"two\"")).contains("the journal was edited"));
@@ -111,7 +111,7 @@ fn a_run_with_faults_custom_resources_and_a_rewind_is_replayed_with_its_digest()
     let stopped = server.wait();
     assert_replays(&stopped, &["--codec"]);
     let pod = format!("pod/{}", pods["items"][0]["metadata"]["name"].as_str().unwrap());
-    let story = sim(&stopped.file(""), &["explain", ".", "deployment/web"]);
+    let story = sim(stopped.file(""), &["explain", ".", "deployment/web"]);
     assert!(text(&story.stdout).contains("asked to create Deployment default/web"), "{pod}: {story:?}");
 }
 

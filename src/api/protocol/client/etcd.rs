@@ -84,8 +84,6 @@ pub struct EtcdClient<T> {
     watch_at: Time,
 }
 
-/// Inline space for three endpoints, the usual number of members.
-
 struct Endpoint {
     member: Member,
     link: Link,

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::address::{Address, Member};
 use super::hindrance::Hindrance;
-use super::reasons::{Decision, PullError, StepRole};
+use super::reasons::{Decision, Detail, PullError, StepRole};
 use super::scaling::Scaling;
 
 /// Something that happened to a subject.
@@ -20,6 +20,48 @@ use super::scaling::Scaling;
 pub struct Fact {
     pub subject: Subject,
     pub what: What,
+    /// The data of the text in `what`, if logic needs it. It is not in the variants, because
+    /// programs that were written against the released library list their fields.
+    #[serde(default)]
+    pub detail: Option<Box<Detail>>,
+}
+
+impl Fact {
+    pub fn new(subject: Subject, what: What) -> Fact {
+        Fact { subject, what, detail: None }
+    }
+
+    pub fn with(self, detail: Detail) -> Fact {
+        let is_default = matches!(
+            detail,
+            Detail::Step(StepRole::Other) | Detail::Change(Change::Other) | Detail::Decision(Decision::Other)
+        );
+        Fact { detail: (!is_default).then(|| Box::new(detail)), ..self }
+    }
+
+    pub fn step_role(&self) -> StepRole {
+        if let Some(Detail::Step(role)) = self.detail.as_deref() { *role } else { StepRole::Other }
+    }
+
+    /// The error of a failed step, and the pods that need `--force`. Empty in records before 0.4.0.
+    pub fn step_failure(&self) -> (Name, &[Key]) {
+        match self.detail.as_deref() {
+            Some(Detail::StepFailure { reason, needs_force }) => (reason.clone(), needs_force),
+            _ => (Name::default(), &[]),
+        }
+    }
+
+    pub fn change(&self) -> &Change {
+        if let Some(Detail::Change(change)) = self.detail.as_deref() { change } else { &Change::Other }
+    }
+
+    pub fn decision(&self) -> &Decision {
+        if let Some(Detail::Decision(decision)) = self.detail.as_deref() { decision } else { &Decision::Other }
+    }
+
+    pub fn pull_error(&self) -> Option<PullError> {
+        if let Some(Detail::Pull(error)) = self.detail.as_deref() { Some(*error) } else { None }
+    }
 }
 
 /// What a fact is about.
@@ -60,26 +102,16 @@ pub enum What {
     StepBegan {
         step: u32,
         description: Name,
-        #[serde(default)]
-        role: StepRole,
     },
     /// A step ended: its command would have returned.
     StepDone {
         step: u32,
         description: Name,
-        #[serde(default)]
-        role: StepRole,
     },
     StepFailed {
         step: u32,
         /// The description of the step, and the reason.
         error: Name,
-        /// The error that the command would have printed. Empty in records before 0.4.0.
-        #[serde(default)]
-        reason: Name,
-        /// The pods without a controller that made a drain fail. Empty in records before 0.4.0.
-        #[serde(default)]
-        needs_force: Vec<Key>,
     },
 
     // Processes.
@@ -133,8 +165,6 @@ pub enum What {
     Changed {
         revision: Revision,
         text: Name,
-        #[serde(default)]
-        change: Change,
     },
     DeletionMarked {
         revision: Revision,
@@ -202,9 +232,6 @@ pub enum What {
     PullFailed {
         image: Name,
         error: Name,
-        /// `None` only if the text of an old record is unknown.
-        #[serde(default)]
-        failure: Option<PullError>,
     },
     ContainerStarted {
         container: Name,
@@ -232,8 +259,6 @@ pub enum What {
     // A component's decision that is not a write.
     Decided {
         text: Name,
-        #[serde(default)]
-        decision: Decision,
     },
 
     // Autoscalers.
@@ -328,12 +353,7 @@ pub enum What {
 impl What {
     /// A decision that reports only quote.
     pub fn decided(text: impl Into<Name>) -> What {
-        What::Decided { text: text.into(), decision: Decision::Other }
-    }
-
-    /// The role of the step that begins or ends.
-    pub fn step_role(&self) -> Option<StepRole> {
-        if let What::StepBegan { role, .. } | What::StepDone { role, .. } = self { Some(*role) } else { None }
+        What::Decided { text: text.into() }
     }
 
     pub fn scaling(&self) -> Option<&Scaling> {
@@ -464,7 +484,7 @@ impl fmt::Display for What {
             }
             What::Unschedulable { message } => write!(f, "unschedulable: {message}"),
             What::Pulled { image } => write!(f, "pulled {image}"),
-            What::PullFailed { image, error, .. } => write!(f, "could not pull {image}: {error}"),
+            What::PullFailed { image, error } => write!(f, "could not pull {image}: {error}"),
             What::ContainerStarted { container, attempt: 0 } => write!(f, "container {container} started"),
             What::ContainerStarted { container, attempt } => {
                 write!(f, "container {container} restarted (restart {attempt})")
@@ -475,7 +495,7 @@ impl fmt::Display for What {
             What::ProbeFailed { container, probe } => write!(f, "{probe} probe of container {container} failed"),
             What::Hindered { container, by } if container.is_empty() => by.fmt(f),
             What::Hindered { container, by } => write!(f, "container {container}: {by}"),
-            What::Decided { text, .. } => f.write_str(text),
+            What::Decided { text } => f.write_str(text),
             What::Autoscaled { metric, current, target, replicas, wanted, .. } => {
                 let current = if current.is_empty() { "unknown" } else { current };
                 write!(f, "{metric} {current}/{target}, replicas {replicas}, wanted {wanted}")

@@ -7,9 +7,26 @@
 use std::fmt;
 
 use clustersim_base::Name;
+use clustersim_objects::{Change, Key};
 use serde::{Deserialize, Serialize};
 
 use super::container::RuntimeError;
+
+/// The data beside the text of a fact.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub enum Detail {
+    /// For a step that begins or ends.
+    Step(StepRole),
+    StepFailure {
+        /// The error that the command would have printed.
+        reason: Name,
+        /// The pods without a controller that made a drain fail.
+        needs_force: Vec<Key>,
+    },
+    Change(Change),
+    Pull(PullError),
+    Decision(Decision),
+}
 
 /// What reports need to know about the action of a step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

@@ -60,7 +60,7 @@ impl Validate {
             tolerance_milli: self.tolerance.saturating_mul(10),
             tolerance: Duration::from_millis(self.tolerance_ms),
         };
-        let bar = crate::run_progress::bar((self.seeds + self.repeat) as usize, "{percent:>3}%  {msg}");
+        let bar = crate::run_progress::bar(self.seeds + self.repeat, "{percent:>3}%  {msg}");
         let validation = validate::validate(&source, &self.set, &wanted, profile.as_ref(), &options, &mut |progress| {
             let Some(bar) = &bar else { return };
             match progress {

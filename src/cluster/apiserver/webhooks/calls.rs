@@ -262,6 +262,6 @@ impl ApiServer {
             out.because(Cause::NONE);
         }
         let subject = Subject::Object(webhook.configuration.clone());
-        out.record(Fact { subject, what: What::decided(text) });
+        out.record(Fact::new(subject, What::decided(text)));
     }
 }

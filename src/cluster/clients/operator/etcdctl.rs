@@ -18,7 +18,7 @@ use clustersim_protocol::client::etcd::{EtcdClient, EtcdOutput};
 use clustersim_protocol::wire::etcd::{Answer, EtcdError, KeyRange, Operation, Range, Response, StoreSnapshot};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::raft::{Configuration, HardState, Snapshot};
-use clustersim_protocol::wire::reasons::StepRole;
+use clustersim_protocol::wire::reasons::Detail;
 use clustersim_protocol::wire::{Actor, Address, DiskRecord, Input, Member, Outbox, ServerMessage};
 
 /// One command of etcdctl, and when it is run.
@@ -131,12 +131,8 @@ impl Etcdctl {
         task.next = Time::NEVER;
         out.because(task.cause);
         if task.cause == Cause::NONE {
-            let what = What::StepBegan {
-                step: task.number,
-                description: task.step.description.clone(),
-                role: StepRole::Other,
-            };
-            task.cause = out.record(Fact { subject: Subject::Actor(Address::Etcdctl), what });
+            let what = What::StepBegan { step: task.number, description: task.step.description.clone() };
+            task.cause = out.record(Fact::new(Subject::Actor(Address::Etcdctl), what));
         }
         let limit = task.step.at + task.step.timeout;
         let request = match &task.step.action {
@@ -233,18 +229,15 @@ impl Etcdctl {
 
     fn finish(&mut self, nth: usize, out: &mut Outbox) {
         let task = &self.tasks[nth];
-        let what =
-            What::StepDone { step: task.number, description: task.step.description.clone(), role: StepRole::Other };
-        out.record(Fact { subject: Subject::Actor(Address::Etcdctl), what });
+        let what = What::StepDone { step: task.number, description: task.step.description.clone() };
+        out.record(Fact::new(Subject::Actor(Address::Etcdctl), what));
     }
 
     fn fail(&mut self, nth: usize, why: &str, out: &mut Outbox) {
         let task = &self.tasks[nth];
         let error = format!("{}: {why}", task.step.description).into();
-        out.record(Fact {
-            subject: Subject::Actor(Address::Etcdctl),
-            what: What::StepFailed { step: task.number, error, reason: why.into(), needs_force: Vec::new() },
-        });
+        let fact = Fact::new(Subject::Actor(Address::Etcdctl), What::StepFailed { step: task.number, error });
+        out.record(fact.with(Detail::StepFailure { reason: why.into(), needs_force: Vec::new() }));
     }
 }
 

@@ -26,7 +26,7 @@ use clustersim_objects::{Key, Kind, Node, Object, Stored};
 use clustersim_protocol::client::{Reply, Session, SessionConfig, SessionOutput};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Propagation, Reason, Scope, Verb};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
-use clustersim_protocol::wire::reasons::{Decision, StepRole};
+use clustersim_protocol::wire::reasons::{Decision, Detail, StepRole};
 use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, MachineOp, Outbox};
 use drain::EvictionAnswer;
 use replace::PairTask;
@@ -293,8 +293,8 @@ impl Operator {
         task.next = Time::NEVER;
         if let Some(step) = task.step.filter(|_| task.cause == Cause::NONE) {
             out.because(Cause::NONE);
-            let what = What::StepBegan { step, description: task.description.clone(), role: task.role };
-            task.cause = out.record(Fact { subject: Subject::Actor(Address::Operator), what });
+            let what = What::StepBegan { step, description: task.description.clone() };
+            task.cause = out.record(Fact::new(Subject::Actor(Address::Operator), what).with(Detail::Step(task.role)));
         }
         out.because(task.cause);
         if now >= task.gives_up && matches!(task.stage, Stage::DrainList | Stage::DrainEvict { .. }) {
@@ -510,8 +510,8 @@ impl Operator {
                 if task.protected.insert(pod.clone()) {
                     let (drain, retry) = (&task.description, EVICTION_RETRY.as_secs());
                     let text = format!("{drain}: eviction refused (will retry after {retry}s): {error}").into();
-                    let what = What::Decided { text, decision: Decision::EvictionRefused { step } };
-                    out.record(Fact { subject: Subject::Object(pod.clone()), what });
+                    let fact = Fact::new(Subject::Object(pod.clone()), What::Decided { text });
+                    out.record(fact.with(Detail::Decision(Decision::EvictionRefused { step })));
                 }
                 true
             }
@@ -550,8 +550,8 @@ impl Operator {
         task.stage = Stage::Finished;
         task.next = Time::NEVER;
         if let Some(step) = task.step.filter(|_| !task.has_failed) {
-            let what = What::StepDone { step, description: task.description.clone(), role: task.role };
-            out.record(Fact { subject: Subject::Actor(Address::Operator), what });
+            let what = What::StepDone { step, description: task.description.clone() };
+            out.record(Fact::new(Subject::Actor(Address::Operator), what).with(Detail::Step(task.role)));
         }
     }
 
@@ -574,8 +574,8 @@ impl Operator {
         }
         let step = task.step.unwrap_or(WORKLOAD);
         let (error, reason) = (format!("{}: {error}", task.description).into(), error.to_string().into());
-        let what = What::StepFailed { step, error, reason, needs_force };
-        out.record(Fact { subject: Subject::Actor(Address::Operator), what });
+        let fact = Fact::new(Subject::Actor(Address::Operator), What::StepFailed { step, error });
+        out.record(fact.with(Detail::StepFailure { reason, needs_force }));
         // kubectl goes on with the remaining objects of an apply.
         if let Stage::Apply { nth } = &mut task.stage {
             *nth += 1;

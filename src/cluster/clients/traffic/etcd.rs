@@ -614,7 +614,7 @@ impl Client {
             let what =
                 What::EtcdOperations { until, sent, ok, failed, unknown, p50: quantile(500), p99: quantile(990) };
             out.because(cause);
-            out.record(Fact { subject: Subject::Actor(Address::EtcdClient(self.id)), what });
+            out.record(Fact::new(Subject::Actor(Address::EtcdClient(self.id)), what));
         }
     }
 }

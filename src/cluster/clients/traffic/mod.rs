@@ -306,7 +306,7 @@ impl ServiceClient {
                 let Failures { cause, refused, reset, timeout } = *failures;
                 let what = What::Traffic { until, sent: ok + failures.sum(), ok, refused, reset, timeout, p50, p99 };
                 out.because(cause);
-                out.record(Fact { subject: subject.clone(), what });
+                out.record(Fact::new(subject.clone(), what));
             };
             let first = bucket.failures.first().copied().unwrap_or_default();
             record(bucket.ok, &first, quantile(500), quantile(990));
@@ -318,7 +318,7 @@ impl ServiceClient {
                 bucket.latencies.iter().for_each(|latency| times.add(*latency));
                 let what = What::ResponseTimes { until, sent: bucket.sent, retries: bucket.retries, times };
                 out.because(first.cause);
-                out.record(Fact { subject, what });
+                out.record(Fact::new(subject, what));
             }
         }
     }

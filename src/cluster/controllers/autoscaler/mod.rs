@@ -155,10 +155,7 @@ impl AutoscalerController {
         let rows = rows::metric_facts(autoscaler(stored), &decision, size);
         if rows != state.recorded {
             for what in &rows {
-                out.record(clustersim_protocol::wire::Fact {
-                    subject: Subject::Object(key.clone()),
-                    what: what.clone(),
-                });
+                out.record(clustersim_protocol::wire::Fact::new(Subject::Object(key.clone()), what.clone()));
             }
             state.recorded = rows;
         }

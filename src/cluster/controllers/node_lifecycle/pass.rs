@@ -481,10 +481,7 @@ impl Task {
         match &self.step {
             Step::Write { stored, status, silent, .. } => {
                 let of = Subject::Object(Key::node(&self.node));
-                out.record_because(
-                    Fact { subject: of.clone(), what: What::Silent { of, since: *silent } },
-                    self.because,
-                );
+                out.record_because(Fact::new(of.clone(), What::Silent { of, since: *silent }), self.because);
                 let mut node = stored.object.as_node().expect("a node's key names a node").clone();
                 node.status = (**status).clone();
                 out.send(Verb::Update {

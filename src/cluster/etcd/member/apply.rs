@@ -79,7 +79,7 @@ impl Running {
                 && *revision == self.store.compacted()
             {
                 let subject = Subject::Actor(Address::Etcd(self.me));
-                out.record(Fact { subject, what: What::Compacted { revision: *revision } });
+                out.record(Fact::new(subject, What::Compacted { revision: *revision }));
             }
         }
     }

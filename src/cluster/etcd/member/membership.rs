@@ -198,7 +198,7 @@ impl Running {
     pub(super) fn record_membership(&mut self, out: &mut Outbox) {
         for Configuration { voters, outgoing, learners, .. } in std::mem::take(&mut self.membership_changed) {
             let subject = Subject::Actor(Address::Etcd(self.me));
-            out.record(Fact { subject, what: What::Membership { voters, outgoing, learners } });
+            out.record(Fact::new(subject, What::Membership { voters, outgoing, learners }));
         }
         if self.raft.configuration().removed.contains(&self.me) {
             self.leave(out);
@@ -210,7 +210,7 @@ impl Running {
     #[cold]
     pub(super) fn leave(&mut self, out: &mut Outbox) {
         if !std::mem::replace(&mut self.has_left, true) {
-            out.record(Fact { subject: Subject::Actor(Address::Etcd(self.me)), what: What::LeftCluster });
+            out.record(Fact::new(Subject::Actor(Address::Etcd(self.me)), What::LeftCluster));
             out.exit();
         }
     }

@@ -27,7 +27,7 @@ pub fn check_records(boot: &mut Boot, planted: Planted, me: Member, out: &mut Ou
             let reason =
                 format!("record {} of {} in its log does not match its checksum", damaged.at + 1, boot.disk.len());
             let subject = Subject::Actor(Address::Etcd(me));
-            out.record(Fact { subject, what: What::RefusedToStart { reason: Name::from(reason) } });
+            out.record(Fact::new(subject, What::RefusedToStart { reason: Name::from(reason) }));
             out.exit();
             return false;
         }

@@ -74,7 +74,7 @@ impl Scheduler {
         let Nomination { node, victims, cleared } = nomination;
         let mut victims: Vec<Key> = victims.into_iter().map(|victim| victim.key).collect();
         let what = What::Nominated { node: node.clone(), victims: victims.clone() };
-        let cause = out.record(Fact { subject: Subject::Object(preemptor.key.clone()), what });
+        let cause = out.record(Fact::new(Subject::Object(preemptor.key.clone()), what));
         out.because(cause);
         self.snapshot.nominate(preemptor.clone(), &node);
         for loser in cleared {

@@ -14,8 +14,8 @@ pub fn of_pod(record: &Record, pod: &world::Pod) -> Option<&'static str> {
     let marked = pod.deleted?;
     // Only a smaller size lets a ReplicaSet delete pods.
     let cause = record.fact(marked.cause?)?;
-    let set = match (&cause.fact.subject, &cause.fact.what) {
-        (Subject::Object(set), What::Changed { change: Change::ScaledTo(_), .. }) => set,
+    let set = match (&cause.fact.subject, cause.fact.change()) {
+        (Subject::Object(set), Change::ScaledTo(_)) => set,
         _ => return None,
     };
     if !matches!(set.kind(), Kind::ReplicaSet | Kind::ReplicationController) {

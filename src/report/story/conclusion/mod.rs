@@ -69,7 +69,7 @@ fn fault_behind<'r>(world: &World<'r>, entry: &'r Entry) -> Option<&'r str> {
 /// Whether this is a fault or a step. Everything goes back to the step that applies the workload,
 /// so that one explains nothing.
 fn is_from_outside(entry: &Entry) -> bool {
-    words::impersonal(&entry.fact.what) && entry.fact.what.step_role() != Some(StepRole::Workload)
+    words::impersonal(&entry.fact.what) && entry.fact.step_role() != StepRole::Workload
 }
 
 /// What led to a fact: the fault or step behind it, or else the nearest event that a component

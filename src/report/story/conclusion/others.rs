@@ -58,7 +58,7 @@ fn facts<'w, 'r>(world: &'w World<'r>, key: &'w Key) -> impl DoubleEndedIterator
 /// `Was Bound since 31.0 s, because ...`
 fn last(world: &World, key: &Key) -> Option<String> {
     let entry = facts(world, key).next_back()?;
-    let words = words::words(world.record, &entry.fact.subject, &entry.fact.what);
+    let words = words::words(world.record, &entry.fact);
     let why = causes(world.record, entry)
         .first()
         .map_or_else(String::new, |cause| format!(", because {}", words::reason(world.record, cause)));
@@ -116,7 +116,7 @@ fn autoscaled(world: &World, key: &Key, autoscaler: &HorizontalPodAutoscaler) ->
     let metrics = facts(world, key).rfind(|entry| matches!(entry.fact.what, What::Autoscaled { .. }));
     match metrics {
         Some(entry) => {
-            let words = words::words(world.record, &entry.fact.subject, &entry.fact.what);
+            let words = words::words(world.record, &entry.fact);
             format!("{}, since {}", capital(&words.happened), since(world.record, entry.at))
         }
         None => "Has not judged its metrics yet".to_owned(),

@@ -305,14 +305,9 @@ fn newest<'r>(world: &World<'r>, sets: &[&'r Key]) -> Option<&'r Key> {
         if !sets.contains(&set) {
             continue;
         }
-        match &entry.fact.what {
-            What::Created { .. } => newest = Some(set),
-            &What::Changed { change: Change::ScaledTo(size), .. } => {
-                if sizes.insert(set, size).is_some_and(|before| size > before) {
-                    newest = Some(set);
-                }
-            }
-            _ => {}
+        let has_grown = matches!(*entry.fact.change(), Change::ScaledTo(size) if sizes.insert(set, size).is_some_and(|before| size > before));
+        if has_grown || matches!(entry.fact.what, What::Created { .. }) {
+            newest = Some(set);
         }
     }
     newest

@@ -108,7 +108,7 @@ impl<'r> World<'r> {
                     What::Replicas { .. } => {
                         world.counts.insert(key, entry);
                     }
-                    What::Changed { change: Change::Template, .. } => {
+                    _ if *entry.fact.change() == Change::Template => {
                         world.updates.entry(key).or_default().push(entry);
                     }
                     What::Created { owner: Some(owner), .. } => {
@@ -167,8 +167,8 @@ impl<'r> World<'r> {
             What::Untainted { taint, .. } => {
                 node.taints.remove(taint.as_str());
             }
-            What::Changed { change: Change::Cordoned, .. } => node.cordoned = Some(entry),
-            What::Changed { change: Change::Uncordoned, .. } => node.cordoned = None,
+            _ if *entry.fact.change() == Change::Cordoned => node.cordoned = Some(entry),
+            _ if *entry.fact.change() == Change::Uncordoned => node.cordoned = None,
             _ => {}
         }
     }
@@ -252,9 +252,9 @@ impl<'r> Pod<'r> {
                 known.failed = known.failed.or(Some(entry).filter(|_| *code != 0));
             }
             What::ProbeFailed { .. } | What::Hindered { .. } => self.unhealthy = Some(entry),
-            What::Decided { text, decision } => match decision {
+            What::Decided { text } => match entry.fact.decision() {
                 Decision::EvictionRefused { step } => self.refused = Some((entry, *step)),
-                Decision::Evicted(_) | Decision::Ended => {
+                decision @ (Decision::Evicted(_) | Decision::Ended) => {
                     self.reported = Some(text);
                     self.ended = Some((text.as_str(), decision));
                 }

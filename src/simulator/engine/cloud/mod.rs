@@ -83,7 +83,7 @@ fn cores_of(node: &Node) -> u64 {
 }
 
 fn record(node: &str, what: Scaling, out: &mut Outbox) -> Cause {
-    out.record(Fact { subject: Subject::Object(Key::node(node)), what: What::Scaling(Box::new(what)) })
+    out.record(Fact::new(Subject::Object(Key::node(node)), What::Scaling(Box::new(what))))
 }
 
 impl SimCloud {
@@ -206,7 +206,7 @@ impl SimCloud {
         let Some((why, fault)) = self.refusal(offering, &wanted.node, group) else { return Ok(()) };
         out.because(fault.unwrap_or(out.cause()));
         let what = Scaling::Refused { owner: wanted.owner.clone(), offering: offering.clone(), why };
-        out.record(Fact { subject: Subject::Actor(by), what: What::Scaling(Box::new(what)) });
+        out.record(Fact::new(Subject::Actor(by), What::Scaling(Box::new(what))));
         Err(why)
     }
 

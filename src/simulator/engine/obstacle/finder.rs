@@ -201,7 +201,9 @@ impl<'r> Past<'r> {
         for entry in facts {
             let Subject::Object(pod) = &entry.fact.subject else { continue };
             match &entry.fact.what {
-                What::PullFailed { image, failure: Some(error), .. } => _ = past.failed_pulls.insert(image, *error),
+                What::PullFailed { image, .. } if let Some(error) = entry.fact.pull_error() => {
+                    _ = past.failed_pulls.insert(image, error)
+                }
                 What::ContainerExited { container, .. } => drop(past.exits.insert((pod, container), entry)),
                 What::Hindered { by, .. } => drop(past.hindrances.insert(pod, by)),
                 What::Removed { .. } | What::PodReady { ready: true, .. } => drop(past.hindrances.remove(pod)),

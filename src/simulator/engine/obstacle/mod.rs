@@ -165,7 +165,7 @@ impl Obstacle {
         let cause = || cause().filter(|cause| cause.fact.subject == entry.fact.subject);
         Some(match &entry.fact.what {
             What::Unschedulable { message } => Obstacle::unschedulable(message),
-            What::PullFailed { image, failure, .. } => Obstacle::Image { image: image.clone(), error: *failure },
+            What::PullFailed { image, .. } => Obstacle::Image { image: image.clone(), error: entry.fact.pull_error() },
             What::Hindered { by, .. } => Obstacle::Hindered(by.clone()),
             What::ProbeFailed { container, probe } => {
                 let by = match cause().map(|cause| &cause.fact.what) {

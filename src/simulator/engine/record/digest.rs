@@ -22,7 +22,7 @@ use super::Entry;
 
 /// Appends the bytes of a fact to `bytes`.
 pub fn write(entry: &Entry, bytes: &mut Vec<u8>) {
-    let Entry { id, at, cause, fact: Fact { subject, what: happened } } = entry;
+    let Entry { id, at, cause, fact: Fact { subject, what: happened, detail: _ } } = entry;
     let mut out = Writer(bytes);
     out.number(id.get()).number(at.nanos());
     out.option(cause.as_ref(), |out, cause| {
@@ -148,9 +148,9 @@ fn what(out: &mut Writer, what: &What) {
     match what {
         What::FaultInjected { fault, description } => out.number(0u8).number(*fault).text(description),
         What::FaultEnded { fault, description } => out.number(1u8).number(*fault).text(description),
-        What::StepBegan { step, description, role: _ } => out.number(50u8).number(*step).text(description),
-        What::StepDone { step, description, role: _ } => out.number(2u8).number(*step).text(description),
-        What::StepFailed { step, error, reason: _, needs_force: _ } => out.number(3u8).number(*step).text(error),
+        What::StepBegan { step, description } => out.number(50u8).number(*step).text(description),
+        What::StepDone { step, description } => out.number(2u8).number(*step).text(description),
+        What::StepFailed { step, error } => out.number(3u8).number(*step).text(error),
         What::Started => out.number(4u8),
         What::Stopped => out.number(5u8),
         What::Silent { of, since } => out.number(6u8).subject(of).number(since.nanos()),
@@ -169,7 +169,7 @@ fn what(out: &mut Writer, what: &What) {
                 out.key(owner);
             })
         }
-        What::Changed { revision, text, change: _ } => out.number(16u8).number(revision.get()).text(text),
+        What::Changed { revision, text } => out.number(16u8).number(revision.get()).text(text),
         What::DeletionMarked { revision, grace_seconds } => {
             out.number(17u8).number(revision.get()).number(*grace_seconds)
         }
@@ -192,7 +192,7 @@ fn what(out: &mut Writer, what: &What) {
         }
         What::Unschedulable { message } => out.number(27u8).text(message),
         What::Pulled { image } => out.number(28u8).text(image),
-        What::PullFailed { image, error, failure: _ } => out.number(29u8).text(image).text(error),
+        What::PullFailed { image, error } => out.number(29u8).text(image).text(error),
         What::ContainerStarted { container, attempt } => out.number(30u8).text(container).number(*attempt),
         // `out_of_memory` only explains the exit code.
         What::ContainerExited { container, code, out_of_memory: _ } => out.number(31u8).text(container).signed(*code),
@@ -200,7 +200,7 @@ fn what(out: &mut Writer, what: &What) {
         What::Hindered { container, by } => out.number(70u8).text(container).hindrance(by),
         // The names in these facts are as fixed as those in saved records.
         What::Scaling(scaling) => out.number(80u8).text(&serde_json::to_string(scaling).expect("a fact has no maps")),
-        What::Decided { text, decision: _ } => out.number(33u8).text(text),
+        What::Decided { text } => out.number(33u8).text(text),
         What::Autoscaled { metric, current, target, replicas, wanted, limited_by } => {
             out.number(40u8).text(metric).text(current).text(target);
             out.number(*replicas).number(*wanted).text(limited_by)

@@ -89,7 +89,7 @@ mod tests {
             times.iter().for_each(|millis| histogram.add(Duration::from_millis(*millis)));
             let until = Time::from_secs(number as u64 + 1);
             let what = What::ResponseTimes { until, sent: 10, retries: 0, times: histogram };
-            let fact = Fact { subject: Subject::Actor(Address::Traffic(0)), what };
+            let fact = Fact::new(Subject::Actor(Address::Traffic(0)), what);
             Entry { id: FactId(number as u64 + 1), at: until, cause: None, fact }
         };
         times.iter().enumerate().map(second).collect()

@@ -52,7 +52,8 @@ pub fn failed(plan: &Plan, facts: &[Entry]) -> Vec<UnfinishedStep> {
         }
     };
     let failed = facts.iter().filter_map(|entry| {
-        let What::StepFailed { step, reason, .. } = &entry.fact.what else { return None };
+        let What::StepFailed { step, .. } = &entry.fact.what else { return None };
+        let (reason, _) = entry.fact.step_failure();
         let workload = Name::new(APPLY_WORKLOAD);
         let (at, description, may_fail) = match *step {
             WORKLOAD => (plan.start, &workload, false),

@@ -536,12 +536,7 @@ impl Observer {
         if workload.recorded.replace(tally) != Some(tally) {
             let Tally { wanted, current, ready, available } = tally;
             let what = What::Replicas { revision: self.revision, wanted, current, ready, available };
-            recorder.record(
-                at,
-                out.next_fact_id(),
-                cause,
-                Fact { subject: Subject::Object(workload.key.clone()), what },
-            );
+            recorder.record(at, out.next_fact_id(), cause, Fact::new(Subject::Object(workload.key.clone()), what));
         }
     }
 }

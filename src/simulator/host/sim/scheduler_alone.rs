@@ -42,7 +42,7 @@ pub fn simulate(mut plan: Plan, delays: FixedDelays, progress: &mut dyn FnMut(Pr
             events += 1;
             let (object, cause) = &mut newest[pod];
             if let Some(what) = change(Arc::make_mut(object), now, happening) {
-                let fact = Fact { subject: Subject::Object(object.key()), what };
+                let fact = Fact::new(Subject::Object(object.key()), what);
                 run.engine.recorder.record(now, out.next_fact_id(), *cause, fact);
             }
             *cause = store(&mut run, &mut out, now, object.clone(), *cause);

@@ -4,6 +4,7 @@ use clustersim_base::{Cause, Revision, Time};
 use clustersim_objects::{Change, Key, Object, Transition};
 use clustersim_protocol::wire::Outbox;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::reasons::Detail;
 
 use crate::engine::record::recorder::Recorder;
 
@@ -19,14 +20,14 @@ pub(super) struct Commit {
 pub(super) fn record(
     commit: Commit,
     key: &Key,
-    facts: impl Iterator<Item = What>,
+    facts: impl Iterator<Item = (What, Change)>,
     recorder: &mut Recorder,
     out: &mut Outbox,
 ) {
     let Commit { at, revision, cause } = commit;
-    for (number, what) in facts.enumerate() {
+    for (number, (what, change)) in facts.enumerate() {
         let id = out.next_fact_id();
-        recorder.record(at, id, cause, Fact { subject: Subject::Object(key.clone()), what });
+        recorder.record(at, id, cause, Fact::new(Subject::Object(key.clone()), what).with(Detail::Change(change)));
         if number == 0 {
             recorder.resolve_revision_to(revision, id);
         }
@@ -47,7 +48,7 @@ pub(super) fn describe(
     revision: Revision,
     workload: Option<&Key>,
     transitions: &mut Vec<Transition>,
-) -> impl Iterator<Item = What> {
+) -> impl Iterator<Item = (What, Change)> {
     let first = match (old, new) {
         (_, None) => Some(What::Removed { revision }),
         (None, Some(new)) => {
@@ -63,11 +64,14 @@ pub(super) fn describe(
     if let Some(new) = new {
         new.transitions(old, transitions);
     }
-    first.into_iter().chain(transitions.drain(..).map(move |transition| fact_of(transition, revision)))
+    first
+        .map(|what| (what, Change::Other))
+        .into_iter()
+        .chain(transitions.drain(..).map(move |transition| fact_of(transition, revision)))
 }
 
-fn fact_of(transition: Transition, revision: Revision) -> What {
-    match transition {
+fn fact_of(transition: Transition, revision: Revision) -> (What, Change) {
+    let what = match transition {
         Transition::PodBound { node } => What::PodBound { revision, node },
         Transition::PodPhase { phase, reason } => What::PodPhase { revision, phase, reason },
         Transition::PodReady { ready, reason } => What::PodReady { revision, ready, reason },
@@ -76,7 +80,8 @@ fn fact_of(transition: Transition, revision: Revision) -> What {
         Transition::Untainted { taint } => What::Untainted { revision, taint },
         Transition::Endpoints { ready, total } => What::Endpoints { revision, ready, total },
         Transition::JobFinished { succeeded, reason } => What::JobFinished { revision, succeeded, reason },
-        Transition::Changed(change) => What::Changed { revision, text: change.to_string().into(), change },
-        Transition::Other(text) => What::Changed { revision, text: text.into(), change: Change::Other },
-    }
+        Transition::Changed(change) => return (What::Changed { revision, text: change.to_string().into() }, change),
+        Transition::Other(text) => What::Changed { revision, text: text.into() },
+    };
+    (what, Change::Other)
 }
