@@ -71,6 +71,8 @@ pub fn options(service: &Node) -> Vec<(&'static str, String)> {
             values(key).iter().filter_map(|size| Some((option, units::bytes(size).ok()?.min(1 << 60).to_string()))),
         );
     }
+    // `units::bytes` has no negative sizes, which Docker Compose passes on to the engine.
+    options.extend(values("shm_size").into_iter().filter(|size| size.starts_with('-')).map(|size| ("shm-size", size)));
     for (key, option) in
         TIMINGS.into_iter().filter(|_| values("healthcheck.disable").iter().all(|off| units::flag(off) != Ok(true)))
     {

@@ -53,8 +53,15 @@ pub fn warn_of_missing(model: &Node, loader: &mut Loader, scope: &Scope) {
     let mut files: SortedMap<String, &Node> = SortedMap::new();
     let mut variables: SortedMap<String, (&str, &Node)> = SortedMap::new();
     for service in entries_at(model, "services").iter().filter(|_| loader.sources.has_disk()) {
-        for (section, kind) in [("secrets", "secret"), ("configs", "config")] {
-            for name in items_at(&service.node, section).iter().map(|item| scalar(item.get("source").unwrap_or(item))) {
+        let uses = [
+            ("secrets", "secrets", "secret"),
+            ("build.secrets", "secrets", "secret"),
+            ("configs", "configs", "config"),
+        ];
+        for (key, section, kind) in uses {
+            for name in
+                service.node.at(key).into_iter().flat_map(items).map(|item| scalar(item.get("source").unwrap_or(item)))
+            {
                 let Some(source) = model.get(section).and_then(|all| all.get(&name)) else { continue };
                 let path = || Path::new(section).key(&name).as_str().to_owned();
                 files.extend(source.get("file").map(|file| (path(), file)));

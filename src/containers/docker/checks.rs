@@ -29,6 +29,11 @@ const COMMON_LOG_OPTIONS: &str = "cache-* env env-regex labels labels-regex max-
 /// The names of log plugins that a host is assumed to have: references, and the usual aliases.
 const LOG_PLUGINS: &str = "datadog* elastic* logdna* logentries logzio* loki* sumologic*";
 
+/// The settings of a tmpfs, and the flags of any mount.
+const TMPFS_OPTIONS: &str = "gid=* mode=* mpol=* nr_blocks=* nr_inodes=* size=* uid=* async atime bind defaults dev \
+    diratime dirsync exec mand noatime nodev nodiratime noexec nomand norelatime nostrictatime nosuid private rbind \
+    relatime remount ro rprivate rshared rslave runbindable rw shared slave strictatime suid sync unbindable";
+
 /// The kernel parameters of which each container has its own.
 const OWN_SYSCTLS: &str = "fs.mqueue.* kernel.domainname kernel.msgmax kernel.msgmnb kernel.msgmni kernel.sem \
     kernel.shm_rmid_forced kernel.shmall kernel.shmmax kernel.shmmni net.* user.*";
@@ -104,6 +109,11 @@ fn invalid_mount(options: &Options) -> Option<String> {
     let mut modes = volumes.iter().filter_map(|volume| volume.splitn(3, ':').nth(2));
     if let Some(mode) = modes.find(|modes| !modes.split(',').all(|mode| is_among(mode, MODES))) {
         return Some(format!("invalid mode: {mode}"));
+    }
+    let tmpfs = all(options, "tmpfs");
+    let mut given = tmpfs.iter().filter_map(|mount| mount.split_once(':')).flat_map(|(_, given)| given.split(','));
+    if let Some(option) = given.find(|option| !option.is_empty() && !is_among(option, TMPFS_OPTIONS)) {
+        return Some(format!("invalid tmpfs option \"{option}\""));
     }
     mounted(options).find_map(|((kind, target), written)| {
         // `-v PATH` is a volume of the container's configuration, which the engine does not check.
