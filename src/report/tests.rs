@@ -7,8 +7,7 @@ use clustersim_base::{Name, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_protocol::wire::reasons::Detail;
-use clustersim_protocol::wire::reasons::StepRole;
+use clustersim_protocol::wire::reasons::{Detail, StepRole};
 
 use super::origin::Origin;
 use super::synthetic::{Story, at, etcd_samples, node_failure, zone_outage};

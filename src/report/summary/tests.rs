@@ -4,10 +4,8 @@ use clustersim_base::Name;
 use clustersim_objects::{Change, Key, Kind, Phase};
 use clustersim_protocol::wire::container::RuntimeError;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_protocol::wire::reasons::Detail;
-use clustersim_protocol::wire::reasons::{PullError, StepRole};
-use clustersim_protocol::wire::{Address, InvolvedObject, NodeId};
-use clustersim_simulator::engine::record::{EventObject, EventVersion, Role, UnfinishedRollout, WaitingPods};
+use clustersim_protocol::wire::reasons::{Decision, Detail, Eviction, PullError, StepRole};
+use clustersim_simulator::engine::record::{Role, UnfinishedRollout, WaitingPods};
 
 use crate::synthetic::{Story, at, etcd_samples};
 use crate::*;
@@ -104,24 +102,13 @@ fn pods_that_a_kubelet_evicted_are_counted_per_node() {
     let pods = ["web-1", "web-2"].map(|name| story.pod(100, None, &web, name, 1));
     story.replicas(4_000, None, &web, 2, 2, 2);
     for pod in &pods {
+        story.tell(60_000, None, Subject::Object(pod.clone()), What::decided("Evicted"));
+        story.detail(Detail::Decision(Decision::Evicted(Eviction::LowOn("memory".into()))));
         let revision = story.revision();
         let what = What::PodPhase { revision, phase: Phase::Failed, reason: Name::new("Evicted") };
         story.tell(60_000, None, Subject::Object(pod.clone()), what);
     }
-    let mut record = record(story);
-    let message = Name::new("The node was low on resource: memory. Threshold quantity: 100Mi, available: 91Mi. ");
-    record.events.push(EventObject {
-        first: at(60_000),
-        reporter: Address::Kubelet(NodeId(1)),
-        component: Name::new("kubelet").into(),
-        about: InvolvedObject::new(pods[0].clone(), "uid".into()),
-        warning: true,
-        reason: Name::new("Evicted").into(),
-        action: Name::default().into(),
-        created: EventVersion { at: at(60_000), last: at(60_000), count: 1, message },
-        updates: Vec::new().into(),
-    });
-    assert_eq!(untimed(&record), ["2 pods of default/web evicted from worker-2: low on memory"]);
+    assert_eq!(untimed(&record(story)), ["2 pods of default/web evicted from worker-2: low on memory"]);
 }
 
 #[test]
