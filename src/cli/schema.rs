@@ -99,7 +99,7 @@ fn resolved<'a>(root: &'a Value, mut schema: &'a Value) -> &'a Value {
             schema.get("$ref").and_then(Value::as_str).and_then(|reference| reference.rsplit('/').next())
         {
             schema = &root["$defs"][name];
-        } else if let Some(some) = schema.get("anyOf").and_then(Value::as_array).and_then(|branches| branches.first()) {
+        } else if let Some([some] | [some, _]) = schema.get("anyOf").and_then(Value::as_array).map(Vec::as_slice) {
             schema = some;
         } else {
             return schema;
@@ -117,10 +117,12 @@ fn inside<'a>(root: &'a Value, schema: &'a Value) -> &'a Value {
 /// A field of an object, or a variant of an enumeration.
 fn property<'a>(schema: &'a Value, name: &str) -> Option<&'a Value> {
     let own = schema.get("properties").and_then(|properties| properties.get(name));
-    own.or_else(|| {
-        let variants = schema.get("oneOf").and_then(Value::as_array)?;
-        variants.iter().find_map(|variant| variant.get("properties")?.get(name))
-    })
+    own.or_else(|| choices(schema).find_map(|variant| variant.get("properties")?.get(name)))
+}
+
+/// The schemas of the variants of an enumeration. One that also has a short form is an `anyOf`.
+fn choices(schema: &Value) -> impl Iterator<Item = &Value> {
+    schema.get("oneOf").or(schema.get("anyOf")).and_then(Value::as_array).into_iter().flatten()
 }
 
 /// The fields or variants of a schema: (name, type, whether it is required, description).
@@ -136,7 +138,7 @@ fn fields<'a>(root: &'a Value, schema: &'a Value) -> Vec<(String, String, bool, 
         let meaning = text_of(property).or(text_of(resolved(root, property))).unwrap_or_default();
         found.push((name.clone(), type_of(root, property), required(name), meaning));
     }
-    for variant in schema.get("oneOf").and_then(Value::as_array).into_iter().flatten() {
+    for variant in choices(schema) {
         let meaning = text_of(variant).unwrap_or_default();
         if let Some(name) = variant.get("const").and_then(Value::as_str) {
             found.push((name.to_owned(), "value".to_owned(), false, meaning));
@@ -151,7 +153,7 @@ fn fields<'a>(root: &'a Value, schema: &'a Value) -> Vec<(String, String, bool, 
 /// The names of the variants of an enumeration.
 fn variants(schema: &Value) -> Vec<&str> {
     let mut names = Vec::new();
-    for variant in schema.get("oneOf").and_then(Value::as_array).into_iter().flatten() {
+    for variant in choices(schema) {
         names.extend(variant.get("const").and_then(Value::as_str));
         names.extend(
             variant.get("properties").and_then(Value::as_object).into_iter().flatten().map(|(name, _)| &**name),

@@ -38,14 +38,12 @@ fn a_record_with_texts_only_gets_the_same_data_as_a_new_one() {
     }
 }
 
-/// Put before each text. A reader of the text would no longer recognise it.
-const MARK: &str = "§";
-
 #[test]
 fn other_texts_change_no_conclusion() {
     for record in records() {
         let mut reworded = record.clone();
-        let mark = |text: &mut Name| *text = format!("{MARK}{}", text.replace(' ', &format!("{MARK} "))).into();
+        // A reader would no longer recognise the text, and tables still cut it at the same place.
+        let mark = |text: &mut Name| *text = text.to_uppercase().into();
         for entry in &mut reworded.facts {
             match &mut entry.fact.what {
                 What::FaultInjected { description: text, .. }
@@ -62,10 +60,7 @@ fn other_texts_change_no_conclusion() {
         reworded.scenario.faults.iter_mut().for_each(|fault| mark(&mut fault.kind));
         reworded.unfinished.iter_mut().for_each(|step| mark(&mut step.reason));
         for (before, after) in outputs(&record).into_iter().zip(outputs(&reworded)) {
-            // The marks widen the columns of tables, and take the place of a sentence's capital.
-            let words =
-                |text: &str| text.replace(MARK, "").split_whitespace().map(str::to_lowercase).collect::<Vec<_>>();
-            assert_eq!(words(&before), words(&after), "{}", record.scenario.name);
+            assert_eq!(before.to_lowercase(), after.to_lowercase(), "{}", record.scenario.name);
         }
     }
 }
