@@ -125,7 +125,7 @@ fn a_partition_by_the_kernel_is_detected_and_heals() {
 }
 
 #[test]
-fn a_partition_by_the_transport_is_detected_and_heals() {
+fn partitions_by_the_transport_are_detected_and_heal() {
     assert_partition_is_detected_and_heals("transport", "cut by our own transport (as asked for)");
 }
 
