@@ -54,7 +54,7 @@ pub(crate) fn ran_for(record: &Record, exited: &Entry) -> Option<Duration> {
         matches!(&started.fact.what, What::ContainerStarted { container: name, .. } if name == container)
             && started.fact.subject == exited.fact.subject
     })?;
-    // Whoever stops a container is the cause of its end.
+    // The fact that stops a container is the cause of its end.
     (started.cause == exited.cause).then(|| exited.at.since(started.at))
 }
 
