@@ -115,6 +115,10 @@ pub enum Bug {
     LostMachineKept,
     /// A node autoscaler deletes pods instead of evicting them.
     DrainSkipsEviction,
+    /// An item that changes while a controller syncs it is not synced again.
+    ChangeDuringSyncLost,
+    /// A kubelet starts no further pull after one whose pod is gone.
+    PullQueueStops,
 }
 
 /// The bug that is planted in a run, if any.

@@ -145,6 +145,7 @@ impl Timings {
             timings.etcd.planted.bug = self.planted_bug;
             timings.controllers.planted.bug = self.planted_bug;
             timings.apiserver.planted.bug = self.planted_bug;
+            timings.kubelet.planted.bug = self.planted_bug;
         }
         timings
     }

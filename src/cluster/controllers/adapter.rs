@@ -6,15 +6,19 @@
 //! waits for answers. So two workers never process the same item (client-go
 //! `util/workqueue/queue.go`).
 
+use std::any::Any;
+
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Cause, Name, Stream, Time};
-use clustersim_objects::Kind;
+use clustersim_objects::{Key, Kind, Stored, Uid};
 use clustersim_protocol::client::{Cache, Change, Reply, WorkQueue};
 use clustersim_protocol::wire::api::Verb;
 use clustersim_protocol::wire::fact::Fact;
 use clustersim_protocol::wire::{ApiError, ObjectEvent, Work};
 
-use super::{Answers, Controller, CountedRenewal, Items, Requests, SteadyState, SyncAction, SyncResult};
+use super::{
+    Answers, Controller, CountedRenewal, Items, Requests, SteadyState, SyncAction, SyncResult, WorkItem, rehearsal,
+};
 
 /// A command of a controller to the manager. The manager answers each `Send` with
 /// [`ErasedController::answer`] and each `Compute` with [`ErasedController::computed`].
@@ -41,7 +45,7 @@ pub(super) enum CommandCause {
 }
 
 /// A controller with its queue and workers, without its type parameters.
-pub(super) trait ErasedController {
+pub(super) trait ErasedController: Any {
     /// Plants a bug in the controller, for tests of the checks.
     fn plant(&mut self, planted: Planted);
 
@@ -92,16 +96,29 @@ pub(super) trait ErasedController {
 
     /// When an idle worker will find an item in the queue.
     fn deadline(&self) -> Time;
+
+    /// The writes that `successor`, a new controller of the same type, would send, and for which
+    /// this one has queued nothing. See [`rehearsal`].
+    fn missed_writes(&self, successor: Box<dyn ErasedController>, now: Time, cache: &Cache) -> Vec<Verb>;
 }
 
 /// The sync that a busy worker is waiting to continue.
 struct WaitingSync<C: Controller> {
     item: C::Item,
     cause: Cause,
+    /// The UID of the item's object when the sync began.
+    uid: Option<Uid>,
     progress: C::Progress,
     answers: Vec<Option<Result<Reply, ApiError>>>,
     /// Number of answers that are still missing, plus one while `work` is not done.
     outstanding: usize,
+}
+
+/// Whether the cache or an answer shows another object under the name with which a sync began.
+fn is_replaced(key: &Key, uid: &Uid, answers: &Answers, cache: &Cache) -> bool {
+    let answered = (0..answers.results.len()).filter_map(|number| answers.object(number));
+    let mut versions = cache.get(key).into_iter().chain(answered.filter(|stored| stored.key == *key));
+    versions.any(|stored: &Stored| stored.object.meta().uid != *uid)
 }
 
 /// A controller with its queue and workers.
@@ -139,6 +156,9 @@ impl<C: Controller + 'static> Adapter<C> {
     fn enqueue(&mut self, now: Time, cause: Cause) {
         for (item, delay, own) in self.items.due.drain(..) {
             let cause = own.unwrap_or(cause);
+            if self.planted.has(Bug::ChangeDuringSyncLost) && delay.nanos() == 0 && self.queue.is_processing(&item) {
+                continue;
+            }
             if delay.nanos() == 0 {
                 self.queue.add(item, cause);
             } else {
@@ -153,7 +173,7 @@ impl<C: Controller + 'static> Adapter<C> {
         &mut self,
         now: Time,
         worker: usize,
-        (item, cause): (C::Item, Cause),
+        (item, cause, uid): (C::Item, Cause, Option<Uid>),
         outcome: SyncResult<C::Progress>,
         mut requests: Requests<C::Item>,
         commands: &mut Vec<ManagerCommand>,
@@ -198,7 +218,7 @@ impl<C: Controller + 'static> Adapter<C> {
         match outcome {
             SyncResult::Await(progress) => {
                 let answers = (0..number).map(|_| None).collect();
-                self.workers[worker] = Some(WaitingSync { item, cause, progress, answers, outstanding });
+                self.workers[worker] = Some(WaitingSync { item, cause, uid, progress, answers, outstanding });
                 if outstanding == 0 {
                     self.ready.push(worker);
                 }
@@ -271,7 +291,10 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
         if self.planted.has(Bug::PodDeletionUnseen) && change.kind() == Kind::Pod && change.new.is_none() {
             return false;
         }
-        self.controller.items_for(now, change, cache, &mut self.items);
+        match change.as_replacement() {
+            Some(both) => both.iter().for_each(|change| self.controller.items_for(now, change, cache, &mut self.items)),
+            None => self.controller.items_for(now, change, cache, &mut self.items),
+        }
         let has_items = !self.items.due.is_empty();
         if has_items {
             self.enqueue(now, change.cause);
@@ -296,8 +319,13 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
                     .map(|answer| answer.expect("a ready worker has received all answers"))
                     .collect();
                 let answers = Answers { results };
-                let outcome = self.controller.resume(now, &task.item, task.progress, &answers, cache, &mut requests);
-                self.finish_step(now, worker, (task.item, task.cause), outcome, requests, commands);
+                let outcome = match task.item.object().zip(task.uid.as_ref()) {
+                    // What the sync has decided does not apply to the new object. That gets a sync
+                    // of its own when the cache shows it.
+                    Some((key, uid)) if is_replaced(key, uid, &answers, cache) => SyncResult::Done,
+                    _ => self.controller.resume(now, &task.item, task.progress, &answers, cache, &mut requests),
+                };
+                self.finish_step(now, worker, (task.item, task.cause, task.uid), outcome, requests, commands);
             } else if self.busy < self.workers.len()
                 && let Some((item, cause)) = self.queue.pop(now)
             {
@@ -308,7 +336,9 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
                     .expect("a worker is idle when fewer are busy than exist");
                 self.busy += 1;
                 let outcome = self.controller.reconcile(now, &item, cache, &mut requests);
-                self.finish_step(now, worker, (item, cause), outcome, requests, commands);
+                let object = item.object().filter(|_| matches!(outcome, SyncResult::Await(_)));
+                let uid = object.and_then(|key| cache.get(key)).map(|stored| stored.object.meta().uid.clone());
+                self.finish_step(now, worker, (item, cause, uid), outcome, requests, commands);
             } else {
                 return;
             }
@@ -327,5 +357,12 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
     fn deadline(&self) -> Time {
         // While all workers are busy, only an answer can make progress, not a queued item.
         if self.busy < self.workers.len() { self.queue.deadline() } else { Time::NEVER }
+    }
+
+    fn missed_writes(&self, successor: Box<dyn ErasedController>, now: Time, cache: &Cache) -> Vec<Verb> {
+        let successor: Box<dyn Any> = successor;
+        let successor = successor.downcast::<Adapter<C>>().expect("the registry has a fixed order").controller;
+        let is_settled = |item: &C::Item| self.queue.contains(item) || self.controller.may_leave(now, item, cache);
+        rehearsal::writes(successor, &is_settled, now, cache)
     }
 }

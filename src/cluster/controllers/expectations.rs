@@ -76,13 +76,16 @@ impl Expectations {
         self.owners.remove(owner);
     }
 
+    /// Whether the owner expects any pods, in time or not. A pod that came and went while there was
+    /// no watch is never seen, and upstream has no timer for the end of expectations.
+    pub fn are_open(&self, owner: &Key) -> bool {
+        self.owners.get(owner).is_some_and(|expected| expected.creations > 0 || !expected.deletions.is_empty())
+    }
+
     /// Whether the controller may create or delete pods for the owner: all expectations are met or
     /// have timed out.
     pub fn satisfied(&self, owner: &Key, now: Time) -> bool {
-        self.owners.get(owner).is_none_or(|expected| {
-            (expected.creations == 0 && expected.deletions.is_empty())
-                || now.since(expected.since) > EXPECTATIONS_TIMEOUT
-        })
+        !self.are_open(owner) || now.since(self.owners[owner].since) > EXPECTATIONS_TIMEOUT
     }
 }
 

@@ -32,6 +32,7 @@ pub mod ownership;
 mod pod_events;
 pub mod pod_gc;
 mod recount;
+mod rehearsal;
 pub mod replicaset;
 pub mod resource_quota;
 mod service_account;
@@ -59,6 +60,7 @@ use clustersim_protocol::wire::fact::{Fact, What};
 use clustersim_protocol::wire::{ApiError, ObjectEvent, Work};
 pub use manager::{CountedRenewal, Manager};
 pub use recount::Recounts;
+pub use rehearsal::LostWakeUp;
 
 /// Settings of the controller manager. The defaults are those of kube-controller-manager.
 #[derive(Clone, Debug, PartialEq)]
@@ -217,10 +219,22 @@ pub struct Dependents<'a> {
     pub workloads: &'a [Stored],
 }
 
-/// A controller. `Item` is an entry of its work queue. For most controllers it is the key of an
-/// object.
+/// An entry of a work queue. For most controllers it is the key of an object.
+pub trait WorkItem: Clone + Ord + Hash + Debug {
+    /// The object that a sync of this item is about, if there is one. The sync does not resume if
+    /// another object has taken its name.
+    fn object(&self) -> Option<&Key>;
+}
+
+impl WorkItem for Key {
+    fn object(&self) -> Option<&Key> {
+        Some(self)
+    }
+}
+
+/// A controller.
 pub trait Controller {
-    type Item: Clone + Ord + Hash + Debug;
+    type Item: WorkItem;
     /// The state that a sync keeps while it waits for answers.
     type Progress;
 
@@ -271,12 +285,20 @@ pub trait Controller {
     fn start(&mut self, _now: Time, _cache: &Cache, _items: &mut Items<Self::Item>) {}
 
     /// Adds the items that must be processed because of a change. The cache already contains the
-    /// change. In the first list, every object arrives as a change without an old version.
+    /// change. In the first list, every object arrives as a change without an old version. An
+    /// object that another one of its name has replaced arrives as a deletion and a creation.
     fn items_for(&mut self, now: Time, change: &Change, cache: &Cache, items: &mut Items<Self::Item>);
 
     /// Takes the place of `items_for` for renewals of node Leases that are counted and not
     /// simulated. The cache keeps the old `renewTime`.
     fn leases_renewed(&mut self, _renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, _cause: Cause) {}
+
+    /// Whether it is right that the item is not queued although a sync would write: a periodic
+    /// pass will find it, or nothing wakes upstream's controller either. Otherwise that is a
+    /// [lost wake-up](LostWakeUp).
+    fn may_leave(&self, _now: Time, _item: &Self::Item, _cache: &Cache) -> bool {
+        false
+    }
 
     /// Processes an item from the beginning.
     fn reconcile(
@@ -484,6 +506,12 @@ impl Answers {
     /// The result of a sync that ends with these answers.
     pub fn last<P>(&self) -> SyncResult<P> {
         if self.all_ok_or_gone() { SyncResult::Done } else { SyncResult::Retry }
+    }
+
+    /// The result of a sync that leaves its work to the next one, which its writes will queue. A
+    /// write to an object that is gone queues nothing.
+    pub fn hand_over<P>(&self) -> SyncResult<P> {
+        if self.all_ok() && !self.results.is_empty() { SyncResult::Done } else { SyncResult::Retry }
     }
 }
 

@@ -26,7 +26,7 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, Outbox, Replica, WorkId};
 
 use super::adapter::{CommandCause, ErasedController, ManagerCommand};
-use super::{Config, registry};
+use super::{Config, LostWakeUp, registry};
 
 /// A replica of the controller manager.
 pub struct Manager {
@@ -149,6 +149,24 @@ impl Manager {
     /// The cache of the controllers while this manager leads, for invariant checks.
     pub fn cache(&self) -> Option<&Cache> {
         self.process.as_ref()?.leading.as_ref().map(|leading| leading.session.cache())
+    }
+
+    /// The kinds that the controllers watch and their cache, once it is complete.
+    pub fn watched(&self) -> Option<(impl Fn(Kind) -> bool, &Cache)> {
+        let leading = self.process.as_ref()?.leading.as_ref().filter(|leading| leading.synced)?;
+        Some((|kind| leading.watchers.get(kind).is_some_and(|all| !all.is_empty()), leading.session.cache()))
+    }
+
+    /// The writes that are due and that no controller will send. The cache must equal the store:
+    /// otherwise a write may only be one that the cache does not show yet.
+    pub fn lost_wake_ups(&self, now: Time) -> Vec<LostWakeUp> {
+        let Some(leading) = self.process.as_ref().and_then(|it| it.leading.as_ref()) else { return Vec::new() };
+        let pairs = leading.controllers.iter().zip(registry(&self.config, Seed(0)));
+        let lost = pairs.flat_map(|(Running { controller, .. }, successor)| {
+            let writes = controller.missed_writes(successor, now, leading.session.cache());
+            writes.into_iter().filter_map(|write| LostWakeUp::new(controller.name(), &write, leading.session.cache()))
+        });
+        lost.collect()
     }
 
     /// The informer caches while this manager leads, for invariant checks.

@@ -100,6 +100,16 @@ pub fn queue_owners(kind: Kind, change: &Change, cache: &Cache, items: &mut Item
     items.add(owner.key.clone());
 }
 
+/// Queues the workloads of `kind` that have gained or lost a ControllerRevision, or may adopt it. A
+/// sync that writes a revision itself goes on with the answer.
+pub fn queue_owners_of_revision(kind: Kind, change: &Change, cache: &Cache, items: &mut Items<Key>) {
+    let [old, new] = [&change.old, &change.new].map(|version| version.as_ref().map(|it| it.object.meta().controller()));
+    let is_own_write = matches!(new, Some(Some(_))) && old.is_none_or(|old| Some(old) == new);
+    if !is_own_write {
+        queue_owners(kind, change, cache, items);
+    }
+}
+
 /// The pods of a workload, and the pods that it must adopt or release.
 pub struct Claim<'a> {
     pub pods: Vec<(&'a Key, &'a Pod)>,

@@ -14,7 +14,7 @@ use clustersim_objects::{Condition, Key, Kind, Node, Pod, Stored};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Reason, Verb};
 
-use super::{Answers, Controller, Items, Requests, SyncResult};
+use super::{Answers, Controller, Items, Requests, SyncResult, WorkItem};
 
 /// `quarantineTime`
 const QUARANTINE: Duration = Duration::from_secs(40);
@@ -22,6 +22,12 @@ const QUARANTINE: Duration = Duration::from_secs(40);
 /// The only item: one run of the collector.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Pass;
+
+impl WorkItem for Pass {
+    fn object(&self) -> Option<&Key> {
+        None
+    }
+}
 
 /// The controller that deletes leftover pods.
 pub struct PodGarbageCollector {

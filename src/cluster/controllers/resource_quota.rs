@@ -12,7 +12,7 @@ use clustersim_objects::{Key, Kind, Object, ResourceQuota, ServedKinds, Stored};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{Part, Verb};
 
-use super::{Controller, Items, Requests, SyncResult};
+use super::{Controller, Items, Requests, SyncResult, WorkItem};
 
 /// Time between two computations of all quotas (`ResourceQuotaSyncPeriod`).
 const PERIOD: Duration = Duration::from_secs(300);
@@ -28,6 +28,15 @@ pub enum Item {
     /// Queues all quotas.
     All,
     Quota(Key),
+}
+
+impl WorkItem for Item {
+    fn object(&self) -> Option<&Key> {
+        match self {
+            Item::Quota(key) => Some(key),
+            Item::All => None,
+        }
+    }
 }
 
 impl ResourceQuotaController {
@@ -97,6 +106,11 @@ impl Controller for ResourceQuotaController {
                 items.add(Item::Quota(key.clone()));
             }
         }
+    }
+
+    /// [`Item::All`] finds them.
+    fn may_leave(&self, _now: Time, _item: &Item, _cache: &Cache) -> bool {
+        true
     }
 
     fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<()> {

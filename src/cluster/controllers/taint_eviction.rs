@@ -12,7 +12,7 @@ use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Reason, Verb};
 use clustersim_protocol::wire::{InvolvedObject, ObjectEvent};
 
-use super::{Answers, Controller, Items, Requests, SyncResult};
+use super::{Answers, Controller, Items, Requests, SyncResult, WorkItem};
 
 /// Number of workers (`UpdateWorkerSize`).
 const WORKERS: usize = 8;
@@ -32,12 +32,21 @@ pub enum Item {
     Evict(Key),
 }
 
+impl WorkItem for Item {
+    fn object(&self) -> Option<&Key> {
+        let (Item::Node(key) | Item::Pod(key) | Item::Evict(key)) = self;
+        Some(key)
+    }
+}
+
 /// Evicts pods from nodes with NoExecute taints.
 #[derive(Default)]
 pub struct TaintEvictionController {
     /// Names of the nodes with NoExecute taints.
     tainted: SortedSet<Name>,
     timers: Map<Key, Timer>,
+    /// The pods whose eviction has failed too often.
+    given_up: SortedSet<Key>,
     /// See [`super::Config::imported_at`].
     imported_at: Option<Time>,
 }
@@ -192,6 +201,7 @@ impl Controller for TaintEvictionController {
         let pod = change.object().as_pod().expect("this controller watches only nodes and pods");
         if change.new.is_none() {
             self.timers.remove(&change.key);
+            self.given_up.remove(&change.key);
             return;
         }
         let Some(node) = pod.node.as_ref().filter(|node| self.tainted.contains(*node)) else { return };
@@ -201,6 +211,12 @@ impl Controller for TaintEvictionController {
         if !same {
             items.add(Item::Pod(change.key.clone()));
         }
+    }
+
+    /// A pod is evicted once. Upstream gives it up after [`ATTEMPTS`].
+    fn may_leave(&self, _now: Time, item: &Item, cache: &Cache) -> bool {
+        let is_deleting = |pod: &Key| cache.pod(pod).is_some_and(|pod| pod.meta.is_deleting());
+        matches!(item, Item::Evict(pod) if is_deleting(pod) || self.given_up.contains(pod))
     }
 
     fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<EvictWait> {
@@ -258,7 +274,10 @@ impl Controller for TaintEvictionController {
                 timer.at = now + RETRY_DELAY;
                 out.enqueue_after(item.clone(), RETRY_DELAY);
             }
-            _ => drop(self.timers.remove(key)),
+            _ => {
+                self.timers.remove(key);
+                self.given_up.extend((!over).then(|| key.clone()));
+            }
         }
         SyncResult::Done
     }

@@ -123,10 +123,19 @@ impl Images {
         Ensure::Queued
     }
 
+    fn is_busy(&self, config: &Config) -> bool {
+        self.active.len() >= if config.serialize_image_pulls { 1 } else { config.max_parallel_image_pulls }
+    }
+
+    /// Whether a pull for this pod runs, or waits behind others that do.
+    pub fn is_pulling(&self, pod: &Uid, config: &Config) -> bool {
+        let waiting = self.queue.iter().filter(|_| self.is_busy(config));
+        self.active.iter().chain(waiting).any(|request| request.pod == *pod)
+    }
+
     /// Takes the next pull from the queue if it may start now. `Err` if it exceeds the rate limit.
     pub fn next(&mut self, now: Time, config: &Config) -> Option<Result<PullRequest, PullRequest>> {
-        let most = if config.serialize_image_pulls { 1 } else { config.max_parallel_image_pulls };
-        if self.active.len() >= most {
+        if self.is_busy(config) {
             return None;
         }
         let request = PullRequest { begun: now, ..self.queue.pop_front()? };

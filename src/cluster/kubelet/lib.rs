@@ -12,6 +12,7 @@
 //! - `eviction`, `shutdown`: end pods when the node lacks a resource or its machine shuts down.
 //! - `preemption`: makes room for critical pods.
 //! - `static_pods`: starts the pods of manifests on the node.
+//! - `stalls`: finds pods that wait although nothing will wake their worker.
 //! - `runtime_health`: how the kubelet reacts to a container runtime that does not respond.
 //!
 //! Polling loops (PLEG, sync, housekeeping, probes) don't run on a ticker. The kubelet computes the
@@ -59,6 +60,7 @@ mod probes;
 mod references;
 mod runtime_health;
 pub mod shutdown;
+mod stalls;
 mod static_pods;
 mod unstartable;
 mod volumes;
@@ -66,6 +68,7 @@ mod volumes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use clustersim_base::planted::Planted;
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, KubernetesVersion, Name, SortedMap, Stream, Time};
 use clustersim_objects::{Key, Kind, Labels, Meta, Node, Pod, Quantity, Shared, Stored, Taint, Uid};
@@ -83,6 +86,7 @@ pub use initial_state::{RunningPod, listed_images, node_lease, ready_node, run};
 use pod_lifecycle::STATUS_PASS;
 use pod_manager::PodManager;
 use runtime_health::RuntimeHealth;
+pub use stalls::PodStall;
 pub use static_pods::static_pod;
 pub use volumes::is_volume_timeout;
 
@@ -149,6 +153,8 @@ pub struct Config {
     /// The nodes of an imported cluster, with the pressure that each reported. It lasts, because
     /// its cause is unknown.
     pub imported_nodes: Arc<SortedMap<Name, eviction::Pressure>>,
+    /// A bug, for tests of the checks.
+    pub planted: Planted,
 }
 
 impl Config {
@@ -186,6 +192,7 @@ impl Default for Config {
             least_memory_limit: 6 << 20,
             gates: GateDelays::default(),
             imported_nodes: Arc::default(),
+            planted: Planted::default(),
         }
     }
 }

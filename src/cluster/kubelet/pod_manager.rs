@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use clustersim_base::planted::Bug;
 use clustersim_base::{Cause, Duration, Map, Order, SortedMap, SortedSet, Stream, Time};
 use clustersim_objects::node::NodeImage;
 use clustersim_objects::{Key, Kind, Pod, Stored, Uid};
@@ -22,6 +23,9 @@ use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, p
 use super::preemption::Preemption;
 use super::static_pods::{StaticPods, is_static};
 use super::{Env, STATUS_PASS, pod_key};
+
+/// The grace period of containers that no admitted pod has (`pod_workers.go`).
+const ORPHAN_GRACE: Duration = Duration::from_secs(1);
 
 /// State that the pod workers of a node share.
 pub(super) struct Shared {
@@ -69,7 +73,7 @@ pub(super) struct PodManager {
     /// The Node is registered.
     registered: bool,
     /// The pods that existed at the start have been added.
-    started: bool,
+    pub(super) started: bool,
     booted: Time,
     /// Why the kubelet started.
     boot_cause: Cause,
@@ -250,6 +254,9 @@ impl PodManager {
                     return;
                 }
                 Err(rejection) => {
+                    if !nothing_runs {
+                        worker.cause = self.boot_cause.or(worker.cause);
+                    }
                     let why = rejection.message.trim_start_matches(REJECTED);
                     env.out.event("kubelet", ObjectEvent::warning(&worker.stored, &rejection.reason, why));
                     worker.failure = Some(Arc::new(rejection));
@@ -263,6 +270,11 @@ impl PodManager {
         worker.reporting = is_static(worker.pod());
         if worker.stage == Stage::Sync && worker.pod().meta.is_deleting() {
             worker.terminate_as_deleted(&mut self.shared, env);
+        } else if worker.stage == Stage::Terminating {
+            // Housekeeping kills the containers of a pod that is rejected or terminal
+            // (`kubelet_pods.go`, HandlePodCleanups).
+            env.out.because(worker.cause);
+            worker.terminate(ORPHAN_GRACE, &mut self.shared, env);
         }
         self.workers.insert(uid.clone(), Box::new(worker));
         self.sync(&uid, env);
@@ -274,9 +286,7 @@ impl PodManager {
         let running: SortedSet<ContainerId> =
             containers.iter().filter(runs).map(|info| info.container.clone()).collect();
         for container in &running {
-            // The grace period for pods that only the container runtime knows is 1 s
-            // (`pod_workers.go`).
-            env.out.container(ContainerOp::Stop { container: container.clone(), grace: Duration::from_secs(1) });
+            env.out.container(ContainerOp::Stop { container: container.clone(), grace: ORPHAN_GRACE });
         }
         if running.is_empty() {
             env.out.container(ContainerOp::StopSandbox { pod: pod.clone() });
@@ -400,6 +410,10 @@ impl PodManager {
                 for request in self.shared.images.pulled(&image, result.ok()) {
                     env.out.because(cause);
                     self.pull_ended(&request, result.err().map(PullError::Runtime), env);
+                }
+                // The pod that asked for the image may be gone.
+                if !env.config.planted.has(Bug::PullQueueStops) {
+                    self.start_pulls(env);
                 }
                 if result == Err(RuntimeError::NoSpace) && env.config.has_image_disk {
                     self.reclaim_image_disk(env);

@@ -146,10 +146,9 @@ impl PodWorker {
                 status.conditions.set(Condition { message: failure.message.clone().into(), ..target });
             }
         }
-        if self.failure.is_some() && !self.admitted {
-            // A rejected pod never had any containers.
+        if self.failure.is_some() && !self.admitted && known.container_statuses.is_empty() {
+            // The pod was rejected before it had any containers.
             status.start_time.get_or_insert(now.truncate_to_second());
-            status.container_statuses.clone_from(&known.container_statuses);
             return status;
         }
         status.start_time.get_or_insert(self.started_at.truncate_to_second());

@@ -74,6 +74,10 @@ impl PendingVolumes {
         self.retry_at
     }
 
+    pub fn is_asking(&self) -> bool {
+        self.asking
+    }
+
     pub fn wake(&mut self, now: Time) {
         if self.retry_at <= now {
             self.retry_at = Time::NEVER;

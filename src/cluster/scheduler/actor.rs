@@ -145,6 +145,19 @@ impl Scheduler {
     pub fn is_leading(&self) -> bool {
         self.booted && self.elector.is_leading()
     }
+
+    /// A pod that waits for a node and that this replica will never try to place, for invariant
+    /// checks. Every queued pod is tried again within minutes.
+    pub fn forgotten_pod(&self) -> Option<&Key> {
+        let is_known = |key: &Key| {
+            self.queue.contains(key)
+                || self.assumed.contains_key(key)
+                || matches!(&self.cycle, Some((_, Some(queued))) if queued.info.key == *key)
+        };
+        let waits = |pod: &Pod| is_pending(pod) && self.profiles.profile_for(&pod.spec).is_some();
+        let pods = self.session.cache().unordered().filter(|stored| stored.object.as_pod().is_some_and(waits));
+        pods.map(|stored| &stored.key).filter(|key| self.is_leading() && !is_known(key)).min()
+    }
 }
 
 /// The kinds that the scheduler watches in a cluster that serves `kinds`. It does not need
@@ -485,11 +498,9 @@ impl Scheduler {
         let key = &change.key;
         let was_bound = change.old.as_ref().and_then(|old| old.object.as_pod()).is_some_and(uses_resources);
         let Some(stored) = change.new.as_ref() else { return self.pod_gone(now, change, was_bound) };
-        if change.old.as_ref().is_some_and(|old| old.object.meta().uid != stored.object.meta().uid) {
-            // A new list contains another pod with the same name. The deletion of the old pod was
-            // missed.
-            self.pod_gone(now, &Change { new: None, ..change.clone() }, was_bound);
-            return self.pod_changed(now, &Change { old: None, ..change.clone() });
+        if let Some([deletion, creation]) = change.as_replacement() {
+            self.pod_gone(now, &deletion, was_bound);
+            return self.pod_changed(now, &creation);
         }
         let pod = stored.object.as_pod().expect("the object under a Pod key is a Pod");
         if pod.status.phase.is_terminal() {

@@ -120,7 +120,12 @@ impl Session {
         let is_steady = asks && self.is_steady();
         let is_over =
             |goal: &mut Goal| now >= goal.until || (goal.ends_if_steady && is_steady) || goal.reached.is_closed();
-        self.goals.extract_if(.., is_over).for_each(|goal| _ = goal.reached.send(()));
+        for goal in self.goals.extract_if(.., is_over) {
+            if goal.ends_if_steady {
+                self.run.engine.check_stalls();
+            }
+            _ = goal.reached.send(());
+        }
     }
 
     /// Whether the clock should run as fast as it can now.

@@ -209,6 +209,7 @@ pub struct Engine<A, H> {
     /// Messages that a test alters on purpose.
     #[cfg(feature = "planted-bugs")]
     pub planted: Planted,
+    start: Time,
     now: Time,
     seed: u64,
     events: u64,
@@ -250,6 +251,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             history: options.check_full.then(StoreHistory::default),
             #[cfg(feature = "planted-bugs")]
             planted: Planted::default(),
+            start,
             now: start,
             seed,
             events: 0,
@@ -721,7 +723,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
 
     /// The position in the run, for messages about broken invariants.
     pub fn whereabouts(&self) -> Name {
-        format!("seed {}, {} after {} events", self.seed, self.now, self.events).into()
+        format!("seed {}, {} after {} events", self.seed, self.now.since(self.start), self.events).into()
     }
 }
 

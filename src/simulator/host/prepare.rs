@@ -34,8 +34,8 @@ fn add_outside(plan: &mut Plan) -> MachineId {
 }
 
 /// Assigns a cluster IP to each service that receives traffic and whose manifest does not set one.
-/// Clients can then use the address from the start, as if they had looked it up with DNS. Returns
-/// the addresses in the order of the traffic sources.
+/// Clients use this address from the start, and for the whole run: it stands for the service's DNS
+/// name. Returns the addresses in the order of the traffic sources.
 fn fix_cluster_ips(plan: &mut Plan) -> Vec<PodIp> {
     // Start at the end of 10.96.0.0/16, because the API server allocates from the beginning.
     let mut next = u32::from(std::net::Ipv4Addr::new(10, 96, 255, 254));
@@ -60,13 +60,15 @@ fn fix_cluster_ips(plan: &mut Plan) -> Vec<PodIp> {
         _ => Vec::new(),
     };
     let mut later: Vec<Vec<Arc<Object>>> = steps.iter_mut().map(applied).collect();
+    let services: Vec<&Key> = traffic.iter().map(|source| &source.service).collect();
     let ips = traffic
         .iter()
         .map(|source| {
             let imported = imported.iter_mut().flat_map(|imported| &mut imported.objects);
             let mut objects = imported.chain(workload.iter_mut()).chain(later.iter_mut().flatten());
-            // Without a manifest, the service has no address, so all connections to it are refused.
-            objects.find_map(|object| ip_of(&source.service, object)).unwrap_or(PodIp(0))
+            // Without a manifest, the address is in 0.0.0.0/8. A client may create the service.
+            let number = services.iter().take_while(|other| ***other != source.service).count();
+            objects.find_map(|object| ip_of(&source.service, object)).unwrap_or(PodIp(number as u32))
         })
         .collect();
     for (step, objects) in steps.iter_mut().zip(later) {

@@ -57,7 +57,10 @@ impl<'e> Simulation<'e> {
             let mut simulation = Simulation::steady(experiment, plan.clone(), exact)?;
             let result = rest(&mut simulation);
             if exact || !simulation.run.simulator.engine.counting.is_void() {
-                return Ok((simulation.run, result?));
+                let result = result?;
+                simulation.run.simulator.engine.check_stalls();
+                simulation.check_invariants()?;
+                return Ok((simulation.run, result));
             }
             exact = true;
         }
@@ -311,6 +314,11 @@ impl<'e> Simulation<'e> {
         Ok(())
     }
 
+    fn check_invariants(&self) -> Result<(), NoAnswer> {
+        let Some(violation) = self.run.recorder().violations.first() else { return Ok(()) };
+        Err(NoAnswer::Violation(format!("{violation} ({})", self.run.simulator.engine.whereabouts())))
+    }
+
     fn tick(&mut self) -> Result<(), NoAnswer> {
         let now = self.run.now() + TICK;
         while let Some(due) = self.timed.iter().position(|(at, _)| *at < now) {
@@ -318,9 +326,7 @@ impl<'e> Simulation<'e> {
             self.begin_change(change);
         }
         self.run.simulator.run_until(now);
-        if let Some(violation) = self.run.recorder().violations.first() {
-            return Err(NoAnswer::Violation(format!("{violation} ({})", self.run.simulator.engine.whereabouts())));
-        }
+        self.check_invariants()?;
         self.run.read_facts();
         let (changes, observer) =
             (self.run.simulator.engine.actors.observer.take_changes(), self.run.simulator.engine.actors.observer());

@@ -39,6 +39,14 @@ impl Change {
     pub fn kind(&self) -> Kind {
         self.key.kind()
     }
+
+    /// The deletion and the creation, if the versions are different objects of the same name. A
+    /// reflector that had no watch meanwhile sees only one change.
+    pub fn as_replacement(&self) -> Option<[Change; 2]> {
+        let (old, new) = self.old.as_ref().zip(self.new.as_ref())?;
+        (old.object.meta().uid != new.object.meta().uid)
+            .then(|| [Change { new: None, ..self.clone() }, Change { old: None, ..self.clone() }])
+    }
 }
 
 /// Slots of objects, in the order of the objects' keys. An index entry contains few of them, for

@@ -123,6 +123,15 @@ impl<K: Clone + Ord + Hash> WorkQueue<K> {
         self.add_after(now, item, own.max(overall), cause);
     }
 
+    /// Whether the item waits, has a delay, or is being processed.
+    pub fn contains(&self, item: &K) -> bool {
+        self.items.contains_key(item) || self.delayed_at.contains_key(item)
+    }
+
+    pub fn is_processing(&self, item: &K) -> bool {
+        self.items.get(item).is_some_and(|state| state.processing)
+    }
+
     /// Resets the item's failure count. Call this after a success.
     pub fn forget(&mut self, item: &K) {
         self.failures.remove(item);

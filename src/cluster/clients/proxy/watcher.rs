@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Stream, Time};
+use clustersim_base::{Duration, SortedMap, Stream, Time};
 use clustersim_objects::pod::PodIp;
-use clustersim_objects::{Kind, Object};
+use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::client::{Change, Informers, Session, SessionConfig, SessionOutput};
 use clustersim_protocol::wire::api::Scope;
 use clustersim_protocol::wire::{Actor, Address, ClientMessage, EndpointChange, Input, Outbox};
@@ -13,17 +13,20 @@ use clustersim_protocol::wire::{Actor, Address, ClientMessage, EndpointChange, I
 pub struct ServiceWatcher {
     session: Session<()>,
     outputs: Vec<SessionOutput<()>>,
+    /// The address that clients use for each service that gets traffic. It stands for the service's
+    /// DNS name, so it also reaches a later service of that name.
+    names: SortedMap<Key, PodIp>,
 }
 
 impl ServiceWatcher {
-    pub fn new(server: Address, stream: Stream) -> ServiceWatcher {
+    pub fn new(server: Address, names: SortedMap<Key, PodIp>, stream: Stream) -> ServiceWatcher {
         let config = SessionConfig {
             server,
             limits: Vec::new(),
             timeout: Duration::from_secs(60),
             reflect: vec![(Kind::Service, Scope::all()), (Kind::EndpointSlice, Scope::all())],
         };
-        ServiceWatcher { session: Session::new(config, stream), outputs: Vec::new() }
+        ServiceWatcher { session: Session::new(config, stream), outputs: Vec::new(), names }
     }
 
     /// The cached objects, for invariant checks.
@@ -41,7 +44,7 @@ impl Actor for ServiceWatcher {
         for output in outputs.drain(..) {
             if let SessionOutput::Change(change) = output {
                 out.because(change.cause);
-                if let Some(endpoint_change) = translate(&change) {
+                if let Some(endpoint_change) = translate(&change, self.names.get(&change.key).copied()) {
                     out.endpoints(endpoint_change);
                 }
             }
@@ -55,14 +58,14 @@ impl Actor for ServiceWatcher {
 }
 
 /// Converts a change of an object to a change of the proxies' rules. `None` if it has no effect on
-/// them.
-fn translate(change: &Change) -> Option<EndpointChange> {
+/// them. `name` is the address that stands for the name of a service.
+fn translate(change: &Change, name: Option<PodIp>) -> Option<EndpointChange> {
     let gone = change.new.is_none();
     match change.object() {
         Object::Service(_) if gone => Some(EndpointChange::ServiceGone { key: change.key.clone() }),
         Object::Service(service) => {
-            let ip: std::net::Ipv4Addr = service.spec.cluster_ip.parse().ok()?;
-            Some(EndpointChange::Service { key: change.key.clone(), cluster_ip: PodIp(ip.into()) })
+            let own = || service.spec.cluster_ip.parse().ok().map(|ip: std::net::Ipv4Addr| PodIp(ip.into()));
+            Some(EndpointChange::Service { key: change.key.clone(), cluster_ip: name.or_else(own)? })
         }
         Object::EndpointSlice(_) if gone => Some(EndpointChange::SliceGone { key: change.key.clone() }),
         Object::EndpointSlice(slice) => Some(EndpointChange::Slice(Arc::new(slice.clone()))),

@@ -297,6 +297,11 @@ impl Controller for AutoscalerController {
         }
     }
 
+    /// A new controller has no earlier recommendations, so it decides differently.
+    fn may_leave(&self, _now: Time, _key: &Key, _cache: &Cache) -> bool {
+        true
+    }
+
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<HpaWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let reference = &autoscaler(stored).spec.scale_target_ref;

@@ -60,8 +60,8 @@ pub enum DaemonSetStage {
 /// Requests that are sent at the same time.
 #[derive(Debug)]
 pub enum RequestBatch {
-    /// Create pods for these nodes.
-    Create(Vec<Name>),
+    /// Create these pods. They have the template with which the sync began.
+    Create(Vec<Arc<Object>>),
     /// Delete these pods.
     Delete(Vec<Key>),
 }
@@ -84,17 +84,21 @@ pub enum DaemonWait {
 struct Known<'a> {
     set: &'a DaemonSet,
     revisions: Vec<ControllerRevision>,
+    /// Whether the newest revision has the template of the DaemonSet.
+    is_recorded: bool,
 }
 
 impl<'a> Known<'a> {
     fn new(stored: &'a Stored, written: Option<&Stored>, cache: &Cache) -> Known<'a> {
         let set = daemon_set(stored);
-        Known { set, revisions: history::revisions(&set.meta.uid, written, cache) }
+        let revisions = history::revisions(&set.meta.uid, written, cache);
+        let is_recorded = revisions.last().is_some_and(|newest| *newest.template() == set.spec.template);
+        Known { set, revisions, is_recorded }
     }
 
-    /// The hash of the current template. `None` if the cache has no revision.
+    /// The hash of the current template. `None` if the cache does not show its revision yet.
     fn hash(&self) -> Option<&Name> {
-        self.revisions.last().map(hash_of)
+        self.revisions.last().filter(|_| self.is_recorded).map(hash_of)
     }
 }
 
@@ -141,7 +145,8 @@ impl DaemonSetController {
         let (mut creations, mut batch) = (creations.as_slice(), 1);
         while !creations.is_empty() {
             let (first, rest) = creations.split_at(batch.min(creations.len()));
-            steps.push_back(RequestBatch::Create(first.to_vec()));
+            let pods = first.iter().map(|node| Arc::new(eligibility::new_pod(known.set, node, hash).into()));
+            steps.push_back(RequestBatch::Create(pods.collect()));
             (creations, batch) = (rest, 2 * batch);
         }
         if !deletions.is_empty() {
@@ -169,11 +174,9 @@ impl DaemonSetController {
             return finish(key, known, roster, (true, failed), cache, out);
         };
         match &step {
-            RequestBatch::Create(nodes) => {
-                let Some(hash) = known.hash() else { return SyncResult::Retry };
-                for node in nodes {
-                    let pod = eligibility::new_pod(known.set, node, hash);
-                    out.send(Verb::Create { object: Arc::new(pod.into()) });
+            RequestBatch::Create(pods) => {
+                for pod in pods {
+                    out.send(Verb::Create { object: pod.clone() });
                 }
             }
             RequestBatch::Delete(pods) => {
@@ -196,8 +199,8 @@ impl DaemonSetController {
                 self.expectations.lower_creations(key, failed);
                 if failed > 0 {
                     later.retain(|step| match step {
-                        RequestBatch::Create(nodes) => {
-                            self.expectations.lower_creations(key, nodes.len());
+                        RequestBatch::Create(pods) => {
+                            self.expectations.lower_creations(key, pods.len());
                             false
                         }
                         RequestBatch::Delete(_) => true,
@@ -245,7 +248,10 @@ impl Controller for DaemonSetController {
                 self.expectations.observe(Kind::DaemonSet, change);
                 ownership::queue_owners(Kind::DaemonSet, change, cache, items);
             }
-            Object::ControllerRevision(_) => self.orphans.observe(change),
+            Object::ControllerRevision(_) => {
+                self.orphans.observe(change);
+                ownership::queue_owners_of_revision(Kind::DaemonSet, change, cache, items);
+            }
             Object::Node(node) if change.new.is_none() => self.rosters.node_changed(&node.meta.name, None),
             Object::Node(node) => {
                 let old = change.old.as_ref().and_then(|old| old.object.as_node());
@@ -255,12 +261,8 @@ impl Controller for DaemonSetController {
                 }
             }
             Object::DaemonSet(set) => {
-                if let Some(old) = change.old.as_ref().map(|old| &old.object.meta().uid)
-                    && (change.new.is_none() || *old != set.meta.uid)
-                {
-                    self.rosters.forget(old);
-                }
                 if change.new.is_none() {
+                    self.rosters.forget(&set.meta.uid);
                     self.expectations.forget(&change.key);
                     self.failures.retain(|(uid, _), _| *uid != set.meta.uid);
                 }
@@ -268,6 +270,12 @@ impl Controller for DaemonSetController {
             }
             _ => {}
         }
+    }
+
+    /// See [`Expectations::are_open`] and [`NodeRoster::has_lost_node`].
+    fn may_leave(&self, _now: Time, key: &Key, cache: &Cache) -> bool {
+        let roster = cache.get(key).and_then(|stored| self.rosters.get(&stored.object.meta().uid));
+        self.expectations.are_open(key) || roster.is_some_and(NodeRoster::has_lost_node)
     }
 
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<DaemonWait> {
@@ -312,7 +320,7 @@ impl Controller for DaemonSetController {
             (DaemonWait::Adopting(orphans), Some(_)) => {
                 ownership::adopt_all(key, &orphans, DaemonWait::Claiming, answers, cache, out)
             }
-            (DaemonWait::Claiming, Some(_)) => answers.last(),
+            (DaemonWait::Claiming, Some(_)) => answers.hand_over(),
             (DaemonWait::Recording, Some(stored)) => match answers.object(0) {
                 None => SyncResult::Retry,
                 written => {
@@ -400,6 +408,10 @@ fn finish(
     }
     if set.spec.min_ready_seconds > 0 && status.number_ready != status.number_available {
         out.enqueue_after(key.clone(), Duration::from_secs(set.spec.min_ready_seconds));
+    } else if roster.has_young_pods() {
+        // The status counts only the old pod of a node. Upstream has no timer here, so its surge
+        // stops if that of the new pod was merged into an earlier one.
+        out.enqueue_after(key.clone(), Duration::from_secs(set.spec.min_ready_seconds + 1));
     }
     let is_live = |revision: &ControllerRevision| {
         let hash = revision.meta.label(REVISION_LABEL);

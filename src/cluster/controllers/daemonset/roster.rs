@@ -7,13 +7,17 @@ use std::sync::Arc;
 
 use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::workload::{DaemonSetSpec, DaemonSetStatus, SetStrategyKind};
-use clustersim_objects::{DaemonSet, Key, Kind, Node, Object, Pod, Toleration, Uid};
+use clustersim_objects::{DaemonSet, Key, Kind, Node, Object, Phase, Pod, Toleration, Uid};
 use clustersim_protocol::client::{Cache, Change};
 
 use super::super::{Recounts, history};
 use super::decision::{Counts, DaemonPodAction, DaemonSetRules, Update, limits};
 use super::eligibility::{Eligibility, eligibility, target, tolerations};
 use super::failures::FailedDaemonPods;
+
+/// How many failed pods of a node a decision looks at. Among three, two are old or two are new, and
+/// further ones change no rule. Upstream deletes only the first one in each sync.
+const FAILED_PODS_SEEN: usize = 3;
 
 /// Which pods to create and delete.
 #[derive(Debug, Default, PartialEq)]
@@ -60,8 +64,11 @@ pub struct NodeRoster {
 struct Entry {
     /// `None` if the node does not exist.
     eligibility: Option<Eligibility>,
-    /// Without those that are being deleted and have stopped.
+    /// Without those that have failed, or are being deleted and have stopped.
     pods: Vec<Arc<Object>>,
+    /// The failed pods that are not being deleted, oldest first. With `maxSurge`, a node that
+    /// rejects its pods collects thousands.
+    failed: SortedMap<(Option<Time>, Name), Arc<Object>>,
     /// The node's part of [`Results::counts`].
     counts: Counts,
 }
@@ -130,7 +137,11 @@ impl NodeRoster {
         *self.results.revisions.entry(history::of_pod(&pod.meta).cloned()).or_default() += 1;
         let is_over = pod.meta.is_deleting() && pod.status.phase.is_terminal();
         if let Some(node) = target(pod).filter(|_| !is_over) {
-            self.change(node).pods.push(object.clone());
+            let entry = self.change(node);
+            match pod.status.phase == Phase::Failed {
+                true => drop(entry.failed.insert((pod.meta.creation_timestamp, pod.meta.name.clone()), object.clone())),
+                false => entry.pods.push(object.clone()),
+            }
         }
     }
 
@@ -145,8 +156,9 @@ impl NodeRoster {
             self.results.revisions.insert(hash, others);
         }
         if let Some(node) = target(pod) {
-            let id = (&pod.meta.namespace, &pod.meta.name);
-            self.change(node).pods.retain(|other| (&other.meta().namespace, &other.meta().name) != id);
+            let entry = self.change(node);
+            entry.pods.retain(|other| other.meta().name != pod.meta.name);
+            entry.failed.remove(&(pod.meta.creation_timestamp, pod.meta.name.clone()));
         }
     }
 
@@ -176,12 +188,13 @@ impl NodeRoster {
         for actions in [&mut results.to_update, &mut results.candidates, &mut results.spares] {
             actions.remove(&node);
         }
-        if entry.eligibility.is_none() && entry.pods.is_empty() {
+        if entry.eligibility.is_none() && entry.pods.is_empty() && entry.failed.is_empty() {
             self.nodes.remove(&node);
             return;
         }
 
-        let mut pods: Vec<&Pod> = entry.pods.iter().map(|object| as_pod(object)).collect();
+        let objects = entry.pods.iter().chain(entry.failed.values().take(FAILED_PODS_SEEN));
+        let mut pods: Vec<&Pod> = objects.map(|object| as_pod(object)).collect();
         pods.order_by_key(|pod| (pod.node.is_none(), pod.meta.creation_timestamp, &pod.meta.name));
         entry.counts = rules.counts(entry.eligibility, &pods);
         let actions = rules.place(entry.eligibility, &pods);
@@ -244,6 +257,16 @@ impl NodeRoster {
         self.results.counts.status(set, self.results.desired)
     }
 
+    /// Whether a node was deleted since the last sync. That wakes no upstream controller either.
+    pub fn has_lost_node(&self) -> bool {
+        self.stale.iter().any(|node| self.nodes.get(node).is_some_and(|entry| entry.eligibility.is_none()))
+    }
+
+    /// Whether a pod was ready but not yet available at the last refresh.
+    pub fn has_young_pods(&self) -> bool {
+        !self.due.is_empty()
+    }
+
     /// The pods that the DaemonSet must release.
     pub fn strays(&self) -> impl Iterator<Item = &Key> {
         self.results.strays.iter()
@@ -299,6 +322,10 @@ impl NodeRosters {
             (roster.results.clone(), new.results)
         });
         roster
+    }
+
+    pub fn get(&self, set: &Uid) -> Option<&NodeRoster> {
+        self.0.get(set)
     }
 
     pub fn forget(&mut self, set: &Uid) {

@@ -311,6 +311,14 @@ impl Controller for DeploymentController {
         }
     }
 
+    /// The end of an old pod wakes upstream only when the pod is removed (`deletePod`).
+    fn may_leave(&self, _now: Time, key: &Key, cache: &Cache) -> bool {
+        let recreates = cache.deployment(key).filter(|it| it.spec.strategy.kind == StrategyKind::Recreate);
+        let sets = recreates.into_iter().flat_map(|it| cache.controlled_by(&it.meta.uid, Kind::ReplicaSet));
+        let mut pods = sets.flat_map(|(_, set)| cache.controlled_by(&set.object.meta().uid, Kind::Pod));
+        pods.any(|(_, pod)| pod.object.meta().is_deleting())
+    }
+
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<RolloutWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let (view, adopted, released) = self.view(stored, cache);
@@ -342,7 +350,8 @@ impl Controller for DeploymentController {
     ) -> SyncResult<RolloutWait> {
         match progress {
             RolloutWait::Adopting(sets) => ownership::adopt_all(key, &sets, RolloutWait::Claiming, answers, cache, out),
-            RolloutWait::Claiming | RolloutWait::Last => answers.last(),
+            RolloutWait::Claiming => answers.hand_over(),
+            RolloutWait::Last => answers.last(),
             RolloutWait::LastThenRetry => SyncResult::Retry,
             RolloutWait::Then(_, _) if !answers.all_ok() => SyncResult::Retry,
             RolloutWait::Then(mut view, stage) => {

@@ -272,6 +272,15 @@ impl Controller for DisruptionController {
         }
     }
 
+    /// Upstream doesn't watch workloads, so the expected number is that of the last change of a pod
+    /// (`disruption.go`, NewDisruptionControllerInternal).
+    fn may_leave(&self, _now: Time, key: &Key, cache: &Cache) -> bool {
+        let Some((budget, known)) = budget_of(cache, key).zip(self.budgets.get(key)) else { return false };
+        let scale = || expected_scale(&known.census, key.namespace(), cache);
+        let expected = counts(&budget.spec, known.census.pods as u64, scale).map(|(expected, _)| expected);
+        expected != Some(budget.status.expected_pods)
+    }
+
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<()> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let budget =

@@ -42,7 +42,7 @@ pub struct EndpointSliceController {
     /// The revision of each slice that this controller wrote last, or `None` if it deleted the
     /// slice. It must not act on a cache that is older.
     written: Map<Key, SortedMap<Key, Option<Revision>>>,
-    /// Number of failed syncs in a row, by service.
+    /// Number of failed syncs in a row, by service. 0: the service was given up.
     failures: Map<Key, u32>,
     /// How often a node has got, changed or lost its zone. Endpoints show it from their next sync.
     zone_changes: u64,
@@ -159,7 +159,7 @@ impl EndpointSliceController {
                 Duration::from_nanos(BACK_OFF.nanos() << (*failures - 1)).min(BACK_OFF_MAX),
             );
         } else {
-            self.failures.remove(service);
+            *failures = 0;
             self.written.remove(service);
         }
         SyncResult::Done
@@ -193,6 +193,16 @@ impl Controller for EndpointSliceController {
             Kind::Node => self.node_changed(change),
             _ => self.slice_changed(change, items),
         }
+    }
+
+    /// Upstream gives a service up after [`MAX_RETRIES`], and no change of a node queues one.
+    fn may_leave(&self, _now: Time, key: &Key, cache: &Cache) -> bool {
+        let has_other_zone = |endpoint: &Endpoint| {
+            let node = endpoint.node_name.as_ref().and_then(|node| cache.node(node));
+            endpoint.zone.as_ref() != node.and_then(|node| node.meta.label(ZONE))
+        };
+        let mut slices = cache.slices_of(key).filter_map(|(_, stored)| stored.object.as_endpoint_slice());
+        self.failures.get(key) == Some(&0) || slices.any(|slice| slice.endpoints.iter().any(has_other_zone))
     }
 
     fn reconcile(&mut self, _now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Vec<Write>> {

@@ -45,7 +45,6 @@ enum Fate {
     Delete,
 }
 
-#[derive(Default)]
 pub(super) struct SlicePlan<'a> {
     pub writes: Vec<Verb>,
     /// The slices that were compared with the wanted endpoints and need no write.
@@ -66,8 +65,17 @@ pub(super) fn plan<'a>(
     wanted: WantedEndpoints,
 ) -> SlicePlan<'a> {
     let slice_of = |stored: &&'a Stored| Some((*stored, stored.object.as_endpoint_slice()?));
-    let slices: Vec<(&Stored, &EndpointSlice)> =
-        slices.iter().filter_map(slice_of).filter(|(_, slice)| !slice.meta.is_deleting()).collect();
+    let is_left_over = |slice: &EndpointSlice| {
+        slice
+            .meta
+            .controller()
+            .is_some_and(|owner| owner.kind == *Kind::Service.name() && owner.uid != service.meta.uid)
+    };
+    let all = slices.iter().filter_map(slice_of).filter(|(_, slice)| !slice.meta.is_deleting());
+    let (left_over, slices): (Vec<_>, Vec<(&Stored, &EndpointSlice)>) = all.partition(|(_, slice)| is_left_over(slice));
+    let delete = |stored: &Stored| Verb::Delete { key: stored.key.clone(), options: DeleteOptions::default() };
+    // The slices of an earlier service with this name are not used again (`ownedBy`).
+    let mut writes: Vec<Verb> = left_over.iter().map(|(stored, _)| delete(stored)).collect();
     let mut fates: Vec<Fate> =
         slices.iter().map(|(stored, _)| if is_settled(stored) { Fate::Settled } else { Fate::Delete }).collect();
     let mut created = Vec::new();
@@ -82,7 +90,7 @@ pub(super) fn plan<'a>(
         let none = serde_json::json!([]);
         match &*slices {
             [(_, only)] if only.endpoints.is_empty() && only.rest.get("ports") == Some(&none) => {
-                return SlicePlan::default();
+                return SlicePlan { writes, correct: Vec::new() };
             }
             _ => created.push((Vec::new(), none)),
         }
@@ -102,9 +110,9 @@ pub(super) fn plan<'a>(
             let object = Arc::new(Object::EndpointSlice(slice));
             Some(Verb::Update { object, part: Part::Main, revision: Some(stored.revision) })
         }
-        Fate::Delete => Some(Verb::Delete { key: stored.key.clone(), options: DeleteOptions::default() }),
+        Fate::Delete => Some(delete(stored)),
     };
-    let mut writes: Vec<Verb> = slices.into_iter().zip(fates).filter_map(change).collect();
+    writes.extend(slices.into_iter().zip(fates).filter_map(change));
     writes.extend(created.map(|(endpoints, ports)| Verb::Create {
         object: Arc::new(Object::EndpointSlice(new_slice(service, endpoints, ports))),
     }));

@@ -41,7 +41,7 @@ pub use self::pods::FINALIZER;
 use self::pods::is_tracked;
 use super::expectations::Expectations;
 use super::ownership::{living_owner, owner_of};
-use super::{Answers, Controller, Items, Requests, SyncResult};
+use super::{Answers, Controller, Items, Requests, SyncResult, WorkItem};
 
 /// Changes of pods and of the status are collected for this time before a sync
 /// (`syncJobBatchPeriod`).
@@ -65,6 +65,13 @@ pub enum Item {
     Job(Key),
     /// A pod whose Job is gone or has finished. It must lose its finalizer.
     Orphan(Key),
+}
+
+impl WorkItem for Item {
+    fn object(&self) -> Option<&Key> {
+        let (Item::Job(key) | Item::Orphan(key)) = self;
+        Some(key)
+    }
 }
 
 /// A decision that is being carried out.
@@ -138,7 +145,7 @@ impl JobController {
     fn job_changed(&mut self, change: &Change, cache: &Cache, items: &mut Items<Item>) {
         let job = |stored: &Option<Stored>| stored.as_ref().map(|stored| stored.object.meta().clone());
         let (old, new) = (job(&change.old), job(&change.new));
-        if let Some(old) = old.as_ref().filter(|old| new.as_ref().is_none_or(|new| new.uid != old.uid)) {
+        if let Some(old) = old.as_ref().filter(|_| new.is_none()) {
             self.expectations.forget(&change.key);
             self.memories.remove(&old.uid);
         }
@@ -239,6 +246,17 @@ impl Controller for JobController {
             self.pod_changed(change, cache, items);
         } else {
             self.job_changed(change, cache, items);
+        }
+    }
+
+    /// See [`Expectations::are_open`]. The pods that a deposed manager has created for a finished
+    /// Job stay, too (`job_controller.go`, addPod).
+    fn may_leave(&self, _now: Time, item: &Item, cache: &Cache) -> bool {
+        match item {
+            Item::Job(key) => self.expectations.are_open(key),
+            Item::Orphan(key) => cache
+                .pod(key)
+                .is_some_and(|pod| !pod.meta.is_deleting() && living_owner(&pod.meta, Kind::Job, cache).is_some()),
         }
     }
 

@@ -45,7 +45,7 @@ use taint_change::{TaintChange, TaintStep};
 use zones::Zone;
 pub use zones::stops_evictions;
 
-use super::{Answers, Config, Controller, CountedRenewal, Items, Requests, SyncResult};
+use super::{Answers, Config, Controller, CountedRenewal, Items, Requests, SyncResult, WorkItem};
 
 /// The name under which upstream's node lifecycle controller talks to the API server.
 const CLIENT: &str = "node-controller";
@@ -208,6 +208,12 @@ impl NodeLifecycleController {
             }
         }
         self.await_evictions(now, going_on, out)
+    }
+}
+
+impl WorkItem for Item {
+    fn object(&self) -> Option<&Key> {
+        None
     }
 }
 

@@ -210,14 +210,16 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
         if change.kind() == Kind::Pod {
             return self.pod_changed(change, cache, items);
         }
-        let uid = |stored: &Option<Stored>| stored.as_ref().map(|stored| stored.object.meta().uid.clone());
-        if uid(&change.old) != uid(&change.new) {
+        if change.new.is_none() {
             self.expectations.forget(&change.key);
-            if let Some(old) = uid(&change.old) {
-                self.tallies.forget(&old);
-            }
+            self.tallies.forget(&change.object().meta().uid);
         }
         items.add(change.key.clone());
+    }
+
+    /// See [`Expectations::are_open`].
+    fn may_leave(&self, _now: Time, key: &Key, _cache: &Cache) -> bool {
+        self.expectations.are_open(key)
     }
 
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<ReplicaWait> {
@@ -270,7 +272,7 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
     ) -> SyncResult<ReplicaWait> {
         match progress {
             ReplicaWait::Adopting(pods) => ownership::adopt_all(key, &pods, ReplicaWait::Claiming, answers, cache, out),
-            ReplicaWait::Claiming => answers.last(),
+            ReplicaWait::Claiming => answers.hand_over(),
             ReplicaWait::Creating { batch, remaining, status } => {
                 if let Some(owner) = cache.get(key) {
                     out.report_created(owner, answers);
@@ -454,8 +456,10 @@ fn finish<T: Managed>(
     }
     let Some(set) = T::read(&stored.object) else { return SyncResult::Done };
     let (wanted, min_ready) = (set.spec.replicas.unwrap_or(1), set.spec.min_ready_seconds);
-    if min_ready > 0 && status.ready_replicas == wanted && status.available_replicas != wanted {
-        out.enqueue_after(key.clone(), Duration::from_secs(min_ready));
+    // The timers of all pods share one item, so an earlier one replaces the later ones. While pods
+    // are still starting, this timer must not replace theirs.
+    if min_ready > 0 && status.ready_replicas != status.available_replicas {
+        out.enqueue_after(key.clone(), Duration::from_secs(min_ready + u64::from(status.ready_replicas != wanted)));
     }
     SyncResult::Done
 }

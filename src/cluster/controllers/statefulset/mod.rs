@@ -119,7 +119,10 @@ impl Controller for StatefulSetController {
                 self.rosters.pod_changed(change);
                 ownership::queue_owners(Kind::StatefulSet, change, cache, items);
             }
-            Object::ControllerRevision(_) => self.orphans.observe(change),
+            Object::ControllerRevision(_) => {
+                self.orphans.observe(change);
+                ownership::queue_owners_of_revision(Kind::StatefulSet, change, cache, items);
+            }
             // A claim that is being deleted blocks the creation of its pod. Upstream tries again
             // with back-off.
             Object::PersistentVolumeClaim(claim) if change.new.is_none() => {
@@ -180,7 +183,7 @@ impl Controller for StatefulSetController {
             OrdinalWait::Adopting(orphans) => {
                 ownership::adopt_all(key, &orphans, OrdinalWait::Claiming, answers, cache, out)
             }
-            OrdinalWait::Claiming => answers.last(),
+            OrdinalWait::Claiming => answers.hand_over(),
             OrdinalWait::Recording => match (cache.get(key), answers.object(0)) {
                 (None, _) => SyncResult::Done,
                 (Some(stored), Some(written)) => self.act(now, stored, Some(written), cache, out),
@@ -290,7 +293,8 @@ fn finish(
     let Some(stored) = cache.get(key) else { return SyncResult::Done };
     let set = stateful_set(stored);
     // Later than the timer of the pod, in case the clocks differ.
-    if set.spec.min_ready_seconds > 0 && status.available_replicas != set.replicas() {
+    let awaited = [set.replicas(), status.ready_replicas];
+    if set.spec.min_ready_seconds > 0 && awaited != [status.available_replicas; 2] {
         out.enqueue_after(key.clone(), Duration::from_secs(set.spec.min_ready_seconds));
     }
     let in_use = &rosters.roster_for(key, set, cache).results.revisions;

@@ -28,7 +28,7 @@ use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Reason, Verb};
 use clustersim_protocol::wire::fact::Subject;
 
-use super::super::{Answers, Controller, Items, Requests, SyncResult, decided};
+use super::super::{Answers, Controller, Items, Requests, SyncResult, WorkItem, decided};
 use super::{DriverOperations, events};
 
 /// A volume is detached by force after this time (`reconcilerMaxWaitForUnmountDuration`).
@@ -44,6 +44,15 @@ pub enum Item {
     Volume(Name),
     /// An attachment that the driver must attach or detach.
     Attachment(Key),
+}
+
+impl WorkItem for Item {
+    fn object(&self) -> Option<&Key> {
+        match self {
+            Item::Attachment(key) => Some(key),
+            Item::Volume(_) => None,
+        }
+    }
 }
 
 /// (volume name, node name)

@@ -19,7 +19,7 @@ use clustersim_objects::{Key, Kind, PersistentVolume, PersistentVolumeClaim, Sto
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{Part, Verb};
 
-use super::super::{Answers, Controller, Items, Requests, SyncResult};
+use super::super::{Answers, Controller, Items, Requests, SyncResult, WorkItem};
 use super::events;
 
 /// How often unbound claims are checked (`PVClaimBinderSyncPeriod`).
@@ -30,8 +30,17 @@ const RESYNC: Duration = Duration::from_secs(15);
 pub enum Item {
     Claim(Key),
     Volume(Key),
-    /// All claims that are not bound.
+    /// All claims that are not bound, and all volumes that need a write.
     All,
+}
+
+impl WorkItem for Item {
+    fn object(&self) -> Option<&Key> {
+        match self {
+            Item::Claim(key) | Item::Volume(key) => Some(key),
+            Item::All => None,
+        }
+    }
 }
 
 /// Binds claims to volumes.
@@ -340,6 +349,14 @@ impl Controller for Binder {
         }
     }
 
+    /// [`Item::All`] finds them.
+    fn may_leave(&self, _now: Time, item: &Item, cache: &Cache) -> bool {
+        match item {
+            Item::Claim(key) => self.claim(cache, key).is_some_and(|(_, claim)| !claim.is_fully_bound()),
+            Item::Volume(_) | Item::All => true,
+        }
+    }
+
     fn reconcile(&mut self, _now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<()> {
         if *item == Item::All {
             let waiting = |stored: &Stored| {
@@ -347,6 +364,13 @@ impl Controller for Binder {
             };
             for (key, stored) in cache.list(Kind::PersistentVolumeClaim).filter(|(_, stored)| waiting(stored)) {
                 out.items.add_because(Item::Claim(key.clone()), Duration::ZERO, stored.because());
+            }
+            // No change wakes a volume whose claim was deleted before it named the volume.
+            for (key, stored) in cache.list(Kind::PersistentVolume) {
+                let volume = Item::Volume(key.clone());
+                if self.next(cache, &volume).is_some() {
+                    out.items.add_because(volume, Duration::ZERO, stored.because());
+                }
             }
             out.enqueue_after(Item::All, RESYNC);
             return SyncResult::Done;

@@ -7,7 +7,7 @@
 
 use clustersim_base::Time;
 use clustersim_objects::volume::{CLAIM_PROTECTION, VOLUME_PROTECTION, VolumePhase};
-use clustersim_objects::{Key, Kind, Object};
+use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_protocol::client::{Cache, Change};
 
 use super::super::garbage_collector::{has_finalizer, without_finalizer};
@@ -25,9 +25,21 @@ fn is_used(object: &Object, cache: &Cache) -> bool {
         Object::PersistentVolume(volume) => volume.status.phase == Some(VolumePhase::Bound),
         // A pod that is not scheduled does not count, because no kubelet starts a pod whose claim
         // is being deleted.
-        Object::PersistentVolumeClaim(_) => cache.pods_using(&object.key()).any(|pod| pod.node.is_some()),
+        Object::PersistentVolumeClaim(claim) => cache.pods_using(&object.key()).any(|pod| {
+            let is_own = claim.meta.controller().is_some_and(|owner| owner.uid == pod.meta.uid);
+            let keeps_own = is_own && !is_shut_down(pod);
+            pod.node.is_some()
+                && pod.claims().any(|used| used.name == claim.meta.name && (keeps_own || !used.ephemeral))
+        }),
         _ => false,
     }
+}
+
+/// Whether the kubelet is done with the pod (`podIsShutDown`). It no longer uses its ephemeral
+/// claims then. Otherwise a pod that is deleted in the foreground and its claim would wait for each
+/// other.
+fn is_shut_down(pod: &Pod) -> bool {
+    pod.meta.is_deleting() && pod.meta.deletion_grace_period_seconds == Some(0)
 }
 
 impl Controller for Protection {
@@ -45,7 +57,7 @@ impl Controller for Protection {
     fn items_for(&mut self, _now: Time, change: &Change, _cache: &Cache, items: &mut Items<Key>) {
         match change.object() {
             Object::Pod(pod) => {
-                if change.new.is_none() && pod.spec.uses_claims() {
+                if (change.new.is_none() || is_shut_down(pod)) && pod.spec.uses_claims() {
                     pod.claims().for_each(|used| items.add(pod.claim_key(&used.name)));
                 }
             }

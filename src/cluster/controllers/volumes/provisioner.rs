@@ -179,6 +179,23 @@ impl Controller for Provisioner {
                 items.add(key);
             }
         }
+        // Upstream finds these claims when it syncs all of them again, every 15 min.
+        let may_need_volume = |key: &Key| {
+            let claim = cache.get(key).and_then(|stored| stored.object.as_persistent_volume_claim());
+            claim.is_some_and(|claim| class_to_provision(claim, cache).is_some())
+        };
+        if change.kind() == Kind::StorageClass {
+            let claims = cache.list(Kind::PersistentVolumeClaim).map(|(key, _)| key);
+            claims.filter(|key| may_need_volume(key)).for_each(|key| items.add(key.clone()));
+        } else if let (None, Object::PersistentVolume(volume)) = (&change.new, change.object()) {
+            volume
+                .spec
+                .claim_ref
+                .iter()
+                .map(|claim| claim.key())
+                .filter(may_need_volume)
+                .for_each(|key| items.add(key));
+        }
         let due = match change.new.as_ref().map(|stored| &*stored.object) {
             Some(Object::PersistentVolumeClaim(claim)) => class_to_provision(claim, cache).is_some(),
             Some(Object::PersistentVolume(volume)) => must_be_deleted(volume),

@@ -8,6 +8,7 @@ mod heartbeats;
 mod samples;
 mod scaling;
 mod served;
+mod stalls;
 mod whereabouts;
 
 use std::ops::Range;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 use clustersim_apiserver::ApiServer;
 use clustersim_autoscalers::Autoscaler;
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Incarnation, Name, Revision, SortedSet, Time};
+use clustersim_base::{Duration, Incarnation, Name, Revision, SortedMap, SortedSet, Time};
 use clustersim_clients::event_writer::{EVENT, EventWriter};
 use clustersim_clients::operator::Operator;
 use clustersim_clients::operator::etcdctl::Etcdctl;
@@ -83,6 +84,8 @@ pub struct Cluster {
     /// One copy for all kubelets.
     kubelet_config: Arc<clustersim_kubelet::Config>,
     proxy: Option<ServiceWatcher>,
+    /// The address of each service that gets traffic.
+    service_ips: SortedMap<Key, PodIp>,
     operator: Option<Operator>,
     autoscaler: Option<Box<Autoscaler>>,
     pub cloud: SimCloud,
@@ -171,6 +174,7 @@ impl Cluster {
             kubelet_config: Arc::new(plan.timings.kubelet.clone()),
             kubelets: (0..plan.nodes.len()).map(|_| None).collect(),
             proxy: None,
+            service_ips: plan.traffic.iter().zip(service_ips).map(|(it, ip)| (it.service.clone(), *ip)).collect(),
             operator: None,
             autoscaler: None,
             cloud: SimCloud::new(plan.clone()),
@@ -393,7 +397,9 @@ impl Actors for Cluster {
                 self.autoscaler =
                     Some(Box::new(Autoscaler::new(config, &timings.apiserver.kinds, server, stream("loops"))));
             }
-            Address::Proxy => self.proxy = Some(ServiceWatcher::new(server, stream("watcher"))),
+            Address::Proxy => {
+                self.proxy = Some(ServiceWatcher::new(server, self.service_ips.clone(), stream("watcher")))
+            }
             Address::Operator => {
                 let (workload, applied) = match self.plan.initial {
                     crate::engine::plan::Initial::Empty => (self.plan.workload.clone(), &[][..]),
@@ -593,6 +599,7 @@ impl Actors for Cluster {
             self.thin_samples(recorder);
         }
         self.check_orders(now, recorder);
+        self.checks.controllers.follow_faults(now, recorder.faults());
         let members = self.etcd_members();
         self.checks.members(&members, &mut recorder.violations);
     }

@@ -149,6 +149,7 @@ impl Run {
 
     pub(super) fn finish_at(self, now: Time) -> Record {
         let Run { plan, mut engine, .. } = self;
+        engine.check_stalls();
         engine.end_requests();
         let expectations = engine.actors.finish(now, &mut engine.recorder);
         let violations = std::mem::take(&mut engine.recorder.violations);

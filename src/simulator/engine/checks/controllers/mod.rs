@@ -30,6 +30,8 @@ use pods::KnownPods;
 use rollouts::Rollouts;
 
 use crate::engine::checks::{Breach, breach};
+use crate::engine::plan::FaultKind;
+use crate::engine::record::FaultInfo;
 
 /// Every cache shows a change after this time. An API server gives up a silent member of etcd after
 /// 40 s, and a client a silent API server after 45 s.
@@ -49,6 +51,10 @@ pub struct Controllers {
     removals: VecDeque<(Time, Uid)>,
     /// When each process last resumed after a pause.
     resumed: Map<Address, Time>,
+    /// The end of the last fault that can hold up an etcd member without silencing it. Its API
+    /// server keeps waiting for events then, so caches can be behind for any time.
+    delayed: Option<Time>,
+    faults_read: usize,
     /// The store was restored from a snapshot. The controllers know of changes that it has lost, so
     /// nothing is checked from then on.
     is_restored: bool,
@@ -139,7 +145,11 @@ impl Controllers {
             // A pod that the Job has adopted counts too.
             let old = old.filter(|old| old.meta.controller().is_some_and(|owner| owner.uid == job.uid));
             counts.created += u64::from(old.is_none());
-            counts.succeeded += u64::from(new.is_some_and(has_succeeded) && !old.is_some_and(has_succeeded));
+            let succeeds = new.is_some_and(has_succeeded) && !old.is_some_and(has_succeeded);
+            counts.succeeded += u64::from(succeeds);
+            // A pod that is being deleted counts as failed, and may still complete its index.
+            let has_index = pod.meta.annotation("batch.kubernetes.io/job-completion-index").is_some();
+            counts.created += u64::from(succeeds && has_index && pod.meta.is_deleting());
         }
         if new.is_none() {
             self.removed.insert(pod.meta.uid.clone(), now);
@@ -207,7 +217,8 @@ impl Controllers {
                 }
                 let creation = object.as_pod().filter(|_| matches!(sent.request.verb, Verb::Create { .. }));
                 let surplus = creation.and_then(|pod| self.pods.created(sent, pod));
-                if self.resumed.get(&sent.from).is_none_or(|at| *at + VISIBLE < sent.now) {
+                let blind = self.resumed.get(&sent.from).copied().max(self.delayed);
+                if blind.is_none_or(|at| at < sent.now && sent.now.since(at) > VISIBLE) {
                     violations.extend(object.as_endpoint_slice().and_then(|slice| self.outdated_endpoint(sent, slice)));
                     violations.extend(self.rollouts.scaled(sent));
                     violations.extend(surplus);
@@ -232,6 +243,20 @@ impl Controllers {
     /// up or found that it no longer leads.
     pub fn resumed(&mut self, now: Time, process: Address) {
         self.resumed.insert(process, now);
+    }
+
+    /// Called once per second with the faults that have begun.
+    pub fn follow_faults(&mut self, now: Time, faults: &[FaultInfo]) {
+        for fault in &faults[std::mem::replace(&mut self.faults_read, faults.len())..] {
+            if matches!(fault.variant, FaultKind::DiskStall | FaultKind::SlowDisk) {
+                self.delayed = self.delayed.max(Some(fault.until.unwrap_or(Time::NEVER).max(now)));
+            }
+        }
+    }
+
+    /// Whether clients or a restored snapshot may have changed what only controllers write.
+    pub fn is_overridden(&self, namespace: &str) -> bool {
+        self.is_restored || self.overridden.contains(namespace)
     }
 
     /// A manager receives a response.

@@ -1,0 +1,114 @@
+//! Finds lost wake-ups: a controller has something to do, but no item for it in its queue.
+//!
+//! A *rehearsal* lets a new controller sync every object once, as after a change of the leader. Its
+//! reads are answered from the cache, and its first write ends the sync and is not sent. So a
+//! rehearsal changes nothing, and the run may go on afterwards.
+
+use clustersim_base::{Duration, Revision, SortedMap, SortedSet, Time};
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::client::{Cache, Change, Reply};
+use clustersim_protocol::wire::ApiError;
+use clustersim_protocol::wire::api::Verb;
+
+use super::{Answers, Controller, Items, Requests, SyncAction, SyncResult};
+
+/// A write that is due, and that its controller will never send.
+#[derive(Debug)]
+pub struct LostWakeUp {
+    pub controller: &'static str,
+    /// `create`, `update` or `delete`.
+    pub verb: &'static str,
+    /// The name of a new object may be only its prefix.
+    pub object: Key,
+}
+
+impl LostWakeUp {
+    /// `None` if the API server would refuse the write for good.
+    pub(super) fn new(controller: &'static str, write: &Verb, cache: &Cache) -> Option<LostWakeUp> {
+        let (verb, object) = match write {
+            Verb::Create { object } => {
+                let meta = object.meta();
+                if cache.find(Kind::Namespace, "", &meta.namespace).is_some_and(|it| it.object.meta().is_deleting()) {
+                    return None;
+                }
+                let name = if meta.name.is_empty() { &meta.generate_name } else { &meta.name };
+                ("create", Key::new(object.kind(), &meta.namespace, name))
+            }
+            Verb::Update { object, .. } => ("update", object.key()),
+            Verb::Patch { key, .. } | Verb::Bind { pod: key, .. } => ("update", key.clone()),
+            Verb::Submit(submission) => ("update", submission.key.clone()),
+            Verb::Delete { key, .. } | Verb::Evict { pod: key, .. } => ("delete", key.clone()),
+            Verb::Get { .. }
+            | Verb::List { .. }
+            | Verb::ListAt { .. }
+            | Verb::Watch { .. }
+            | Verb::CancelWatch { .. } => return None,
+        };
+        Some(LostWakeUp { controller, verb, object })
+    }
+}
+
+/// The first write of each sync of a new controller. Items that `is_settled` accepts are left out.
+/// Syncs that only set a timer, as for a driver's work, are followed to its end.
+pub(super) fn writes<C: Controller>(
+    mut controller: C,
+    is_settled: &dyn Fn(&C::Item) -> bool,
+    now: Time,
+    cache: &Cache,
+) -> Vec<Verb> {
+    let mut items = Items::default();
+    for kind in controller.watches().to_vec() {
+        for (key, stored) in cache.list(kind) {
+            let change = Change { key: key.clone(), old: None, new: Some(stored.clone()), cause: stored.because() };
+            controller.items_for(now, &change, cache, &mut items);
+        }
+    }
+    controller.start(now, cache, &mut items);
+    let first: SortedSet<C::Item> = items.due.into_iter().map(|(item, ..)| item).collect();
+    let (mut writes, mut later) = (Vec::new(), SortedMap::<C::Item, Duration>::new());
+    for item in first.iter().filter(|item| !is_settled(item)) {
+        writes.extend(sync(&mut controller, item, now, cache, &mut later));
+    }
+    for (item, delay) in later.iter().filter(|(item, _)| !is_settled(item)) {
+        writes.extend(sync(&mut controller, item, now + *delay, cache, &mut SortedMap::new()));
+    }
+    writes
+}
+
+/// Syncs an item up to its first write. `later` gets the items that the sync queues.
+fn sync<C: Controller>(
+    controller: &mut C,
+    item: &C::Item,
+    now: Time,
+    cache: &Cache,
+    later: &mut SortedMap<C::Item, Duration>,
+) -> Option<Verb> {
+    let mut out = Requests::default();
+    let mut result = controller.reconcile(now, item, cache, &mut out);
+    loop {
+        let step = std::mem::take(&mut out);
+        later.extend(step.items.due.into_iter().map(|(item, delay, _)| (item, delay)));
+        let SyncResult::Await(progress) = result else { return None };
+        match read(step.asks, cache) {
+            Ok(answers) => result = controller.resume(now, item, progress, &answers, cache, &mut out),
+            Err(write) => return Some(*write),
+        }
+    }
+}
+
+/// Answers requests from the cache. The error is the first one that is no read.
+fn read(actions: Vec<SyncAction>, cache: &Cache) -> Result<Answers, Box<Verb>> {
+    let mut results = Vec::new();
+    for action in actions {
+        let SyncAction::Request(verb, _) = action else { continue };
+        results.push(if let Verb::Get { key, .. } = &verb {
+            cache.get(key).cloned().map(Reply::Object).ok_or_else(|| ApiError::not_found(key))
+        } else if let Verb::List { kind, scope, .. } = &verb {
+            let items = cache.list(*kind).map(|(_, stored)| stored).filter(|stored| scope.matches(&stored.object));
+            Ok(Reply::List { revision: Revision::ZERO, items: items.cloned().collect() })
+        } else {
+            return Err(Box::new(verb));
+        });
+    }
+    Ok(Answers { results })
+}
