@@ -8,6 +8,7 @@ mod cli;
 mod cloud;
 mod commands;
 mod compose;
+mod convergence;
 mod cost;
 mod determinism;
 mod docker;

@@ -46,8 +46,13 @@ fn read() -> String {
 #[test]
 fn every_bug_is_in_the_list() {
     let text = read();
-    let listed: BTreeSet<String> =
-        lines(&text).iter().map(|line| line.bug).chain(crate::exact::BUGS).map(str::to_owned).collect();
+    let listed: BTreeSet<String> = lines(&text)
+        .iter()
+        .map(|line| line.bug)
+        .chain(crate::exact::BUGS)
+        .chain(crate::convergence::BUGS)
+        .map(str::to_owned)
+        .collect();
     let source = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/base/planted.rs")).unwrap();
     let body = source.split_once("pub enum Bug {").unwrap().1.split_once("\n}").unwrap().0;
     let names = body.lines().map(str::trim).filter(|line| line.ends_with(',') && !line.starts_with("//"));

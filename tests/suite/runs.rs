@@ -60,6 +60,17 @@ pub fn shipped(name: &'static str, seed: u64) -> Arc<Record> {
     run.get_or_init(|| Arc::new(simulate(name, seed, &[], Options::default()))).clone()
 }
 
+/// The seeds that `SIM_SEEDS` names, as `100..400` or `100` for 1 to 100, or else the usual ones.
+pub fn seeds_or(usual: std::ops::Range<u64>) -> Vec<u64> {
+    let Ok(range) = std::env::var("SIM_SEEDS") else { return usual.collect() };
+    let number =
+        |text: &str| text.parse().unwrap_or_else(|_| panic!("SIM_SEEDS={range} is neither a number nor FROM..TO"));
+    match range.split_once("..") {
+        Some((from, to)) => (number(from)..number(to)).collect(),
+        None => (1..=number(&range)).collect(),
+    }
+}
+
 /// Runs `job` for each item on all cores. The results are in the order of the items.
 pub fn for_each<I: Sync, T: Send>(items: &[I], job: impl Fn(&I) -> T + Sync) -> Vec<T> {
     let next = AtomicUsize::new(0);

@@ -11,7 +11,7 @@ use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
 
-use crate::runs::for_each;
+use crate::runs::{for_each, seeds_or};
 
 /// All faults end before this time, in milliseconds. The rest of the ten minutes is for recovery:
 /// the pods of a lost node stay for up to 300 s, a lease is taken over within 20 s, and a crashed
@@ -19,21 +19,8 @@ use crate::runs::for_each;
 const QUIET_FROM_MILLIS: u64 = 359_000;
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "SIM_SEEDS names other seeds")]
 fn a_cluster_recovers_from_random_faults() {
-    let seeds = std::env::var("SIM_SEEDS").ok().map_or_else(
-        || (1..31).collect::<Vec<u64>>(),
-        |range| {
-            let number = |text: &str| {
-                text.parse::<u64>().unwrap_or_else(|_| panic!("SIM_SEEDS={range} is neither a number nor FROM..TO"))
-            };
-            match range.split_once("..") {
-                Some((from, to)) => (number(from)..number(to)).collect(),
-                None => (1..=number(&range)).collect(),
-            }
-        },
-    );
-    assert_recovery(&seeds, scenario_of);
+    assert_recovery(&seeds_or(1..31), scenario_of);
 }
 
 #[test]

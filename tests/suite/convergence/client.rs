@@ -1,0 +1,63 @@
+//! A client of `sim serve` that changes and deletes whatever it finds, also the objects that only
+//! controllers should touch.
+
+use clustersim_base::Duration;
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::api::{Part, Patch, Verb};
+use clustersim_protocol::wire::submission::{Change, FieldValidation, Submission};
+use clustersim_simulator::engine::plan::OutsideInput;
+use clustersim_simulator::host::sim::Run;
+use serde_json::json;
+
+use super::generator::Dice;
+
+/// Sends random requests between these times, in milliseconds. Returns them in words.
+pub fn disturb(run: &mut Run, (begin, end): (u64, u64), seed: u64) -> Vec<String> {
+    let (mut dice, mut now, mut sent) = (Dice::new(seed, "client"), begin, Vec::new());
+    while now < end {
+        now += dice.pause() + dice.pause();
+        let at = run.plan.start + Duration::from_millis(now);
+        run.run_until(at);
+        if let Some(submission) = request(run, &mut dice) {
+            sent.push(format!("{now} ms: {} {:?}", submission.key, submission.change));
+            run.feed(at, OutsideInput::Request(Verb::Submit(Box::new(submission))));
+        }
+    }
+    sent
+}
+
+fn request(run: &Run, dice: &mut Dice) -> Option<Submission> {
+    use Kind::*;
+    let kind =
+        dice.pick(&[Pod, Pod, Pod, Pod, ReplicaSet, Deployment, StatefulSet, Job, EndpointSlice, ControllerRevision]);
+    let is_meant = |key: &Key| key.kind() == kind && ["default", "shop"].contains(&key.namespace());
+    let objects = run.engine.actors.observer().truth().select(|it| is_meant(&it.key) && it.key.name() != "kubernetes");
+    let key = (!objects.is_empty()).then(|| dice.pick(&objects).key.clone())?;
+    let merge = |patch| Change::Patch(Patch::Merge(patch));
+    let change = match (kind, dice.between(0, 4)) {
+        (Pod, 0) => {
+            Change::Evict(json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": key.name() } }))
+        }
+        (Pod, 1) => Change::Delete(json!({ "gracePeriodSeconds": 0 })),
+        (Pod, 2) if key.name().starts_with("dep") => {
+            merge(json!({ "metadata": { "labels": { "pod-template-hash": null, "app": null } } }))
+        }
+        (Deployment | StatefulSet, 0..=2) => merge(json!({ "spec": { "replicas": dice.between(0, 2) } })),
+        (Deployment | StatefulSet, 3) => merge(json!({
+            "spec": { "template": { "metadata": { "annotations": { "nth": dice.between(0, 3).to_string() } } } },
+        })),
+        _ => Change::Delete(
+            json!({ "propagationPolicy": dice.pick(&["Background", "Background", "Foreground", "Orphan"]) }),
+        ),
+    };
+    let (api_version, manager) = (kind.api_version().into(), "test".into());
+    Some(Submission {
+        key,
+        api_version,
+        part: Part::Main,
+        change,
+        manager,
+        is_dry_run: false,
+        validation: FieldValidation::Strict,
+    })
+}
