@@ -21,6 +21,7 @@ Exit status: 0 done; 1 the cluster did not get steady, or an invariant is broken
 Examples:
   sim ctl lose node/worker-3 && sim ctl advance 6m
   sim ctl inject '{ kill: [etcd-leader], for: 30s }'
+  sim ctl behave deployment/web '{ cpu: { constant: 900m } }' --for 10m
   sim ctl steady --limit 20m
   sim ctl rewind 5m")]
 pub struct Ctl {
@@ -60,7 +61,9 @@ enum Action {
     /// Simulate at once until the cluster is steady.
     ///
     /// It is steady if nothing has changed for 5 s and all pods are ready, or else if nothing has
-    /// changed for 6 minutes and no Job runs. Planned steps and faults are not awaited.
+    /// changed for 6 minutes and no Job runs. Planned steps and faults are not awaited, and neither
+    /// are the Jobs that CronJobs start meanwhile. If it is not steady in time, the reasons are
+    /// printed.
     Steady {
         /// The most time to simulate.
         #[arg(long, value_name = "T", default_value = "1h")]
@@ -70,6 +73,45 @@ enum Action {
     Lose {
         /// node/NAME, zone/NAME or rack/NAME. With @TIME, the loss begins that much later.
         what: String,
+    },
+    /// Give a workload another behaviour, until the fault is ended.
+    ///
+    /// Its running containers use CPU and memory and serve accordingly. The other fields apply from
+    /// their next start.
+    Behave {
+        /// [KIND/][NAMESPACE/]NAME. With KIND, the workload need not exist yet.
+        workload: String,
+        /// An entry of `behaviours` in YAML or JSON, such as '{ readyAfter: { constant: 2m } }'.
+        #[arg(value_parser = document)]
+        behaviour: Value,
+        #[command(flatten)]
+        lasts: Lasts,
+    },
+    /// Let the pods of a workload fail their readiness probes, until the fault is ended.
+    Unready {
+        /// [KIND/][NAMESPACE/]NAME. With KIND, the workload need not exist yet.
+        workload: String,
+        /// The number of running pods. Default: all, and later ones too.
+        #[arg(long, value_name = "N")]
+        count: Option<u64>,
+        #[command(flatten)]
+        lasts: Lasts,
+    },
+    /// Let pulls of an image fail, until the fault is ended. Nodes keep their copies.
+    RemoveImage {
+        /// For example web:2.
+        image: String,
+        #[command(flatten)]
+        lasts: Lasts,
+    },
+    /// Add worker nodes.
+    AddNodes {
+        /// How many.
+        #[arg(default_value_t = 1)]
+        count: u64,
+        /// The node whose size, zone, labels and taints they get. Default: one without taints.
+        #[arg(long, value_name = "NODE")]
+        like: Option<String>,
     },
     /// Add any fault of a scenario. `sim new --help` lists them.
     Inject {
@@ -98,6 +140,13 @@ enum Action {
     Reset,
     /// End the server, and wait until it has saved the run.
     Stop,
+}
+
+#[derive(Args)]
+struct Lasts {
+    /// End the fault after this time.
+    #[arg(long = "for", value_name = "T")]
+    time: Option<String>,
 }
 
 impl Ctl {
@@ -130,6 +179,8 @@ impl Ctl {
             _ if !status["brokenInvariant"].is_null() => Outcome::Failed,
             Action::Steady { limit } if status["steady"] != true => {
                 eprintln!("error: the cluster is not steady after {limit}");
+                let reasons = status["unsteady"].as_array().into_iter().flatten().filter_map(Value::as_str);
+                reasons.for_each(|reason| eprintln!("  {}", reason.replace(char::is_control, " ")));
                 Outcome::Failed
             }
             _ => Outcome::Held,
@@ -155,6 +206,14 @@ impl Action {
             Action::Faults => return ("GET", "faults".to_owned(), String::new()),
             Action::End { fault } => return ("DELETE", format!("faults/{fault}"), String::new()),
             Action::Inject { fault } => return ("POST", "faults".to_owned(), fault.clone()),
+            Action::Behave { workload, behaviour, lasts } => {
+                ("faults", json!({ "for": lasts.time, "behaviour": { "workload": workload, "becomes": behaviour } }))
+            }
+            Action::Unready { workload, count, lasts } => {
+                ("faults", json!({ "for": lasts.time, "unready": { "workload": workload, "count": count } }))
+            }
+            Action::RemoveImage { image, lasts } => ("faults", json!({ "for": lasts.time, "imageMissing": image })),
+            Action::AddNodes { count, like } => ("nodes", json!({ "count": count, "like": like })),
             Action::Pause => ("pause", json!({})),
             Action::Resume => ("resume", json!({})),
             Action::Reset => ("reset", json!({})),
@@ -185,6 +244,9 @@ impl Action {
             };
             return if faults.is_empty() { "no faults\n".to_owned() } else { faults.iter().map(line).collect() };
         }
+        if let Some(nodes) = status["nodes"].as_array() {
+            return nodes.iter().map(|name| format!("node/{} is starting\n", text(name))).collect();
+        }
         let speed = status["speed"].as_f64().map_or("max".to_owned(), |speed| speed.to_string());
         let faults = status["activeFaults"].as_u64().unwrap_or(0) as usize;
         let states = [
@@ -202,6 +264,14 @@ impl Action {
         ];
         let states: Vec<String> = states.into_iter().filter_map(|(holds, words)| holds.then_some(words)).collect();
         format!("at {} ({}): {}\n", time(&status["elapsed"]), text(&status["time"]), states.join(", "))
+    }
+}
+
+fn document(text: &str) -> Result<Value, String> {
+    let documents = clustersim_manifest::parse("the value", text.as_bytes(), clustersim_manifest::Syntax::Yaml);
+    match documents.map_err(|error| error.to_string())?.as_slice() {
+        [one] => Ok(one.to_json()),
+        _ => Err("expected one object in YAML or JSON".to_owned()),
     }
 }
 

@@ -297,6 +297,8 @@ impl Runtime for ProcessRuntime {
             ContainerOp::Usage => {
                 answers.push(answer(ContainerEvent::Usage { usage: Default::default(), disk: Default::default() }))
             }
+            // Only outside clients resize pods.
+            ContainerOp::Resize { .. } => {}
             ContainerOp::RemoveImages { .. } => answers.push(answer(ContainerEvent::ImagesRemoved(Default::default()))),
             ContainerOp::Pull { image, .. } => {
                 let result = Ok(self.plan.images.size(&image));

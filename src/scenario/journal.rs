@@ -5,9 +5,10 @@
 //! lists them. Objects and kinds are named by their keys in etcd.
 
 use clustersim_base::digest::fnv32a;
-use clustersim_base::{Duration, Revision};
+use clustersim_base::{Duration, Name, Revision};
 use clustersim_objects::{Edition, Key};
 use clustersim_protocol::wire::api::{Part, Patch, Scope, Verb};
+use clustersim_protocol::wire::container::ContainerId;
 use clustersim_protocol::wire::submission::{Change, FieldValidation, Submission};
 use serde::Deserialize;
 use serde_json::Value;
@@ -18,8 +19,14 @@ pub const HEADER: &str = r#"{"format":2}"#;
 /// Begins a line in which the values of a Secret are replaced.
 pub const MASKED: &str = r#"{"masked":true,"#;
 
-const PARTS: [(&str, Part); 4] =
-    [("main", Part::Main), ("status", Part::Status), ("scale", Part::Scale), ("finalize", Part::Finalize)];
+const PARTS: &[(&str, Part)] = &[
+    ("main", Part::Main),
+    ("status", Part::Status),
+    ("scale", Part::Scale),
+    ("finalize", Part::Finalize),
+    ("resize", Part::Resize),
+    ("ephemeralcontainers", Part::EphemeralContainers),
+];
 const VALIDATIONS: [(&str, FieldValidation); 3] =
     [("Ignore", FieldValidation::Ignore), ("Warn", FieldValidation::Warn), ("Strict", FieldValidation::Strict)];
 
@@ -35,6 +42,10 @@ pub enum Entry {
     },
     /// Ends the fault with this number, counted from 0.
     EndFault(u32),
+    /// Orders a node that is like the one with this name.
+    AddNode(Name),
+    /// The user of a container's shell has left it with this code.
+    Exit(ContainerId, i32),
     /// The last line, with the [`checksum`] of all others.
     End {
         checksum: u32,
@@ -65,6 +76,10 @@ impl Entry {
                 format!(r#""fault":{written},"workloads":{}"#, serde_json::to_value(workloads).ok()?)
             }
             Entry::EndFault(number) => format!(r#""endFault":{number}"#),
+            Entry::AddNode(like) => format!(r#""addNode":{}"#, Value::from(like.as_str())),
+            Entry::Exit(container, code) => {
+                format!(r#""exit":{},"code":{code}"#, serde_json::to_value(container).ok()?)
+            }
             Entry::End { checksum } => format!(r#""end":true,"checksum":{checksum}"#),
         };
         Some(format!(r#"{{"at":{},{fields}}}"#, at.nanos()))
@@ -100,6 +115,10 @@ impl Entry {
             Entry::Fault { written: line["fault"].clone(), workloads: field(line, "workloads")? }
         } else if has("endFault") {
             Entry::EndFault(field(line, "endFault")?)
+        } else if has("addNode") {
+            Entry::AddNode(field(line, "addNode")?)
+        } else if has("exit") {
+            Entry::Exit(field(line, "exit")?, field(line, "code")?)
         } else if has("end") {
             Entry::End { checksum: if has("checksum") { field(line, "checksum")? } else { 0 } }
         } else {
@@ -216,6 +235,7 @@ mod tests {
             &write.replace("create", "forcedApply").replace("main", "scale"),
             r#"{"at":8,"fault":{"at":"0s","registryDown":{}},"workloads":["/registry/deployments/default/web"]}"#,
             r#"{"at":9,"endFault":0}"#,
+            r#"{"at":9,"addNode":"worker-1"}"#,
             r#"{"at":9,"end":true,"checksum":17}"#,
         ] {
             let (at, entry) = Entry::parse(line).unwrap_or_else(|error| panic!("{line}: {error}"));

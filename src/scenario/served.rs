@@ -2,7 +2,7 @@
 
 use clustersim_base::{Duration, Time};
 use clustersim_manifest::InputError;
-use clustersim_simulator::engine::plan::{FaultPlan, OutsideInput};
+use clustersim_simulator::engine::plan::{Behaviour, Fault, FaultPlan, OutsideInput};
 use serde_json::{Value, json};
 
 use super::journal::{self, Entry};
@@ -49,6 +49,31 @@ pub fn faults(resolved: &str, at: Duration, fault: &Entry) -> Result<Vec<FaultPl
         Some((_, OutsideInput::Faults(faults))) => faults.clone(),
         _ => Vec::new(),
     })
+}
+
+/// Reads the value of the annotation [`Pod::BEHAVIOUR`](clustersim_objects::Pod::BEHAVIOUR): an
+/// entry of `behaviours` in YAML or JSON. The error has the path in it, and what was expected.
+pub fn behaviour(text: &str) -> Result<Behaviour, String> {
+    let documents = clustersim_manifest::parse("the value", text.as_bytes(), clustersim_manifest::Syntax::Yaml);
+    let written = match documents.map_err(|error| error.to_string())?.as_slice() {
+        [one] => one.to_json(),
+        _ => return Err("expected one behaviour, such as { readyAfter: { constant: 30s } }".to_owned()),
+    };
+    let fault = json!({ "at": "0s", "behaviour": { "workload": "pod/any", "becomes": written } });
+    let cluster = json!({ "nodes": [{ "name": "any", "count": 1 }] });
+    let scenario =
+        json!({ "version": 1, "name": "any", "duration": "1m", "cluster": cluster, "served": {}, "faults": [fault] });
+    let loaded = load(&scenario, "the value").map_err(|errors| {
+        let shown = |error: InputError| {
+            let path = error.path.trim_start_matches("faults[0].behaviour.becomes").trim_start_matches('.').to_owned();
+            InputError { path, ..error }.to_string().trim_start_matches("the value: ").to_owned()
+        };
+        errors.into_iter().map(shown).collect::<Vec<_>>().join("; ")
+    })?;
+    match loaded.plan.faults.first().map(|planned| &planned.fault) {
+        Some(Fault::NewBehaviour(change)) => Ok(Behaviour::clone(&change.behaviour)),
+        other => unreachable!("the scenario has one fault, which gives a behaviour: {other:?}"),
+    }
 }
 
 fn parsed(resolved: &str) -> Value {

@@ -78,6 +78,7 @@ pub(crate) struct Clock {
     pub has_jumped: bool,
     /// When a client last asked for something.
     pub last_request: Time,
+    pub command: crate::busy::Processes,
     busy_until: WallTime,
     due: Time,
     read_at: WallTime,
@@ -87,7 +88,8 @@ impl Clock {
     pub fn new(pace: Pace, now: Time) -> Clock {
         // The first client needs a moment to start.
         let busy_until = wall_now() + std::time::Duration::from_millis(500);
-        Clock { pace, has_jumped: false, last_request: now, busy_until, due: now, read_at: wall_now() }
+        let command = Default::default();
+        Clock { pace, has_jumped: false, last_request: now, command, busy_until, due: now, read_at: wall_now() }
     }
 
     pub fn change(&mut self, pace: Pace, now: Time) {
@@ -110,6 +112,7 @@ impl Clock {
             Some(Activity::Change) if self.pace.skips_waits => 200,
             Some(_) | None => return,
         };
+        self.command.woken();
         self.busy_until = self.busy_until.max(wall_now() + std::time::Duration::from_millis(millis));
     }
 

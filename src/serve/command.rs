@@ -57,6 +57,10 @@ impl Drop for Command {
 }
 
 impl Remote {
+    pub fn process(&self) -> Option<Pid> {
+        self.0.get()
+    }
+
     pub fn is_running(&self) -> bool {
         self.0.get().is_some()
     }

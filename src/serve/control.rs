@@ -9,10 +9,12 @@
 //! | `POST steady` | `limit` | simulates until the cluster is steady |
 //! | `POST rewind` | `by` or `to` | returns to an earlier time |
 //! | `POST lose` | `what` | machines lose power |
+//! | `POST nodes` | `count`, `like` | adds nodes |
 //! | `GET`, `POST faults` | a fault of a scenario | lists or adds faults |
 //! | `DELETE faults/ID` | | ends a fault; `all` ends every one |
 //!
-//! Each answer is the status of the run. Those about faults also have a list of `faults`.
+//! Each answer is the status of the run. Those about faults also have a list of `faults`,
+//! and that of `steady` a list of what is `unsteady`.
 
 use std::ops::Range;
 
@@ -32,6 +34,8 @@ use crate::session::{Goal, Session, rewind};
 const ADVANCE_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 /// The length of the longest run, less a year in which it may go on at speed 1.
 const ELAPSED_MAX: Duration = Duration::from_secs(99 * 365 * 24 * 3600);
+/// The most nodes that Kubernetes supports.
+const NODES_MAX: usize = 5000;
 const STEADY_LIMIT: Duration = Duration::from_secs(3600);
 
 /// The routes that take a POST, with the fields of their bodies.
@@ -53,13 +57,18 @@ pub async fn handle(link: &Link, request: &Request) -> Result<Response, Failure>
     let (action, id) = (ACTIONS.iter().find(|(name, _)| *name == route), route.strip_prefix("faults/"));
     // The simulation may be a moment behind the wall clock. If it has stopped, `status` says so.
     _ = reach(link, Time::ZERO, false).await;
+    let mut added = None;
     let faults = match (request.method.as_str(), route) {
         ("GET", "status") => None,
+        ("POST", "nodes") => {
+            added = Some(add_nodes(link, &checked(body(request)?, &["count", "like"])?)?);
+            None
+        }
         ("GET", "faults") => Some(Vec::from_iter(0..link.inspect(|run| run.engine.faults().len()))),
         ("POST", "faults") => Some(inject(link, body(request)?)?.collect()),
         ("DELETE", _) if let Some(id) = id => Some(end_faults(link, id)?),
         ("POST", _) if let Some((_, fields)) = action => act(link, route, &checked(body(request)?, fields)?).await?,
-        _ if action.is_some() || id.is_some() || ["status", "faults"].contains(&route) => {
+        _ if action.is_some() || id.is_some() || ["status", "faults", "nodes"].contains(&route) => {
             return Err(Failure::wrong_method());
         }
         _ => return Err(Failure::no_route()),
@@ -67,7 +76,39 @@ pub async fn handle(link: &Link, request: &Request) -> Result<Response, Failure>
     if faults.is_some() {
         _ = reach(link, Time::ZERO, false).await;
     }
-    Ok(http::json(200, &status(&mut link.0.session.borrow_mut(), faults)))
+    let session = &mut link.0.session.borrow_mut();
+    let mut status = status(session, faults);
+    if route == "steady" {
+        status["unsteady"] = session.unrest().into();
+    }
+    added.into_iter().for_each(|names| status["nodes"] = names.into());
+    Ok(http::json(200, &status))
+}
+
+/// Orders nodes that are like an existing one. Returns their names.
+fn add_nodes(link: &Link, body: &Value) -> Result<Vec<String>, Failure> {
+    link.change(|session| {
+        session.check()?;
+        let nodes: Vec<_> = session.run.nodes().map(|node| &node.shape).collect();
+        let (before, most) = (nodes.len(), NODES_MAX.saturating_sub(nodes.len()) as u64);
+        let count = body.get("count").map_or(Some(1), Value::as_u64).filter(|count| (1..=most).contains(count));
+        let count = count.ok_or_else(|| Failure::bad_request(format!("\"count\" must be from 1 to {most}")))?;
+        let like = match body["like"].as_str().map(|name| name.trim_start_matches("node/")) {
+            Some(name) => nodes.iter().find(|node| *node.name == *name).ok_or_else(|| {
+                let near = clustersim_manifest::suggestion(name, nodes.iter().map(|node| node.name.as_str()));
+                Failure::bad_request(format!("there is no node \"{name:.64}\"{near}"))
+            }),
+            None => nodes
+                .iter()
+                .find(|node| node.taints.is_empty())
+                .or(nodes.first())
+                .ok_or_else(|| Failure::bad_request("the cluster has no node that new ones could be like")),
+        };
+        let like = like?.name.clone();
+        session.clock.last_request = session.now();
+        (0..count).for_each(|_| _ = session.feed(Entry::AddNode(like.clone())));
+        Ok(session.run.nodes().skip(before).map(|node| node.shape.name.to_string()).collect())
+    })
 }
 
 /// Does an action. Returns the numbers of the faults that it has added.

@@ -8,9 +8,9 @@
 //!
 //! [`discovery`], [`openapi`], [`metrics`] and [`logs`] answer from the catalog or the state of the
 //! run, without a verb. `control` has the routes of `sim ctl`, and `page` those of the live page.
-//! `server` starts and ends it all.
+//! `exec` runs the simulated shell in containers. `server` starts and ends it all.
 //!
-//! Not served: authorization, `exec`, `attach`, port forwarding, proxies, and calls of real
+//! Not served: authorization, port forwarding, proxies, and calls of real
 //! webhooks.
 //!
 //! Invariants:
@@ -19,10 +19,12 @@
 //! - The server listens only on a loopback address, and runs on one thread.
 
 mod api;
+mod busy;
 mod clock;
 mod command;
 mod control;
 pub mod discovery;
+mod exec;
 pub mod http;
 mod journal;
 mod link;

@@ -38,12 +38,16 @@ pub(crate) struct Shared {
     pub end_request: Notify,
     stop: Notify,
     pub logs: RefCell<crate::logs::Index>,
+    pub written: RefCell<crate::exec::Written>,
+    /// The certificate that clients find in `kube-root-ca.crt`.
+    pub authority: RefCell<String>,
 }
 
 impl Link {
     pub(crate) fn new(session: Session) -> Link {
         let [bell, end_request, stop] = [(); 3].map(|()| Notify::new());
-        Link(Rc::new(Shared { session: RefCell::new(session), bell, end_request, stop, logs: RefCell::default() }))
+        let (session, (logs, written, authority)) = (RefCell::new(session), Default::default());
+        Link(Rc::new(Shared { session, bell, end_request, stop, logs, written, authority }))
     }
 
     /// Sends a request that is not a watch to the simulated API server. The result is never

@@ -1,6 +1,6 @@
 //! The group `metrics.k8s.io`, for `kubectl top`: the CPU and memory that containers use now.
 //!
-//! The values are those of the scenario's `behaviours`. A container without one uses nothing in the
+//! The values are those of their behaviours. A container without one uses nothing in the
 //! simulation, so it has zeros, and the answer has a warning. A node uses the sum of its pods. Pods
 //! without a running container have no metrics, and neither have unreachable nodes and their pods.
 
@@ -10,7 +10,6 @@ use clustersim_objects::print::look::Look;
 use clustersim_objects::{ContainerState, Key, Kind, Meta, Pod};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Body, Reason, Verb};
-use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_simulator::host::sim::{Reach, Run};
 use serde_json::{Value, json};
 
@@ -48,16 +47,16 @@ struct Meter<'r> {
 
 impl<'r> Meter<'r> {
     fn containers<'p>(&mut self, pod: &'p Pod) -> Vec<(&'p Name, Amounts)> {
-        let behaviour = self.run.plan.behaviours.get(&PodIdentity::of(pod).workload);
+        let behaviour = self.run.behaviour_of(pod);
         let requests = pod.status.pod_ip.and_then(|ip| self.requests_milli.get(&ip)).copied().unwrap_or(0);
         let mut measured = Vec::new();
         for status in pod.status.init_container_statuses.iter().chain(&pod.status.container_statuses) {
             let ContainerState::Running { started_at } = status.state else { continue };
             let now = self.run.engine.now();
             let age = now.since(started_at.min(now));
-            let usage = behaviour.map(|all| &all.of_container(all.entry(&status.name, &status.image)).usage);
-            let cpu = usage.and_then(|it| it.cpu.as_ref()).map(|it| it.mean(age.saturating_sub(WINDOW), age, requests));
-            let memory = usage.and_then(|it| it.memory.as_ref()).map(|it| it.at(age, requests));
+            let usage = &behaviour.of_container(behaviour.entry(&status.name, &status.image)).usage;
+            let cpu = usage.cpu.as_ref().map(|it| it.mean(age.saturating_sub(WINDOW), age, requests));
+            let memory = usage.memory.as_ref().map(|it| it.at(age, requests));
             self.has_gaps |= cpu.is_none() || memory.is_none();
             let spec = pod.spec.init_containers.iter().chain(&pod.spec.containers).find(|it| it.name == status.name);
             let limit = spec.and_then(|spec| spec.resources.limits.get("cpu"));

@@ -92,6 +92,8 @@ pub fn serve(loaded: Loaded, options: &Options, notify: &mut dyn FnMut(Notice)) 
         let redirect = format!(r#"<!doctype html><meta http-equiv="refresh" content="0;url={page}">"#);
         let opener = options.opens_page.then(|| PrivateFile::write(folder.join("open.html"), &redirect)).transpose()?;
         opener.iter().for_each(|file| notify(Notice::Open(&file.0)));
+        link.0.authority.replace(listener.authority());
+        link.change(|session| session.clock.command.follow(remote.clone()));
         spawn_local(listener.run(link.clone()));
         if let Some(program) = options.command.first() {
             match Command::start(&options.command, &kubeconfig.0, &remote) {

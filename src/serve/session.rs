@@ -71,6 +71,8 @@ pub(crate) struct Session {
     drains: SortedMap<Name, Time>,
     /// The simulation runs up to here even if the clock is paused.
     settled_at: Time,
+    /// When a watch last reported a change.
+    news_at: Time,
     pending: VecDeque<Pending>,
     asked: SortedMap<u64, (oneshot::Sender<Body>, Option<Activity>)>,
     watches: SortedMap<u64, Rc<RefCell<Inbox>>>,
@@ -109,6 +111,7 @@ impl Session {
             goals: Vec::new(),
             drains: SortedMap::new(),
             settled_at: ready_at,
+            news_at: ready_at,
             pending: VecDeque::new(),
             asked: SortedMap::new(),
             watches: SortedMap::new(),
@@ -139,6 +142,11 @@ impl Session {
 
     pub fn is_steady(&mut self) -> bool {
         self.steadiness.is_steady(&self.run)
+    }
+
+    /// Why the cluster is not steady, in words.
+    pub fn unrest(&mut self) -> Vec<String> {
+        if self.is_steady() { Vec::new() } else { self.steadiness.unrest(&self.run) }
     }
 
     pub fn watch_count(&self) -> usize {
@@ -229,7 +237,10 @@ impl Session {
             } else if let (Some(inbox), Body::Watch(event)) = (self.watches.get(&id).cloned(), body) {
                 let mut inbox = inbox.borrow_mut();
                 let is_end = matches!(event, WatchEvent::End(_));
-                self.clock.note_answer(is_news(&event).then_some(Activity::Change));
+                if is_news(&event) {
+                    self.news_at = self.now();
+                    self.clock.note_answer(Some(Activity::Change));
+                }
                 if !inbox.push(event) {
                     inbox.id = None;
                     self.watches.remove(&id);
@@ -266,6 +277,8 @@ fn input(entry: Entry, faults: &mut dyn Iterator<Item = &Vec<FaultPlan>>) -> Opt
         Entry::Request(verb) => Some(OutsideInput::Request(verb)),
         Entry::Fault { .. } => faults.next().cloned().map(OutsideInput::Faults),
         Entry::EndFault(number) => Some(OutsideInput::EndFault(number)),
+        Entry::AddNode(like) => Some(OutsideInput::AddNode(like)),
+        Entry::Exit(container, code) => Some(OutsideInput::Exit(container, code)),
         Entry::End { .. } => None,
     }
 }

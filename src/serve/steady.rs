@@ -1,10 +1,16 @@
 //! Decides whether a served cluster is steady. Silence alone does not show that: a lost node looks
 //! healthy for a minute, and its pods stay for five more.
 
+use std::ops::Range;
+
+use clustersim_base::time::EPOCH_UNIX_SECONDS;
+use clustersim_base::words::{count, span};
 use clustersim_base::{Duration, Time};
-use clustersim_objects::{Key, Kind, Stored};
+use clustersim_objects::print::look::Look;
+use clustersim_objects::{Conditions, Job, Key, Kind, Reference, Stored};
 use clustersim_protocol::wire::What;
-use clustersim_simulator::engine::run::observer::Observer;
+use clustersim_protocol::wire::fact::Subject;
+use clustersim_simulator::engine::obstacle::Finder;
 use clustersim_simulator::host::sim::Run;
 
 /// How long a healthy cluster must be unchanged.
@@ -14,22 +20,43 @@ const CALM: Duration = Duration::from_secs(5);
 const PATIENCE: Duration = Duration::from_secs(360);
 /// The time beyond the grace period of nodes in which a fault may still show its first effect.
 const NOTICING: Duration = Duration::from_secs(15);
+/// The most objects that are named as not steady.
+const MOST_NAMED: usize = 10;
 
 /// Follows the facts of one run.
 #[derive(Default)]
 pub(crate) struct Steadiness {
-    /// The number of facts that have been read.
+    /// The number of facts that have been read, and the position of the last one that counts.
     read: usize,
+    last: Option<usize>,
     last_change: Time,
     last_fault: Time,
     /// How long the cluster must stay as it is now. `None` if that is not known yet.
     needed: Option<Duration>,
+    /// The Jobs that CronJobs start in this time don't count: there would always be another one.
+    pub ignored: Range<Time>,
+}
+
+/// Why time alone may change an object.
+#[derive(Clone, Copy, PartialEq)]
+enum Unrest {
+    Unwell,
+    Works,
+    Deleted,
+    Scales,
+    Tainted,
+    LacksPods,
+    Unfinished,
 }
 
 impl Steadiness {
+    pub fn ignore_scheduled_jobs(&mut self, during: Range<Time>) {
+        (self.ignored, self.needed) = (during, None);
+    }
+
     pub fn is_steady(&mut self, run: &Run) -> bool {
         let facts = run.engine.recorder.facts();
-        for entry in &facts[std::mem::replace(&mut self.read, facts.len())..] {
+        for (position, entry) in facts.iter().enumerate().skip(std::mem::replace(&mut self.read, facts.len())) {
             match entry.fact.what {
                 What::Traffic { .. }
                 | What::ResponseTimes { .. }
@@ -38,50 +65,137 @@ impl Steadiness {
                 | What::Compacted { .. }
                 | What::Autoscaled { .. } => continue,
                 What::FaultInjected { .. } | What::FaultEnded { .. } => self.last_fault = entry.at,
+                _ if matches!(&entry.fact.subject, Subject::Object(key) if self.is_ignored(key, entry.at, run)) => {
+                    continue;
+                }
                 _ => {}
             }
-            (self.last_change, self.needed) = (entry.at, None);
+            (self.last, self.last_change, self.needed) = (Some(position), entry.at, None);
         }
-        let (now, observer) = (run.engine.now(), run.engine.actors.observer());
-        let noticed = self.last_fault + run.plan.timings.controllers.node_monitor_grace_period + NOTICING;
-        if now < self.last_change + CALM || (self.last_fault > Time::ZERO && now < noticed) {
+        let now = run.engine.now();
+        if now < self.last_change + CALM || now < self.faults_noticed(run) {
             return false;
         }
-        let needed = *self.needed.get_or_insert_with(|| {
-            let waiting = observer.truth().select(|stored| may_change(stored, observer));
-            // The Jobs of a dump never end.
-            let is_working = |stored: &&Stored| is_running_job(stored, observer) && run.plan.imported.is_none();
-            match waiting.as_slice() {
-                [] => CALM,
-                waiting if waiting.iter().any(is_working) => Duration::MAX,
-                _ => PATIENCE,
-            }
+        // The Jobs of a dump never end.
+        let is_working = |(_, unrest): &(&Stored, Unrest)| *unrest == Unrest::Works && run.plan.imported.is_none();
+        let needed = self.needed.unwrap_or_else(|| match self.restless(run).as_slice() {
+            [] => CALM,
+            waiting if waiting.iter().any(is_working) => Duration::MAX,
+            _ => PATIENCE,
         });
+        self.needed = Some(needed);
         now.since(self.last_change) >= needed
+    }
+
+    fn faults_noticed(&self, run: &Run) -> Time {
+        let noticing = run.plan.timings.controllers.node_monitor_grace_period + NOTICING;
+        if self.last_fault > Time::ZERO { self.last_fault + noticing } else { Time::ZERO }
+    }
+
+    /// Whether an object is a CronJob, or one of the ignored Jobs or their pods. These are called
+    /// `CRONJOB-MINUTE` and `CRONJOB-MINUTE-...`, with the minute of their schedule in Unix time.
+    fn is_ignored(&self, key: &Key, at: Time, run: &Run) -> bool {
+        let is_scheduled = |(dash, _): (usize, &str)| {
+            let minute = key.name()[dash + 1..].split('-').next().filter(|digits| digits.len() == 8);
+            let second = minute.and_then(|it| (it.parse::<u64>().ok()? * 60).checked_sub(EPOCH_UNIX_SECONDS as u64));
+            let creator = || Key::new(Kind::CronJob, key.namespace(), &key.name()[..dash]);
+            second.is_some_and(|second| self.ignored.contains(&Time::from_secs(second)))
+                && run.engine.actors.observer().get(&creator()).is_some()
+        };
+        match key.kind() {
+            Kind::CronJob => self.ignored.contains(&at),
+            kind => [Kind::Job, Kind::Pod].contains(&kind) && key.name().match_indices('-').any(is_scheduled),
+        }
+    }
+
+    fn restless<'r>(&self, run: &'r Run) -> Vec<(&'r Stored, Unrest)> {
+        let counts = |stored: &Stored| unrest(stored, run).is_some() && !self.is_ignored(&stored.key, Time::NEVER, run);
+        let found = run.engine.actors.observer().truth().select(counts);
+        found.into_iter().filter_map(|stored| Some((stored, unrest(stored, run)?))).collect()
+    }
+
+    /// Why the cluster is not steady, in words.
+    pub fn unrest(&self, run: &Run) -> Vec<String> {
+        let (now, observer, recorder) = (run.engine.now(), run.engine.actors.observer(), &run.engine.recorder);
+        let (finder, restless) =
+            (Finder::new(now, observer, recorder.facts(), recorder.event_objects.all()), self.restless(run));
+        let words = |(Stored { key, object, .. }, unrest): &(&Stored, Unrest)| {
+            let why = match unrest {
+                Unrest::Unwell => {
+                    let obstacle = object.as_pod().and_then(|pod| finder.of_pod(key, pod));
+                    obstacle.map_or("its node is not ready".to_owned(), |obstacle| obstacle.to_string())
+                }
+                Unrest::Works => "it runs for a Job".to_owned(),
+                Unrest::Deleted => "it is being deleted".to_owned(),
+                Unrest::Scales => "it may still scale its workload".to_owned(),
+                Unrest::Tainted => "it has a taint that evicts pods".to_owned(),
+                Unrest::LacksPods => {
+                    let tally = observer.tally(key);
+                    format!("{} of {} pods are available", tally.available, tally.wanted)
+                }
+                Unrest::Unfinished => "it has not finished".to_owned(),
+            };
+            format!("{}: {why}", Reference::to(key))
+        };
+        let mut lines: Vec<String> = restless.iter().take(MOST_NAMED).map(words).collect();
+        let more = restless.len() - lines.len();
+        lines.extend((more > 0).then(|| format!("and {}", count(more, "further object"))));
+        if now < self.faults_noticed(run) {
+            lines
+                .push(format!("a fault began or ended {} ago, and may not show yet", span(now.since(self.last_fault))));
+        }
+        if let Some(entry) = self.last.and_then(|position| recorder.facts().get(position)) {
+            let of =
+                if let Subject::Object(key) = &entry.fact.subject { Reference::to(key) + ": " } else { String::new() };
+            lines.push(format!("the last change was {} ago: {of}{}", span(now.since(entry.at)), entry.fact.what));
+        }
+        lines
     }
 }
 
-/// Whether time alone may change an object.
-fn may_change(stored: &Stored, observer: &Observer) -> bool {
-    let Stored { key, object, .. } = stored;
+/// `None` if time alone does not change the object.
+fn unrest(stored: &Stored, run: &Run) -> Option<Unrest> {
+    let (Stored { key, object, .. }, observer) = (stored, run.engine.actors.observer());
     let is_ready =
         |node: &str| observer.get(&Key::node(node)).and_then(|it| it.object.as_node()).map(|it| it.is_ready());
-    if let Some(pod) = object.as_pod().filter(|pod| !pod.status.phase.is_terminal()) {
-        let is_well = pod.is_ready() && pod.node.as_deref().and_then(is_ready) == Some(true);
-        return !is_well || pod.meta.is_deleting() || is_running_job(stored, observer);
-    }
     let lacks_pods = || {
         let tally = observer.tally(key);
         tally.available < tally.wanted && object.meta().controller().is_none()
     };
-    object.meta().is_deleting()
-        || key.kind() == Kind::HorizontalPodAutoscaler
-        || object.as_node().is_some_and(|node| node.spec.taints.iter().any(|taint| taint.time_added.is_some()))
-        || (key.kind().is_workload() && !key.kind().is_finite() && lacks_pods())
-        || object.as_job().is_some_and(|job| job.status.completion_time.is_none())
+    let pod = object.as_pod().filter(|pod| !pod.status.phase.is_terminal());
+    let is_of_job = || observer.workload_of_pod(key).is_some_and(|workload| workload.kind().is_finite());
+    let is_open = |job: &Job| !["Complete", "Failed", "Suspended"].iter().any(|it| job.status.conditions.is_true(it));
+    Some(match () {
+        () if pod.is_some_and(|pod| pod.is_ready() && is_of_job()) => Unrest::Works,
+        () if object.meta().is_deleting() => Unrest::Deleted,
+        () if pod.is_some_and(|it| !it.is_ready() || it.node.as_deref().and_then(is_ready) != Some(true)) => {
+            Unrest::Unwell
+        }
+        () if key.kind() == Kind::HorizontalPodAutoscaler && may_scale(stored, run) => Unrest::Scales,
+        () if object.as_node().is_some_and(|it| it.spec.taints.iter().any(|it| it.time_added.is_some())) => {
+            Unrest::Tainted
+        }
+        () if key.kind().is_workload() && !key.kind().is_finite() && lacks_pods() => Unrest::LacksPods,
+        () if object.as_job().is_some_and(is_open) => Unrest::Unfinished,
+        () => return None,
+    })
 }
 
-fn is_running_job(stored: &Stored, observer: &Observer) -> bool {
-    stored.object.as_pod().is_some_and(|pod| pod.is_ready() && !pod.status.phase.is_terminal())
-        && observer.workload_of_pod(&stored.key).is_some_and(|workload| workload.kind().is_finite())
+/// Whether an autoscaler can have metrics, or has yet to enforce its limits.
+fn may_scale(autoscaler: &Stored, run: &Run) -> bool {
+    let (observer, written) = (run.engine.actors.observer(), autoscaler.object.to_json());
+    let (spec, named) = (&written["spec"], |field: &str| written["spec"]["scaleTargetRef"].text(field));
+    let Some(key) =
+        Kind::from_name(named("kind")).map(|kind| Key::new(kind, autoscaler.key.namespace(), named("name")))
+    else {
+        return false;
+    };
+    let Some(target) = observer.get(&key).and_then(|target| target.object.workload()) else { return false };
+    let limits = spec["minReplicas"].as_u64().unwrap_or(1)..=spec["maxReplicas"].as_u64().unwrap_or(0);
+    let has_usage = |pod| run.behaviour_of(pod).usages().is_known();
+    let has_named = spec.list("metrics").iter().any(|metric| !metric.text("type").ends_with("Resource"));
+    target.replicas > 0
+        && (!limits.contains(&target.replicas)
+            || observer.pods(&key).any(has_usage)
+            || (has_named && !run.plan.metrics.is_empty()))
 }

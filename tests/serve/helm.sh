@@ -12,6 +12,9 @@ has '^deployment.apps/shop +2/2 .* shop:1 ' '^statefulset.apps/db +1/1' '^job.ba
     '^service/shop +LoadBalancer .* 80:3[0-9]{4}/TCP' '^persistentvolumeclaim/data +Bound' \
     '^site.example.com/shop +2' '^configmap/banner'
 
+run helm test shop --namespace shop --timeout 60s
+has '^Phase: +Succeeded'
+
 run helm upgrade shop ./chart --set image=shop:2,replicas=3,banner=false "${wait[@]}"
 state
 has '^deployment.apps/shop +3/3 .* shop:2 ' '^job.batch/migrate-2 +Complete' '^site.example.com/shop +3'

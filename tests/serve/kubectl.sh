@@ -48,7 +48,7 @@ run kubectl top nodes
 counts 3 '^worker-[123] +[0-9]+m +[0-9]+% +[0-9]+Mi'
 run kubectl top pod "$pod"
 has "^$pod +[0-9]+m +[0-9]+Mi"
-refused kubectl exec "$pod" -- true
+refused kubectl exec "$pod" -- curl localhost
 has 'simulat'
 refused kubectl port-forward "$pod" :8080
 has 'simulat'

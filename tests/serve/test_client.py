@@ -35,8 +35,8 @@ class Client(unittest.TestCase):
         self.assertIn("started", core.read_namespaced_pod_log(name, self.namespace).lower())
         self.assertIn("Scheduled", [event.reason for event in core.list_namespaced_event(self.namespace).items])
         self.assertTrue(client.DiscoveryV1Api(api).list_namespaced_endpoint_slice(self.namespace).items)
-        with self.assertRaisesRegex(client.ApiException, "simulat"):
-            stream.stream(client.CoreV1Api().connect_get_namespaced_pod_exec, name, self.namespace, command=["true"])
+        run = client.CoreV1Api().connect_get_namespaced_pod_exec
+        self.assertEqual(stream.stream(run, name, self.namespace, command=["hostname"], stdout=True), f"{name}\n")
 
     def test_a_watch_repeats_what_happened_since_a_list(self):
         core.create_namespaced_config_map(self.namespace, config_map("old"))

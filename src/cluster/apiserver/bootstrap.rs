@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Time};
-use clustersim_objects::{Kind, Meta, Object, PriorityClass};
+use clustersim_objects::{Edition, Kind, Meta, Object, PriorityClass, node};
 use clustersim_protocol::wire::Outbox;
 use clustersim_protocol::wire::api::Verb;
 use serde_json::json;
@@ -19,6 +19,9 @@ impl ApiServer {
         let mut missing: Vec<Object> = Creator::initial_namespaces().filter(is_missing).collect();
         if missing.is_empty() && self.config.kinds.is_open() {
             missing.extend(for_clients().filter(is_missing));
+        }
+        if missing.iter().all(|it| it.kind() != Kind::Namespace) && self.config.kinds.is_open_since(Edition::Second) {
+            missing.extend(own_endpoints().into_iter().filter(is_missing));
         }
         let has_missing = !missing.is_empty();
         for object in missing {
@@ -41,4 +44,24 @@ fn for_clients() -> impl Iterator<Item = Object> {
     let class = |(name, value)| PriorityClass { meta: Meta::named("", name), value, ..PriorityClass::default() }.into();
     let service = Object::from_json_as(Kind::Service, service).expect("the Service of the API is valid");
     PriorityClass::SYSTEM.into_iter().map(class).chain([service])
+}
+
+/// The Endpoints and the EndpointSlice of the Service `kubernetes`. One address stands for all API
+/// servers, as that of a load balancer does.
+fn own_endpoints() -> [Object; 2] {
+    let meta =
+        |label: &str, value: &str| json!({"name": "kubernetes", "namespace": "default", "labels": {label: value}});
+    let (ip, ports) = (node::address("kubernetes"), json!([{"name": "https", "port": 6443, "protocol": "TCP"}]));
+    let endpoints = json!({
+        "metadata": meta("endpointslice.kubernetes.io/skip-mirror", "true"),
+        "subsets": [{"addresses": [{"ip": ip}], "ports": ports}],
+    });
+    let slice = json!({
+        "metadata": meta("kubernetes.io/service-name", "kubernetes"),
+        "addressType": "IPv4",
+        "endpoints": [{"addresses": [ip], "conditions": {"ready": true, "serving": true, "terminating": false}}],
+        "ports": ports,
+    });
+    [(Kind::of_data("Endpoints"), endpoints), (Kind::EndpointSlice, slice)]
+        .map(|(kind, object)| Object::from_json_as(kind, object).expect("the endpoints of the API are valid"))
 }

@@ -35,6 +35,7 @@ mod admission;
 mod allocation;
 mod bootstrap;
 pub mod catalog;
+mod claim_resize;
 mod compaction;
 mod creator;
 mod custom;

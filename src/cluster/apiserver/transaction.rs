@@ -447,6 +447,7 @@ impl ApiServer {
             }
             _ => write.outcome(&mut self.specs, now, &current),
         };
+        let outcome = outcome.and_then(|outcome| self.check_growth(number, &current, outcome));
         let outcome = self.allocated(number, outcome, &current.object);
         let write = self.writes.get_mut(&number).expect("the write is in progress");
         if let (true, Ok(Outcome::Put(new))) = (write.cause.is_heartbeat(), &outcome)

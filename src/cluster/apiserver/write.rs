@@ -88,6 +88,7 @@ pub fn mutate(specs: &mut Specs, now: Time, verb: &Verb, current: &Stored) -> Re
             match part {
                 Part::Main => update(specs, current, object.clone()),
                 Part::Status => update_status(current, object),
+                Part::Resize | Part::EphemeralContainers => amend_pod(current, object),
                 Part::Scale => update_scale(specs, current, object),
                 Part::Finalize => finalize(&current.object, object),
             }
@@ -167,6 +168,16 @@ pub(super) fn replace_status(current: &Stored, mut new: Object) -> Result<Outcom
     Ok(removed_or_put(old, Arc::new(new)))
 }
 
+/// An update of `/resize` or `/ephemeralcontainers`. `rest::pod_parts` has checked the change.
+fn amend_pod(current: &Stored, sent: &Object) -> Result<Outcome, ApiError> {
+    let (old, mut new) = (&*current.object, sent.clone());
+    keep_meta(new.meta_mut(), old.meta());
+    new.prepare_update(old);
+    new.meta_mut().generation += u64::from(new.raises_generation(old));
+    valid(current.key.kind(), current.key.name(), &validation::validate(&new))?;
+    Ok(put_if_changed(old, new))
+}
+
 /// An update of `/scale`. Only the number of pods counts.
 fn update_scale(specs: &mut Specs, current: &Stored, sent: &Object) -> Result<Outcome, ApiError> {
     let mut new = Object::clone(&current.object);
@@ -236,6 +247,7 @@ fn apply_patch(
     match part {
         Part::Main => update(specs, current, Arc::new(object)),
         Part::Status => update_status(current, &object),
+        Part::Resize | Part::EphemeralContainers => amend_pod(current, &object),
         Part::Scale => update_scale(specs, current, &object),
         Part::Finalize => finalize(old, &object),
     }

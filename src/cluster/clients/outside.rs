@@ -215,6 +215,8 @@ fn intent(Submission { key, part, change, manager, is_dry_run, .. }: &Submission
         Part::Status => "the status of ",
         Part::Scale => "the scale of ",
         Part::Finalize => "the finalizers of ",
+        Part::Resize => "the resources of ",
+        Part::EphemeralContainers => "the ephemeral containers of ",
     };
     let client = if manager.is_empty() { "unknown" } else { manager };
     let slash = if key.namespace().is_empty() { "" } else { "/" };

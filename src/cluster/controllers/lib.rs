@@ -20,6 +20,7 @@ pub mod daemonset;
 pub mod deployment;
 pub mod disruption;
 pub mod endpoint_slice;
+mod endpoints;
 pub mod expectations;
 pub mod garbage_collector;
 pub mod history;
@@ -34,6 +35,7 @@ pub mod pod_gc;
 mod recount;
 pub mod replicaset;
 pub mod resource_quota;
+mod root_ca;
 mod service_account;
 pub mod statefulset;
 pub mod taint_eviction;
@@ -52,7 +54,7 @@ use autoscaler::metrics::MetricSources;
 use clustersim_base::planted::Planted;
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, KubernetesVersion, Name, Stream, Time};
-use clustersim_objects::{Key, Kind, Node, Object, Pod, ServedKinds, Stored};
+use clustersim_objects::{Edition, Key, Kind, Node, Object, Pod, ServedKinds, Stored};
 use clustersim_protocol::client::{Cache, Change, LeaderTimings, Reply};
 use clustersim_protocol::wire::api::{Reason, Verb};
 use clustersim_protocol::wire::fact::{Fact, What};
@@ -180,6 +182,12 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
     if config.kinds.is_open() {
         all.push(Adapter::boxed(service_account::ServiceAccountController));
         all.push(Adapter::boxed(load_balancer::LoadBalancerController));
+    }
+    if config.kinds.is_open_since(Edition::Second) {
+        all.push(Adapter::boxed(root_ca::RootCaPublisher));
+        all.push(Adapter::boxed(endpoints::EndpointsController::default()));
+        all.push(Adapter::boxed(endpoints::MirroringController));
+        all.push(Adapter::boxed(volumes::Resizer::new(config.volume_provision_time)));
     }
     all.retain(|controller| controller.watches().iter().all(|kind| config.kinds.contains(kind)));
     all.retain(|controller| config.without.iter().all(|name| name != controller.name()));
@@ -479,6 +487,15 @@ impl Answers {
     /// Whether each request succeeded or failed because its object does not exist.
     pub fn all_ok_or_gone(&self) -> bool {
         self.all_ok_or(&[Reason::NotFound])
+    }
+
+    /// Like [`Answers::last`], for a sync that creates objects: their namespace may be going away.
+    pub fn last_in_namespace<P>(&self) -> SyncResult<P> {
+        if self.all_ok_or(&[Reason::NotFound, Reason::NamespaceTerminating]) {
+            SyncResult::Done
+        } else {
+            SyncResult::Retry
+        }
     }
 
     /// The result of a sync that ends with these answers.

@@ -249,7 +249,7 @@ fn merge(present: &Object, new: &Object, part: Part) -> Object {
             assert!(merged.scale(replicas), "{} can't be scaled", present.key());
             merged
         }
-        Part::Finalize => new.clone(),
+        Part::Finalize | Part::Resize | Part::EphemeralContainers => new.clone(),
     }
 }
 

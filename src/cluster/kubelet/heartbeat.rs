@@ -309,7 +309,9 @@ impl Heartbeat {
     pub fn node_changed(&mut self, stored: &Stored, env: &Env) {
         let Some(known) = self.node.as_mut().filter(|known| known.revision < stored.revision) else { return };
         *known = stored.clone();
-        if node_of(stored).is_ready() != self.is_ready(env) {
+        let node = node_of(stored);
+        let is_extended = || env.config.for_clients.is_some() && env.shape.resources(node).1 != node.status.allocatable;
+        if node.is_ready() != self.is_ready(env) || is_extended() {
             self.status_changed(env);
         }
     }
@@ -532,8 +534,10 @@ impl Heartbeat {
             node.spec.taints.clone_from(&env.shape.taints);
         }
         let status = &mut node.status;
-        status.capacity.clone_from(&env.shape.capacity);
-        status.allocatable.clone_from(&env.shape.allocatable);
+        (status.capacity, status.allocatable) = match env.config.for_clients {
+            Some(_) => env.shape.resources(known),
+            None => (env.shape.capacity.clone(), env.shape.allocatable.clone()),
+        };
         status.images = images();
         status.rest.default_to("nodeInfo", || NodeStatus::info(env.config.version));
         let (own, lasting) =

@@ -33,10 +33,11 @@
 //! - A pod worker goes from sync to terminating to terminated, and never back.
 //! - A pod has at most one status patch or delete request in progress.
 //!
-//! Not modelled: the time that mounting takes, in-place changes of a running pod's spec, hooks
-//! other than a preStop sleep.
+//! Not modelled: the time that mounting takes, and hooks other than a preStop sleep. Only kubelets
+//! with outside clients follow changes of a running pod's spec (`amendments`).
 
 mod admission;
+mod amendments;
 mod backoff;
 mod counted;
 mod ending;
@@ -67,7 +68,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, KubernetesVersion, Name, SortedMap, Stream, Time};
+use clustersim_base::{Cause, Duration, Incarnation, KubernetesVersion, Name, SortedMap, SortedSet, Stream, Time};
+use clustersim_objects::pod::ResourceList;
 use clustersim_objects::{Key, Kind, Labels, Meta, Node, Pod, Quantity, Shared, Stored, Taint, Uid};
 use clustersim_protocol::client::{Informers, Reply, Session, SessionConfig, SessionOutput};
 use clustersim_protocol::wire::api::{Body, Scope, Verb};
@@ -141,6 +143,10 @@ pub struct Config {
     /// Whether pods wait for the ConfigMaps and Secrets that they refer to, as those of a real
     /// kubelet do. Otherwise all of them are assumed to exist. Default false.
     pub strict_references: bool,
+    /// Set in a cluster with outside clients, from its second edition on. Its kubelets resolve the
+    /// variables and files of containers, and follow changes of running pods. The value has the
+    /// ConfigMaps and Secrets that are assumed to exist with all keys, as those of a dump are.
+    pub for_clients: Option<Arc<SortedSet<Key>>>,
     /// No container starts with a lower memory limit, in bytes. Default 6 MiB, which Docker Engine
     /// requires because runc fails with less (moby/moby issue 41167).
     pub least_memory_limit: i64,
@@ -183,6 +189,7 @@ impl Default for Config {
             node_sync_period: Duration::from_secs(1),
             version: KubernetesVersion::default(),
             strict_references: false,
+            for_clients: None,
             least_memory_limit: 6 << 20,
             gates: GateDelays::default(),
             imported_nodes: Arc::default(),
@@ -209,6 +216,18 @@ impl NodeShape {
         (node.meta.labels, node.spec.taints) = (Shared::new(self.labels.clone()), self.taints.clone());
         (node.status.capacity, node.status.allocatable) = (self.capacity.clone(), self.allocatable.clone());
         node
+    }
+
+    /// The capacity and the allocatable resources, with the extended resources that a client has
+    /// added to the capacity of the Node (`nodestatus/setters.go`, MachineInfo).
+    fn resources(&self, node: &Node) -> (Shared<ResourceList>, Shared<ResourceList>) {
+        let (mut capacity, mut allocatable) = (self.capacity.clone(), self.allocatable.clone());
+        let is_added = |name: &Name| name.contains('/') && !self.capacity.contains_key(name);
+        for (name, amount) in node.status.capacity.iter().filter(|(name, _)| is_added(name)) {
+            capacity.update(|all| _ = all.insert(name.clone(), *amount));
+            allocatable.update(|all| _ = all.insert(name.clone(), *amount));
+        }
+        (capacity, allocatable)
     }
 
     /// The platform of the images that the node runs, such as `linux/amd64`.

@@ -35,6 +35,9 @@ pub(super) const STATUS_PASS: Duration = Duration::from_secs(10);
 impl PodWorker {
     /// Starts the pod's next operation if it has one, then reports its status if it has changed.
     pub fn sync(&mut self, shared: &mut Shared, env: &mut Env) {
+        if self.extras.is_some() && !env.runtime.sync_loop_blocked(env.now) {
+            self.follow_amendments(shared, env);
+        }
         // A blocked sync loop starts nothing. It resumes with `catch_up`.
         if self.stage == Stage::Sync
             && !self.is_steady()
@@ -202,8 +205,7 @@ impl PodWorker {
             }
             Sandbox::Running(_) => {}
         }
-        let apps_began = self
-            .indexes()
+        let apps_began = (0..self.regular_count())
             .any(|index| !self.spec(index).1 && self.containers[usize::from(index)].state != State::Absent);
         for index in self.indexes() {
             let record = &self.containers[usize::from(index)];
@@ -337,14 +339,14 @@ impl PodWorker {
         if self.fails_for_user(index, env) {
             return;
         }
-        if !env.config.strict_references || !self.request_reference(index, 0, env) {
+        if !(env.config.strict_references || self.extras.is_some()) || !self.request_reference(index, 0, env) {
             self.create_configured(index, env);
         }
     }
 
     pub fn create_configured(&mut self, index: u16, env: &mut Env) {
+        let Some(from) = self.configured(index, env) else { return };
         self.operation = Operation::Create(index);
-        let from = self.new_container(index, env.shape);
         env.out.container(ContainerOp::Create { container: self.id(index), from });
     }
 
@@ -388,6 +390,7 @@ impl PodWorker {
         record.state = State::Running;
         record.started_at = Some(env.now);
         self.has_started = true;
+        self.extras.iter_mut().for_each(|extras| _ = extras.outdated.remove(&id.index));
         let container = self.spec(id.index).0.name.clone();
         self.record_fact(What::ContainerStarted { container, attempt: id.attempt }, env);
         self.schedule_relist(shared, env);
@@ -474,7 +477,7 @@ impl PodWorker {
         if stored.revision <= self.stored.revision {
             return;
         }
-        self.stored = stored;
+        self.amend(stored, shared, env);
         self.active_until = active_until(self.pod(), self.started_at);
         // While the sync loop is blocked, a deletion waits for `catch_up`, even if the answer to a
         // status patch has already shown it.

@@ -223,8 +223,11 @@ impl PodManager {
             worker.cause = self.boot_cause.or(worker.cause);
         }
         env.out.because(worker.cause);
-        if env.config.strict_references {
-            worker.wait_for_references();
+        if env.config.strict_references || env.config.for_clients.is_some() {
+            worker.wait_for_references(env.config);
+        }
+        if env.config.for_clients.is_some() {
+            worker.expect_amendments(self.shared.first_start, env.now);
         }
         worker.adopt(sandbox, containers);
         let (nothing_runs, deleting) = (worker.sandbox == Sandbox::None, worker.pod().meta.is_deleting());
@@ -445,6 +448,13 @@ impl PodManager {
             ContainerEvent::Probed { container, probe, success, holds_until, hindrance } => {
                 self.with_worker(&container.pod, env, |worker, shared, env| {
                     worker.probed(&container, probe, Probed { success, holds_until, hindrance }, shared, env)
+                });
+            }
+            ContainerEvent::ProbesChanged { container } => {
+                self.with_worker(&container.pod, env, |worker, _, env| {
+                    let probes = worker.probed_container(&container).into_iter().flat_map(|it| &mut it.probes);
+                    probes.for_each(|probe| probe.cancel_promise(env.now));
+                    worker.cause = cause;
                 });
             }
             // `Kubelet::step` handles events about the whole machine.

@@ -97,11 +97,13 @@ impl PodWorker {
             };
             let state = match state {
                 SummaryState::Waiting if self.stage == Stage::Terminated => SummaryState::Terminated(LOST_EXIT_CODE),
+                // The exit of a container that is replaced does not end its pod.
+                _ if self.stage == Stage::Sync && self.is_replaced(index) => SummaryState::Running,
                 state => state,
             };
             ContainerSummary { role, state, last, started: record.started }
         };
-        self.indexes().map(shown).collect()
+        (0..self.regular_count()).map(shown).collect()
     }
 
     /// The phase at the last relist.
@@ -165,7 +167,7 @@ impl PodWorker {
             .all(|index| self.containers[usize::from(index)].started);
         let inits = self.pod().spec.init_containers.len();
         let mut all_ready = true;
-        let mut statuses = self.indexes().map(|index| {
+        let mut statuses = (0..self.regular_count()).map(|index| {
             let status = self.container_status(index, inits > 0 && !initialized);
             all_ready &= status.ready || self.is_regular_init(index);
             status
@@ -210,10 +212,11 @@ impl PodWorker {
         }
         // A status stays in memory for the whole life of its pod.
         conditions.shrink_to_fit();
+        self.complete_status(&mut status, now);
         status
     }
 
-    fn container_status(&self, index: u16, initializing: bool) -> ContainerStatus {
+    pub(super) fn container_status(&self, index: u16, initializing: bool) -> ContainerStatus {
         let (container, _) = self.spec(index);
         let record = &self.containers[usize::from(index)];
         let (state, last_state) = self.states(index, initializing);
@@ -276,7 +279,10 @@ impl PodWorker {
         match state {
             // A container whose end is not known when its worker terminates counts as failed
             // (`status_manager.go`, TerminatePod).
-            ContainerState::Waiting { .. } if self.stage == Stage::Terminated => {
+            // The containers after a failed init container have never begun.
+            ContainerState::Waiting { .. }
+                if self.stage == Stage::Terminated && !(initializing && self.extras.is_some()) =>
+            {
                 let reason = "ContainerStatusUnknown".into();
                 (
                     ContainerState::Terminated {

@@ -10,6 +10,7 @@ use clustersim_protocol::wire::container::{ContainerId, Exit, NewContainer, PodI
 use clustersim_protocol::wire::usage::Resource;
 
 use super::admission::PodFailure;
+use super::amendments::Extras;
 use super::backoff::Backoff;
 use super::gates::Gates;
 use super::probes::ProbeWorker;
@@ -68,6 +69,7 @@ pub(super) struct PodWorker {
     pub correction: Option<Box<(Time, u64)>>,
     /// The time under which this pod is in the pod manager's timers.
     pub wake_at: Time,
+    pub extras: Option<Box<Extras>>,
 }
 
 /// The stage of a pod worker.
@@ -200,7 +202,7 @@ pub(super) const LOST_EXIT_CODE: i32 = 137;
 const LEAST_CPU_LIMIT_MILLI: u64 = 10;
 
 impl ContainerRecord {
-    fn new() -> ContainerRecord {
+    pub fn new() -> ContainerRecord {
         ContainerRecord {
             attempt: 0,
             state: State::Absent,
@@ -220,7 +222,7 @@ impl ContainerRecord {
     }
 
     /// Restores a container that the container runtime does not know from its status in the API.
-    fn from_status(state: &ContainerState, restarts: u32, now: Time) -> ContainerRecord {
+    pub fn from_status(state: &ContainerState, restarts: u32, now: Time) -> ContainerRecord {
         let mut record = ContainerRecord { attempt: restarts, ..ContainerRecord::new() };
         let exit = match state {
             ContainerState::Waiting { .. } => return record,
@@ -324,6 +326,7 @@ impl PodWorker {
             report_at: Time::NEVER,
             correction: None,
             wake_at: Time::NEVER,
+            extras: None,
             stored,
         }
     }
@@ -340,7 +343,11 @@ impl PodWorker {
     pub fn spec(&self, index: u16) -> (&Container, bool) {
         let spec = &self.pod().spec;
         let (index, inits) = (usize::from(index), spec.init_containers.len());
-        if index < inits { (&spec.init_containers[index], true) } else { (&spec.containers[index - inits], false) }
+        if index < inits {
+            return (&spec.init_containers[index], true);
+        }
+        let ephemeral = || self.extras.as_ref()?.ephemeral.get(index - inits - spec.containers.len());
+        (spec.containers.get(index - inits).or_else(ephemeral).expect("each record has a container"), false)
     }
 
     pub fn id(&self, index: u16) -> ContainerId {
@@ -370,6 +377,7 @@ impl PodWorker {
     /// container unless the pod's policy is Never.
     pub fn restart_policy(&self, index: u16) -> RestartPolicy {
         match (self.spec(index), self.pod().spec.restart_policy()) {
+            _ if index >= self.regular_count() => RestartPolicy::Never,
             ((container, true), _) if container.is_sidecar() => RestartPolicy::Always,
             ((_, true), RestartPolicy::Always) => RestartPolicy::OnFailure,
             (_, policy) => policy,
@@ -380,6 +388,7 @@ impl PodWorker {
     pub fn is_restarted(&self, index: u16) -> bool {
         let code = self.containers[usize::from(index)].exit.map_or(0, |exit| exit.code);
         match self.restart_policy(index) {
+            _ if self.is_outdated(index) => true,
             RestartPolicy::Always => true,
             RestartPolicy::OnFailure => code != 0,
             RestartPolicy::Never => false,
@@ -412,7 +421,17 @@ impl PodWorker {
         let cpu_request_milli = cpu(&spec.resources.requests).unwrap_or(0);
         let (image, name) = (spec.image.clone(), spec.name.clone());
         let commands = self.pod().spec.commands(spec, Some(self.pod())).map(Box::new);
-        NewContainer { image, name, init, memory, storage_limit, cpu_milli, cpu_request_milli, commands }
+        NewContainer {
+            image,
+            name,
+            init,
+            memory,
+            storage_limit,
+            cpu_milli,
+            cpu_request_milli,
+            commands,
+            surroundings: None,
+        }
     }
 
     /// When this worker next needs to be woken. While the sync loop is `blocked`, the pod's active

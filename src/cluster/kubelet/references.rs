@@ -1,13 +1,20 @@
 //! With [`Config::strict_references`](super::Config::strict_references), a container starts only
 //! when the ConfigMaps and Secrets of its environment exist (k/k `kubelet_pods.go`,
 //! makeEnvironmentVariables). Those of volumes are checked with the pod's volumes.
+//!
+//! A kubelet with outside clients also reads their keys, and makes the container's variables and
+//! files of them.
 
+use std::sync::Arc;
+
+use clustersim_objects::pod::surroundings::Sources;
 use clustersim_objects::{Key, Stored};
 use clustersim_protocol::wire::api::{Reason, Verb};
+use clustersim_protocol::wire::container::NewContainer;
 use clustersim_protocol::wire::{ApiError, ObjectEvent};
 
 use super::backoff::sync_retry;
-use super::pod_worker::{Operation, PodWorker, Stage, State, Waiting};
+use super::pod_worker::{Operation, PodWorker, Sandbox, Stage, State, Waiting};
 use super::{Env, Token};
 
 impl PodWorker {
@@ -21,6 +28,9 @@ impl PodWorker {
 
     /// The ConfigMap or Secret with this number that a container needs.
     fn reference(&self, index: u16, nth: usize) -> Option<Key> {
+        if self.extras.is_some() {
+            return self.pod().spec.sources_of(self.spec(index).0, &self.pod().meta.namespace).into_iter().nth(nth);
+        }
         let inits = self.pod().spec.init_containers.len();
         let part = match usize::from(index).checked_sub(inits) {
             None => format!("initContainers[{index}]."),
@@ -32,11 +42,43 @@ impl PodWorker {
     /// Reads the ConfigMap or Secret with this number that the container needs. Returns false if
     /// there is none.
     pub(super) fn request_reference(&mut self, index: u16, nth: usize, env: &mut Env) -> bool {
+        self.extras.iter_mut().filter(|_| nth == 0).for_each(|extras| extras.sources.clear());
         let Some(key) = self.reference(index, nth) else { return false };
         self.operation = Operation::Configure(index);
         let token = Token::Reference(self.uid().clone(), nth);
         env.send(0, Verb::Get { key, fresh: true }, token);
         true
+    }
+
+    /// What a container is created from. `None` if it has to wait, because its variables or mounts
+    /// cannot be resolved.
+    pub(super) fn configured(&mut self, index: u16, env: &mut Env) -> Option<NewContainer> {
+        let mut from = self.new_container(index, env.shape);
+        let Some(assumed) = env.config.for_clients.as_deref() else { return Some(from) };
+        let found = std::mem::take(&mut self.extras.get_or_insert_default().sources);
+        let objects: Vec<_> = found.iter().map(|object| &**object).collect();
+        let address = if let Sandbox::Running(address) = self.sandbox { Some(address) } else { None };
+        let sources =
+            Sources { objects: &objects, assumed, address, allocatable: &env.shape.allocatable, conceals: true };
+        let resolve =
+            |conceals| self.pod().surroundings(self.spec(index).0, Sources { conceals, ..sources }).map(Arc::new);
+        let (concealed, real) = (resolve(true), resolve(false));
+        let extras = self.extras.get_or_insert_default();
+        match concealed {
+            Ok(concealed) => {
+                from.surroundings = Some([concealed.clone(), real.unwrap_or_else(|_| concealed.clone())]);
+                from.commands.iter_mut().for_each(|commands| commands.surroundings = Some(concealed.clone()));
+                extras.errors.remove(&index);
+                extras.images.insert(index, from.image.clone());
+                Some(from)
+            }
+            Err(why) => {
+                extras.errors.insert(index, why.clone());
+                self.container_event(index, true, "Failed", format!("Error: {why}"), env);
+                self.hold(index, Waiting::CreateContainerConfigError, sync_retry(env.now, env.stream));
+                None
+            }
+        }
     }
 
     /// Handles the answer: reads the next object, creates the container, or lets it wait.
@@ -47,8 +89,10 @@ impl PodWorker {
             self.record(index).state = State::Absent;
             return;
         }
-        match result {
-            Ok(_) => {
+        let is_left_open = self.extras.is_some() && result.as_ref().is_err_and(|it| it.reason == Reason::NotFound);
+        match if is_left_open { Ok(None) } else { result } {
+            Ok(found) => {
+                self.extras.iter_mut().for_each(|it| it.sources.extend(found.iter().map(|found| found.object.clone())));
                 if !self.request_reference(index, nth + 1, env) {
                     self.create_configured(index, env);
                 }

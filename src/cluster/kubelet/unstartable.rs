@@ -112,6 +112,8 @@ impl PodWorker {
                 "container's runAsUser breaks non-root policy (pod: \"{}_{}({})\", container: {})",
                 meta.name, meta.namespace, meta.uid, container.name
             )
+        } else if waiting == Waiting::CreateContainerConfigError {
+            self.extras.as_ref().and_then(|extras| extras.errors.get(&index)).cloned().unwrap_or_default()
         } else {
             String::new()
         }

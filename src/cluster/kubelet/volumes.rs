@@ -9,12 +9,13 @@
 //! a sandbox, its volumes are not checked again.
 
 use clustersim_base::{Duration, Name, Time};
+use clustersim_objects::namespace::ROOT_CA;
 use clustersim_objects::{CsiDriver, Key, Kind, Object, Pod, Stored, VolumeAttachment};
 use clustersim_protocol::wire::api::Verb;
 use clustersim_protocol::wire::{ApiError, ObjectEvent};
 
 use super::pod_worker::PodWorker;
-use super::{Env, Token};
+use super::{Config, Env, Token};
 
 /// Back-off between reads: starts at 500 ms and doubles up to 2 min 2 s (`exponentialbackoff`).
 const BACKOFF: Duration = Duration::from_millis(500);
@@ -126,10 +127,14 @@ impl PendingVolumes {
 
 impl PodWorker {
     /// Adds the ConfigMaps and Secrets of the pod's volumes to what it waits for.
-    pub(super) fn wait_for_references(&mut self) {
+    pub(super) fn wait_for_references(&mut self, config: &Config) {
         let pod = self.pod();
         let claims = pod.claims().map(|used| pod.claim_key(&used.name));
-        let all = claims.chain(self.references("volumes[")).collect();
+        // Admission gives each pod the cluster's certificate, also if its publisher does not run.
+        let is_needed = |key: &Key| {
+            config.for_clients.as_ref().is_none_or(|assumed| !assumed.contains(key) && key.name() != ROOT_CA)
+        };
+        let all = claims.chain(self.references("volumes[").into_iter().filter(is_needed)).collect();
         self.pending_volumes = PendingVolumes::new(all).map(Box::new);
     }
 
@@ -149,6 +154,7 @@ impl PodWorker {
 
     /// Handles the answer to that request.
     pub(super) fn volume_answered(&mut self, result: Result<Option<Stored>, ApiError>, env: &mut Env) {
+        let lacks_item = result.iter().flatten().any(|found| self.report_missing_item(&found.object, env));
         let Some(pending_volumes) = &mut self.pending_volumes else { return };
         pending_volumes.asking = false;
         let missing =
@@ -158,7 +164,7 @@ impl PodWorker {
         // A driver without a CSIDriver object attaches volumes, so a missing object is an answer,
         // too.
         let answered = object.is_some() || missing;
-        if answered && pending_volumes.accept(object.as_deref(), &env.shape.name) {
+        if answered && !lacks_item && pending_volumes.accept(object.as_deref(), &env.shape.name) {
             pending_volumes.backoff = BACKOFF;
             // If the object changed after the pod was bound, that change is why the pod can start
             // now.
@@ -176,11 +182,24 @@ impl PodWorker {
             pending_volumes.backoff = (pending_volumes.backoff * 2).min(longest);
             if missing && is_data {
                 self.report_missing(&key, env);
-            } else if pending_volumes.report_at <= env.now {
+            } else if pending_volumes.report_at <= env.now && !lacks_item {
                 pending_volumes.report_at = env.now + SYNC_TIMEOUT;
                 self.report_unmounted(env);
             }
         }
+    }
+
+    /// Reports that a ConfigMap or Secret lacks a key that a volume needs. Returns whether it does.
+    fn report_missing_item(&self, object: &Object, env: &mut Env) -> bool {
+        let missing = self.extras.as_ref().and_then(|_| self.pod().spec.missing_item(object));
+        let Some((volume, key)) = missing else { return false };
+        let lack = match object.kind().name() {
+            "Secret" => "references non-existent secret key",
+            _ => "configmap references non-existent config key",
+        };
+        let message = format!("MountVolume.SetUp failed for volume \"{}\" : {lack}: {key}", volume.name);
+        env.event(ObjectEvent::warning(&self.stored, "FailedMount", message));
+        true
     }
 
     /// Reports that the ConfigMap or Secret of a volume does not exist.

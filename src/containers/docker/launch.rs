@@ -1,9 +1,12 @@
 //! What a process needs from its image before it can begin: a program, a working directory, a user
 //! and groups. Errors have the words of the engine and of runc.
 
+use std::sync::Arc;
+
 use clustersim_base::SortedMap;
 
 use super::engine::{Failure, FailureKind};
+use super::shell::interior::Interior;
 use super::shell::tools::{self, Effect};
 use super::spec::{FileKind, Image};
 
@@ -17,6 +20,8 @@ pub struct Context {
     pub workdir: String,
     pub environment: SortedMap<String, String>,
     pub mounts: Mounts,
+    /// Set if the files of the container are known.
+    pub interior: Option<Arc<Interior>>,
 }
 
 /// For each volume of a container, by its path: whether it is writable. The path `/` stands for the

@@ -16,6 +16,7 @@ pub mod client;
 pub mod command;
 #[cfg(test)]
 mod command_tests;
+pub mod console;
 pub mod container;
 pub mod daemon;
 #[cfg(test)]

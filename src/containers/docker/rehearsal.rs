@@ -3,11 +3,14 @@
 //! [`as_started`] gives the words that the first process runs. If their [`Survey`] is predictable,
 //! a [`Rehearsal`] runs them in a [`Sandbox`] of its own, whose clock starts at zero.
 
+use std::rc::Rc;
+
 use clustersim_base::{Duration, SortedSet, Time};
 
 use super::launch::{Context, only_reads_input};
 use super::program::Exit;
 use super::sandbox::{FIRST, Notice, Sandbox};
+use super::shell::interior::Inside;
 use super::shell::survey::{Survey, is_no_program};
 use super::shell::tools::Files;
 use super::signal::Signal;
@@ -42,7 +45,7 @@ pub fn probe_source(test: &[String], files: &SortedSet<String>, context: &Contex
 
 /// One run of a command line.
 pub struct Rehearsal {
-    sandbox: Sandbox,
+    pub(super) sandbox: Sandbox,
     /// The time of the last step.
     pub age: Duration,
     pub end: Option<Exit>,
@@ -55,8 +58,17 @@ pub struct Rehearsal {
 impl Rehearsal {
     /// Starts a command line as process 1, or below an init process, in a container with `files`.
     pub fn start(words: &[String], context: &Context, files: Files, has_init: bool) -> Rehearsal {
+        Rehearsal::within(Rehearsal::sandbox(context, files), words, has_init)
+    }
+
+    pub(super) fn sandbox(context: &Context, files: Files) -> Sandbox {
         let mut sandbox = Sandbox::new(u64::MAX - 1);
         (sandbox.context, sandbox.files) = (context.clone(), files);
+        sandbox.inside = context.interior.clone().map(|interior| Rc::new(Inside { interior, ..Inside::default() }));
+        sandbox
+    }
+
+    pub(super) fn within(mut sandbox: Sandbox, words: &[String], has_init: bool) -> Rehearsal {
         let failure = sandbox.start(Time::ZERO, words, &Image::default(), has_init).err();
         let end = failure.map(|error| Exit { after: Duration::ZERO, code: error.below_init().code });
         let mut rehearsal = Rehearsal { sandbox, age: Duration::ZERO, end, lines: Vec::new(), budget: SHORT };
@@ -75,6 +87,7 @@ impl Rehearsal {
         let is_due = due < Time::NEVER && due <= Time::ZERO + until && !self.is_exhausted();
         if is_due {
             self.age = due.since(Time::ZERO);
+            self.sandbox.inside.iter().for_each(|inside| inside.now.set(due));
             self.sandbox.wake(due);
             self.read_notices();
         }
@@ -102,6 +115,11 @@ impl Rehearsal {
         self.sandbox.work.commands + self.sandbox.work.computed >= self.budget
     }
 
+    /// Whether the command has met something that its interior does not know.
+    pub fn has_gap(&self) -> bool {
+        self.sandbox.inside.as_ref().is_some_and(|inside| inside.has_gap.get())
+    }
+
     pub fn files(&self) -> &Files {
         &self.sandbox.files
     }
@@ -113,6 +131,9 @@ impl Rehearsal {
                 Notice::Printed { line, .. } => self.lines.push((self.age, line)),
                 Notice::OutOfMemory { .. } => {}
             }
+        }
+        if let (Some(inside), None) = (&self.sandbox.inside, &self.sandbox.transcript) {
+            self.lines.extend(inside.errors.take().lines().map(|line| (self.age, line.to_owned())));
         }
     }
 }

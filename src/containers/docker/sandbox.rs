@@ -6,13 +6,17 @@
 //! (`pid_namespaces(7)`): only KILL and STOP from outside reach it if it has no handler.
 
 use std::collections::VecDeque;
+use std::rc::Rc;
 
 use clustersim_base::{Duration, SortedMap, Time};
 
 use super::launch::{Context, StartError};
 use super::program::{BehaviourRun, is_simulated};
+use super::shell::expand::Variables;
+use super::shell::interior::Inside;
 use super::shell::interpreter::{Shell, Turn};
 use super::shell::survey::Survey;
+use super::shell::syntax::{Node, Part, Simple, call};
 use super::shell::tools::{self, Effect, Files};
 use super::signal::{DefaultAction, Signal};
 use super::spec::{FileKind, Image, Probe};
@@ -96,6 +100,13 @@ pub struct Sandbox {
     pub context: Context,
     /// The beginning of a line, by the process that the engine started.
     unfinished: SortedMap<u32, String>,
+    /// Set if the context has an interior.
+    pub(super) inside: Option<Rc<Inside>>,
+    /// If set, it takes all output as it is, in place of notices.
+    pub(super) transcript: Option<String>,
+    /// With a transcript: `$?` at the start, and process 1 once it has ended as a shell.
+    pub(super) status: i32,
+    pub(super) ended: Option<Box<Shell>>,
 }
 
 impl Sandbox {
@@ -114,6 +125,10 @@ impl Sandbox {
             memory,
             context: Context::default(),
             unfinished: SortedMap::new(),
+            inside: None,
+            transcript: None,
+            status: 0,
+            ended: None,
         }
     }
 
@@ -186,6 +201,19 @@ impl Sandbox {
 
     /// The job for a command line. Fails as runc does if there is no such program.
     fn job(&mut self, words: &[String], image: &Image) -> Result<Job, StartError> {
+        let (named, mounts) = (self.context.environment.clone(), self.context.mounts.clone());
+        let outer = Variables { named, mounts, inside: self.inside.clone(), ..Variables::default() };
+        if self.inside.is_some() {
+            // The shell knows the tools, and reports errors in scripts.
+            let shell = Shell::of_command(words, &outer).and_then(Result::ok).unwrap_or_else(|| {
+                let exec = (call(words).is_none()).then(|| "exec".to_owned());
+                let words = exec.into_iter().chain(words.iter().cloned()).map(|word| vec![Part::Text(word)]).collect();
+                Shell::new(&Node::Simple(Simple { words, ..Simple::default() }), outer)
+            });
+            let mut shell = Box::new(shell);
+            shell.variables.status = self.status;
+            return Ok(Job::Shell(shell));
+        }
         let path = words.first().map(String::as_str).unwrap_or_default();
         let name = path.rsplit('/').next().unwrap_or(path);
         // An unknown image is assumed to have the shell that a command asks for.
@@ -194,12 +222,8 @@ impl Sandbox {
             let output = format!("exec {path}: exec format error\n");
             return Ok(self.tool(Effect { code: 1, output, ..Effect::default() }));
         }
-        Ok(match Shell::of_command(words) {
-            Some(Ok(mut shell)) => {
-                shell.variables.named.clone_from(&self.context.environment);
-                shell.variables.mounts.clone_from(&self.context.mounts);
-                Job::Shell(Box::new(shell))
-            }
+        Ok(match Shell::of_command(words, &outer) {
+            Some(Ok(shell)) => Job::Shell(Box::new(shell)),
             Some(Err(error)) => {
                 let effect = Effect { code: 2, output: format!("sh: {error}\n"), ..Effect::default() };
                 Job::Tool { effect, out_of_memory: false }
@@ -479,6 +503,9 @@ impl Sandbox {
             self.ready.clear();
         }
         let Some(process) = self.processes.remove(&number) else { return };
+        if let (FIRST, Some(_), Job::Shell(shell)) = (number, &self.transcript, process.job) {
+            self.ended = Some(shell);
+        }
         let Some(parent) = process.parent else { return self.report_end(number, code) };
         match self.processes.get_mut(&parent).map(|parent| &mut parent.job) {
             Some(Job::Shell(shell)) => {
@@ -501,6 +528,8 @@ impl Sandbox {
     fn print(&mut self, number: u32, text: &str) {
         if text.is_empty() {
             return;
+        } else if let Some(transcript) = &mut self.transcript {
+            return transcript.push_str(text);
         }
         let process = self.processes.get(&number).map_or(number, |process| process.root);
         let line = self.unfinished.entry(process).or_default();

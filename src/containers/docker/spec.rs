@@ -194,7 +194,8 @@ pub enum FileKind {
 }
 
 /// Folders that every image with a shell has, and files that the engine puts there.
-const FOLDERS: [&str; 11] = ["/", "/bin", "/dev", "/etc", "/home", "/proc", "/root", "/sys", "/tmp", "/usr", "/var"];
+pub(super) const FOLDERS: [&str; 11] =
+    ["/", "/bin", "/dev", "/etc", "/home", "/proc", "/root", "/sys", "/tmp", "/usr", "/var"];
 const DATA: [&str; 5] = ["/etc/group", "/etc/hostname", "/etc/hosts", "/etc/passwd", "/etc/resolv.conf"];
 
 impl Image {

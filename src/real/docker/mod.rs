@@ -559,6 +559,8 @@ impl Runtime for DockerRuntime {
 
     fn request(&mut self, node: NodeId, asked: Incarnation, cause: Cause, op: ContainerOp, _answers: &mut Vec<Answer>) {
         match op {
+            // Only outside clients resize pods.
+            ContainerOp::Resize { .. } => {}
             // What real containers use is not measured, so real runs have no evictions.
             ContainerOp::Usage => {
                 self.shared.answer(

@@ -1,11 +1,12 @@
 //! Lowers `behaviours`.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use clustersim_base::{Duration, Name, SortedMap};
-use clustersim_manifest::{Concern, suggestion};
+use clustersim_manifest::{Concern, InputError, suggestion};
 use clustersim_objects::image_reference::is_named;
-use clustersim_objects::{Quantity, Reference};
+use clustersim_objects::{Key, Object, Pod, Quantity, Reference};
 use clustersim_protocol::wire::usage::{Level, Usage};
 use clustersim_simulator::engine::plan;
 use clustersim_simulator::models::distribution::Distribution;
@@ -37,26 +38,10 @@ impl Lowering<'_> {
         for (name, behaviour) in &scenario.behaviours {
             let path = at("behaviours", name);
             let key = self.behaviour_key(name, &path);
-            let mut lowered = self.behaviour(&behaviour.common(), &path, &plan::Behaviour::default());
-            let known = self.containers_of(name);
-            lowered.containers = self.containers(&known, behaviour, &at(&path, "containers"), &lowered);
-            for (image, written) in &behaviour.images {
-                let path = at(&at(&path, "images"), image);
-                self.check_image_of_behaviour(image, &scenario.steps, &path);
-                for (nth, (container, _)) in known.iter().filter(|(_, is_initial)| !**is_initial).enumerate() {
-                    // The first container reports the errors.
-                    let errors = (nth > 0).then(|| std::mem::take(&mut self.errors));
-                    let mut own = self.behaviour(written, &path, lowered.of_container(container));
-                    self.errors = errors.unwrap_or_else(|| std::mem::take(&mut self.errors));
-                    if written.serving.is_some() || has_one_server(&known) {
-                        count_cpu_of_requests(&mut own);
-                    }
-                    lowered.containers.insert(format!("{container}@{image}").into(), own);
-                }
+            for image in behaviour.images.keys() {
+                self.check_image_of_behaviour(image, &scenario.steps, &at(&at(&path, "images"), image));
             }
-            if has_one_server(&known) {
-                count_cpu_of_requests(&mut lowered);
-            }
+            let lowered = self.of_workload(name, behaviour, &path);
             gates.extend(key.clone().zip(behaviour.readiness_gates).map(|(key, written)| match written {
                 file::Gates::Never => (key, None),
                 file::Gates::After(delay) => (key, Some(delay.0)),
@@ -67,7 +52,52 @@ impl Lowering<'_> {
                 self.error(&path, "another entry is about the same workload".to_owned(), |error| error);
             }
         }
+        self.annotated(&mut behaviours);
         behaviours
+    }
+
+    /// Adds the behaviours in the annotations of pods and templates. They take precedence.
+    fn annotated(&mut self, behaviours: &mut BTreeMap<Name, plan::Behaviour>) {
+        let of_object = |(key, object): (&Key, &Arc<Object>)| {
+            let annotations = object.workload().map_or(&object.meta().annotations, |it| &it.template.meta.annotations);
+            Some((key.clone(), annotations.get(Pod::BEHAVIOUR).filter(|_| object.pod_spec().is_some())?.clone()))
+        };
+        for (key, text) in self.objects.iter().filter_map(of_object).collect::<Vec<_>>() {
+            match crate::served::behaviour(&text) {
+                Ok(behaviour) => _ = behaviours.insert(of_one(&key), completed(behaviour, &key)),
+                Err(why) => {
+                    let (file, place) = self.places.get(&key).cloned().unwrap_or_default();
+                    let message = format!("the annotation {} of {}: {why}", Pod::BEHAVIOUR, Reference::to(&key));
+                    self.errors.push(InputError::new(&file, place, "", message));
+                }
+            }
+        }
+    }
+
+    /// The behaviour of the workload with this name.
+    pub(super) fn of_workload(&mut self, name: &str, behaviour: &file::Behaviour, path: &str) -> plan::Behaviour {
+        let mut lowered = self.behaviour(&behaviour.common(), path, &plan::Behaviour::default());
+        let known = self.containers_of(name);
+        lowered.containers = self.containers(&known, behaviour, &at(path, "containers"), &lowered);
+        for (image, written) in &behaviour.images {
+            let path = at(&at(path, "images"), image);
+            // The containers of a workload that a client creates are not known.
+            let serving = known.iter().filter(|(_, is_initial)| !**is_initial).map(|(name, _)| name.as_str());
+            for (nth, container) in serving.chain(known.is_empty().then_some("*")).enumerate() {
+                // The first container reports the errors.
+                let errors = (nth > 0).then(|| std::mem::take(&mut self.errors));
+                let mut own = self.behaviour(written, &path, lowered.of_container(container));
+                self.errors = errors.unwrap_or_else(|| std::mem::take(&mut self.errors));
+                if written.serving.is_some() || has_one_server(&known) {
+                    count_cpu_of_requests(&mut own);
+                }
+                lowered.containers.insert(format!("{container}@{image}").into(), own);
+            }
+        }
+        if has_one_server(&known) {
+            count_cpu_of_requests(&mut lowered);
+        }
+        lowered
     }
 
     /// Warns if no container gets an image that a behaviour names.
@@ -75,7 +105,7 @@ impl Lowering<'_> {
         let specs = self.objects.values().filter_map(|object| object.pod_spec());
         let set = steps.iter().filter_map(|step| Some(step.set_image.as_ref()?.image.as_str()));
         let used: Vec<&str> = specs.flat_map(|spec| containers(spec)).map(|it| it.image.as_str()).chain(set).collect();
-        if !used.iter().any(|used| is_named(used, image)) {
+        if !self.is_served && !used.iter().any(|used| is_named(used, image)) {
             let message = format!("no manifest and no setImage has this image{}", suggestion(image, used));
             self.warn(Concern::Other, path, message);
         }
@@ -90,7 +120,7 @@ impl Lowering<'_> {
             Some(_) => self.named(name, namespace, &super::workload::workloads_and_pods()),
             None => self.objects.keys().filter(|key| key.name() == name).cloned().collect(),
         };
-        for object in keys.iter().map(|key| &self.objects[key]) {
+        for object in keys.iter().filter_map(|key| self.objects.get(key)) {
             let Some(spec) = object.pod_spec() else { continue };
             known.extend(spec.containers.iter().map(|container| (container.name.to_string(), false)));
             let initial = spec.init_containers.iter();
@@ -274,6 +304,17 @@ impl Lowering<'_> {
             self.warn(Concern::Other, "behaviours", message);
         }
     }
+}
+
+/// Lets the containers of a Job end, although a behaviour that is given beside the scenario's own
+/// does not say when.
+pub(super) fn completed(mut behaviour: plan::Behaviour, workload: &Key) -> plan::Behaviour {
+    if workload.kind().is_finite() {
+        behaviour.stop_code = TERMINATED;
+        behaviour.is_end_assumed = behaviour.exits_after.is_none();
+        behaviour.exits_after.get_or_insert(Distribution::Constant(JOB_RUNS_FOR));
+    }
+    behaviour
 }
 
 /// Whether only one container of a workload can be the one that answers requests.

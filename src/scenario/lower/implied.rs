@@ -2,7 +2,7 @@
 
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::volume::annotations::DEFAULT_CLASS;
-use clustersim_objects::{Definition, Kind, Object};
+use clustersim_objects::{Definition, Key, Kind, Object};
 use clustersim_simulator::engine::plan::Plan;
 use serde_json::{Value, json};
 
@@ -41,6 +41,17 @@ pub(super) fn definitions(plan: &Plan) -> Vec<Object> {
         object(Kind::DEFINITION, json!({ "metadata": { "name": kind.qualified_resource() }, "spec": spec }))
     };
     versions.iter().filter(|(kind, _)| !defined.contains(*kind)).map(definition).collect()
+}
+
+/// The ConfigMaps and Secrets that are assumed to exist: those that the scenario's own pods refer
+/// to and that it lacks. Those of a dump may lack their keys, too.
+pub(super) fn references(plan: &Plan) -> SortedSet<Key> {
+    let given: SortedSet<Key> = plan.manifests().map(Object::key).filter(|_| plan.imported.is_none()).collect();
+    let of_pods = plan.manifests().filter(|_| !plan.timings.kubelet.strict_references).flat_map(|object| {
+        let references = object.pod_spec().map(|spec| spec.references()).unwrap_or_default();
+        references.into_iter().map(move |it| Key::new(it.kind, &object.meta().namespace, &it.name))
+    });
+    of_pods.filter(|key| !given.contains(key)).collect()
 }
 
 fn object(kind: Kind, manifest: Value) -> Object {

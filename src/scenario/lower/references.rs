@@ -111,6 +111,17 @@ impl Lowering<'_> {
         if is_plain && self.objects.keys().any(|key| key.name() == text && kinds.contains(&key.kind())) {
             return Some(Name::new(text));
         }
+        // Outside clients may create it.
+        if let Some(Reference { kind: None, namespace, name }) = Reference::parse(text).filter(|_| self.is_served)
+            && self.named(name, namespace, &kinds).is_empty()
+        {
+            let known = self.objects.keys().filter(|key| kinds.contains(&key.kind())).map(Key::name);
+            if let Some(near) = nearest(name, known) {
+                let message = format!("this applies only to a workload that a client creates: did you mean {near}?");
+                self.warn(Concern::Other, path, message);
+            }
+            return Some(Name::new(text));
+        }
         let key = self.workload_key(text, &None, path, &kinds)?;
         self.warn_of_namesakes(&key, path);
         Some(of_one(&key))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use clustersim_base::digest::stable_hash;
 use clustersim_base::{Duration, Name};
 use clustersim_manifest::{Concern, Errors, InputError, Node, Place};
-use clustersim_objects::{Key, ServedKinds};
+use clustersim_objects::{Edition, Key, ServedKinds};
 use clustersim_simulator::engine::plan::{FaultPlan, OutsideInput, Plan, Served};
 use serde_json::{Value, json};
 
@@ -22,6 +22,12 @@ impl Lowering<'_> {
         let edition = plan.served.as_ref().map(|served| served.edition).unwrap_or_default();
         let kinds = ServedKinds::open(plan.manifests(), edition);
         plan.timings.set_kinds(kinds);
+        if edition >= Edition::Second {
+            plan.timings.kubelet.for_clients = Some(Arc::new(implied::references(plan)));
+            plan.served
+                .iter_mut()
+                .for_each(|served| served.read_behaviour = Some(|it| crate::served::behaviour(it).ok()));
+        }
         let mut known = vec!["scheduler"];
         known.extend(clustersim_controllers::names(&plan.timings.controllers));
         for (index, name) in written.without.iter().enumerate() {
@@ -93,6 +99,8 @@ impl Lowering<'_> {
             let input = match entry {
                 Entry::Request(verb) => OutsideInput::Request(verb),
                 Entry::EndFault(number) => OutsideInput::EndFault(number),
+                Entry::AddNode(like) => OutsideInput::AddNode(like),
+                Entry::Exit(container, code) => OutsideInput::Exit(container, code),
                 Entry::Fault { written, workloads } => {
                     let (faults, errors) = self.injected(at, written, workloads);
                     for error in errors.into_vec() {
@@ -117,7 +125,7 @@ impl Lowering<'_> {
             self.warn(Concern::Other, "served", message);
             last = last.max(self.duration);
         }
-        Served { inputs: inputs.into(), end: Some(self.start + last), edition }
+        Served { inputs: inputs.into(), end: Some(self.start + last), edition, read_behaviour: None }
     }
 
     /// Lowers a fault as if the run began after `at`. The result does not depend on other faults,

@@ -81,7 +81,12 @@ struct Call<'a> {
 
 impl Api {
     async fn answer(self: Rc<Api>, request: Request) -> Response {
-        self.answer_in_time(&request).await.unwrap_or_else(|failure| {
+        let answer = self.answer_in_time(&request).await;
+        // Discovery, logs and the like take no verb, but their client is busy, too.
+        if !request.path.starts_with("/sim/") && !request.path.contains("/leases") {
+            self.link.change(|session| session.clock.note_answer(Some(crate::clock::Activity::Read)));
+        }
+        answer.unwrap_or_else(|failure| {
             let form = Form::of(&request).unwrap_or_else(|_| Form::json(&request));
             if form.is_yaml || form.is_pretty {
                 return failure.with_headers(form.respond(failure.code, &failure.to_json()));
@@ -208,7 +213,7 @@ impl Call<'_> {
     async fn answer(&self, path: &[&str]) -> Result<Response, Failure> {
         let (target, resource) = (&self.target, self.resource);
         if let Some(name @ ("exec" | "attach" | "portforward" | "proxy")) = target.subresource {
-            return self.refuse_connection(name).await;
+            return self.connect(name).await;
         }
         let part = target.subresource.map(|name| resource.subresource(name).ok_or_else(|| self.no_subresource()));
         let part = part.transpose()?;
@@ -237,14 +242,19 @@ impl Call<'_> {
         }
     }
 
-    async fn refuse_connection(&self, subresource: &str) -> Result<Response, Failure> {
+    async fn connect(&self, subresource: &str) -> Result<Response, Failure> {
         let kind = self.resource.kind;
         let has_it = kind == Kind::Pod || subresource == "proxy" && [Kind::Node, Kind::Service].contains(&kind);
         if !has_it || !matches!(self.resource.backing, Backing::Stored) {
             return Err(Failure::no_route());
         }
         self.target.check_name()?;
-        self.stored(false).await?;
+        // The name in the path of a proxy may have a scheme and a port.
+        let is_plain = self.target.name.is_some_and(|name| !name.contains(':'));
+        let stored = if is_plain || subresource != "proxy" { Some(self.stored(false).await?) } else { None };
+        if let (Some(pod), "exec" | "attach") = (stored.as_ref().and_then(|it| it.object.as_pod()), subresource) {
+            return crate::exec::answer(&self.api.link, self.request, pod, subresource == "attach");
+        }
         let name = subresource.replace("portforward", "port-forward");
         let message = format!("{name} is not available: this cluster is simulated, and its containers run no programs");
         Err(Failure::new(501, "NotImplemented", message))

@@ -6,6 +6,7 @@ use clustersim_apiserver::catalog::Resource;
 use clustersim_apiserver::rest;
 use clustersim_base::Revision;
 use clustersim_objects::Stored;
+use clustersim_objects::namespace::{ROOT_CA, ROOT_CA_STAND_IN};
 use serde_json::Value;
 
 use super::Call;
@@ -58,6 +59,9 @@ impl Presenter {
         let mut view = view(&self.resource, stored);
         if let Some(version) = view.get_mut("metadata").and_then(|meta| meta.get_mut("resourceVersion")) {
             *version = self.versions.outward(stored.revision).to_string().into();
+        }
+        if stored.key.name() == ROOT_CA && view["data"]["ca.crt"] == ROOT_CA_STAND_IN {
+            view["data"]["ca.crt"] = self.link.0.authority.borrow().as_str().into();
         }
         view
     }

@@ -2,8 +2,8 @@
 
 use clustersim_apiserver::catalog::Subresource;
 use clustersim_apiserver::rest;
-use clustersim_objects::Key;
-use clustersim_objects::validation::Violations;
+use clustersim_objects::validation::{Violation, Violations};
+use clustersim_objects::{Key, Pod};
 use clustersim_protocol::wire::api::{Body, Part, Patch, Verb};
 use clustersim_protocol::wire::submission::{Change, Details, Effect, FieldValidation, Submission, Submitted};
 use serde_json::Value;
@@ -188,6 +188,18 @@ impl Call<'_> {
         mut warnings: Vec<String>,
     ) -> Result<Response, Failure> {
         let presenter = self.presenter(false)?;
+        if let Change::Create(sent)
+        | Change::Replace(sent)
+        | Change::Apply { config: sent, .. }
+        | Change::Patch(Patch::Merge(sent) | Patch::Strategic(sent) | Patch::Json(sent)) = &change
+        {
+            let mut causes = Vec::new();
+            check_behaviours(sent, &mut causes);
+            if !causes.is_empty() {
+                let name = self.target.name.or(sent["metadata"]["name"].as_str()).unwrap_or_default();
+                return Err(rest::invalid(self.resource.group(), &self.resource.kind_name, name, causes).into());
+            }
+        }
         let done = self.submit(self.target.key(self.resource), change, options).await?;
         let mut response = presenter.object(if done.effect == Effect::Created { 201 } else { 200 }, &done.stored);
         warnings.extend(done.warnings);
@@ -199,6 +211,8 @@ impl Call<'_> {
         let part = match self.target.subresource {
             None | Some("binding" | "eviction") => Part::Main,
             Some("status") => Part::Status,
+            Some("resize") => Part::Resize,
+            Some("ephemeralcontainers") => Part::EphemeralContainers,
             Some("scale") => Part::Scale,
             Some("finalize") => Part::Finalize,
             Some(other) => {
@@ -235,6 +249,18 @@ pub fn warn_or_refuse(complaints: Vec<String>, options: &WriteOptions) -> Result
         FieldValidation::Warn => Ok(complaints),
         FieldValidation::Strict | FieldValidation::Ignore => Ok(Vec::new()),
     }
+}
+
+/// Finds the annotations with a behaviour that is not valid, at any depth of a document or a patch.
+fn check_behaviours(sent: &Value, causes: &mut Vec<Violation>) {
+    let is_patched = sent["path"].as_str().is_some_and(|path| path.ends_with(&Pod::BEHAVIOUR.replace('/', "~1")));
+    if let Some(text) = sent[if is_patched { "value" } else { Pod::BEHAVIOUR }].as_str()
+        && let Err(why) = clustersim_scenario::served::behaviour(text)
+    {
+        causes.invalid(format!("metadata.annotations[{}]", Pod::BEHAVIOUR), text, &why);
+    }
+    let inner = sent.as_object().into_iter().flat_map(|fields| fields.values());
+    inner.chain(sent.as_array().into_iter().flatten()).for_each(|inner| check_behaviours(inner, causes));
 }
 
 fn success() -> Value {

@@ -44,14 +44,15 @@ impl Credentials {
         given.as_ref().iter().zip(own.as_ref()).fold(0, |difference, (left, right)| difference | (left ^ right)) == 0
     }
 
+    /// The certificate of the authority, in PEM.
+    pub fn authority(&self) -> String {
+        let encoded = BASE64_STANDARD.encode(&self.authority);
+        let lines: Vec<_> = encoded.as_bytes().chunks(64).map(String::from_utf8_lossy).collect();
+        format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
+    }
+
     pub fn kubeconfig(&self, url: &str) -> String {
-        let mut pem = b"-----BEGIN CERTIFICATE-----\n".to_vec();
-        for line in BASE64_STANDARD.encode(&self.authority).as_bytes().chunks(64) {
-            pem.extend_from_slice(line);
-            pem.push(b'\n');
-        }
-        pem.extend_from_slice(b"-----END CERTIFICATE-----\n");
-        let (authority, token) = (BASE64_STANDARD.encode(pem), &self.token);
+        let (authority, token) = (BASE64_STANDARD.encode(self.authority()), &self.token);
         format!(
             "\
 apiVersion: v1

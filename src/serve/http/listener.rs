@@ -20,7 +20,7 @@ use tokio_rustls::TlsAcceptor;
 use super::credentials::Credentials;
 use super::failure::Failure;
 use super::request::Request;
-use super::response::Response;
+use super::response::{Content, Response};
 use super::socket::{Socket, Stream, drain};
 use super::{guard, race};
 use crate::page;
@@ -113,6 +113,11 @@ impl Listener {
         format!("http://127.0.0.1:{}{}#token={token}", self.port, page::PATH)
     }
 
+    /// The certificate of the server's authority, in PEM.
+    pub(crate) fn authority(&self) -> String {
+        self.credentials.authority()
+    }
+
     /// The text of a kubeconfig for this server. It contains the token.
     pub fn kubeconfig(&self) -> String {
         self.credentials.kubeconfig(&self.url())
@@ -160,9 +165,16 @@ impl Server {
         } else {
             Box::new(socket)
         };
+        let upgrade = &Cell::new(None);
         let service = hyper::service::service_fn(|request| async move {
             Ok::<_, Infallible>(match self.answer(request, has_room, is_known).await {
-                Ok(response) => response,
+                Ok(response) => response.map(|content| match content {
+                    Content::Upgrade(next) => {
+                        upgrade.set(Some(next));
+                        Content::Ended
+                    }
+                    other => other,
+                }),
                 Err(failure) => {
                     let mut response = failure.response();
                     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -172,7 +184,12 @@ impl Server {
         });
         let mut http = http1::Builder::new();
         http.timer(TokioTimer::new()).header_read_timeout(self.limits.idle).max_buf_size(MAX_BUFFER).writev(false);
-        match http.serve_connection(TokioIo::new(&mut stream), service).await {
+        let result = http.serve_connection(TokioIo::new(&mut stream), service).await;
+        match result {
+            Ok(()) if let Some(next) = upgrade.take() => {
+                (next.0)(stream).await;
+                Ok(())
+            }
             Err(error) if !error.is_parse() => Err(io::Error::other(error)),
             _ => Ok(timeout(LINGER, drain(&mut stream)).await?),
         }

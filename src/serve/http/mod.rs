@@ -2,6 +2,7 @@
 //!
 //! Invariant: a handler only sees requests that have the token and a complete body.
 
+pub(crate) mod channels;
 mod client;
 mod credentials;
 mod failure;

@@ -21,6 +21,8 @@ pub type Response = hyper::Response<Content>;
 pub enum Content {
     Whole(Bytes),
     Stream(Chunks),
+    /// The connection changes its protocol.
+    Upgrade(super::channels::Upgrade),
     Ended,
 }
 
@@ -50,7 +52,7 @@ impl Body for Content {
                 Some((chunk, rest)) => (Some(chunk.into()), Content::Stream(rest)),
                 None => (None, Content::Ended),
             },
-            Content::Ended => (None, Content::Ended),
+            Content::Ended | Content::Upgrade(_) => (None, Content::Ended),
         };
         *self = rest;
         Poll::Ready(chunk.map(|chunk| Ok(Frame::data(chunk))))
@@ -64,7 +66,7 @@ impl Body for Content {
         match self {
             Content::Whole(text) => SizeHint::with_exact(text.len() as u64),
             Content::Stream(_) => SizeHint::new(),
-            Content::Ended => SizeHint::with_exact(0),
+            Content::Ended | Content::Upgrade(_) => SizeHint::with_exact(0),
         }
     }
 }

@@ -19,8 +19,10 @@ pub struct Attempt {
     container: Name,
     image: Name,
     /// The number of restarts before it.
-    number: u32,
+    pub number: u32,
     has_ended: bool,
+    /// Its plain command and the length of its preStop hook, until its start is known.
+    command: Option<(PlainCommand, Duration)>,
     output: Option<Output>,
 }
 
@@ -31,25 +33,19 @@ struct Output {
     pre_stop: Duration,
     /// When it gets SIGTERM, until it has got it.
     stops: Option<Time>,
-    lacks_values: bool,
 }
 
 impl Output {
     /// The new lines up to this time.
     fn lines(&mut self, until: Time) -> Vec<Line> {
         let (started, was_exhausted) = (self.started, self.rehearsal.is_exhausted());
-        let gap = std::mem::take(&mut self.lacks_values)
-            .then(|| note(started, "dates and other unknown values are left out"));
         if let Some(at) = self.stops.take_if(|at| *at <= until) {
             self.rehearsal.terminate(at.since(started));
         }
         self.rehearsal.run(until.since(started));
         let is_cut = self.rehearsal.is_exhausted() && !was_exhausted;
         let cut = is_cut.then(|| note(started + self.rehearsal.age, "later output is left out"));
-        gap.into_iter()
-            .chain(self.rehearsal.lines.drain(..).map(|(age, line)| (started + age, line)))
-            .chain(cut)
-            .collect()
+        self.rehearsal.lines.drain(..).map(|(age, line)| (started + age, line)).chain(cut).collect()
     }
 }
 
@@ -68,14 +64,13 @@ pub fn may_tell(what: &What) -> bool {
 
 impl Attempt {
     pub fn new(container: Name, image: Name, number: u32) -> Attempt {
-        Attempt { container, image, number, has_ended: false, output: None }
+        Attempt { container, image, number, has_ended: false, command: None, output: None }
     }
 
     /// Lets the log be the output of this command, whose container has a preStop hook of this
     /// length.
-    pub fn print(&mut self, (command, pre_stop): (PlainCommand, Duration)) {
-        let (rehearsal, lacks_values) = (command.rehearse(MOST_WORK), command.survey.prints_unknown);
-        self.output = Some(Output { rehearsal, started: Time::NEVER, pre_stop, stops: None, lacks_values });
+    pub fn print(&mut self, command: (PlainCommand, Duration)) {
+        self.command = Some(command);
     }
 
     pub fn has_ended(&self) -> bool {
@@ -96,7 +91,12 @@ impl Attempt {
             }
         };
         let started = start.map(|at| facts[at].at).or(started);
-        self.output = self.output.take().zip(started).map(|(output, started)| Output { started, ..output });
+        self.output = self.command.take().zip(started).map(|((command, pre_stop), started)| Output {
+            rehearsal: command.started(started).rehearse(MOST_WORK),
+            started,
+            pre_stop,
+            stops: None,
+        });
         let mut lines = Vec::from_iter(started.filter(|_| self.output.is_none()).map(|at| note(at, &self.started())));
         // Times in a status are cut to seconds.
         let until = exit.as_ref().map_or(Time::NEVER, |(at, _)| *at + Duration::from_secs(2));

@@ -5,7 +5,7 @@ mod lines;
 mod options;
 
 use clustersim_base::{Name, SortedMap};
-use clustersim_objects::{ContainerState, Key, Pod};
+use clustersim_objects::{Container, ContainerState, Key, Pod};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Body, Reason, Verb};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -76,18 +76,18 @@ pub async fn open(link: &Link, namespace: &str, name: &str, query: &Query) -> Re
     let answer = answer.map_err(|error| if error.reason == Reason::NotFound { not_found(name) } else { error })?;
     let Body::Object(stored) = &answer else { return Err(not_found(name)) };
     let pod = stored.object.as_pod().ok_or_else(|| not_found(name))?;
-    let container = container(pod, query.text("container"))?;
+    let (_, spec) = container(pod, query.text("container"))?;
+    let container = &spec.name;
     let Some(node) = &pod.node else { return Ok(None) };
     let epoch = link.epoch();
     link.inspect(|run| {
         reach(run, node, &format!("containerLogs/{namespace}/{name}/{container}"))?;
-        let (mut attempt, state) = attempt(pod, container, options.is_previous)?;
-        let spec = pod.spec.init_containers.iter().chain(&pod.spec.containers).find(|one| one.name == *container);
-        spec.and_then(|spec| run.plain_command(pod, spec)).into_iter().for_each(|command| attempt.print(command));
+        let (mut attempt, state) = attempt(pod, &spec, options.is_previous)?;
+        run.plain_command(pod, &spec, attempt.number).into_iter().for_each(|command| attempt.print(command));
         let facts = run.engine.recorder.facts();
         let mut index = link.0.logs.borrow_mut();
         let own: Vec<&Entry> = index.of(&key, facts, epoch).iter().map(|position| &facts[*position]).collect();
-        let mut unsent = attempt.past(&own, state, run.engine.now());
+        let mut unsent = attempt.past(&own, &state, run.engine.now());
         unsent.drain(..unsent.len().saturating_sub(options.tail));
         let follows = (options.follows && !attempt.has_ended()).then(|| Follower {
             attempt,
@@ -137,24 +137,25 @@ fn not_found(name: &str) -> ApiError {
     ApiError { details: Some(Box::new(details)), ..ApiError::not_found(&Key::pod("", name)) }
 }
 
-/// The container that a request means.
-fn container<'p>(pod: &'p Pod, asked: &str) -> Result<&'p Name, ApiError> {
-    let (name, mut all) = (&pod.meta.name, pod.spec.init_containers.iter().chain(&pod.spec.containers));
-    match (asked, &pod.spec.containers[..]) {
-        ("", [only]) => Ok(&only.name),
+/// The container that a request means, with its number.
+pub(crate) fn container(pod: &Pod, asked: &str) -> Result<(u16, Container), ApiError> {
+    let (name, all) = (&pod.meta.name, pod.spec.all_containers());
+    let asked = match (asked, &pod.spec.containers[..]) {
+        ("", [only]) => only.name.as_str(),
         ("", _) => {
-            let all = all.map(|one| one.name.as_str()).collect::<Vec<_>>().join(" ");
-            Err(bad_request(format!("a container name must be specified for pod {name}, choose one of: [{all}]")))
+            let all = all.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(" ");
+            return Err(bad_request(format!(
+                "a container name must be specified for pod {name}, choose one of: [{all}]"
+            )));
         }
-        _ => all
-            .find(|one| *one.name == *asked)
-            .map(|one| &one.name)
-            .ok_or_else(|| bad_request(format!("container {asked} is not valid for pod {name}"))),
-    }
+        _ => asked,
+    };
+    let found = (0..).zip(all).find(|(_, one)| *one.name == *asked);
+    found.ok_or_else(|| bad_request(format!("container {asked} is not valid for pod {name}")))
 }
 
 /// The API server reads logs from the kubelet.
-fn reach(run: &Run, node: &Name, path: &str) -> Result<(), ApiError> {
+pub(crate) fn reach(run: &Run, node: &Name, path: &str) -> Result<(), ApiError> {
     // A real server also calls the missing node a pod.
     let stored = run.engine.actors.observer().get(&Key::node(node)).ok_or_else(|| not_found(node))?;
     let why = match run.reach_kubelet(node) {
@@ -172,10 +173,10 @@ fn reach(run: &Run, node: &Name, path: &str) -> Result<(), ApiError> {
 
 /// The attempt whose log the kubelet returns, and its state. While a container waits for a restart,
 /// that is the last attempt.
-fn attempt<'p>(pod: &'p Pod, container: &Name, is_previous: bool) -> Result<(Attempt, &'p ContainerState), ApiError> {
+fn attempt(pod: &Pod, spec: &Container, is_previous: bool) -> Result<(Attempt, ContainerState), ApiError> {
+    let container = &spec.name;
     let this = format!("container \"{container}\" in pod \"{}\"", pod.meta.name);
-    let mut statuses = pod.status.init_container_statuses.iter().chain(&pod.status.container_statuses);
-    let Some(status) = statuses.find(|status| status.name == *container) else {
+    let Some(status) = pod.status.of_container(container) else {
         return Err(bad_request(match is_previous {
             true => format!("previous terminated {this} not found"),
             false => format!("{this} is waiting to start: ContainerCreating"),
@@ -195,7 +196,6 @@ fn attempt<'p>(pod: &'p Pod, container: &Name, is_previous: bool) -> Result<(Att
         (_, Some(last)) if is_previous => (status.restart_count.saturating_sub(1), last),
         (state, _) => (status.restart_count, state),
     };
-    let spec = pod.spec.init_containers.iter().chain(&pod.spec.containers).find(|one| one.name == *container);
-    let image = spec.filter(|_| status.image.is_empty()).map_or(&status.image, |spec| &spec.image);
-    Ok((Attempt::new(container.clone(), image.clone(), number), state))
+    let image = if status.image.is_empty() { &spec.image } else { &status.image };
+    Ok((Attempt::new(container.clone(), image.clone(), number), state.clone()))
 }

@@ -38,19 +38,23 @@ pub(crate) struct Goal {
 
 impl Session {
     pub fn pursue(&mut self, goal: Goal) {
+        if goal.ends_if_steady {
+            self.steadiness.ignore_scheduled_jobs(self.now()..Time::NEVER);
+        }
         self.goals.push(goal);
     }
 
     /// Does one slice of work. Returns how long there is nothing to do, unless an input arrives.
     pub fn turn(&mut self) -> WallDuration {
         let speed = self.speed();
-        let due = if self.clock.pace.is_paused { self.now() } else { self.clock.due(self.now(), speed) };
+        let mut due = if self.clock.pace.is_paused { self.now() } else { self.clock.due(self.now(), speed) };
         // Requests get the time of their arrival.
         self.simulate(&|_| due);
         self.feed_pending();
         let is_done = self.simulate(&|session| session.target(due)) && self.now() >= due;
         if std::mem::take(&mut self.clock.has_jumped) {
-            self.clock.set(self.now());
+            due = self.now();
+            self.clock.set(due);
         }
         let until_flush = self.journal.flush_if_due();
         if !is_done && self.violation().is_none() {
@@ -120,7 +124,12 @@ impl Session {
         let is_steady = asks && self.is_steady();
         let is_over =
             |goal: &mut Goal| now >= goal.until || (goal.ends_if_steady && is_steady) || goal.reached.is_closed();
-        self.goals.extract_if(.., is_over).for_each(|goal| _ = goal.reached.send(()));
+        for goal in self.goals.extract_if(.., is_over) {
+            if goal.ends_if_steady {
+                self.steadiness.ignore_scheduled_jobs(self.steadiness.ignored.start..now + SECOND);
+            }
+            _ = goal.reached.send(());
+        }
     }
 
     /// Whether the clock should run as fast as it can now.
@@ -129,11 +138,12 @@ impl Session {
         let waits_for_client = pace.skips_waits && self.clock.busy_for() > WallDuration::ZERO;
         if pace.is_paused || (pace.speed != Speed::Max && !pace.skips_waits) || self.is_slowed() || waits_for_client {
             return false;
-        } else if pace.speed == Speed::Max {
-            return true;
         }
         let is_watched = !self.watches.is_empty() && now < self.clock.last_request + WATCH_LIMIT;
-        now < self.horizon() && (is_watched || !self.asked.is_empty() || self.has_plans() || !self.is_steady())
+        let has_waits = pace.speed == Speed::Max
+            || (now < self.horizon()
+                && (is_watched || !self.asked.is_empty() || self.has_plans() || !self.is_steady()));
+        has_waits && !(pace.skips_waits && self.clock.command.compute())
     }
 
     /// Whether a step or the beginning or end of a fault is still to come.
@@ -152,12 +162,14 @@ impl Session {
         let is_awaited = !self.asked.is_empty() || self.now() < self.settled_at;
         let (reach, least) = match (is_awaited, self.watches.is_empty()) {
             (true, _) => (due + LEAD, 1),
+            // Changes keep their distance: Helm fails if a hook completes and is gone at once.
+            (false, false) if self.now() < self.news_at + SECOND => (due, 1),
             (false, false) => (due, 20),
             (false, true) => (due, 250),
         };
         let until_event = self.run.engine.next_event().since(reach).as_secs_f64() / speed;
         let rest = WallDuration::from_secs_f64(until_event.min(1.0)).max(WallDuration::from_millis(least));
         let until_skip = Some(self.clock.busy_for()).filter(|busy| self.clock.pace.skips_waits && !busy.is_zero());
-        rest.min(longest).min(until_skip.unwrap_or(rest))
+        rest.min(longest).min(until_skip.or(self.clock.command.undecided_for()).unwrap_or(rest))
     }
 }

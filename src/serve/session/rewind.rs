@@ -64,7 +64,7 @@ impl Session {
         self.epoch += 1;
         self.highest = self.run.engine.actors.revision();
         self.steadiness = Steadiness::default();
-        self.settled_at = self.now();
+        (self.settled_at, self.news_at) = (self.now(), self.now());
         self.clock.set(self.now());
         self.clock.last_request = self.now();
         for watch in self.run.outside().watches() {

@@ -573,9 +573,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
                     self.out.rewind_applied(revision);
                 } else if let Effect::Container(op) = &effect
                     && let ContainerOp::RunSandbox { identity, .. } = &**op
-                    && self.actors.cluster().is_some_and(|cluster| cluster.is_of_served_job(identity))
+                    && let Some(introduction) = self.actors.cluster().and_then(|it| it.introduction(identity))
                 {
-                    self.host.runs_job(identity);
+                    self.host.introduce(identity, introduction);
                 }
                 self.host.perform(self.now, address, cause, effect, &mut self.queue);
             }

@@ -5,7 +5,7 @@
 use clustersim_base::{Duration, Time};
 use clustersim_objects::Uid;
 use clustersim_protocol::wire::container::{ContainerId, ContainersUsage, MemoryRules, NewContainer};
-use clustersim_protocol::wire::usage::{Resource, Usage};
+use clustersim_protocol::wire::usage::{Level, Resource, Usage};
 
 use super::memory::{Memory, Shortage, UsageLimits};
 
@@ -38,6 +38,20 @@ impl Consumption {
             let limit = from.storage_limit.filter(|_| *resource == Resource::Storage);
             other.created(container.clone(), MemoryRules { limit, oom_score_adj: 0 }, usage.of(*resource));
         }
+    }
+
+    /// A container that runs since `started` has other limits, or uses another amount of memory.
+    pub fn memory_changed(
+        &mut self,
+        now: Time,
+        id: &ContainerId,
+        rules: MemoryRules,
+        usage: Option<&Level>,
+        started: Time,
+    ) {
+        self.memory.ended(now, id);
+        self.memory.created(id.clone(), rules, usage);
+        self.memory.runs_since(now, id, started);
     }
 
     pub fn started(&mut self, now: Time, container: &ContainerId) {

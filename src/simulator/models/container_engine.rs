@@ -17,6 +17,7 @@
 //! Invariant: every start is followed by exactly one `Exited`, unless the machine loses power.
 
 mod addresses;
+mod changes;
 mod disk;
 mod images;
 mod past;
@@ -30,11 +31,11 @@ use addresses::Addresses;
 pub use addresses::block_of;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, Stream, Time};
 use clustersim_objects::Uid;
-use clustersim_objects::pod::PodIp;
+use clustersim_objects::pod::{PodIp, Surroundings};
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::{
-    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, NewContainer, PodIdentity, RuntimeError,
-    SandboxInfo, names,
+    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, MemoryRules, NewContainer, PodIdentity,
+    RuntimeError, SandboxInfo, names,
 };
 use clustersim_protocol::wire::usage::Resource;
 pub use past::Past;
@@ -118,6 +119,9 @@ struct Container {
     /// Its CPU limit in thousandths of a core.
     cpu_milli: Option<u64>,
     cpu_request_milli: u64,
+    memory: MemoryRules,
+    /// In a served run: its variables and files without the values of Secrets, and with them.
+    surroundings: Option<Box<[Arc<Surroundings>; 2]>>,
     defect: Option<Defect>,
     /// What its commands do. `None` once it has been asked to stop.
     script: Option<Arc<Script>>,
@@ -175,6 +179,8 @@ enum Pending {
     Usage(Requester),
     /// Tells the kubelet that this fault has filled the disk.
     Alarm(Cause),
+    Resize(ContainerId, Box<NewContainer>),
+    ProbesChanged(ContainerId, Cause),
 }
 
 impl ContainerEngine {
@@ -251,6 +257,7 @@ impl ContainerEngine {
             ContainerOp::Start { container } => {
                 self.queue(now, Verb::Start, Pending::Start(requester, container));
             }
+            ContainerOp::Resize { container, to } => self.push(now, now, Pending::Resize(container, to)),
             ContainerOp::Stop { container, grace } => self.stop(now, requester, container, grace),
             ContainerOp::Remove { container } => {
                 self.queue(now, Verb::Remove, Pending::Remove(requester, container));
@@ -632,7 +639,13 @@ impl ContainerEngine {
                 }
                 answers.push(requester.answer(ContainerEvent::SandboxStopped { pod }));
             }
-            Pending::Probe(requester, probe) => answers.push(requester.answer(self.answer_probe(now, *probe))),
+            Pending::Probe(requester, probe) => {
+                answers.push(requester.answer(self.answer_probe(now, *probe, workloads)))
+            }
+            Pending::Resize(id, to) => self.resize(now, &id, &to, workloads),
+            Pending::ProbesChanged(container, cause) => {
+                answers.push(Answer { asked: None, cause, event: ContainerEvent::ProbesChanged { container } });
+            }
             Pending::Alarm(cause) => answers.push(Answer { asked: None, cause, event: ContainerEvent::UsageHigh }),
             Pending::Usage(requester) => {
                 self.count_images(now);
@@ -724,7 +737,7 @@ impl Container {
         workloads: &mut Workloads,
     ) -> Container {
         let NewContainer { init, cpu_milli, cpu_request_milli, .. } = *from;
-        let name = workloads.behaviour(&pod.namespace, &pod.workload).entry(&from.name, &from.image).clone();
+        let name = workloads.of(pod).entry(&from.name, &from.image).clone();
         let commands = from.commands.as_deref().filter(|_| defect.is_none());
         let script = commands.map(|commands| workloads.script(pod, &name, init, commands.clone()));
         Container {
@@ -736,6 +749,8 @@ impl Container {
             oom_killed: false,
             cpu_milli,
             cpu_request_milli,
+            memory: from.memory,
+            surroundings: from.surroundings.clone().map(Box::new),
             defect,
             script,
         }

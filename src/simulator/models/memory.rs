@@ -107,8 +107,12 @@ impl Memory {
     }
 
     pub fn started(&mut self, now: Time, container: &ContainerId) {
+        self.runs_since(now, container, now);
+    }
+
+    pub fn runs_since(&mut self, now: Time, container: &ContainerId, started: Time) {
         if let Some(user) = self.containers.get_mut(container) {
-            user.started_at = Some(now);
+            user.started_at = Some(started);
             if user.depends_on_requests() {
                 self.counted_at = now;
             }

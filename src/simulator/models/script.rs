@@ -4,16 +4,22 @@
 //! A command is rehearsed once, and not along with the run. Its end and the results of its probes
 //! are then known in advance, so that a loop costs no events.
 
+use std::sync::Arc;
+
 use clustersim_base::words::span;
-use clustersim_base::{Duration, SortedSet};
-use clustersim_containers::docker::launch::{Context, Mounts};
+use clustersim_base::{Duration, SortedMap, SortedSet, Time};
+pub use clustersim_containers::docker::console::Console;
+pub use clustersim_containers::docker::launch::Context;
+use clustersim_containers::docker::launch::Mounts;
 use clustersim_containers::docker::program::Exit;
-pub use clustersim_containers::docker::rehearsal::Rehearsal;
-use clustersim_containers::docker::rehearsal::{SHORT, as_started, probe_source};
+pub use clustersim_containers::docker::rehearsal::{Rehearsal, SHORT};
+use clustersim_containers::docker::rehearsal::{as_started, probe_source};
+use clustersim_containers::docker::shell::interior::Interior;
 use clustersim_containers::docker::shell::survey::{Survey, is_no_program};
-use clustersim_containers::docker::shell::tools::Files;
+pub use clustersim_containers::docker::shell::syntax::is_unfinished;
+pub use clustersim_containers::docker::shell::tools::Files;
 use clustersim_containers::docker::spec::Probe;
-use clustersim_objects::pod::{Commands, RestartPolicy};
+use clustersim_objects::pod::{Commands, RestartPolicy, Surroundings};
 use clustersim_objects::{Container, PodSpec};
 use clustersim_protocol::wire::container::ProbeKind;
 
@@ -62,6 +68,40 @@ impl PlainCommand {
         is_known.then_some(PlainCommand { words, context, has_init: commands.has_init, survey })
     }
 
+    /// Like [`PlainCommand::read`], but a command may also use its variables and mounted files, if
+    /// `commands` has them. It is then rehearsed to see whether it needs anything else.
+    pub fn find(commands: &Commands) -> Option<PlainCommand> {
+        PlainCommand::read(commands).or_else(|| {
+            let surroundings = commands.surroundings.as_ref()?;
+            let words = surroundings.words.clone().filter(|words| !words.is_empty())?;
+            let mut survey = Survey::of(&words);
+            // The survey does not read pipelines, or scripts in files.
+            survey.has_trap |= words.iter().chain(surroundings.files.values()).any(|text| text.contains("trap "));
+            let context = inner_context(commands.mounts.clone(), surroundings);
+            let command = PlainCommand { words, context, has_init: commands.has_init, survey };
+            let mut rehearsal = command.rehearse(command.budget());
+            while !rehearsal.has_gap() && rehearsal.step(Duration::MAX) {}
+            (!rehearsal.has_gap()).then_some(command)
+        })
+    }
+
+    /// The same command with the real values of Secrets and the date, for its output.
+    pub fn for_output(mut self, commands: &Commands, surroundings: &Surroundings) -> PlainCommand {
+        self.context = inner_context(commands.mounts.clone(), surroundings);
+        if let Some(interior) = self.context.interior.as_mut().map(Arc::make_mut) {
+            (interior.has_other_variables, interior.explains) = (false, self.survey.prints_unknown);
+        }
+        let words = surroundings.words.as_ref().filter(|words| !words.is_empty());
+        self.words = words.map_or(self.words, |words| as_started(words, commands.has_input));
+        self
+    }
+
+    /// Sets the time at which its process has started.
+    pub fn started(mut self, at: Time) -> PlainCommand {
+        self.context.interior.iter_mut().for_each(|interior| Arc::make_mut(interior).started = Some(at));
+        self
+    }
+
     /// Whether its first word is no program, as in `["sleep 5"]`.
     pub fn cannot_start(&self) -> bool {
         is_no_program(&self.words)
@@ -93,11 +133,23 @@ impl PlainCommand {
 }
 
 fn context(commands: &Commands) -> Context {
-    Context {
-        environment: commands.environment.clone(),
-        mounts: Mounts(commands.mounts.clone()),
-        workdir: String::new(),
-    }
+    Context { environment: commands.environment.clone(), mounts: Mounts(commands.mounts.clone()), ..Context::default() }
+}
+
+/// The context of a container whose variables and mounted files are known.
+pub fn inner_context(mounts: SortedMap<String, bool>, surroundings: &Surroundings) -> Context {
+    let Surroundings { user, group, has_other_variables, .. } = *surroundings;
+    let interior = Interior {
+        user,
+        group,
+        has_other_variables,
+        workdir: surroundings.workdir.clone(),
+        files: surroundings.files.clone(),
+        mounts: surroundings.mounts.iter().map(|(path, mount)| (path.clone(), mount.is_known)).collect(),
+        ..Interior::default()
+    };
+    let (environment, interior) = (surroundings.variables.clone(), Some(Arc::new(interior)));
+    Context { environment, interior, mounts: Mounts(mounts), workdir: String::new() }
 }
 
 impl Script {
@@ -107,7 +159,7 @@ impl Script {
     }
 
     pub fn read(commands: &Commands) -> Script {
-        let (main, context) = (PlainCommand::read(commands), context(commands));
+        let (main, context) = (PlainCommand::find(commands), context(commands));
         let written = main.as_ref().map_or_else(SortedSet::new, |main| main.survey.writes.clone());
         let mut script = Script { main, ..Script::default() };
         let passes = |(words, timeout): &(Vec<String>, u64), files: &Files| {

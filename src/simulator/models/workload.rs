@@ -11,8 +11,9 @@ use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Map, Name, Set, SortedMap, Stream};
-use clustersim_objects::Container;
+use clustersim_controllers::autoscaler::metrics::{GivenUsage, WorkloadUsage};
 use clustersim_objects::pod::Commands;
+use clustersim_objects::{Container, Edition};
 use clustersim_protocol::wire::container::{PodIdentity, entry_name, names};
 use clustersim_protocol::wire::usage::{Resource, Usage};
 
@@ -20,8 +21,9 @@ use super::container_engine::Answering;
 use super::distribution::Distribution;
 use super::images::Defect;
 use super::presets;
-use super::script::{Duty, Script};
+use super::script::{Duty, PlainCommand, Script};
 use super::server::{Capacity, Serving};
+use crate::engine::plan::Containers;
 
 /// How long the containers of a Job run if the scenario doesn't say it. A round figure.
 pub const JOB_RUNS_FOR: Duration = Duration::from_secs(10);
@@ -64,6 +66,12 @@ impl Behaviour {
     /// Whether a container may use this resource.
     pub fn uses(&self, resource: Resource) -> bool {
         self.usage.of(resource).is_some() || self.containers.values().any(|container| container.uses(resource))
+    }
+
+    /// What its containers use, in the form in which autoscalers read it.
+    pub fn usages(&self) -> WorkloadUsage {
+        let containers = self.containers.iter().map(|(name, own)| (name.clone(), own.usage.clone())).collect();
+        WorkloadUsage { default: self.usage.clone(), containers }
     }
 
     /// The name under which `containers` would describe a container with this image.
@@ -138,7 +146,7 @@ impl Behaviour {
     /// Whether this container of the workload answers requests. If only single containers have a
     /// capacity, the others don't.
     fn answers(&self, container: &str) -> bool {
-        let is_same = |entry: &str| entry.split('@').next() == container.split('@').next();
+        let is_same = |entry: &str| entry.split('@').next() == container.split('@').next() || entry.starts_with('*');
         let is_limited = self.containers.iter().any(|(entry, own)| is_same(entry) && own.serving.is_some());
         self.serving.is_some() || !self.has_limits() || is_limited
     }
@@ -173,12 +181,29 @@ pub struct Workloads {
     /// By namespace and name. These take precedence.
     in_namespace: SortedMap<Name, BTreeMap<Name, Behaviour>>,
     default: Behaviour,
-    /// The pods of Jobs that have no behaviour, because outside clients have created them.
+    /// The pods that are meant to end, and that outside clients have created.
     of_jobs: Set<PodIdentity>,
+    /// The behaviours in the annotations of such clients' pods.
+    annotated: Map<PodIdentity, Arc<Behaviour>>,
+    /// The behaviours that faults give, by their numbers. They take precedence, the last one first.
+    changed: SortedMap<u32, (Containers, Arc<Behaviour>)>,
+    /// The pods that fail their readiness probes, by the number of a fault. Without a list: all.
+    pub unready: SortedMap<u32, (Containers, Option<Vec<Name>>)>,
+    /// Autoscalers read the usage of `annotated` and `changed` here.
+    pub given_usage: GivenUsage,
     numbers: Map<(Name, Name), Numbers>,
     scripts: Map<Commands, Arc<Script>>,
     /// Whether the capacity of any container is limited.
     has_limits: bool,
+}
+
+/// What only the object of a pod says about its containers.
+#[derive(Clone, Debug, Default)]
+pub struct Introduction {
+    /// It belongs to a Job, or is a hook of Helm.
+    pub is_meant_to_end: bool,
+    pub behaviour: Option<Arc<Behaviour>>,
+    pub edition: Edition,
 }
 
 /// The numbers of a workload's pods. A pod without a controller is a workload of its own, so the
@@ -208,17 +233,55 @@ impl Workloads {
             in_namespace,
             default,
             of_jobs: Set::default(),
+            annotated: Map::default(),
+            changed: SortedMap::new(),
+            unready: SortedMap::new(),
+            given_usage: GivenUsage::default(),
             numbers: Map::default(),
             scripts: Map::default(),
             has_limits,
         }
     }
 
-    /// Lets the containers of this pod succeed after [`JOB_RUNS_FOR`], unless it has a behaviour.
-    pub fn add_pod_of_job(&mut self, pod: &PodIdentity) {
-        if std::ptr::eq(self.behaviour(&pod.namespace, &pod.workload), &self.default) {
+    /// Takes note of a pod in a served run. The containers of one that is meant to end succeed
+    /// after [`JOB_RUNS_FOR`], unless they have another end, or belong to a Job of the plan.
+    pub fn introduce(&mut self, pod: &PodIdentity, Introduction { is_meant_to_end, behaviour, edition }: Introduction) {
+        self.of_jobs.remove(pod);
+        let planned = self.behaviour(&pod.namespace, &pod.workload);
+        let is_complete = match edition {
+            Edition::First => !std::ptr::eq(planned, &self.default),
+            Edition::Second => planned.stop_code == TERMINATED,
+        };
+        if is_meant_to_end && !is_complete {
             self.of_jobs.insert(pod.clone());
         }
+        if self.annotated.remove(pod).is_some() || behaviour.is_some() {
+            let key = format!("{}/{}/{}", pod.namespace, pod.workload, pod.pod);
+            self.given_usage.set(key, behaviour.as_deref().map(Behaviour::usages));
+            self.has_limits |= behaviour.as_deref().is_some_and(Behaviour::has_limits);
+            self.annotated.extend(behaviour.map(|behaviour| (pod.clone(), behaviour)));
+        }
+    }
+
+    /// Lets a fault replace the behaviour of a workload, or ends that.
+    pub fn change(&mut self, fault: u32, on: &Containers, behaviour: Option<Arc<Behaviour>>) {
+        self.has_limits |= behaviour.as_deref().is_some_and(Behaviour::has_limits);
+        self.changed.remove(&fault);
+        self.changed.extend(behaviour.map(|behaviour| (fault, (on.clone(), behaviour))));
+        let last = self.changed.values().rev().find(|(other, _)| other == on);
+        self.given_usage.set(format!("{}/{}", on.namespace, on.workload), last.map(|(_, it)| it.usages()));
+    }
+
+    /// The behaviour of a pod: that of a fault, of its annotation, or of its workload.
+    pub fn of(&self, pod: &PodIdentity) -> &Behaviour {
+        let changed = self.changed.values().rev().find(|(on, _)| on.has(pod)).map(|(_, behaviour)| behaviour);
+        let given = changed.or_else(|| if self.annotated.is_empty() { None } else { self.annotated.get(pod) });
+        given.map_or_else(|| self.behaviour(&pod.namespace, &pod.workload), |given| &**given)
+    }
+
+    /// Whether a fault keeps this pod from passing its readiness probes and answering requests.
+    pub fn is_unready(&self, pod: &PodIdentity) -> bool {
+        self.unready.values().any(|(on, names)| on.has(pod) && names.as_ref().is_none_or(|it| it.contains(&pod.pod)))
     }
 
     /// The number of this pod within its workload, counted from 0. A pod gets its number on the
@@ -243,14 +306,19 @@ impl Workloads {
 
     /// What a container of this pod uses.
     pub fn usage(&self, identity: &PodIdentity, container: &str) -> &Usage {
-        &self.behaviour(&identity.namespace, &identity.workload).of_container(container).usage
+        &self.of(identity).of_container(container).usage
     }
 
     /// What the commands of a container do, as far as its behaviour leaves that open.
     pub fn script(&mut self, identity: &PodIdentity, entry: &str, init: bool, mut commands: Commands) -> Arc<Script> {
-        if self.behaviour(&identity.namespace, &identity.workload).replaces(entry, init, &commands) {
-            commands.main = None;
+        if self.of(identity).replaces(entry, init, &commands) {
+            (commands.main, commands.surroundings) = (None, None);
         }
+        // Surroundings differ from pod to pod, so only scripts that don't need them are kept.
+        if commands.surroundings.is_some() && PlainCommand::read(&commands).is_none() {
+            return Arc::new(Script::read(&commands));
+        }
+        commands.surroundings = None;
         self.scripts.entry(commands).or_insert_with_key(|commands| Arc::new(Script::read(commands))).clone()
     }
 
@@ -262,7 +330,7 @@ impl Workloads {
             identity.namespace, identity.workload, container.index
         );
         let mut stream = self.seed.stream(&name);
-        let behaviour = self.behaviour(&identity.namespace, &identity.workload);
+        let behaviour = self.of(identity);
         let own = behaviour.containers.get(container.name);
         let behaviour = own.unwrap_or(behaviour);
         // Make every draw even if it is not used, so that a change of one setting doesn't change
@@ -272,7 +340,8 @@ impl Workloads {
         let exits_after =
             behaviour.exits_after.as_ref().map(|after| (after.sample(&mut stream), behaviour.exit_code.unwrap_or(0)));
         let (exits_after, stop_code) = match self.of_jobs.contains(identity) {
-            true => (Some((JOB_RUNS_FOR, 0)), TERMINATED),
+            true if container.init => (exits_after, TERMINATED),
+            true => (exits_after.or(Some((JOB_RUNS_FOR, behaviour.exit_code.unwrap_or(0)))), TERMINATED),
             false => (exits_after, behaviour.stop_code),
         };
         let init_takes = container.init.then(|| presets::init_container_run().sample(&mut stream));
@@ -301,12 +370,12 @@ impl Workloads {
     /// Draws how long a container of this pod takes to answer a request. Uses the caller's stream,
     /// because requests don't belong to a pod's own draws.
     pub fn service_time(&self, identity: &PodIdentity, container: &str, stream: &mut Stream) -> Duration {
-        self.behaviour(&identity.namespace, &identity.workload).of_container(container).service_time.sample(stream)
+        self.of(identity).of_container(container).service_time.sample(stream)
     }
 
     /// Whether this container of a pod answers requests.
     pub fn answers(&self, identity: &PodIdentity, container: &str) -> bool {
-        !self.has_limits || self.behaviour(&identity.namespace, &identity.workload).answers(container)
+        (!self.has_limits || self.of(identity).answers(container)) && !self.is_unready(identity)
     }
 
     /// Whether the capacity of any container is limited.
@@ -317,7 +386,7 @@ impl Workloads {
     /// How many requests a container can answer. `None`: any number.
     pub fn capacity(&self, answering: Answering<'_>) -> Option<Capacity> {
         let Answering { pod, container, cpu_milli } = answering;
-        let serving = self.behaviour(&pod.namespace, &pod.workload).of_container(container).serving?;
+        let serving = self.of(pod).of_container(container).serving?;
         Some(Capacity { serving, cpu_milli })
     }
 }

@@ -43,7 +43,7 @@ fn version(object: &Value) -> u64 {
 }
 
 /// Requires that `sim run` gives the digest of the served run.
-fn assert_replays(stopped: &Stopped, options: &[&str]) {
+pub(super) fn assert_replays(stopped: &Stopped, options: &[&str]) {
     assert_eq!(stopped.status, Some(0), "{}", stopped.stderr);
     let summary: Value = fs::read_to_string(stopped.file("summary.json")).unwrap().parse().unwrap();
     let replay = sim(stopped.file(""), &[&["run", "scenario.json", "-q", "--no-output"], options].concat());

@@ -51,14 +51,15 @@ fn custom_objects_own_and_are_owned() {
         server.send(&format!("DELETE {WIDGETS}/{name}?propagationPolicy={policy}"), &Value::Null);
     }
     server.ctl(&["advance", "5s"]);
-    assert_eq!([names(&server, WIDGETS), names(&server, MAPS)], [["below-orphan"], ["orphan"]]);
+    assert_eq!(names(&server, WIDGETS), ["below-orphan"]);
+    assert_eq!(names(&server, MAPS), ["kube-root-ca.crt", "orphan"]);
 
     create(&server, MAPS, "last", Some(&server.get(&format!("{WIDGETS}/below-orphan"))));
     let watch = server.watch(&format!("{WIDGETS}?watch=true"));
     server.send(&format!("DELETE {DEFINITIONS}/widgets.example.com"), &Value::Null);
     server.ctl(&["advance", "5s"]);
     assert_eq!(watch.map(|event| event["type"].clone()).collect::<Vec<_>>(), ["ADDED", "DELETED"]);
-    assert_eq!(names(&server, MAPS), ["orphan"]);
+    assert_eq!(names(&server, MAPS), ["kube-root-ca.crt", "orphan"]);
     assert_eq!(server.request(&format!("GET {WIDGETS}"), &[], &Value::Null).code, 404);
 }
 

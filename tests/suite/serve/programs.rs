@@ -109,6 +109,12 @@ fn kubectl_manages_a_deployment() {
 }
 
 #[test]
+#[ignore = "needs SIM_KUBECTL, and python in SIM_PROGRAMS"]
+fn kubectl_runs_commands_in_containers() {
+    passes(&["--skip-waits"], &["bash", "tests/serve/exec.sh"]);
+}
+
+#[test]
 #[ignore = "needs SIM_KUBECTL, and helm in SIM_PROGRAMS"]
 fn helm_installs_upgrades_rolls_back_and_uninstalls() {
     passes(&["--skip-waits"], &["bash", "tests/serve/helm.sh"]);

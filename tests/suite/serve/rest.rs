@@ -56,9 +56,8 @@ fn what_is_not_simulated_says_so() {
     let server = Server::start(&["--paused"]);
     let pod = json!({ "metadata": { "name": "p" }, "spec": { "containers": [{ "name": "c", "image": "i" }] } });
     server.send("POST /api/v1/namespaces/default/pods", &pod);
-    for part in ["exec", "attach", "portforward", "proxy/metrics"] {
-        let status =
-            server.request(&format!("POST /api/v1/namespaces/default/pods/p/{part}"), &[], &Value::Null).json();
+    for part in ["p/portforward", "p/proxy/metrics", "p:80/proxy/"] {
+        let status = server.request(&format!("POST /api/v1/namespaces/default/pods/{part}"), &[], &Value::Null).json();
         assert!(status["code"] == 501 && status["message"].as_str().unwrap().contains("is simulated"), "{status}");
     }
     let review = json!({ "spec": { "user": "anybody", "resourceAttributes": { "verb": "delete" } } });

@@ -161,3 +161,8 @@ fn check(namespace: &mut Check) {
         );
     }
 }
+
+/// The ConfigMap that each namespace of a cluster with outside clients has.
+pub const ROOT_CA: &str = "kube-root-ca.crt";
+/// Its value in a run. The real certificate is new at each start, so only clients get it.
+pub const ROOT_CA_STAND_IN: &str = "the certificate authority of this sim serve\n";

@@ -98,6 +98,10 @@ pub enum Part {
     Scale,
     /// `/finalize`: only `spec.finalizers` of a namespace is written.
     Finalize,
+    /// `/resize`: only the resources of a pod's containers are written.
+    Resize,
+    /// `/ephemeralcontainers`: only this list of a pod is written.
+    EphemeralContainers,
 }
 
 /// Selects the objects of a kind for a list or watch. An object must match every field that is set.

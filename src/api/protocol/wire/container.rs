@@ -1,9 +1,11 @@
 //! The protocol between a kubelet and its container runtime: the verbs and events of the CRI
 //! (kubernetes/cri-api, `pkg/apis/runtime/v1/api.proto`).
 
+use std::sync::Arc;
+
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::image_reference::is_named;
-use clustersim_objects::pod::{Commands, PodIp, pull_secrets};
+use clustersim_objects::pod::{Commands, PodIp, Surroundings, pull_secrets};
 use clustersim_objects::{Key, Pod, Uid};
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +23,7 @@ pub struct ContainerId {
 
 /// A kubelet's request to its container runtime.
 ///
-/// Every verb except `List` is answered by exactly one [`ContainerEvent`] of the same name. The
+/// Every verb except `Resize` is answered by exactly one [`ContainerEvent`] of the same name. The
 /// answer is missing only if the runtime or the machine dies first, or if the kubelet's process
 /// ends while the runtime is paused. Exits are also reported without a request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -45,6 +47,11 @@ pub enum ContainerOp {
     },
     Start {
         container: ContainerId,
+    },
+    /// Gives a running container the limits and requests of `to`.
+    Resize {
+        container: ContainerId,
+        to: Box<NewContainer>,
     },
     /// Sends SIGTERM, then SIGKILL after `grace`. Answered when the container has exited.
     Stop {
@@ -145,6 +152,10 @@ pub struct NewContainer {
     pub cpu_request_milli: u64,
     #[serde(default)]
     pub commands: Option<Box<Commands>>,
+    /// In a served cluster, for its log and `kubectl exec`: its variables and files without the
+    /// values of Secrets, and with them. Nothing in the run reads this.
+    #[serde(default)]
+    pub surroundings: Option<[Arc<Surroundings>; 2]>,
 }
 
 /// What takes space on a machine's disk, apart from the files of containers.
@@ -210,9 +221,9 @@ pub fn names(workload: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The name under which the behaviour of a workload describes a container: `CONTAINER@IMAGE` if
-/// `entries` has that name, and otherwise the container's own.
+/// `entries` has that name, and otherwise the container's own. `*` stands for any container.
 pub fn entry_name<'a>(mut entries: impl Iterator<Item = &'a Name>, container: &'a Name, image: &str) -> &'a Name {
-    let is_meant = |(name, other): (&str, &str)| *container == *name && is_named(image, other);
+    let is_meant = |(name, other): (&str, &str)| (*container == *name || name == "*") && is_named(image, other);
     entries.find(|entry| entry.split_once('@').is_some_and(is_meant)).unwrap_or(container)
 }
 
@@ -270,6 +281,10 @@ pub enum ContainerEvent {
         /// Why the probe failed, if the program itself is not the reason.
         hindrance: Option<Hindrance>,
     },
+    /// A fault may have changed the results of a container's probes before their `holds_until`.
+    ProbesChanged {
+        container: ContainerId,
+    },
     /// The runtime no longer answers requests; only probes that the kubelet makes itself still get
     /// answers. A real kubelet notices this by polling. The modelled kubelet receives this event
     /// instead and computes when its polls would have noticed. A kubelet that starts meanwhile
@@ -300,6 +315,7 @@ impl ContainerEvent {
     pub const fn is_without_runtime(&self) -> bool {
         match self {
             ContainerEvent::Probed { .. }
+            | ContainerEvent::ProbesChanged { .. }
             | ContainerEvent::ShuttingDown
             | ContainerEvent::UsageHigh
             | ContainerEvent::Usage { .. } => true,

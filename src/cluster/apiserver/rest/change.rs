@@ -17,7 +17,7 @@ use clustersim_protocol::wire::submission::{Change, Submission};
 use serde_json::Value;
 
 use super::managed::{self, Writer};
-use super::{SubmittedWrite, errors, exact, storage, view};
+use super::{SubmittedWrite, errors, exact, pod_parts, storage, view};
 use crate::admission::Specs;
 use crate::write::{self, Outcome};
 
@@ -82,7 +82,9 @@ impl SubmittedWrite {
         }
         let (mut document, is_applied) = self.changed(now, submission, current, live)?;
         let managers = take(part(&mut document, "metadata"), MANAGED_FIELDS);
+        pod_parts::narrow(self.part, &mut document, live);
         let mut object = self.object(&mut document, Some((&current.object, &shown)))?;
+        pod_parts::check(self.part, &object, &current.object, &mut self.violations);
         let held = object.as_served(current.revision);
         let held = self.keep_exact(&mut object, &document, held);
         self.keep_managers(now, &mut object, managers, (!is_applied).then_some((Some(live), held)));

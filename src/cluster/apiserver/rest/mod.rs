@@ -19,6 +19,7 @@ pub(crate) mod errors;
 mod exact;
 pub(crate) mod managed;
 mod options;
+mod pod_parts;
 mod storage;
 mod view;
 

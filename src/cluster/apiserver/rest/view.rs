@@ -1,13 +1,11 @@
 //! Objects as REST clients see them.
 
-use std::net::Ipv4Addr;
-
-use clustersim_base::{Revision, stable_hash};
+use clustersim_base::Revision;
 use clustersim_objects::intake::paths::{fill, part, put, take};
 use clustersim_objects::intake::{complete, normalize};
 use clustersim_objects::meta::CORRECTIONS;
 use clustersim_objects::print::look::{self, Look};
-use clustersim_objects::{Kind, Object, Stored};
+use clustersim_objects::{Kind, Object, Stored, node};
 use serde_json::{Value, json};
 
 use super::{custom, exact};
@@ -25,7 +23,7 @@ pub fn view(resource: &Resource, stored: &Stored) -> Value {
 /// that has started.
 fn add_node_address(kind: Kind, document: &mut Value) {
     if kind == Kind::Node && document.has("status.conditions") {
-        let address = node_address(document.text("metadata.name"));
+        let address = node::address(document.text("metadata.name"));
         if let Some(Value::Array(all)) = part(document, "status").get_mut("addresses")
             && all.iter().all(|address| address["type"] == "Hostname")
         {
@@ -36,17 +34,11 @@ fn add_node_address(kind: Kind, document: &mut Value) {
         && document.has("status.startTime")
         && !document.has("status.hostIP")
     {
-        let address = node_address(document.text("spec.nodeName"));
+        let address = node::address(document.text("spec.nodeName"));
         let status = part(document, "status");
         put(status, "hostIPs", json!([{ "ip": address }]));
         put(status, "hostIP", address.into());
     }
-}
-
-/// An address in 172.16.0.0/12. It follows from the name, because a pod has no more of its node.
-fn node_address(name: &str) -> String {
-    let [first, second, third, ..] = stable_hash(&name).to_be_bytes();
-    Ipv4Addr::new(172, 16 + first % 16, second, 1 + third % 254).to_string()
 }
 
 /// The view in the stored version.

@@ -56,6 +56,8 @@ pub(crate) fn access(verb: &Verb, kind: Kind) -> Access {
     let update = |part: Part| match part {
         Part::Main => (Operation::Update, Subresource::None),
         Part::Status => (Operation::Update, Subresource::Status),
+        Part::Resize => (Operation::Update, Subresource::Resize),
+        Part::EphemeralContainers => (Operation::Update, Subresource::EphemeralContainers),
         Part::Scale => (Operation::Update, Subresource::Scale),
         Part::Finalize => (Operation::Update, Subresource::Finalize),
     };

@@ -29,6 +29,8 @@ pub enum Subresource {
     Finalize,
     Binding,
     Eviction,
+    Resize,
+    EphemeralContainers,
 }
 
 impl Subresource {
@@ -40,6 +42,8 @@ impl Subresource {
             Subresource::Finalize => "finalize",
             Subresource::Binding => "binding",
             Subresource::Eviction => "eviction",
+            Subresource::Resize => "resize",
+            Subresource::EphemeralContainers => "ephemeralcontainers",
         }
     }
 }
@@ -166,9 +170,11 @@ impl Matcher {
         let is_selected = match access.subresource {
             // Such a request has an object of its own, without the labels of its target.
             Subresource::Scale | Subresource::Binding | Subresource::Eviction => self.objects.matches(&Labels::new()),
-            Subresource::None | Subresource::Status | Subresource::Finalize => {
-                request.labels.iter().any(|labels| self.objects.matches(labels))
-            }
+            Subresource::None
+            | Subresource::Status
+            | Subresource::Finalize
+            | Subresource::Resize
+            | Subresource::EphemeralContainers => request.labels.iter().any(|labels| self.objects.matches(labels)),
         };
         if !(is_selected && self.covers(access) && self.rules.iter().any(applies)) || self.excluded.iter().any(applies)
         {

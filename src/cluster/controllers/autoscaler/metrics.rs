@@ -12,12 +12,13 @@
 //! not from the next collection. The requests to metrics-server take no time.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use clustersim_base::digest::stable_hash;
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_objects::{ContainerState, ContainerStatus, Key, Pod};
 use clustersim_protocol::client::Cache;
-use clustersim_protocol::wire::container::{PodIdentity, entry_name};
+use clustersim_protocol::wire::container::{PodIdentity, entry_name, names};
 use clustersim_protocol::wire::usage::{Level, Usage};
 
 use super::endpoints::Endpoints;
@@ -39,8 +40,10 @@ const DEFAULT_WINDOW: Duration = Duration::from_secs(60);
 pub struct MetricSources {
     /// The start of the run, from which the time of named metrics counts.
     pub start: Time,
-    /// By the name of the workload.
+    /// By `NAME` or `NAMESPACE/NAME` of the workload.
     pub usage: SortedMap<Name, WorkloadUsage>,
+    /// It takes precedence over `usage`.
+    pub given: GivenUsage,
     pub traffic: Vec<RequestSource>,
     /// Metrics of the types `Pods`, `Object` and `External`, by name.
     pub named: BTreeMap<Name, NamedSource>,
@@ -52,6 +55,47 @@ pub struct WorkloadUsage {
     pub default: Usage,
     /// The usage of containers that have an entry of their own, by name.
     pub containers: SortedMap<Name, Usage>,
+}
+
+/// The usage that faults and annotations give while a run goes on, by `NAMESPACE/WORKLOAD` or
+/// `NAMESPACE/WORKLOAD/POD`. The simulated host writes it, between two steps of actors.
+#[derive(Clone, Debug, Default)]
+pub struct GivenUsage(Arc<RwLock<SortedMap<String, Arc<WorkloadUsage>>>>);
+
+impl PartialEq for GivenUsage {
+    fn eq(&self, other: &GivenUsage) -> bool {
+        Arc::ptr_eq(&self.0, &other.0) || (self.is_empty() && other.is_empty())
+    }
+}
+
+impl GivenUsage {
+    pub fn set(&self, key: String, usage: Option<WorkloadUsage>) {
+        let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        all.remove(&key);
+        all.extend(usage.map(|usage| (key, Arc::new(usage))));
+    }
+
+    fn is_empty(&self) -> bool {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).is_empty()
+    }
+
+    fn of(&self, PodIdentity { namespace, pod, workload }: &PodIdentity) -> Option<Arc<WorkloadUsage>> {
+        let all = Some(self.0.read().unwrap_or_else(PoisonError::into_inner)).filter(|all| !all.is_empty())?;
+        let of_workload = names(workload).find_map(|name| all.get(&format!("{namespace}/{name}")));
+        of_workload.or_else(|| all.get(&format!("{namespace}/{workload}/{pod}"))).cloned()
+    }
+}
+
+impl WorkloadUsage {
+    fn of(&self, container: &ContainerStatus) -> &Usage {
+        let entry = entry_name(self.containers.keys(), &container.name, &container.image);
+        self.containers.get(entry).unwrap_or(&self.default)
+    }
+
+    /// Whether any container has a use of CPU or memory.
+    pub fn is_known(&self) -> bool {
+        self.containers.values().chain([&self.default]).any(|usage| usage.cpu.is_some() || usage.memory.is_some())
+    }
 }
 
 /// Requests to a Service.
@@ -78,18 +122,12 @@ impl MetricSources {
     /// Whether the scenario says what any container uses. Otherwise the cluster has no
     /// metrics-server.
     pub fn has_usage(&self) -> bool {
-        let mut all = self.usage.values().flat_map(|workload| workload.containers.values().chain([&workload.default]));
-        all.any(|usage| usage.cpu.is_some() || usage.memory.is_some())
+        self.usage.values().any(WorkloadUsage::is_known) || !self.given.is_empty()
     }
 
-    fn usage(&self, workload: &str, container: &ContainerStatus) -> Option<&Usage> {
-        let usage = self.usage.get(workload)?;
-        Some(
-            usage
-                .containers
-                .get(entry_name(usage.containers.keys(), &container.name, &container.image))
-                .unwrap_or(&usage.default),
-        )
+    fn planned(&self, pod: &PodIdentity) -> Option<&WorkloadUsage> {
+        let own = self.usage.get(format!("{}/{}", pod.namespace, pod.workload).as_str());
+        own.filter(|own| own.is_known()).or_else(|| self.usage.get(&pod.workload))
     }
 }
 
@@ -115,6 +153,8 @@ impl MetricsPipeline<'_> {
             return None;
         }
         let identity = PodIdentity::of(pod);
+        let given = self.sources.given.of(&identity);
+        let workload = given.as_deref().or_else(|| self.sources.planned(&identity))?;
         let mut total: Option<Sample> = None;
         for status in pod.status.init_container_statuses.iter().chain(&pod.status.container_statuses) {
             let ContainerState::Running { started_at } = status.state else { continue };
@@ -124,7 +164,7 @@ impl MetricsPipeline<'_> {
             if only.is_some_and(|only| *status.name != *only) {
                 continue;
             }
-            let usage = self.sources.usage(&identity.workload, status)?;
+            let usage = workload.of(status);
             let requests = |from: Time, to: Time| {
                 let ip = pod.status.pod_ip;
                 ip.map_or(0, |ip| self.endpoints.requests(None, ip, from, to))

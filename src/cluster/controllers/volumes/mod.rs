@@ -5,7 +5,8 @@
 //! In a real cluster, provisioners are separate processes. Here the manager runs one provisioner
 //! for all drivers, with its own client.
 //!
-//! Not modelled: volume expansion, snapshots, attribute classes, recycling.
+//! Volumes grow only in clusters with outside clients. Not modelled: snapshots, attribute classes,
+//! recycling.
 
 mod attach;
 mod binder;
@@ -13,6 +14,7 @@ mod ephemeral;
 mod events;
 mod protection;
 mod provisioner;
+mod resizer;
 mod start;
 #[cfg(test)]
 mod tests;
@@ -22,6 +24,7 @@ use std::hash::Hash;
 use clustersim_base::{Duration, Map, Time};
 pub use ephemeral::claims as ephemeral_claims;
 pub use events::missing_class;
+pub(super) use resizer::Resizer;
 pub use start::{Backlog, attachments};
 
 use super::adapter::{Adapter, ErasedController};

@@ -22,6 +22,8 @@ pub enum Step {
     Succeed,
     Background(Rc<Vec<Step>>),
     Subshell(Rc<Vec<Step>>),
+    /// Makes the output of a command the input of the next steps, or ends that input.
+    Feed(Option<Rc<Node>>),
     /// Expands the words of a `for` and remembers them.
     Items(Vec<Word>),
     /// Takes the next word, or jumps if there is none.
@@ -66,6 +68,11 @@ impl Writer {
             }
             Node::Background(inner) => self.steps.push(Step::Background(compile(inner))),
             Node::Subshell(inner) => self.checked(Step::Subshell(compile(inner))),
+            Node::Pipe(left, right) => {
+                self.steps.push(Step::Feed(Some(left.clone())));
+                self.tested(right);
+                self.checked(Step::Feed(None));
+            }
             Node::If { condition, then, otherwise } => {
                 self.tested(condition);
                 let skip = self.hole();

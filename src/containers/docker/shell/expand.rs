@@ -5,8 +5,9 @@ use std::rc::Rc;
 
 use clustersim_base::SortedMap;
 
+use super::interior::Inside;
 use super::interpreter::output_of;
-use super::syntax::{Part, Word};
+use super::syntax::{self, Node, Part, Word};
 use super::tools::Files;
 use crate::docker::launch::Mounts;
 
@@ -35,9 +36,15 @@ pub struct Variables {
     pub depth: u32,
     /// Counts the commands of this shell and its copies.
     pub work: Rc<Cell<u64>>,
+    /// Set in a container whose variables and files are known.
+    pub inside: Option<Rc<Inside>>,
 }
 
 impl Variables {
+    pub fn parse(&self, script: &str) -> Result<Node, String> {
+        if self.inside.is_some() { syntax::parse_with_streams(script) } else { syntax::parse(script) }
+    }
+
     fn value(&self, name: &str) -> Option<String> {
         match name {
             "?" => Some(self.status.to_string()),
@@ -48,7 +55,7 @@ impl Variables {
             digits if digits.starts_with(|first: char| first.is_ascii_digit()) => {
                 self.arguments.get(digits.parse::<usize>().ok()?).cloned()
             }
-            name => self.named.get(name).cloned(),
+            name => self.named.get(name).cloned().or_else(|| self.inside.as_ref()?.unset(name)),
         }
     }
 

@@ -7,8 +7,9 @@ use clustersim_base::{SortedMap, SortedSet};
 
 use super::code::{Step, compile};
 use super::expand::{LONGEST, Variables};
-use super::syntax::{Call, Node, Simple, call, parse, strictness};
+use super::syntax::{Call, Node, Simple, call, strictness};
 use super::tools::{self, Effect, Files};
+use super::utilities;
 use crate::docker::signal::Signal;
 use crate::docker::spec::Image;
 
@@ -97,6 +98,8 @@ pub struct Shell {
     /// Counts what could change the course of a loop.
     changes: u64,
     prints: u32,
+    /// The exit code of the command before the pipe that is being read.
+    piped: i32,
     /// The jump back that was last taken, and the changes until then.
     last_jump: (usize, u64),
 }
@@ -120,19 +123,34 @@ impl Shell {
             is_large: false,
             changes: 0,
             prints: 0,
+            piped: 0,
             last_jump: (usize::MAX, 0),
         }
     }
 
     /// The shell for `sh -c SCRIPT NAME ARGUMENTS`, or `None` if the words don't call a shell.
-    pub fn of_command(words: &[String]) -> Option<Result<Shell, String>> {
+    /// It inherits the variables and the files of `outer`.
+    pub fn of_command(words: &[String], outer: &Variables) -> Option<Result<Shell, String>> {
         let Call { script, arguments, is_strict } = call(words)?;
         let mut arguments = arguments.to_vec();
         if arguments.is_empty() {
-            arguments.push("sh".to_owned());
+            arguments.push(if outer.inside.is_some() { words[0].clone() } else { "sh".to_owned() });
         }
-        let variables = Variables { arguments, is_strict, ..Variables::default() };
-        Some(parse(script).map(|node| Shell::new(&node, variables)))
+        let (named, mounts, inside) = (outer.named.clone(), outer.mounts.clone(), outer.inside.clone());
+        let variables = Variables { arguments, is_strict, named, mounts, inside, ..Variables::default() };
+        Some(outer.parse(script).map(|node| Shell::new(&node, variables)))
+    }
+
+    /// Whether the shell has ended before the end of its script, as with `exit`.
+    pub fn has_exited(&self) -> bool {
+        !self.frames.is_empty()
+    }
+
+    /// Reports an error of the shell itself. `is_gap`: a real shell might have gone on.
+    fn complain(&mut self, error: &str, is_gap: bool) {
+        let Some(inside) = &self.variables.inside else { return self.printed.push_str(&format!("sh: {error}\n")) };
+        inside.complain(&format!("{}: {error}", self.variables.arguments.first().map_or("sh", String::as_str)));
+        inside.has_gap.set(inside.has_gap.get() || is_gap);
     }
 
     /// True if the shell has a trap for this signal; `None` if it has none. An ignored signal has.
@@ -225,7 +243,7 @@ impl Shell {
                     Ok(None) => {}
                     Ok(Some(turn)) => return turn,
                     Err(error) => {
-                        self.printed.push_str(&format!("sh: {error}\n"));
+                        self.complain(&error, true);
                         self.variables.status = 2;
                     }
                 },
@@ -246,12 +264,26 @@ impl Shell {
                 Step::Succeed => self.variables.status = 0,
                 Step::Background(steps) => return self.fork(steps, true),
                 Step::Subshell(steps) => return self.fork(steps, false),
+                Step::Feed(from) => {
+                    let output = from.as_ref().map(|from| output_of(from, self.variables.clone(), files)).transpose();
+                    let output = output.inspect_err(|error| self.complain(error, true)).unwrap_or_default();
+                    let Some(inside) = &self.variables.inside else { continue };
+                    inside.input.set(output);
+                    let (before, own) =
+                        (std::mem::replace(&mut self.piped, inside.inner_status.get()), self.variables.status);
+                    if from.is_none() && inside.has_pipefail.get() && own == 0 && before != 0 {
+                        self.variables.status = before;
+                    }
+                }
                 Step::Items(words) => match self.variables.fields(words, files) {
-                    Ok(items) => frame.items.push(items.into()),
+                    Ok(items) => frame.items.push(match &self.variables.inside {
+                        Some(inside) => inside.with_matches(&items, true, &self.variables, files).into(),
+                        None => items.into(),
+                    }),
                     // Without its words, the end of the loop is unknown.
                     Err(error) => {
                         frame.at = place;
-                        self.printed.push_str(&format!("sh: {error}\n"));
+                        self.complain(&error, true);
                         return Turn::Spins;
                     }
                 },
@@ -312,16 +344,33 @@ impl Shell {
     }
 
     fn simple(&mut self, simple: &Simple, files: &mut Files) -> Result<Option<Turn>, String> {
+        self.variables.inside.iter().for_each(|inside| inside.inner_status.set(0));
         let words = self.variables.fields(&simple.words, files)?;
         for (name, word) in &simple.assignments {
             let value = self.variables.text(word, files)?;
             self.set(name, value);
         }
         let before = std::mem::take(&mut self.variables.status);
-        let Some((name, arguments)) = words.split_first() else { return Ok(None) };
+        let Some((name, arguments)) = words.split_first() else {
+            self.variables.status = self.variables.inside.as_ref().map_or(0, |inside| inside.inner_status.get());
+            return Ok(None);
+        };
         match name.as_str() {
+            "cd" if let Some(inside) = self.variables.inside.clone() => {
+                let path = arguments.first().or(self.variables.named.get("HOME")).map_or("/", String::as_str);
+                match inside.folder(&inside.resolve(path, &self.variables), files) {
+                    Some(folder) => self.set("PWD", folder),
+                    None => {
+                        self.complain(&format!("cd: can't cd to {path}: No such file or directory"), false);
+                        self.variables.status = 2;
+                    }
+                }
+                return Ok(None);
+            }
             ":" | "true" | "cd" | "umask" => return Ok(None),
             "set" => {
+                let has_pipefail = arguments.last().is_some_and(|option| option == "pipefail");
+                self.variables.inside.iter().filter(|_| has_pipefail).for_each(|inside| inside.has_pipefail.set(true));
                 self.variables.is_strict = strictness(arguments).unwrap_or(self.variables.is_strict);
                 return Ok(None);
             }
@@ -341,7 +390,7 @@ impl Shell {
                 return Ok(None);
             }
             "eval" => {
-                let steps = compile(&parse(&arguments.join(" "))?);
+                let steps = compile(&self.variables.parse(&arguments.join(" "))?);
                 self.frames.push(Frame { steps, at: 0, items: Vec::new(), after: After::Nothing });
                 return Ok(None);
             }
@@ -360,14 +409,20 @@ impl Shell {
             _ => {}
         }
         let (command, replaces) = if name == "exec" { (arguments, true) } else { (words.as_slice(), false) };
-        if let Some(shell) = Shell::of_command(command) {
-            let mut shell = Box::new(shell?);
-            shell.variables.named.clone_from(&self.variables.named);
-            shell.variables.mounts.clone_from(&self.variables.mounts);
-            return Ok(Some(Turn::Shell { shell, background: false }));
+        let inside = self.variables.inside.clone();
+        let script = inside.as_ref().and_then(|inside| inside.script(command, &self.variables, files));
+        if let Some(shell) = Shell::of_command(script.as_deref().unwrap_or(command), &self.variables) {
+            if inside.is_some() && simple.output.is_some() {
+                return Err("the redirection of a whole shell is not simulated".to_owned());
+            }
+            return Ok(Some(Turn::Shell { shell: Box::new(shell?), background: false }));
         }
         let before = files.len();
-        let Some(mut effect) = tools::run(command, files, &self.variables.mounts) else {
+        let effect = match &inside {
+            Some(inside) => Some(utilities::run(command, simple, inside, &self.variables, files)),
+            None => tools::run(command, files, &self.variables.mounts),
+        };
+        let Some(mut effect) = effect else {
             let is_there = Image::default().kind_of(&command[0]).is_some();
             let (status, why) = if is_there { (126, "Permission denied") } else { (127, "not found") };
             self.variables.status = status;
@@ -379,9 +434,10 @@ impl Shell {
             && let path = self.variables.text(&redirection.file, files)?
             && !is_log(&path)
         {
+            let path = inside.as_ref().map(|inside| inside.resolve(&path, &self.variables)).unwrap_or(path);
             if self.variables.mounts.is_read_only(&path) {
                 self.variables.status = 1;
-                self.printed.push_str(&format!("sh: can't create {path}: Read-only file system\n"));
+                self.complain(&format!("can't create {path}: Read-only file system"), false);
                 return Ok(None);
             }
             let content = if redirection.append { files.remove(&path).unwrap_or_default() } else { String::new() };
@@ -433,7 +489,8 @@ impl Shell {
                 "-" => _ = self.traps.remove(&number),
                 "" => _ = self.traps.insert(number, Trap::Ignore),
                 script => {
-                    _ = self.traps.insert(number, Trap::Run { script: script.into(), steps: compile(&parse(script)?) })
+                    let steps = compile(&self.variables.parse(script)?);
+                    self.traps.insert(number, Trap::Run { script: script.into(), steps });
                 }
             }
         }
@@ -469,13 +526,21 @@ pub fn output_of(script: &Node, variables: Variables, files: &mut Files) -> Resu
         return Err(format!("more than {DEEPEST} levels of $(...) are not simulated"));
     }
     let mut shell = Shell::new(script, Variables { depth: variables.depth + 1, ..variables });
+    let mut output = String::new();
     // A loop may wait for something that never changes here.
     for _ in 0..MOST_TURNS {
         match shell.turn(files) {
-            Turn::Ends(_) => return Ok(shell.printed),
+            Turn::Ends(code) => {
+                shell.variables.inside.iter().for_each(|inside| inside.inner_status.set(code));
+                return Ok(output + &shell.printed);
+            }
             Turn::Tool(effect) if effect.after.as_millis() < 100 => {
                 shell.printed.push_str(&effect.output);
                 shell.variables.status = effect.code;
+                // A known file may be long.
+                if shell.variables.inside.is_some() && output.len() < LONGEST {
+                    output.push_str(&std::mem::take(&mut shell.printed));
+                }
             }
             _ => break,
         }

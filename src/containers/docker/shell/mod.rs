@@ -4,11 +4,14 @@
 //! A shell is a process of a [`super::sandbox::Sandbox`]: it runs until it waits, and the sandbox
 //! wakes it. [`syntax`] reads a script, [`code`] turns it into steps that can be interrupted,
 //! [`expand`] expands words, and [`tools`] has the commands that are no part of the shell.
-//! [`survey`] finds out what a script can do, without running it.
+//! [`survey`] finds out what a script can do, without running it. In a container whose files
+//! are known ([`interior`]), further tools report them.
 
 pub mod code;
 pub mod expand;
+pub mod interior;
 pub mod interpreter;
 pub mod survey;
 pub mod syntax;
 pub mod tools;
+mod utilities;

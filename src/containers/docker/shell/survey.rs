@@ -199,6 +199,7 @@ impl Walk {
                 let Ways { ok, failed } = self.tested(inner);
                 Ways { ok: failed, failed: ok }
             }
+            Node::Pipe(..) => self.unknown(),
             Node::Background(inner) => {
                 self.apart(&mut |walk| walk.node(inner));
                 OK

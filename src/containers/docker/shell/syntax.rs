@@ -14,10 +14,24 @@ pub enum Node {
     Or(Box<Node>, Box<Node>),
     Not(Box<Node>),
     Background(Box<Node>),
-    If { condition: Box<Node>, then: Box<Node>, otherwise: Option<Box<Node>> },
-    Loop { condition: Box<Node>, until: bool, body: Box<Node> },
-    For { variable: String, words: Vec<Word>, body: Box<Node> },
+    If {
+        condition: Box<Node>,
+        then: Box<Node>,
+        otherwise: Option<Box<Node>>,
+    },
+    Loop {
+        condition: Box<Node>,
+        until: bool,
+        body: Box<Node>,
+    },
+    For {
+        variable: String,
+        words: Vec<Word>,
+        body: Box<Node>,
+    },
     Subshell(Box<Node>),
+    /// Only [`parse_with_streams`] gives it.
+    Pipe(Rc<Node>, Box<Node>),
 }
 
 /// Assignments, a command with arguments, and where its output goes.
@@ -26,6 +40,20 @@ pub struct Simple {
     pub assignments: Vec<(String, Word)>,
     pub words: Vec<Word>,
     pub output: Option<Redirection>,
+    /// `>&2`. Only [`parse_with_streams`] sets this field and the next.
+    pub prints_to_errors: bool,
+    pub errors: Errors,
+}
+
+/// Where the errors of a command go.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub enum Errors {
+    #[default]
+    Shown,
+    /// `2>&1`
+    Output,
+    /// `2> FILE`
+    Dropped,
 }
 
 /// `> FILE` and `>> FILE` of the standard output.
@@ -58,13 +86,18 @@ pub enum Part {
 
 /// Reads a script. The error says what the interpreter doesn't know.
 pub fn parse(text: &str) -> Result<Node, String> {
-    let mut reader = Reader { letters: text.chars().collect(), at: 0, depth: 0, links: 0 };
-    let node = reader.list(&[])?;
-    reader.blanks(true);
-    match reader.peek() {
-        None => Ok(node),
-        Some(letter) => Err(format!("unexpected \"{letter}\" in a shell command")),
-    }
+    Reader::new(text, false).script()
+}
+
+/// Like [`parse`], but also reads pipelines and keeps the redirections of errors.
+pub fn parse_with_streams(text: &str) -> Result<Node, String> {
+    Reader::new(text, true).script()
+}
+
+/// Whether a script ends within a command, so that a shell would read another line.
+pub fn is_unfinished(text: &str) -> bool {
+    let mut reader = Reader::new(text, true);
+    text.ends_with("\\\n") || (reader.script().is_err() && reader.peek().is_none())
 }
 
 /// A command line of the form `sh -c SCRIPT NAME ARGUMENTS`.
@@ -104,7 +137,7 @@ pub fn strictness(options: &[String]) -> Option<bool> {
 
 /// Splits a command line into words, as a shell does for a command without expansions.
 pub fn words(line: &str) -> Result<Vec<String>, String> {
-    let mut reader = Reader { letters: line.chars().collect(), at: 0, depth: 0, links: 0 };
+    let mut reader = Reader::new(line, false);
     let mut words = Vec::new();
     loop {
         reader.blanks(true);
@@ -136,6 +169,7 @@ struct Reader {
     at: usize,
     depth: u32,
     links: u32,
+    has_streams: bool,
 }
 
 const BACKQUOTE: &str = "command substitution with ` is not simulated: use $(...)";
@@ -151,6 +185,19 @@ fn is_name(text: &str) -> bool {
 }
 
 impl Reader {
+    fn new(text: &str, has_streams: bool) -> Reader {
+        Reader { letters: text.chars().collect(), at: 0, depth: 0, links: 0, has_streams }
+    }
+
+    fn script(&mut self) -> Result<Node, String> {
+        let node = self.list(&[])?;
+        self.blanks(true);
+        match self.peek() {
+            None => Ok(node),
+            Some(letter) => Err(format!("unexpected \"{letter}\" in a shell command")),
+        }
+    }
+
     fn peek(&self) -> Option<char> {
         self.letters.get(self.at).copied()
     }
@@ -252,7 +299,15 @@ impl Reader {
     }
 
     fn command(&mut self) -> Result<Node, String> {
-        self.nested(Reader::any_command)
+        let mut node = self.nested(Reader::any_command)?;
+        self.blanks(false);
+        while self.has_streams && self.links < MOST_LINKS && !self.starts("||") && self.take("|") {
+            self.links += 1;
+            self.blanks(true);
+            node = Node::Pipe(Rc::new(node), Box::new(self.nested(Reader::any_command)?));
+            self.blanks(false);
+        }
+        Ok(node)
     }
 
     fn any_command(&mut self) -> Result<Node, String> {
@@ -379,6 +434,10 @@ impl Reader {
         let file = self.word()?;
         if descriptor == "1" && !duplicates {
             simple.output = Some(Redirection { file, append });
+        } else if self.has_streams && descriptor == "1" {
+            simple.prints_to_errors = file == [Part::Text("2".to_owned())];
+        } else if self.has_streams {
+            simple.errors = if duplicates { Errors::Output } else { Errors::Dropped };
         }
         Ok(())
     }

@@ -127,7 +127,7 @@ pub fn run(words: &[String], files: &mut Files, mounts: &Mounts) -> Option<Effec
     })
 }
 
-fn unescaped(text: &str) -> String {
+pub(super) fn unescaped(text: &str) -> String {
     text.replace("\\n", "\n").replace("\\t", "\t")
 }
 
@@ -189,7 +189,7 @@ fn test(words: &[String], files: &Files) -> bool {
     condition(&words, files)
 }
 
-fn condition(words: &[&str], files: &Files) -> bool {
+pub(super) fn condition(words: &[&str], files: &Files) -> bool {
     if let Some(at) = words.iter().position(|word| *word == "-o") {
         return condition(&words[..at], files) || condition(&words[at + 1..], files);
     }

@@ -22,6 +22,7 @@ mod slow_disk;
 mod slow_link;
 mod slow_machine;
 mod unreliable_link;
+mod workloads;
 
 use clustersim_base::{Duration, Name, Time};
 use clustersim_simulator::engine::plan::{self, Area, Ends, Fault, FaultPlan, Lookup, every_fault};

@@ -186,6 +186,22 @@ impl SimCloud {
         }
     }
 
+    /// Orders a machine with the shape and the place of another one, for an outside client.
+    pub(super) fn order_like(&mut self, now: Time, like: &str, out: &mut Outbox) {
+        let Some(mut planned) = self.table.nodes().find(|node| *node.shape.name == *like).cloned() else { return };
+        self.ids = self.table.nodes().map(|node| node.shape.name.clone()).zip((0..).map(NodeId)).collect();
+        let name = self.new_name(&Owner::Group(planned.group.clone()));
+        let machine = Machine { name: name.clone(), ..self.table.machine(planned.machine).clone() };
+        planned.shape.labels.insert(labels::HOSTNAME.into(), name.clone());
+        let shape = NodeShape { name: name.clone(), static_pods: Vec::new(), ..planned.shape };
+        let id = self
+            .table
+            .add(machine, NodePlan { machine: self.table.next_machine(), shape, joins_later: true, ..planned });
+        self.ids.insert(name, id);
+        self.changes.push((id, MachineChange::Add, Cause::NONE));
+        self.request(now, MachineOp::Order(id, Duration::ZERO), out);
+    }
+
     /// Why an order is refused, and the fault behind that.
     fn refusal(&self, offering: &Offering, node: &Node, group: &Name) -> Option<(Refusal, Option<Cause>)> {
         let settings = self.settings();

@@ -5,13 +5,16 @@
 //! fault: `host/faults` implements its effect on a cluster, and `scenario/lower/faults` converts
 //! the fields of a scenario file.
 
+use std::sync::Arc;
+
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::Key;
+use clustersim_protocol::wire::container::{PodIdentity, names};
 use clustersim_protocol::wire::{Address, MachineId, NodeId};
 use serde::{Deserialize, Serialize};
 
-use super::{Area, Machine, NeverJoins, NoCapacity, NodePlan, Plan, SpotInterruption};
+use super::{Area, Behaviour, Machine, NeverJoins, NoCapacity, NodePlan, Plan, SpotInterruption};
 use crate::engine::record::FaultInfo;
 use crate::models::distribution::Distribution;
 use crate::models::network::Unreliable;
@@ -48,6 +51,9 @@ macro_rules! every_fault {
             runtime_pause    "runtimePause"    RuntimePause    "runtime pause"    undone;
             clock_drift      "clockDrift"      ClockDrift      "clock drift"      undone;
             container_crash  "containerCrash"  ContainerCrash  "container crash"  at_once;
+            behaviour        "behaviour"       NewBehaviour    "new behaviour"    undone;
+            unready          "unready"         Unready         "unready pods"     undone;
+            image_missing    "imageMissing"    ImageMissing    "missing image"    undone;
             no_capacity      "noCapacity"      NoCapacity      "no capacity"      undone;
             never_joins      "neverJoins"      NeverJoins      "never joins"      undone;
             spot_interruption "spotInterruption" SpotInterruption "spot interruption" at_once;
@@ -207,6 +213,27 @@ pub struct ContainerCrash {
     pub exit_code: i32,
     /// Whether the kernel killed the containers because they ran out of memory.
     pub oom_killed: bool,
+}
+
+/// A workload has another behaviour. Its running containers use CPU and memory and serve
+/// accordingly; all else applies from their next start.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NewBehaviour {
+    pub on: Containers,
+    pub behaviour: Arc<Behaviour>,
+}
+
+/// Pods fail their readiness probes and answer no requests.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Unready {
+    pub on: Containers,
+}
+
+/// The registry does not have an image. Nodes keep their copies.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ImageMissing {
+    pub on: Registry,
+    pub image: Name,
 }
 
 /// How long a flapping partition is in force (`down`) and healed (`up`), alternately. It begins in
@@ -508,6 +535,13 @@ pub struct Containers {
     pub workload: Name,
     /// The number of pods, in the order of their names. `None` means all pods.
     pub count: Option<u64>,
+}
+
+impl Containers {
+    /// Whether a pod belongs to the workload.
+    pub fn has(&self, pod: &PodIdentity) -> bool {
+        pod.namespace == self.namespace && names(&pod.workload).any(|name| *self.workload == *name)
+    }
 }
 
 impl Target for Containers {

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::Edition;
 use clustersim_protocol::wire::api::Verb;
+use clustersim_protocol::wire::container::ContainerId;
 
-use super::{FaultPlan, Plan};
+use super::{Behaviour, FaultPlan, Plan};
 
 /// Marks a run whose API is open to outside clients. All heartbeats of such a run are simulated,
 /// and it may go on after the plan's duration.
@@ -18,6 +19,8 @@ pub struct Served {
     pub end: Option<Time>,
     /// The edition in which that run was served. Components find it in their `ServedKinds`.
     pub edition: Edition,
+    /// Reads the behaviour in the annotation of a pod. `None` if it is not valid.
+    pub read_behaviour: Option<fn(&str) -> Option<Behaviour>>,
 }
 
 /// An input from outside. It takes effect after all events up to and including its time.
@@ -28,6 +31,10 @@ pub enum OutsideInput {
     Faults(Vec<FaultPlan>),
     /// Ends the fault with this number, or cancels it if it has not begun.
     EndFault(u32),
+    /// Orders a node that is like the one with this name.
+    AddNode(Name),
+    /// The shell of a container exits with this code, because its user has left it.
+    Exit(ContainerId, i32),
 }
 
 impl Plan {

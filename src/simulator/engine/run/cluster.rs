@@ -64,6 +64,8 @@ struct EtcdClientPlan {
 /// All actors of a run, with the observer, expectations and checks that read their state. The
 /// engine runs it through the [`Actors`] trait.
 pub struct Cluster {
+    pub(crate) given_usage: clustersim_controllers::autoscaler::metrics::GivenUsage,
+    annotations: served::Annotations,
     plan: Arc<Plan>,
     seed: Seed,
     etcd: Vec<Option<Box<EtcdMember>>>,
@@ -182,6 +184,8 @@ impl Cluster {
             etcd_clients: (0..etcd_client_plans.len()).map(|_| None).collect(),
             etcd_client_plans,
             etcdctl: None,
+            given_usage: Default::default(),
+            annotations: Default::default(),
             observer: Observer::new(plan.served.is_some().then_some(EVENT)),
             requested: Arc::default(),
             expectations: Expectations::new(&plan, ranges),
@@ -361,7 +365,7 @@ impl Actors for Cluster {
             Address::Manager(replica) => {
                 let mut config = timings.controllers.clone();
                 if config.kinds.contains(&Kind::HorizontalPodAutoscaler) {
-                    config.metrics = Arc::new(metric_sources(&self.plan));
+                    config.metrics = Arc::new(metric_sources(&self.plan, self.given_usage.clone()));
                 }
                 let mut actor = Manager::new(config, replica, server, stream("manager"));
                 if self.reports_recounts {

@@ -60,8 +60,8 @@ pub trait Host {
         None
     }
 
-    /// This pod belongs to a Job that the plan may not know.
-    fn runs_job(&mut self, _pod: &PodIdentity) {}
+    /// A pod that the plan may not know gets its sandbox.
+    fn introduce(&mut self, _pod: &PodIdentity, _introduction: crate::models::workload::Introduction) {}
 
     /// No process will read its log again, so the host need not keep the records.
     fn forget_logs(&mut self) {}

@@ -20,6 +20,11 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.follow_cloud();
     }
 
+    /// Orders a node that is like the one with this name.
+    pub(crate) fn add_node(&mut self, like: &str) {
+        self.call_cloud(Cause::NONE, &|cloud, now, out| cloud.order_like(now, like, out));
+    }
+
     pub(super) fn wake_cloud(&mut self) {
         self.call_cloud(Cause::NONE, &|cloud, now, out| {
             if cloud.armed <= now {

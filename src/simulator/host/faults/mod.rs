@@ -35,6 +35,7 @@ mod slow_disk;
 mod slow_link;
 mod slow_machine;
 mod unreliable_link;
+mod workloads;
 
 use clustersim_base::{Cause, Time};
 

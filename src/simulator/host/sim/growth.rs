@@ -26,7 +26,14 @@ pub struct RuntimeMaker {
 
 impl RuntimeMaker {
     pub fn new(plan: &Plan) -> RuntimeMaker {
-        let uses = |resource: &Resource| plan.behaviours.values().any(|behaviour| behaviour.uses(*resource));
+        let changes = plan.faults.iter().filter_map(|planned| match &planned.fault {
+            plan::Fault::NewBehaviour(change) => Some(&*change.behaviour),
+            _ => None,
+        });
+        let behaviours: Vec<_> = plan.behaviours.values().chain(changes).collect();
+        // Outside clients may give any behaviour.
+        let is_open = plan.timings.kubelet.for_clients.is_some();
+        let uses = |resource: &Resource| is_open || behaviours.iter().any(|behaviour| behaviour.uses(*resource));
         let used = Resource::ALL.into_iter().filter(uses).collect();
         RuntimeMaker { images: Arc::new(plan.images.clone()), times: Arc::new(plan.runtime.clone()), used }
     }

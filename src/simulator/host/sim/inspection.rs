@@ -9,6 +9,7 @@ use clustersim_protocol::wire::{Address, NodeId};
 
 use super::Run;
 use crate::models::script::{PlainCommand, Script};
+use crate::models::workload::Behaviour;
 
 /// What happens to a connection from the control plane to a kubelet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -36,15 +37,21 @@ impl Run {
         }
     }
 
-    /// The plain command that a container of a pod runs, and how long its preStop hook takes.
-    pub fn plain_command(&self, pod: &Pod, container: &Container) -> Option<(PlainCommand, Duration)> {
-        let (identity, commands) = (PodIdentity::of(pod), pod.spec.commands(container, Some(pod))?);
-        let behaviour = self.engine.host.workloads.behaviour(&identity.namespace, &identity.workload);
+    pub fn behaviour_of(&self, pod: &Pod) -> &Behaviour {
+        self.engine.host.workloads.of(&PodIdentity::of(pod))
+    }
+
+    /// The plain command that an attempt of a container runs, and how long its preStop hook takes.
+    pub fn plain_command(&self, pod: &Pod, container: &Container, attempt: u32) -> Option<(PlainCommand, Duration)> {
+        let (behaviour, mut commands) = (self.behaviour_of(pod), pod.spec.commands(container, Some(pod))?);
         let init = !container.is_sidecar() && pod.spec.init_containers.contains(container);
         let is_replaced = behaviour.replaces(behaviour.entry(&container.name, &container.image), init, &commands);
-        let main = PlainCommand::read(&commands).filter(|main| !is_replaced && !main.cannot_start())?;
-        let sleep = Duration::from_secs(commands.pre_stop_sleep);
-        Some((main, sleep + Script::read(&Commands { main: None, ..commands }).pre_stop.unwrap_or_default()))
+        let (concealed, real) = self.surroundings(pod, container, attempt)?;
+        commands.surroundings = Some(concealed);
+        let main = PlainCommand::find(&commands).filter(|main| !is_replaced && !main.cannot_start())?;
+        let (main, sleep) = (main.for_output(&commands, &real), Duration::from_secs(commands.pre_stop_sleep));
+        let hook = Script::read(&Commands { main: None, surroundings: None, ..commands }).pre_stop;
+        Some((main, sleep + hook.unwrap_or_default()))
     }
 
     /// The requests per second, in thousandths, that pods receive from the clients of the scenario:

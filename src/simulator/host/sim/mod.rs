@@ -29,6 +29,7 @@ mod shutdown;
 mod silence;
 mod snapshot;
 mod storage;
+mod surroundings;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Set, SortedMap, Stream, Time};
@@ -123,7 +124,7 @@ pub struct SimHost {
     shared_runtime: SharedDaemon,
     /// When the shared daemon will be woken.
     shared_runtime_armed: Time,
-    workloads: Workloads,
+    pub(super) workloads: Workloads,
     /// All changes of the endpoints of services.
     log: EndpointLog,
     /// The services as known to each machine's proxy, and the phase of the proxy's updates.
@@ -566,8 +567,8 @@ impl Host for SimHost {
         is_clear.then_some(number)
     }
 
-    fn runs_job(&mut self, pod: &PodIdentity) {
-        self.workloads.add_pod_of_job(pod);
+    fn introduce(&mut self, pod: &PodIdentity, introduction: crate::models::workload::Introduction) {
+        self.workloads.introduce(pod, introduction);
     }
 
     fn forget_logs(&mut self) {

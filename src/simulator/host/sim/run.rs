@@ -69,6 +69,7 @@ impl Run {
         cluster.reports_recounts = options.check_full;
         let places = cluster.places(outside);
         let mut host = SimHost::new(plan.clone(), &places);
+        host.workloads.given_usage = cluster.given_usage.clone();
         let preloaded = match (&plan.imported, plan.initial) {
             (Some(imported), _) => super::imported::preload(&plan, imported, &mut host),
             (None, Initial::Empty) => Vec::new(),

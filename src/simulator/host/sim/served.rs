@@ -1,10 +1,11 @@
 //! Passes inputs from outside to a served run. A live run and its replay both use [`Run::feed`].
 
-use clustersim_base::Time;
+use clustersim_base::{Cause, Time};
 use clustersim_clients::outside::Outside;
 use clustersim_protocol::wire::Address;
 
 use super::Run;
+use crate::engine::Engine;
 use crate::engine::plan::{Fault, OutsideInput};
 use crate::engine::record::steps;
 
@@ -41,6 +42,20 @@ impl Run {
                     self.engine.plan_fault(fault);
                 }
                 first
+            }
+            OutsideInput::AddNode(like) => {
+                self.engine.add_node(&like);
+                0
+            }
+            OutsideInput::Exit(container, code) => {
+                let Engine { host, queue, .. } = &mut self.engine;
+                let found = host.runtimes.iter().find(|(_, runtime)| runtime.address(&container.pod).is_some());
+                if let Some(machine) = found.map(|(machine, _)| machine) {
+                    let runtime = host.runtimes.get_mut(&machine).into_iter();
+                    runtime.for_each(|runtime| runtime.crash(at, Cause::NONE, &container, code, false));
+                    host.arm_runtime(machine, queue);
+                }
+                0
             }
             OutsideInput::EndFault(number) => {
                 self.engine.end_fault(number);

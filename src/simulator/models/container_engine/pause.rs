@@ -166,6 +166,8 @@ impl Pending {
             | Pending::Probe(..)
             | Pending::Usage(_)
             | Pending::Alarm(_)
+            | Pending::Resize(..)
+            | Pending::ProbesChanged(..)
             | Pending::End(_)
             | Pending::NotRunning(..) => false,
         }
@@ -173,6 +175,9 @@ impl Pending {
 
     /// Whether the daemon carries out this operation.
     fn is_done_by_daemon(&self) -> bool {
-        !matches!(self, Pending::Probe(..) | Pending::Usage(_) | Pending::Alarm(_) | Pending::End(_))
+        !matches!(
+            self,
+            Pending::Probe(..) | Pending::Usage(_) | Pending::Alarm(_) | Pending::ProbesChanged(..) | Pending::End(_)
+        )
     }
 }

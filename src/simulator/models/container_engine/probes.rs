@@ -9,7 +9,7 @@ use clustersim_protocol::wire::usage::Level;
 use super::{Answering, ContainerEngine, Pending, Requester};
 use crate::models::server::Turn;
 use crate::models::start_ups::{StartUp, throttled};
-use crate::models::workload::Life;
+use crate::models::workload::{Life, Workloads};
 
 /// The smallest CPU weight of a cgroup (k/k `pkg/kubelet/cm/helpers_linux.go`, MinShares).
 const LEAST_WEIGHT: u64 = 2;
@@ -93,9 +93,13 @@ impl ContainerEngine {
         }
     }
 
-    pub(super) fn answer_probe(&self, now: Time, probe: Probe) -> ContainerEvent {
+    pub(super) fn answer_probe(&self, now: Time, probe: Probe, workloads: &Workloads) -> ContainerEvent {
         let Probe { container, kind, timeout, turn } = probe;
         let (mut success, mut holds_until, mut hindrance) = self.health(now, &container, kind);
+        let is_unready = || self.sandboxes.get(&container.pod).is_some_and(|it| workloads.is_unready(&it.identity));
+        if kind == ProbeKind::Readiness && !workloads.unready.is_empty() && is_unready() {
+            (success, holds_until, hindrance) = (false, Time::NEVER, None);
+        }
         if let Some(turn) = turn.filter(|_| success) {
             hindrance = match turn {
                 Turn::After { wait, ahead } => (wait > timeout).then_some(Hindrance::ProbeTimedOut { waiting: ahead }),

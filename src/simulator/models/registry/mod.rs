@@ -204,6 +204,12 @@ impl Registry {
         (at, result)
     }
 
+    /// Lets a fault remove an image from its registry, or ends that.
+    pub fn set_removed(&mut self, fault: u32, removal: Option<(Name, Cause)>) {
+        self.servers.removed.remove(&fault);
+        self.servers.removed.extend(removal.map(|removal| (fault, removal)));
+    }
+
     pub fn deadline(&self) -> Time {
         self.deadline
     }

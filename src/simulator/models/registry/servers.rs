@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use clustersim_base::{Cause, Digest, Name, SortedMap, SortedSet, Time};
-use clustersim_objects::image_reference::{canonical, host, repository};
+use clustersim_objects::image_reference::{canonical, host, is_same, repository};
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::RuntimeError;
 
@@ -107,6 +107,8 @@ pub(super) struct Servers {
     /// The clients that reach no server, each with the number of a fault.
     pub cuts: SortedMap<(Client, u32), Cause>,
     pub tags: Tags,
+    /// The images that faults have removed, by the number of the fault.
+    pub removed: SortedMap<u32, (Name, Cause)>,
     /// The repositories that have each layer.
     pub repositories: SortedMap<Digest, SortedSet<String>>,
 }
@@ -136,6 +138,7 @@ impl Servers {
             all,
             cuts: SortedMap::new(),
             tags: catalog.tags.clone(),
+            removed: SortedMap::new(),
             repositories: SortedMap::new(),
         };
         for image in catalog.tags.0.keys().chain(&catalog.bases) {
@@ -155,13 +158,17 @@ impl Servers {
         match error {
             RuntimeError::RegistryUnavailable => self.cut(client).or(origin.cause_of(Trouble::Down)),
             RuntimeError::Unauthorized => origin.cause_of(Trouble::Unauthorized),
-            RuntimeError::ImageNotFound
-            | RuntimeError::Engine
+            RuntimeError::ImageNotFound => self.removal(image),
+            RuntimeError::Engine
             | RuntimeError::TooManyRequests
             | RuntimeError::NoPlatform
             | RuntimeError::NoProgram
             | RuntimeError::NoSpace => None,
         }
+    }
+
+    fn removal(&self, image: &str) -> Option<Cause> {
+        self.removed.values().find(|(removed, _)| is_same(removed, image)).map(|(_, cause)| *cause)
     }
 
     /// The registry that an image's name points to.
@@ -196,6 +203,7 @@ impl Servers {
     /// The manifest that a name points to in its registry.
     pub fn current(&self, lookup: &Lookup) -> Result<Arc<Manifest>, RuntimeError> {
         match self.tags.find(&lookup.image) {
+            _ if self.removal(&lookup.image).is_some() => Err(RuntimeError::ImageNotFound),
             Some(index) if index.0.is_empty() => Err(RuntimeError::ImageNotFound),
             Some(index) => index.manifest(&lookup.platform).ok_or(RuntimeError::NoPlatform),
             None if lookup.local.is_none() && self.catalog.is_missing(&lookup.image) => {

@@ -1,10 +1,12 @@
 //! The command lines of a container, as its kubelet passes them to the container runtime.
 
+use std::sync::Arc;
+
 use clustersim_base::SortedMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Container, Pod, PodSpec, Probe};
+use super::{Container, Pod, PodSpec, Probe, Surroundings};
 use crate::image_reference::is_bare;
 use crate::imported::REDACTED;
 
@@ -27,6 +29,8 @@ pub struct Commands {
     pub has_input: bool,
     /// The containers share their processes, so that the command is not process 1.
     pub has_init: bool,
+    /// In a served cluster: all variables and files, but not the values of Secrets.
+    pub surroundings: Option<Arc<Surroundings>>,
 }
 
 impl PodSpec {
@@ -44,7 +48,10 @@ impl PodSpec {
         }
         let variables = variables(container, pod);
         let expanded = |words: &[Value]| -> Option<Vec<String>> {
-            words.iter().map(|word| expand(word.as_str()?, &variables, container)).collect()
+            words
+                .iter()
+                .map(|word| expand(word.as_str()?, &variables, container.rest.get("envFrom").is_some()))
+                .collect()
         };
         let probe = |probe: &Probe| {
             Some((expanded(list(probe.exec.as_ref()?.get("command")?))?, probe.timeout_seconds.unwrap_or(1).max(1)))
@@ -55,16 +62,24 @@ impl PodSpec {
             pre_stop: hook.and_then(|hook| serde_json::from_value(hook.rest.get("exec")?["command"].clone()).ok()),
             pre_stop_sleep: hook.and_then(|hook| hook.sleep_seconds()).unwrap_or(0),
             environment: SortedMap::new(),
-            mounts: list(field("volumeMounts")).iter().filter_map(|mount| self.mount(mount)).collect(),
+            surroundings: None,
+            mounts: self.writable_mounts(container),
             has_input: *field("stdin") == true || *field("tty") == true,
             has_init: ["shareProcessNamespace", "hostPID"].iter().any(|name| self.rest.get(name) == Some(&true.into())),
         };
-        commands.mounts.insert("/".to_owned(), field("securityContext")["readOnlyRootFilesystem"] != true);
         let lines =
             commands.probes.iter().flatten().map(|(words, _)| words).chain(&commands.main).chain(&commands.pre_stop);
-        let used = variables.into_iter().filter(|(name, _)| lines.clone().flatten().any(|word| word.contains(name)));
-        commands.environment = used.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
+        let used =
+            variables.into_iter().filter(|(name, _)| lines.clone().flatten().any(|word| word.contains(name.as_str())));
+        commands.environment = used.filter_map(|(name, value)| Some((name, value?))).collect();
         Some(commands)
+    }
+
+    /// See [`Commands::mounts`].
+    pub fn writable_mounts(&self, container: &Container) -> SortedMap<String, bool> {
+        let field = |name: &str| container.rest.get(name).unwrap_or(&Value::Null);
+        let own = ("/".to_owned(), field("securityContext")["readOnlyRootFilesystem"] != true);
+        list(field("volumeMounts")).iter().filter_map(|mount| self.mount(mount)).chain([own]).collect()
     }
 
     /// The path of a mount, and whether it is writable.
@@ -78,13 +93,13 @@ impl PodSpec {
 }
 
 /// The value of each variable. It is `None` if another object has it, or if it is masked.
-type Variables<'a> = SortedMap<&'a str, Option<String>>;
+pub(super) type Variables = SortedMap<String, Option<String>>;
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-fn variables<'a>(container: &'a Container, pod: Option<&Pod>) -> Variables<'a> {
+fn variables(container: &Container, pod: Option<&Pod>) -> Variables {
     let own = |path: &str| {
         let Some(pod) = pod else { return Some("0".to_owned()) };
         let value = match path.trim_end_matches("']").split_once("['").unwrap_or((path, "")) {
@@ -98,20 +113,24 @@ fn variables<'a>(container: &'a Container, pod: Option<&Pod>) -> Variables<'a> {
         Some(value.to_string()).filter(|value| value != REDACTED)
     };
     // The Job controller adds the index to each pod of an indexed Job.
-    let mut variables = Variables::from_iter(pod.is_none().then(|| ("JOB_COMPLETION_INDEX", own(""))));
+    let mut variables = Variables::from_iter(pod.is_none().then(|| ("JOB_COMPLETION_INDEX".to_owned(), own(""))));
     for variable in container.rest.get("env").map_or(&[][..], list) {
         let value = match variable.get("valueFrom").filter(|source| !source.is_null()) {
             Some(source) => source["fieldRef"]["fieldPath"].as_str().and_then(own),
-            None => expand(variable["value"].as_str().unwrap_or_default(), &variables, container),
+            None => expand(
+                variable["value"].as_str().unwrap_or_default(),
+                &variables,
+                container.rest.get("envFrom").is_some(),
+            ),
         };
-        variables.insert(variable["name"].as_str().unwrap_or_default(), value);
+        variables.insert(variable["name"].as_str().unwrap_or_default().to_owned(), value);
     }
     variables
 }
 
 /// Replaces `$(NAME)` and `$$` (k/k `third_party/forked/golang/expansion`). A reference to no
-/// variable stays, unless `envFrom` may define it: by custom, such a name has no small letters.
-fn expand(text: &str, variables: &Variables, container: &Container) -> Option<String> {
+/// variable stays, unless the container `has_others`: by custom, these have no small letters.
+pub(super) fn expand(text: &str, variables: &Variables, has_others: bool) -> Option<String> {
     /// A value can repeat earlier ones, and so grow without bounds. This is Linux's limit.
     const LONGEST: usize = 128 << 10;
     let (mut expanded, mut rest) = (String::new(), Some(text).filter(|text| !text.contains(REDACTED))?);
@@ -119,9 +138,7 @@ fn expand(text: &str, variables: &Variables, container: &Container) -> Option<St
         expanded.push_str(before);
         let reference = after.strip_prefix('(').and_then(|inner| inner.split_once(')'));
         rest = reference.map_or(after.strip_prefix('$').unwrap_or(after), |(_, rest)| rest);
-        let may_exist = |name: &str| {
-            container.rest.get("envFrom").is_some() && name.chars().all(|it| matches!(it, 'A'..='Z' | '0'..='9' | '_'))
-        };
+        let may_exist = |name: &str| has_others && name.chars().all(|it| matches!(it, 'A'..='Z' | '0'..='9' | '_'));
         match reference.map(|(name, _)| (name, variables.get(name))) {
             None => expanded.push('$'),
             Some((_, Some(value))) => expanded.push_str(value.as_ref()?),

@@ -6,6 +6,7 @@ mod defaults;
 mod describe;
 mod describe_template;
 mod describe_volumes;
+mod ephemeral;
 mod label_keys;
 mod ports;
 mod pull_secrets;
@@ -14,6 +15,7 @@ mod spec;
 mod start;
 mod status;
 pub(crate) mod strategy;
+pub mod surroundings;
 mod validation;
 mod without_effect;
 
@@ -32,6 +34,7 @@ pub use spec::{
     Probe, PullPolicy, ResourceList, Resources, RestartPolicy, SchedulingGate, SleepAction, TemplateMeta, Volume,
 };
 pub use status::{ContainerState, ContainerStatus, Phase, PodIp, PodStatus};
+pub use surroundings::Surroundings;
 
 use super::Kind;
 use crate::condition::{Condition, Conditions};
@@ -155,7 +158,7 @@ impl Resource for Pod {
         let pod_ip = self.status.pod_ip.map_or_else(String::new, |ip| ip.to_string());
         fill(json, "status", "podIPs", one("ip", pod_ip));
         fill(json, "status", "hostIPs", one("ip", self.status.host_ip.to_string()));
-        for statuses in ["initContainerStatuses", "containerStatuses"] {
+        for statuses in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"] {
             for status in json["status"].get_mut(statuses).and_then(Value::as_array_mut).into_iter().flatten() {
                 if status["lastState"].is_null() {
                     status["lastState"] = json!({});
@@ -277,6 +280,9 @@ impl Pod {
 
     /// The annotation of mirror pods: the hash of the static pod's manifest.
     pub const MIRROR: &str = "kubernetes.io/config.mirror";
+
+    /// The annotation with a behaviour of the pod's containers, in the syntax of a scenario.
+    pub const BEHAVIOUR: &str = "clustersim.io/behaviour";
 
     pub fn key(&self) -> Key {
         Key::pod(&self.meta.namespace, &self.meta.name)

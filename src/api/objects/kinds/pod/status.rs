@@ -67,6 +67,11 @@ impl PodStatus {
     pub fn patched(&self, sent: &PodStatus) -> PodStatus {
         let mut new = sent.clone();
         keep_unsent(&mut new.conditions, &self.conditions);
+        // This is the only condition that a kubelet removes.
+        let is_pending = |condition: &Condition| condition.kind == super::Pod::RESIZE_PENDING;
+        if self.conditions.iter().any(is_pending) && !sent.conditions.iter().any(is_pending) {
+            new.conditions.retain(|condition| !is_pending(condition));
+        }
         if new.qos_class.is_empty() {
             new.qos_class = self.qos_class.clone();
         }

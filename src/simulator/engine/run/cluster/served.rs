@@ -2,13 +2,19 @@
 
 use std::sync::Arc;
 
+use clustersim_base::{Name, SortedMap};
 use clustersim_clients::event_writer::EVENT;
-use clustersim_objects::{Key, Object};
+use clustersim_objects::pod::RestartPolicy;
+use clustersim_objects::{Edition, Key, Object, Pod};
 use clustersim_protocol::wire::container::PodIdentity;
 
 use super::Cluster;
 use crate::engine::record::event_objects::EventObjects;
 use crate::engine::record::recorder::Recorder;
+use crate::models::workload::{Behaviour, Introduction};
+
+/// The behaviours in annotations, by their texts.
+pub(super) type Annotations = SortedMap<Name, Option<Arc<Behaviour>>>;
 
 /// The most samples of a served run, whose length is not known in advance.
 const SAMPLES_MAX: usize = 8_192;
@@ -32,11 +38,20 @@ impl Cluster {
             && (self.schedulers.is_empty() || self.scheduler_leader().is_some())
     }
 
-    /// Whether the run is served, and a Job controls this pod.
-    pub(crate) fn is_of_served_job(&self, pod: &PodIdentity) -> bool {
-        let stored = || self.observer().get(&Key::pod(&pod.namespace, &pod.pod));
-        self.plan.served.is_some()
-            && stored().and_then(|it| it.object.meta().controller()).is_some_and(|owner| owner.kind.as_str() == "Job")
+    /// What the container runtime has to know about a pod. `None` unless the run is served.
+    pub(crate) fn introduction(&mut self, pod: &PodIdentity) -> Option<Introduction> {
+        let served = self.plan.served.as_ref()?;
+        let pod = self.observer.get(&Key::pod(&pod.namespace, &pod.pod))?.object.as_pod()?;
+        let is_of_job = pod.meta.controller().is_some_and(|owner| owner.kind.as_str() == "Job");
+        if served.edition == Edition::First {
+            return Some(Introduction { is_meant_to_end: is_of_job, behaviour: None, edition: served.edition });
+        }
+        let is_hook =
+            pod.meta.annotation("helm.sh/hook").is_some() && pod.spec.restart_policy() != RestartPolicy::Always;
+        let behaviour = pod.meta.annotation(Pod::BEHAVIOUR).zip(served.read_behaviour).and_then(|(text, read)| {
+            self.annotations.entry(text.clone()).or_insert_with(|| read(text).map(Arc::new)).clone()
+        });
+        Some(Introduction { is_meant_to_end: is_of_job || is_hook, behaviour, edition: served.edition })
     }
 
     /// Lets the checks of etcd's leases allow for one more drifting clock.

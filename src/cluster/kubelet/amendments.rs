@@ -1,0 +1,224 @@
+//! Changes of a running pod's spec: another image, other resources, and ephemeral containers (k/k
+//! `kuberuntime_manager.go`, computePodActions; `pkg/kubelet/allocation`). Only kubelets with
+//! [`Config::for_clients`](super::Config::for_clients) follow them.
+//!
+//! Invariant: the worker's copy of the Pod has the resources that the node has granted.
+
+use std::sync::Arc;
+
+use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
+use clustersim_objects::print::look::{Look, plain};
+use clustersim_objects::{
+    Condition, Conditions, Container, ContainerState, ContainerStatus, Object, Pod, PodSpec, PodStatus, Quantity,
+    Stored,
+};
+use clustersim_protocol::wire::container::ContainerOp;
+
+use super::Env;
+use super::admission::Admitted;
+use super::backoff::Backoff;
+use super::pod_manager::Shared;
+use super::pod_worker::{ContainerRecord, Observed, PodWorker, Sandbox, Stage, State, Stop, pod_of};
+
+/// How often a resize is tried again while the node has no room for it (our choice).
+const RESIZE_RETRY: Duration = Duration::from_secs(10);
+const DEFERRED: &str = "Deferred";
+
+/// What a pod worker keeps only in a cluster with outside clients.
+#[derive(Debug, Default)]
+pub(super) struct Extras {
+    /// The ConfigMaps and Secrets that have been read for the container that is being created.
+    pub sources: Vec<Arc<Object>>,
+    /// Why containers cannot be created.
+    pub errors: SortedMap<u16, String>,
+    /// The image of each container's last attempt.
+    pub images: SortedMap<u16, Name>,
+    /// The containers that are restarted for a new spec, whatever their restart policy is.
+    pub outdated: SortedSet<u16>,
+    pub ephemeral: Vec<Container>,
+    /// The Pod with resources that the node has not granted, and the reason and the message.
+    refused: Option<(Stored, &'static str, String)>,
+}
+
+fn regular(spec: &PodSpec) -> impl Iterator<Item = &Container> {
+    spec.init_containers.iter().chain(&spec.containers)
+}
+
+impl PodWorker {
+    /// Prepares a new worker for changes. After a restart of the kubelet, the status of the Pod has
+    /// the images and the resources with which its containers run.
+    pub(super) fn expect_amendments(&mut self, is_first_kubelet: bool, now: Time) {
+        self.add_ephemeral_containers(now);
+        if is_first_kubelet || self.is_left_unhealthy() {
+            return;
+        }
+        let (mut granted, extras) = (self.pod().clone(), self.extras.get_or_insert_default());
+        let statuses = granted.status.init_container_statuses.iter().chain(&granted.status.container_statuses);
+        granted.spec.update(|spec| {
+            for ((index, status), own) in
+                (0..).zip(statuses).zip(spec.init_containers.iter_mut().chain(&mut spec.containers))
+            {
+                if matches!(status.state, ContainerState::Running { .. }) {
+                    extras.images.insert(index, status.image.clone());
+                }
+                let Some(shown) = status.rest.get("resources") else { continue };
+                let amount = |(name, amount): (&str, _)| Some((Name::new(name), Quantity::parse(&plain(amount))?));
+                let list = |field: &str| shown.pairs(field).into_iter().filter_map(amount).collect();
+                (own.resources.limits, own.resources.requests) = (list("limits"), list("requests"));
+            }
+        });
+        if granted.spec != pod_of(&self.stored.object).spec {
+            extras.refused = Some((self.stored.clone(), DEFERRED, String::new()));
+            self.stored.object = Arc::new(granted.into());
+        }
+    }
+
+    /// Adds records for the ephemeral containers that have none.
+    fn add_ephemeral_containers(&mut self, now: Time) {
+        let (all, status) = (self.pod().spec.ephemeral_containers(), &pod_of(&self.stored.object).status);
+        let extras = self.extras.get_or_insert_default();
+        let record = |container: &Container| match status.of_container(&container.name) {
+            Some(status) => ContainerRecord::from_status(&status.state, 0, now),
+            None => ContainerRecord::new(),
+        };
+        let added = all.iter().skip(extras.ephemeral.len()).map(record);
+        self.containers = std::mem::take(&mut self.containers).into_iter().chain(added).collect();
+        extras.ephemeral = all;
+    }
+
+    /// The index of the first ephemeral container.
+    pub(super) fn regular_count(&self) -> u16 {
+        (self.containers.len() - self.extras.as_ref().map_or(0, |extras| extras.ephemeral.len())) as u16
+    }
+
+    pub(super) fn is_outdated(&self, index: u16) -> bool {
+        self.extras.as_ref().is_some_and(|extras| extras.outdated.contains(&index))
+    }
+
+    /// Whether a container is outdated, or its successor has not been observed yet.
+    pub(super) fn is_replaced(&self, index: u16) -> bool {
+        let is_between = self.containers[usize::from(index)].observed == Observed::Restarting;
+        self.is_outdated(index) || (self.extras.is_some() && is_between && !self.is_regular_init(index))
+    }
+
+    /// Takes the place of an assignment to `stored`.
+    pub(super) fn amend(&mut self, stored: Stored, shared: &mut Shared, env: &mut Env) {
+        let refused = self.extras.as_mut().and_then(|extras| extras.refused.take());
+        if self.extras.is_none() || (refused.is_none() && pod_of(&stored.object).spec == self.pod().spec) {
+            self.stored = stored;
+            return;
+        }
+        let granted = self.grant(stored, shared, env);
+        let old = std::mem::replace(&mut self.stored, granted);
+        self.add_ephemeral_containers(env.now);
+        for (index, old) in (0..).zip(regular(&pod_of(&old.object).spec)) {
+            let (new, record) = (self.spec(index).0, &self.containers[usize::from(index)]);
+            let has_begun = record.state == State::Running && !self.is_regular_init(index);
+            if new.image != old.image || (has_begun && new.restarts_for_resize(old)) {
+                self.cause = self.stored.because();
+                // Back-offs are kept for each version of a container.
+                (self.record(index).backoff, self.record(index).hold_until) = (Backoff::default(), Time::ZERO);
+                self.extras.get_or_insert_default().outdated.extend(has_begun.then_some(index));
+            } else if has_begun && new.resources != old.resources {
+                let to = Box::new(self.new_container(index, env.shape));
+                env.out.container(ContainerOp::Resize { container: self.id(index), to });
+            }
+        }
+    }
+
+    /// The new version of the Pod, but with the old resources if the node has no room for its own.
+    fn grant(&mut self, mut stored: Stored, shared: &mut Shared, env: &Env) -> Stored {
+        let (old, new) = (self.pod(), pod_of(&stored.object));
+        let is_resized = regular(&old.spec).zip(regular(&new.spec)).any(|(old, new)| old.resources != new.resources);
+        if !is_resized || !self.admitted || self.stage == Stage::Terminated {
+            return stored;
+        }
+        shared.admitted.release(old);
+        let lack = |admitted: &Admitted| admitted.missing(new, env.shape).into_iter().next().map(|(name, _)| name);
+        let refusal = match (lack(&Admitted::default()), lack(&shared.admitted)) {
+            (Some(resource), _) => Some(("Infeasible", format!("Node didn't have enough capacity: {resource}"))),
+            (_, Some(resource)) => Some((DEFERRED, format!("Node didn't have enough resource: {resource}"))),
+            (None, None) => None,
+        };
+        shared.admitted.add(if refusal.is_some() { old } else { new });
+        let Some((reason, message)) = refusal else { return stored };
+        let mut kept = new.clone();
+        kept.spec.update(|spec| {
+            let all = spec.init_containers.iter_mut().chain(&mut spec.containers);
+            all.zip(regular(&old.spec)).for_each(|(new, old)| new.resources.clone_from(&old.resources));
+        });
+        self.extras.get_or_insert_default().refused = Some((stored.clone(), reason, message));
+        stored.object = Arc::new(kept.into());
+        stored
+    }
+
+    /// Repeats a resize that had to wait, and stops the containers whose spec has changed.
+    pub(super) fn follow_amendments(&mut self, shared: &mut Shared, env: &mut Env) {
+        let Some(extras) = self.extras.as_ref().filter(|_| self.stage == Stage::Sync) else { return };
+        if let Some((wanted, DEFERRED, _)) = &extras.refused {
+            self.amend(wanted.clone(), shared, env);
+            // Without a sandbox, the timer belongs to its creation.
+            if self.sandbox != Sandbox::None {
+                self.retry_at = self.retry_at.min(env.now + RESIZE_RETRY);
+            }
+        }
+        for index in 0..self.regular_count() {
+            let (container, record) = (self.spec(index).0, &self.containers[usize::from(index)]);
+            let has_other_image = self.last_image(index).is_some_and(|image| *image != container.image);
+            let is_due = self.is_outdated(index) || (has_other_image && !self.is_regular_init(index));
+            if is_due && record.state == State::Running && record.stop == Stop::No {
+                let message = format!("Container {} definition changed, will be restarted", container.name);
+                self.container_event(index, false, "Killing", message, env);
+                self.extras.get_or_insert_default().outdated.insert(index);
+                self.grace_until = env.now + self.spec_grace();
+                env.out.because(self.cause);
+                self.stop(index, env);
+            }
+        }
+    }
+
+    fn last_image(&self, index: u16) -> Option<&Name> {
+        self.extras.as_ref()?.images.get(&index)
+    }
+
+    /// Adds what only outside clients read to a status that is complete otherwise.
+    pub(super) fn complete_status(&self, status: &mut PodStatus, now: Time) {
+        let Some(extras) = &self.extras else { return };
+        let all = status.init_container_statuses.iter_mut().chain(&mut status.container_statuses);
+        let (mut incomplete, mut unready) = (Vec::new(), Vec::new());
+        for (index, own) in (0..).zip(all) {
+            let ((container, is_init), record) = (self.spec(index), &self.containers[usize::from(index)]);
+            if record.observed == Observed::Running {
+                own.image = self.last_image(index).unwrap_or(&container.image).clone();
+                own.image_id = own.image.clone();
+            }
+            if !container.resources.requests.is_empty() {
+                own.set_resources(container);
+            }
+            let has_begun = if self.is_sidecar(index) { record.started } else { own.ready };
+            incomplete.extend((is_init && !has_begun).then_some(container.name.as_str()));
+            unready.extend((!own.ready && !self.is_regular_init(index)).then_some(container.name.as_str()));
+        }
+        for condition in status.conditions.iter_mut() {
+            let (state, names) = match &*condition.reason {
+                "ContainersNotInitialized" => ("incomplete", &incomplete),
+                "ContainersNotReady" if !unready.is_empty() => ("unready", &unready),
+                _ => continue,
+            };
+            condition.message = format!("containers with {state} status: [{}]", names.join(" ")).into();
+        }
+        let ephemeral = (self.regular_count()..self.indexes().end).map(|index| self.container_status(index, false));
+        let ephemeral: Vec<_> = ephemeral.map(|own| ContainerStatus { ready: false, started: None, ..own }).collect();
+        status.set_ephemeral_statuses(&ephemeral);
+        match &extras.refused {
+            Some((_, reason, message)) => {
+                let pending = Condition::new(Pod::RESIZE_PENDING, true, *reason, now);
+                status.conditions.set(Condition { message: message.clone().into(), ..pending });
+                // The next status has `PodScheduled` last again.
+                let scheduled = status.conditions.iter().position(|it| it.kind == "PodScheduled").unwrap_or(0);
+                status.conditions[scheduled..].rotate_left(1);
+            }
+            None => status.conditions.retain(|condition| condition.kind != Pod::RESIZE_PENDING),
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The variables and files of a container in a served run, for its log and for `kubectl exec`.
+
+use std::sync::Arc;
+
+use clustersim_base::SortedSet;
+use clustersim_objects::pod::Surroundings;
+use clustersim_objects::pod::surroundings::Sources;
+use clustersim_objects::{Container, ContainerState, Key, Kind, Pod, Service};
+use clustersim_protocol::wire::container::ContainerId;
+
+use super::Run;
+
+impl Run {
+    /// What an attempt of a container has started with: without the values of Secrets, and with
+    /// them. If its runtime no longer knows, it is what the container would get now.
+    pub fn surroundings(
+        &self,
+        pod: &Pod,
+        container: &Container,
+        attempt: u32,
+    ) -> Option<(Arc<Surroundings>, Surroundings)> {
+        let index = pod.spec.all_containers().iter().position(|other| other.name == container.name)? as u16;
+        let machine = self.nodes().find(|node| Some(&node.shape.name) == pod.node.as_ref())?.machine;
+        let id = ContainerId { pod: pod.meta.uid.clone(), index, attempt };
+        let (concealed, mut real) = match self.engine.host.runtimes.get(&machine)?.surroundings(&id) {
+            Some([concealed, real]) => (concealed.clone(), Surroundings::clone(real)),
+            None => (Arc::new(self.present(pod, container, true)?), self.present(pod, container, false)?),
+        };
+        for (name, value) in self.services_of(pod, container).flat_map(service_variables) {
+            real.variables.entry(name).or_insert(value);
+        }
+        Some((concealed, real))
+    }
+
+    /// What a container would get if it started now.
+    pub fn present(&self, pod: &Pod, container: &Container, conceals: bool) -> Option<Surroundings> {
+        let (observer, keys) = (self.engine.actors.observer(), pod.spec.sources_of(container, &pod.meta.namespace));
+        let objects: Vec<_> = keys.iter().filter_map(|key| Some(&*observer.get(key)?.object)).collect();
+        let node = self.nodes().find(|node| Some(&node.shape.name) == pod.node.as_ref())?;
+        let (address, allocatable) = (pod.status.pod_ip, &*node.shape.allocatable);
+        let resolve = |assumed: &SortedSet<Key>| {
+            pod.surroundings(container, Sources { objects: &objects, assumed, address, allocatable, conceals }).ok()
+        };
+        // An object may have been deleted since the start of the container.
+        let assumed = self.plan.timings.kubelet.for_clients.as_deref();
+        assumed.and_then(resolve).or_else(|| resolve(&keys.iter().cloned().collect()))
+    }
+
+    /// The Services that a container finds in its variables: those that existed at its start.
+    fn services_of<'a>(&'a self, pod: &'a Pod, container: &Container) -> impl Iterator<Item = &'a Service> {
+        let started = pod.status.of_container(&container.name).and_then(|status| match status.state {
+            ContainerState::Running { started_at } => Some(started_at),
+            ContainerState::Terminated { started_at, .. } => started_at,
+            ContainerState::Waiting { .. } => None,
+        });
+        let has_links = pod.spec.rest.get("enableServiceLinks").is_none_or(|links| *links != false);
+        let is_linked = move |key: &Key| match (key.namespace(), key.name()) {
+            ("default", "kubernetes") => true,
+            (namespace, _) => has_links && *pod.meta.namespace == *namespace,
+        };
+        let all =
+            self.engine.actors.observer().truth().select(|it| it.key.kind() == Kind::Service && is_linked(&it.key));
+        all.into_iter().filter_map(|stored| stored.object.as_service()).filter(move |service| {
+            let is_older = started.is_none_or(|started| service.meta.creation_timestamp <= Some(started));
+            !matches!(&*service.spec.cluster_ip, "" | "None") && (is_older || service.meta.name == "kubernetes")
+        })
+    }
+}
+
+/// `WEB_SERVICE_HOST` and the variables of Docker's links (k/k `pkg/kubelet/envvars`).
+fn service_variables(service: &Service) -> Vec<(String, String)> {
+    let (ip, upper) = (&service.spec.cluster_ip, |name: &str| name.to_uppercase().replace('-', "_"));
+    let mut all = vec![("SERVICE_HOST".to_owned(), ip.to_string())];
+    for (nth, port) in service.spec.ports.iter().enumerate() {
+        let (number, protocol) = (port.port.to_string(), port.protocol.to_lowercase());
+        let (url, link) = (format!("{protocol}://{ip}:{number}"), format!("PORT_{number}_{}", port.protocol));
+        if nth == 0 {
+            all.extend([("SERVICE_PORT".to_owned(), number.clone()), ("PORT".to_owned(), url.clone())]);
+        }
+        all.extend((!port.name.is_empty()).then(|| (format!("SERVICE_PORT_{}", upper(&port.name)), number.clone())));
+        let parts = [("", url), ("_PROTO", protocol), ("_PORT", number), ("_ADDR", ip.to_string())];
+        all.extend(parts.map(|(suffix, value)| (format!("{link}{suffix}"), value)));
+    }
+    all.into_iter().map(|(name, value)| (format!("{}_{name}", upper(&service.meta.name)), value)).collect()
+}

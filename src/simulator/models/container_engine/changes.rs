@@ -1,0 +1,40 @@
+//! Changes of containers that run already: other limits, or another behaviour.
+
+use std::sync::Arc;
+
+use clustersim_base::{Cause, Time};
+use clustersim_objects::pod::Surroundings;
+use clustersim_protocol::wire::container::{ContainerId, NewContainer};
+
+use super::{ContainerEngine, Pending};
+use crate::models::workload::Workloads;
+
+impl ContainerEngine {
+    pub(super) fn resize(&mut self, now: Time, id: &ContainerId, to: &NewContainer, workloads: &Workloads) {
+        let Some(container) = self.containers.get_mut(id) else { return };
+        (container.cpu_milli, container.cpu_request_milli, container.memory) =
+            (to.cpu_milli, to.cpu_request_milli, to.memory);
+        self.count_memory(now, id, workloads);
+    }
+
+    /// A fault has changed the behaviour of a running container. Its memory follows at once, and
+    /// its kubelet probes it again.
+    pub fn behaviour_changed(&mut self, now: Time, cause: Cause, id: &ContainerId, workloads: &Workloads) {
+        self.containers.get_mut(id).into_iter().for_each(|container| container.cause = cause);
+        self.count_memory(now, id, workloads);
+        let at = self.frozen.unwrap_or(now);
+        self.push(now, at, Pending::ProbesChanged(id.clone(), cause));
+    }
+
+    fn count_memory(&mut self, now: Time, id: &ContainerId, workloads: &Workloads) {
+        let Some(container) = self.containers.get(id).filter(|container| container.runs()) else { return };
+        let (Some(process), Some(sandbox)) = (&container.process, self.sandboxes.get(&id.pod)) else { return };
+        let usage = workloads.usage(&sandbox.identity, &container.name).memory.as_ref();
+        self.usage.memory_changed(now, id, container.memory, usage, process.started_at);
+    }
+
+    /// The variables and files with which a container was created, in a served run.
+    pub fn surroundings(&self, id: &ContainerId) -> Option<&[Arc<Surroundings>; 2]> {
+        self.containers.get(id)?.surroundings.as_deref()
+    }
+}
