@@ -4,6 +4,7 @@ use clap::Args;
 use clustersim_base::text::printable;
 use clustersim_base::words::count;
 use clustersim_containers::compose::run::own_failures;
+use clustersim_manifest::Concern;
 use clustersim_scenario::InputError;
 use clustersim_simulator::docker::{self, DockerPlan};
 use clustersim_simulator::engine::plan::{Action, Plan};
@@ -65,6 +66,13 @@ impl Check {
                     let refused = plan.steps.iter().filter(|it| matches!(it.action, Action::Refused(_))).count();
                     if refused > 0 {
                         let message = format!("kubectl refuses {}", count(refused, "object"));
+                        outcome = print_errors(&[InputError::new(name, None, "", message)]);
+                        continue;
+                    }
+                    // A scenario may have been written to show the denial.
+                    let denied = loaded.warnings.iter().filter(|it| it.concern == Concern::Denied).count();
+                    if denied > 0 && clustersim_scenario::plain::names_manifests(name) {
+                        let message = format!("admission policies refuse {}", count(denied, "object"));
                         outcome = print_errors(&[InputError::new(name, None, "", message)]);
                         continue;
                     }

@@ -412,7 +412,7 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
         line,
         is_not_modelled: kind.and_then(Kind::number).is_none()
             && !(is_ignored || is_pool || clue.is_some())
-            && !kind.is_some_and(kinds::is_read_by_admission),
+            && !kind.is_some_and(Kind::is_read_by_admission),
         has_pod_template: value["spec"]["template"]["spec"]["containers"].is_array(),
         times: times::Stamps::read(kind, &value),
         signs: Signs::find(&qualified, &value),

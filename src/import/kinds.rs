@@ -28,6 +28,11 @@ pub const IMPORTANT: [(&str, &str, &str); 20] = [
     ("ValidatingWebhookConfiguration", "validatingwebhookconfigurations", "validating webhooks"),
 ];
 
+/// Clusters before Kubernetes 1.30 lack these kinds, so they have a command of their own.
+const POLICIES: &str = "\
+kubectl get validatingadmissionpolicies,\\
+validatingadmissionpolicybindings -o yaml >> dump.yaml";
+
 /// The commands that export the objects of node autoscalers. They also succeed without any.
 const AUTOSCALERS: &str = "\
 for name in status priority-expander; do kubectl get cm -A -o yaml \\
@@ -40,7 +45,7 @@ kubectl get $kind -o yaml; done >> dump.yaml";
 pub fn export_command() -> String {
     let lines: Vec<String> = IMPORTANT.map(|(_, name, _)| name).chunks(9).map(|names| names.join(",")).collect();
     format!(
-        "kubectl get {},\\\nrc,csinodes,csidrivers,sa,runtimeclass -A -o yaml > dump.yaml\n{AUTOSCALERS}",
+        "kubectl get {},\\\nrc,csinodes,csidrivers,sa,runtimeclass -A -o yaml > dump.yaml\n{POLICIES}\n{AUTOSCALERS}",
         lines.join(",\\\n")
     )
 }
@@ -66,19 +71,13 @@ pub fn is_derived(name: &str) -> bool {
 pub fn is_kept(kind: Kind) -> bool {
     let is_read = kind.number().is_some() || kind.group() == ADMISSION_GROUP || kind == Kind::node_pool();
     (is_read && !is_derived(kind.name()))
-        || is_read_by_admission(kind)
+        || kind.is_read_by_admission()
         || ["ConfigMap", "Secret"].contains(&kind.name())
 }
 
 /// Whether manifests often have this kind, so that `whatif` must know if they change an object.
 pub fn is_in_charts(kind: Kind) -> bool {
     kind.group() == "rbac.authorization.k8s.io" || ["Ingress", "NetworkPolicy"].contains(&kind.name())
-}
-
-/// Whether the API server reads the objects of this built-in kind, although no controller does.
-pub fn is_read_by_admission(kind: Kind) -> bool {
-    ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration", "RuntimeClass", "ServiceAccount"]
-        .contains(&kind.name())
 }
 
 /// The kind that the path of a file names: `cluster-resources/pod-disruption-budgets/NS.json`,

@@ -16,7 +16,7 @@ const V2_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2.v1.0+pro
 pub struct Documents {
     by_api_version: RefCell<SortedMap<Name, Built>>,
     /// As JSON and as protobuf.
-    v2: std::cell::OnceCell<[Bytes; 2]>,
+    v2: RefCell<Option<(Built, Bytes)>>,
 }
 
 struct Built {
@@ -25,15 +25,25 @@ struct Built {
     json: Bytes,
 }
 
+impl Built {
+    fn describes(&self, sources: &[Arc<Custom>]) -> bool {
+        self.sources.iter().map(Arc::as_ptr).eq(sources.iter().map(Arc::as_ptr))
+    }
+}
+
 impl Documents {
     /// The Content-Type and the body. `path` has the segments after `openapi`.
     pub fn answer(&self, catalog: &Catalog, path: &[&str], accept: &str) -> Option<(&'static str, Bytes)> {
         let described = || catalog.resources().iter().filter(|resource| resource.backing != Backing::Metrics);
         let api_version = match path {
             ["v2"] => {
-                let [json, protobuf] = self.v2.get_or_init(|| {
-                    let document = v2::document();
-                    [document.to_string().into(), v2::protobuf(&document).into()]
+                let sources: Vec<Arc<Custom>> = described().filter_map(|resource| resource.custom.clone()).collect();
+                let mut kept = self.v2.borrow_mut();
+                kept.take_if(|(built, _)| !built.describes(&sources));
+                let (Built { json, .. }, protobuf) = kept.get_or_insert_with(|| {
+                    let custom = described().filter(|resource| resource.custom.is_some());
+                    let document = v2::document(&custom.map(|it| (&*it.api_version, served(it))).collect::<Vec<_>>());
+                    (Built { sources, json: document.to_string().into() }, v2::protobuf(&document).into())
                 });
                 let wants_protobuf = accept.contains("proto-openapi.spec.v2");
                 return Some(if wants_protobuf { (V2_PROTOBUF, protobuf.clone()) } else { (JSON, json.clone()) });
@@ -52,8 +62,7 @@ impl Documents {
         }
         let sources: Vec<Arc<Custom>> = resources.iter().filter_map(|resource| resource.custom.clone()).collect();
         let mut all = self.by_api_version.borrow_mut();
-        let is_current = |built: &&Built| built.sources.iter().map(Arc::as_ptr).eq(sources.iter().map(Arc::as_ptr));
-        if let Some(built) = all.get(&api_version).filter(is_current) {
+        if let Some(built) = all.get(&api_version).filter(|built| built.describes(&sources)) {
             return Some((JSON, built.json.clone()));
         }
         all.retain(|known, _| described().any(|resource| resource.api_version == *known));

@@ -150,6 +150,65 @@ fn a_policy_matters_only_if_a_binding_enforces_it() {
     ]);
 }
 
+/// The policy `p` and its binding, each with further fields of its `spec`.
+pub fn policy(operation: &str, resource: &str, expression: &str, spec: Value, binding: Value) -> [Value; 2] {
+    let rules =
+        json!([{ "apiGroups": ["*"], "apiVersions": ["*"], "operations": [operation], "resources": [resource] }]);
+    let own = json!({ "matchConstraints": { "resourceRules": rules }, "validations": [{ "expression": expression }] });
+    let bound = json!({ "policyName": "p", "validationActions": ["Deny"] });
+    [("ValidatingAdmissionPolicy", with(own, spec)), ("ValidatingAdmissionPolicyBinding", with(bound, binding))].map(|(kind, spec)| {
+        json!({ "apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": { "name": "p" }, "spec": spec })
+    })
+}
+
+#[test]
+fn policies_and_match_conditions_are_evaluated() {
+    let of =
+        |operation, resource, expression: &str| policy(operation, resource, expression, json!({}), json!({})).to_vec();
+    let dump = |added: Vec<Value>| [read("cluster"), added].concat();
+    let trusted = "object.spec.containers.all(c, c.image.startsWith('registry.example.com/'))";
+    let (good, bad) = (
+        "--complete --set-image shop/deploy/web=registry.example.com/web:2",
+        "--complete --set-image shop/deploy/web=other.example.com/web:2",
+    );
+    let (apply, labelled) =
+        ("--complete --apply change.json", || of("CREATE", "pods", "has(object.metadata.labels.team)"));
+    let or_user = || dump(of("CREATE", "pods", &format!("request.userInfo.username == 'ci' || {trusted}")));
+    let limit = |most: &str| json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "limit", "namespace": "shop" }, "data": { "most": most } });
+    let limited = policy(
+        "UPDATE",
+        "deployments",
+        "object.spec.replicas <= int(params.data.most)",
+        json!({ "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" } }),
+        json!({ "paramRef": { "name": "limit", "parameterNotFoundAction": "Deny" } }),
+    );
+    let mutated = edited(dump(labelled()), "Pod", |pod| pod["metadata"]["labels"]["team"] = "a".into());
+    let condition =
+        |expression: &str| outside_webhook(json!({ "matchConditions": [{ "name": "a", "expression": expression }] }));
+    check(&[
+        (dump(of("CREATE", "pods", trusted)), vec![], good, "noHarmFound", ""),
+        (dump(of("CREATE", "pods", trusted)), vec![], bad, "blocked", "the admission policy p denies it"),
+        (dump(of("CREATE", "pods/eviction", "false")), vec![], "--complete --drain n2", "blocked", "p denies it"),
+        (or_user(), vec![], good, "noHarmFound", ""),
+        (or_user(), vec![], bad, "unsure", "the admission policy p decides"),
+        (
+            dump(of("CREATE", "pods", "[2, 1].sort() == [1, 2]")),
+            vec![],
+            good,
+            "unsure",
+            "the admission policy p decides",
+        ),
+        (dump(limited.to_vec()), vec![], good, "unsure", "the admission policy p decides"),
+        (dump([limited.to_vec(), vec![limit("9")]].concat()), vec![limit("2")], apply, "harm", "can't be updated"),
+        (read("cluster"), of("CREATE", "pods", trusted), apply, "noHarmFound", ""),
+        (read("cluster"), labelled(), apply, "harm", "shop/web can't create a pod from now on"),
+        (read("cluster"), of("DELETE", "pods", "false"), apply, "unsure", "writes that were not tried"),
+        (mutated, vec![], "--complete --restart shop/deploy/web", "noHarmFound", "p admits unchanged pods"),
+        (condition("request.namespace != 'shop'"), vec![], good, "noHarmFound", ""),
+        (condition("request.namespace == 'shop'"), vec![], good, "unsure", "the webhook rules decides"),
+    ]);
+}
+
 #[test]
 fn successors_of_the_pods_in_a_dump_face_admission() {
     let (apply, restart) = ("--complete --apply change.json", "--complete --restart shop/deploy/web");

@@ -11,7 +11,7 @@
 //! - [`openapi`] describes the schemas to clients.
 //!
 //! Every layer reports an invalid field as a [`Violation`]. The defaults and rules of single kinds
-//! are not here, but in the crate `objects`. CEL rules are not evaluated.
+//! are not here, but in the crate `objects`, and so is CEL.
 //!
 //! Invariants: `tests/upstream-types` generates the table, and no document or schema causes a
 //! panic.
@@ -30,4 +30,4 @@ mod violation;
 
 pub use schema::{Field, GoField, List, ListType, PatchStrategy, Schema, Struct, TypeId};
 pub use table::Type;
-pub use violation::{Flaw, Violation, Violations};
+pub use violation::{Flaw, Violation, Violations, go_float};

@@ -145,7 +145,7 @@ fn shown(value: &Value) -> String {
 }
 
 /// A float as Go's `%v` prints it.
-pub(crate) fn go_float(number: f64) -> String {
+pub fn go_float(number: f64) -> String {
     let scientific = format!("{number:e}");
     match scientific.split_once('e').and_then(|(digits, power)| Some((digits, power.parse::<i32>().ok()?))) {
         Some((digits, power)) if !(-4..6).contains(&power) => format!("{digits}e{power:+03}"),

@@ -89,6 +89,8 @@ pub enum Concern {
     Selector(String),
     /// A valid setting that is probably a mistake.
     Mistake,
+    /// An admission policy refuses this manifest.
+    Denied,
     /// Any other difference from what the input seems to ask for.
     Other,
     /// Objects of this built-in kind are only stored.
@@ -104,7 +106,7 @@ impl Concern {
             Concern::Workload(_) => 0,
             Concern::CustomKind(_) => 1,
             Concern::Selector(_) => 2,
-            Concern::Mistake => 3,
+            Concern::Mistake | Concern::Denied => 3,
             Concern::Other => 4,
             Concern::StoredKind(_) => 5,
             Concern::Field => 6,

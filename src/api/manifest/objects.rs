@@ -250,10 +250,7 @@ impl Reader<'_> {
         // Registries check the logins in pull secrets.
         let is_pull_secret =
             node.get("type").and_then(Node::as_str).is_some_and(|it| it.starts_with("kubernetes.io/docker"));
-        let admission =
-            ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration", "RuntimeClass", "ServiceAccount"];
-        let is_read_by_admission = admission.iter().any(|name| Kind::from_name(name) == Some(kind));
-        if !is_pull_secret && !is_read_by_admission && self.kinds.is_first(kind) {
+        if !is_pull_secret && !kind.is_read_by_admission() && self.kinds.is_first(kind) {
             let name = kind.qualified_name();
             let has_pods = ["spec.template.spec.containers", "spec.jobTemplate.spec.template.spec.containers"]
                 .iter()
@@ -297,6 +294,9 @@ impl Reader<'_> {
         };
         let mut reading = self.accept(Kind::built_in().find(serves).unwrap_or(kind), node);
         let mut changes = object.map(|object| self.as_update(object, &mut reading)).unwrap_or_default();
+        for message in std::mem::take(&mut reading.unevaluated) {
+            self.warn(Concern::Other, (node, path), &Path::new("kind"), message);
+        }
         let is_read = !(kind.strategy().versions)().is_empty();
         if is_read {
             reading.violations.append(&mut changes);

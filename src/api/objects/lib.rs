@@ -4,7 +4,8 @@
 //! [`kinds`] has one file per kind of object. It implements the trait [`Resource`] and contains
 //! everything that is special about the kind. Other modules use [`Object`] and [`Kind`].
 //!
-//! [`intake`] is the one way from a document to an object or its violations.
+//! [`intake`] is the one way from a document to an object or its violations. [`cel`] evaluates the
+//! expressions in definitions and policies.
 //!
 //! The fields have the names of the Kubernetes API in snake case. serde writes them in camel case,
 //! so the JSON of an object is its manifest. Each level keeps the fields that are not modelled in a
@@ -14,6 +15,7 @@
 //! can share the object.
 
 mod by_key;
+pub mod cel;
 mod change;
 pub mod condition;
 pub mod disruption;

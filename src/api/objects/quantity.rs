@@ -67,7 +67,7 @@ impl Quantity {
         }
         // digits * multiplier * 10^shift nano-units. Smaller parts are rounded away from zero, as
         // upstream.
-        let shift = exponent + 9 - fraction.len() as i32;
+        let shift = exponent.saturating_add(9 - fraction.len() as i32);
         let scaled = digits.checked_mul(multiplier)?;
         let nano = if shift >= 0 {
             if scaled == 0 { 0 } else { scaled.checked_mul(10i128.checked_pow(shift as u32)?)? }
@@ -96,9 +96,18 @@ impl Quantity {
     }
 
     fn scaled(self, unit: i128) -> i64 {
-        let magnitude = self.nano.abs();
+        let magnitude = self.nano.saturating_abs();
         let rounded = magnitude / unit + i128::from(magnitude % unit != 0);
         i64::try_from(rounded * self.nano.signum()).unwrap_or(if self.nano < 0 { i64::MIN } else { i64::MAX })
+    }
+
+    /// `Quantity.AsApproximateFloat64()`.
+    pub(crate) fn approximate(self) -> f64 {
+        self.nano as f64 / NANO as f64
+    }
+
+    pub(crate) fn negated(self) -> Quantity {
+        Quantity { nano: self.nano.saturating_neg(), ..self }
     }
 
     pub fn is_negative(self) -> bool {

@@ -38,7 +38,7 @@ impl Zone {
     }
 
     /// The difference to UTC in seconds.
-    fn offset(&self, at: i64) -> i64 {
+    pub(crate) fn offset(&self, at: i64) -> i64 {
         Timestamp::from_second(at).map_or(0, |at| i64::from(self.0.to_offset(at).seconds()))
     }
 

@@ -1,10 +1,10 @@
 //! The objects that an API server creates when it starts: the initial namespaces, and for outside
-//! clients the Service `kubernetes` and the system's PriorityClasses.
+//! clients the Service and the ServiceCIDR `kubernetes`, and the system's PriorityClasses.
 
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Time};
-use clustersim_objects::{Kind, Meta, Object, PriorityClass};
+use clustersim_objects::{Edition, Kind, Meta, Object, PriorityClass};
 use clustersim_protocol::wire::Outbox;
 use clustersim_protocol::wire::api::Verb;
 use serde_json::json;
@@ -18,7 +18,8 @@ impl ApiServer {
         let is_missing = |object: &Object| self.cached(&object.key()).is_none();
         let mut missing: Vec<Object> = Creator::initial_namespaces().filter(is_missing).collect();
         if missing.is_empty() && self.config.kinds.is_open() {
-            missing.extend(for_clients().filter(is_missing));
+            let range = self.config.kinds.is_open_since(Edition::Second).then(|| service_range(now));
+            missing.extend(for_clients().chain(range).filter(is_missing));
         }
         let has_missing = !missing.is_empty();
         for object in missing {
@@ -30,6 +31,23 @@ impl ApiServer {
             self.arm(now + self.config.request_timeout.min(Duration::from_secs(10)), Timer::InitialObjects);
         }
     }
+}
+
+/// The range from which Services get their addresses.
+fn service_range(now: Time) -> Object {
+    let ready = json!({
+        "type": "Ready",
+        "status": "True",
+        "lastTransitionTime": now.truncate_to_second().to_rfc3339(),
+        "reason": "",
+        "message": "Kubernetes default Service CIDR is ready",
+    });
+    let range = json!({
+        "metadata": {"name": "kubernetes", "finalizers": ["networking.k8s.io/service-cidr-finalizer"]},
+        "spec": {"cidrs": ["10.96.0.0/16"]},
+        "status": {"conditions": [ready]},
+    });
+    Object::from_json_as(Kind::of_data("ServiceCIDR"), range).expect("the range of Services is valid")
 }
 
 fn for_clients() -> impl Iterator<Item = Object> {

@@ -3,18 +3,24 @@
 //!
 //! The servers coordinate through the version of one key. The server that increments the version
 //! compacts; the others adopt the new version.
+//!
+//! A served cluster also takes a turn whenever [`HISTORY_BYTES`] have been written, so that a client
+//! cannot fill the memory with old versions. kube-apiserver has no such limit.
 
 use clustersim_base::{Cause, Revision, Time};
+use clustersim_objects::Edition;
 use clustersim_protocol::wire::Outbox;
 use clustersim_protocol::wire::etcd::{
     Answer, Compare, CompareResult, CompareTarget, EtcdError, LeaseId, Op, OpAnswer, Operation, Range, Response, Txn,
-    Value,
+    Value, WatchEvent,
 };
 
 use super::ApiServer;
 use super::server::{Timer, Token};
 
 const KEY: &str = "compact_rev_key";
+/// etcd keeps up to twice as many bytes of old versions, and the watch cache as many for each kind.
+pub(super) const HISTORY_BYTES: usize = 16 << 20;
 
 /// What one server knows about the compaction key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -23,6 +29,8 @@ pub struct Compaction {
     turn: u64,
     /// etcd's revision at that time. The next successful claim compacts to it.
     revision: Revision,
+    /// The bytes that a served cluster has written since the last turn.
+    written: usize,
 }
 
 impl Compaction {
@@ -55,9 +63,24 @@ impl Compaction {
 
 impl ApiServer {
     pub(super) fn compaction_turn(&mut self, now: Time, out: &mut Outbox) {
-        let interval = self.config.compaction_interval;
-        self.etcd.send(now, Operation::Txn(self.compaction.claim().into()), now + interval, Token::CompactionTurn, out);
-        self.arm(now + interval, Timer::Compaction);
+        self.claim_compaction(now, out);
+        self.arm(now + self.config.compaction_interval, Timer::Compaction);
+    }
+
+    fn claim_compaction(&mut self, now: Time, out: &mut Outbox) {
+        let deadline = now + self.config.compaction_interval;
+        self.compaction.written = 0;
+        self.etcd.send(now, Operation::Txn(self.compaction.claim().into()), deadline, Token::CompactionTurn, out);
+    }
+
+    pub(super) fn limit_history(&mut self, now: Time, events: &[WatchEvent], out: &mut Outbox) {
+        if self.config.kinds.is_open_since(Edition::Second) {
+            self.compaction.written += events.iter().map(|event| event.kv.value.size() as usize).sum::<usize>();
+            if self.compaction.written > HISTORY_BYTES {
+                out.because(Cause::NONE);
+                self.claim_compaction(now, out);
+            }
+        }
     }
 
     pub(super) fn compaction_answered(&mut self, now: Time, result: Result<Response, EtcdError>, out: &mut Outbox) {
@@ -97,7 +120,7 @@ mod tests {
         let taken = |version| vec![OpAnswer::Range(RangeAnswer { kvs: vec![kv(version)], count: 1, more: false })];
         assert_eq!(first.claimed(Revision(100), true, &[]), None, "no old revision is known yet");
         assert_eq!(second.claimed(Revision(101), false, &taken(1)), None);
-        assert_eq!(first, Compaction { turn: 1, revision: Revision(100) });
+        assert_eq!(first, Compaction { turn: 1, revision: Revision(100), written: 0 });
         assert_eq!(first.claimed(Revision(900), true, &[]), Some(Revision(100)));
         assert_eq!(second.claimed(Revision(901), false, &taken(2)), None);
         assert_eq!(second.claim().compares[0].target, CompareTarget::Version(2));

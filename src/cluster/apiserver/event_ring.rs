@@ -46,11 +46,15 @@ pub struct EventRing {
     floor: Revision,
     /// The events after `floor`, without counted heartbeats.
     events: VecDeque<CacheEvent>,
+    /// The size of each event, if the ring is limited by bytes, and their sum.
+    sizes: VecDeque<(Revision, usize)>,
+    bytes: usize,
 }
 
 impl Default for EventRing {
     fn default() -> EventRing {
-        EventRing { places: VecDeque::new(), capacity: RING_MIN, floor: Revision::ZERO, events: VecDeque::new() }
+        let (places, events, sizes) = Default::default();
+        EventRing { places, capacity: RING_MIN, floor: Revision::ZERO, events, sizes, bytes: 0 }
     }
 }
 
@@ -63,6 +67,19 @@ impl EventRing {
     pub fn push(&mut self, now: Time, event: CacheEvent) {
         self.take_place(now, event.revision);
         self.events.push_back(event);
+    }
+
+    /// Notes the size of the newest event, and drops the oldest ones that exceed `limit` bytes.
+    pub fn weigh(&mut self, revision: Revision, size: usize, limit: usize) {
+        self.sizes.push_back((revision, size));
+        self.bytes += size;
+        while let Some((gone, size)) =
+            self.sizes.pop_front_if(|(oldest, _)| *oldest <= self.floor || self.bytes > limit)
+        {
+            (self.floor, self.bytes) = (self.floor.max(gone), self.bytes - size);
+        }
+        while self.places.pop_front_if(|(oldest, _)| *oldest <= self.floor).is_some() {}
+        while self.events.pop_front_if(|event| event.revision <= self.floor).is_some() {}
     }
 
     /// Gives an event a place. This is all that a counted heartbeat needs: no watch receives it.

@@ -8,8 +8,8 @@
 //! is first added to the quota's usage (`quota`).
 //!
 //! New pods also pass `new_pods` with `runtime_class` and `pod_security`, and any write may wait
-//! for [`webhooks`]. `premises` has what these need besides the stored objects, and `refusal` their
-//! errors.
+//! for [`webhooks`] and meet [`policies`]. `premises` has what these need besides the stored
+//! objects, and `refusal` their errors.
 //!
 //! Lists and watches are served from a watch cache, which one etcd watch per kind keeps up to date
 //! (`watch_cache`, `event_ring`). `watches` handles watch requests, and `watchers` finds the
@@ -22,7 +22,7 @@
 //! [`catalog`] lists the resources that REST clients can use. In a cluster with such clients,
 //! `custom` adds and removes kinds at run time, as CustomResourceDefinitions come and go.
 //!
-//! Not modelled: authentication and authorization, priority and fairness, admission policies.
+//! Not modelled: authentication and authorization, priority and fairness, mutating policies.
 //!
 //! Invariants:
 //! - Each watcher gets the events of a kind once and in the order of their revisions
@@ -44,6 +44,7 @@ mod limit_ranger;
 mod new_pods;
 mod past_lists;
 mod pod_security;
+pub mod policies;
 mod premises;
 mod quota;
 mod recent_conditions;

@@ -10,8 +10,9 @@ use clustersim_objects::service::selects;
 use clustersim_objects::{Key, Kind, Labels, Object, Pod, PodSpec};
 use clustersim_protocol::wire::container::PodIdentity;
 
+use crate::policies::{POLICY, spec_of};
 use crate::runtime_class::{self, runtime_class_kind, runtime_class_of};
-use crate::webhooks::{Access, Match, Operation, Request, Subresource, Webhook, WebhookBehaviour};
+use crate::webhooks::{Access, Match, Matcher, Operation, Request, Subresource, Webhook, WebhookBehaviour};
 use crate::{Refusal, Standard};
 
 /// Finds an object of the cluster.
@@ -46,6 +47,8 @@ pub struct Amendment {
     pub repaired: Vec<String>,
     /// The requests of the containers that a mutating webhook has added.
     pub injected: ResourceList,
+    /// The admission policies that refuse the template, and admit its pods.
+    pub policies: Vec<Name>,
 }
 
 fn account_kind() -> Kind {
@@ -162,10 +165,14 @@ impl Premises {
         self.simulated_service(webhook).is_some() || self.describes(webhook)
     }
 
-    /// Whether a webhook of this configuration may delay or refuse the heartbeats of nodes.
+    /// Whether a policy, or a webhook of a configuration, may delay or refuse the heartbeats of nodes.
     pub fn can_hold_up_heartbeats(&self, configuration: &Object) -> bool {
         let heartbeats = [(Kind::Lease, Subresource::None), (Kind::Node, Subresource::Status)]
             .map(|(kind, subresource)| Access { operation: Operation::Update, kind, subresource });
+        if configuration.kind() == POLICY {
+            let matcher = Matcher::of_policy(&spec_of(configuration)["matchConstraints"]);
+            return heartbeats.iter().any(|access| matcher.covers(*access));
+        }
         let sees_them = |webhook: &Webhook| heartbeats.iter().any(|access| webhook.matcher.covers(*access));
         Webhook::all_of(configuration).iter().any(|webhook| self.can_hold_up(webhook) && sees_them(webhook))
     }

@@ -22,6 +22,12 @@ pub enum Refusal {
         webhook: Name,
         message: String,
     },
+    /// A ValidatingAdmissionPolicy has denied the write. It has no binding if it is misconfigured.
+    PolicyDenied {
+        policy: Name,
+        binding: Option<Name>,
+        message: String,
+    },
     /// The write took longer than any write may. Its outcome is unknown.
     Timeout,
     PodSecurity {
@@ -63,6 +69,7 @@ pub enum CallFailure {
 const FAILED: &str = "Internal error occurred: failed calling webhook \"";
 const TIMEOUT: &str = "Timeout: request did not complete within requested timeout - context deadline exceeded";
 const MISMATCH: &str = "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead";
+const WITH_BINDING: &str = "' with binding '";
 const NO_ANSWER: &str = "context deadline exceeded";
 const BAD_CERTIFICATE: &str = "tls: failed to verify certificate: x509: certificate signed by unknown authority";
 
@@ -83,6 +90,10 @@ impl fmt::Display for Refusal {
             }
             Refusal::WebhookDenied { webhook, message } => {
                 write!(f, "admission webhook \"{webhook}\" denied the request: {message}")
+            }
+            Refusal::PolicyDenied { policy, binding, message } => {
+                let binding = binding.as_ref().map(|name| format!("{WITH_BINDING}{name}")).unwrap_or_default();
+                write!(f, "ValidatingAdmissionPolicy '{policy}{binding}' denied request: {message}")
             }
             Refusal::Timeout => f.write_str(TIMEOUT),
             Refusal::PodSecurity { policy, violations } => write!(f, "violates PodSecurity \"{policy}\": {violations}"),
@@ -112,6 +123,11 @@ impl Refusal {
         // A denial comes first, because its message is free text.
         if let Some([webhook, message]) = fields(message, ["admission webhook \"", "\" denied the request: "]) {
             return Some(Refusal::WebhookDenied { webhook: webhook.into(), message: message.into() });
+        }
+        if let Some([names, message]) = fields(message, ["ValidatingAdmissionPolicy '", "' denied request: "]) {
+            let (policy, binding) =
+                names.split_once(WITH_BINDING).map_or((names, None), |(one, two)| (one, Some(two.into())));
+            return Some(Refusal::PolicyDenied { policy: policy.into(), binding, message: message.into() });
         }
         if let Some([webhook, url, why]) = fields(message, [FAILED, "\": failed to call webhook: Post \"", "\": "]) {
             let failure = CallFailure::parse(why)?;
@@ -158,6 +174,9 @@ impl Refusal {
                 format!("the webhook {webhook} can't be called: {why}")
             }
             Refusal::WebhookDenied { webhook, message } => format!("the webhook {webhook} denies it: {message}"),
+            Refusal::PolicyDenied { policy, message, .. } => {
+                format!("the admission policy {policy} denies it: {message}")
+            }
             Refusal::Timeout => "the write exceeds its time limit while it waits for webhooks or etcd".to_owned(),
             Refusal::PodSecurity { policy, violations } => format!("Pod Security \"{policy}\" forbids {violations}"),
             Refusal::NoServiceAccount { namespace, name } => {
@@ -184,6 +203,9 @@ impl Refusal {
                 CallFailure::BadCertificate => "renew the certificate, or the webhook's caBundle".to_owned(),
             },
             Refusal::WebhookDenied { webhook, .. } => format!("meet the rule of {webhook}, or exempt the object"),
+            Refusal::PolicyDenied { policy, .. } => {
+                format!("meet the policy {policy}, or exempt the object in its binding")
+            }
             Refusal::Timeout => "let the timeouts of all mutating webhooks sum to less than 30 s".to_owned(),
             Refusal::PodSecurity { .. } => {
                 "correct the pod template, or the namespace's label pod-security.kubernetes.io/enforce".to_owned()
@@ -250,6 +272,8 @@ mod tests {
         assert_eq!(failed[0].service(), Some(Key::new(Kind::Service, "tools", "guard")));
         let others = [
             Refusal::WebhookDenied { webhook: "a.b.c".into(), message: "violates PodSecurity \"x\": y".into() },
+            Refusal::PolicyDenied { policy: "a".into(), binding: Some("b".into()), message: "it's wrong".into() },
+            Refusal::PolicyDenied { policy: "a".into(), binding: None, message: "wrong".into() },
             Refusal::Timeout,
             Refusal::PodSecurity { policy: "baseline:v1.30".into(), violations: "hostPort (container \"a\")".into() },
             Refusal::NoServiceAccount { namespace: "shop".into(), name: "web".into() },

@@ -83,6 +83,7 @@ pub struct ApiServer {
     pub(super) writes: Map<u64, Write>,
     pub(super) quotas: Quotas,
     pub(super) webhooks: Webhooks,
+    pub(super) policies: super::policies::Policies,
     pub(super) violations: KnownViolations,
     pub(super) next_number: u64,
     pub(super) specs: Specs,
@@ -199,6 +200,7 @@ impl ApiServer {
             writes: Map::default(),
             quotas: Quotas::default(),
             webhooks: Webhooks::default(),
+            policies: Default::default(),
             violations: KnownViolations::default(),
             next_number: 0,
             specs: Specs::default(),
@@ -482,6 +484,7 @@ impl ApiServer {
     fn store_events(&mut self, now: Time, watch: u64, events: &[StoreEvent], out: &mut Outbox) {
         let Some(kind) = self.kind_of(watch) else { return };
         self.dispatch(now, kind, events, out);
+        self.limit_history(now, events, out);
         self.configure_webhooks(kind);
         self.follow_definitions(now, kind, out);
         if matches!(kind, Kind::Namespace | Kind::DEFINITION) && !self.ready {

@@ -261,13 +261,15 @@ impl ApiServer {
                 let write = self.writes.get_mut(&number).expect("the write is in progress");
                 write.key = object.key();
                 write.chooses_ip = chooses_ip;
-                let object = write.object.insert(Arc::new(object));
+                let object = write.object.insert(Arc::new(object)).clone();
                 // A service that tries another address was admitted and charged before.
                 if write.tries > 0 {
                     return self.send_create(now, number, out);
                 }
-                let labels = (!self.webhooks.is_empty()).then(|| object.meta().labels.clone());
-                if !labels.is_some_and(|labels| self.call_webhooks(now, number, [&labels; 2], out)) {
+                if let Err(error) = self.enforce(number, Some(&object), None, out) {
+                    return self.refuse(number, error, out);
+                }
+                if self.webhooks.is_empty() || !self.call_webhooks(now, number, (&object, None), out) {
                     self.charge(now, number, out);
                 }
             }
@@ -425,7 +427,7 @@ impl ApiServer {
             },
             _ => current.object.clone(),
         };
-        self.call_webhooks(now, number, [&new.meta().labels, &current.object.meta().labels], out)
+        self.call_webhooks(now, number, (&new, Some(current)), out)
     }
 
     /// Applies the write to `current` and sends the result to etcd.
@@ -434,6 +436,7 @@ impl ApiServer {
             return;
         }
         let write = self.writes.get_mut(&number).expect("the write is in progress");
+        let is_first_step = write.stage == Stage::Look && write.marked.is_none();
         let outcome = match (&write.verb, write.stage) {
             (Verb::Evict { .. }, Stage::Look) => return self.begin_eviction(now, number, current, is_live, out),
             (Verb::Evict { pod, .. }, Stage::Budget) => eviction::counted(now, pod, &current, self.config.planted),
@@ -447,7 +450,11 @@ impl ApiServer {
             }
             _ => write.outcome(&mut self.specs, now, &current),
         };
-        let outcome = self.allocated(number, outcome, &current.object);
+        let mut outcome = self.allocated(number, outcome, &current.object);
+        if let (true, Ok(effect)) = (is_first_step, &outcome) {
+            let new = if let Outcome::Put(new) | Outcome::Delete(new) = effect { new } else { &current.object };
+            outcome = self.enforce(number, Some(new), Some(&current), out).and(outcome);
+        }
         let write = self.writes.get_mut(&number).expect("the write is in progress");
         if let (true, Ok(Outcome::Put(new))) = (write.cause.is_heartbeat(), &outcome)
             && !write::renews_only(&current.object, new)
@@ -506,6 +513,9 @@ impl ApiServer {
 
     /// Starts an eviction. If a budget has to allow it, the first write updates the budget.
     fn begin_eviction(&mut self, now: Time, number: u64, current: Stored, is_live: bool, out: &mut Outbox) {
+        if let Err(error) = self.enforce(number, None, Some(&current), out) {
+            return self.refuse(number, error, out);
+        }
         let pod = current.object.as_pod().expect("only pods are evicted");
         let budgets = self
             .cache(Kind::PodDisruptionBudget)

@@ -14,8 +14,9 @@ impl ApiServer {
     /// Applies events of etcd to the cache, and sends them to the watches that they concern.
     pub(super) fn dispatch(&mut self, now: Time, kind: Kind, events: &[StoreEvent], out: &mut Outbox) {
         let state = self.kinds.get_mut(kind);
-        for event in events {
-            let Some(event) = state.cache.apply(event) else { continue };
+        let is_limited = self.config.kinds.is_open_since(clustersim_objects::Edition::Second);
+        for written in events {
+            let Some(event) = state.cache.apply(written) else { continue };
             self.watchers.concerned(&event, &mut self.concerned);
             for id in &self.concerned {
                 let watcher = self.watchers.get_mut(*id).expect("an indexed watcher exists");
@@ -30,6 +31,10 @@ impl ApiServer {
                 }
             }
             state.cache.ring.push(now, event);
+            if is_limited {
+                let size = written.kv.value.size() as usize;
+                state.cache.ring.weigh(written.kv.mod_revision, size, super::compaction::HISTORY_BYTES);
+            }
         }
     }
 

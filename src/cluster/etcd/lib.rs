@@ -35,6 +35,9 @@ pub struct Config {
     /// Number of truncated entries that stay in memory for slow followers
     /// (`--snapshot-catchup-entries`). Default: 5,000.
     pub snapshot_catchup_entries: u64,
+    /// The log is also truncated after so many bytes, and then keeps only these. etcd has no such
+    /// setting; it bounds the memory of a served cluster. Default: none.
+    pub snapshot_bytes: Option<usize>,
     /// Confirm reads by the leader's lease instead of a round of heartbeats. This is unsafe if
     /// clocks drift, so etcd doesn't offer it, although its Raft library does
     /// (`ReadOnlyLeaseBased`). Default: off.
@@ -62,6 +65,7 @@ impl Default for Config {
             max_request_bytes: 1_572_864,
             snapshot_count: 10_000,
             snapshot_catchup_entries: 5_000,
+            snapshot_bytes: None,
             lease_reads: false,
             quota_backend_bytes: 2 << 30,
             lease_checkpoint: false,

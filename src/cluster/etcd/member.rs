@@ -99,6 +99,8 @@ struct Running {
     forgets_history: bool,
     /// The log has been truncated up to this entry.
     released: Index,
+    /// The size of the entries applied since then, if `snapshot_bytes` is set.
+    unreleased_bytes: usize,
     revision_entries: VecDeque<Index>,
     leases: LeaseExpiries,
     forwards: Forwards,
@@ -298,6 +300,7 @@ impl Running {
             applied_heartbeat: false,
             forgets_history: false,
             released: Index::ZERO,
+            unreleased_bytes: 0,
             revision_entries: VecDeque::new(),
             clients: Set::default(),
             reads: Reads::new(incarnation),

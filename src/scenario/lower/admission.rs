@@ -30,6 +30,7 @@ impl Lowering<'_> {
         }
         self.assume_answers(&webhooks, &premises);
         self.predict_refusals(&premises);
+        self.predict_denials(plan, &premises);
         premises
     }
 
@@ -73,6 +74,7 @@ impl Lowering<'_> {
             premises.unknown_namespaces = namespaces.map(|namespace| namespace.meta().name.clone()).collect();
         }
         premises.learn_from_dump(&imported.objects, &|key| knowledge.assumed.iter().any(|it| it.is(key)));
+        premises.learn_policies(&imported.objects);
         if knowledge.unknown_kinds(false).any(|kind| kind == Kind::Service.name()) {
             let services = webhooks.iter().filter_map(|webhook| Some(&webhook.service.as_ref()?.0));
             premises.assumed_services.extend(services.filter(|key| !self.objects.contains_key(*key)).cloned());
@@ -92,14 +94,19 @@ impl Lowering<'_> {
             ("{} assumed to admit requests unchanged (\"webhooks\" sets other answers)", Vec::new()),
             ("{} assumed to answer: outside of the cluster, or behind a Service without a selector", Vec::new()),
             ("{} assumed to answer: the dump lacks the Service or its pods", Vec::new()),
-            ("{} assumed to have matchConditions that are always met", Vec::new()),
+            ("{} assumed to meet those matchConditions that cannot be evaluated", Vec::new()),
         ];
         for webhook in webhooks {
             let service = premises.simulated_service(webhook);
             let find = |key: &Key| self.objects.get(key).filter(|_| service.is_some()).map(|object| &**object);
             let route = webhook.route(&find, &mut std::iter::empty());
             let is_assumed = webhook.service.is_some() && service.is_none();
-            let holds = [!premises.describes(webhook), route == Ok(Route::Outside), is_assumed, webhook.has_conditions];
+            let holds = [
+                !premises.describes(webhook),
+                route == Ok(Route::Outside),
+                is_assumed,
+                webhook.conditions.may_be_unknown(),
+            ];
             groups.iter_mut().zip(holds).filter(|(_, holds)| *holds).for_each(|((_, all), _)| all.push(webhook));
             if let Err(failure @ (CallFailure::NoService | CallFailure::NoPort(_))) = route
                 && service.is_some_and(|key| !self.may_be_rejected(key.name()))
@@ -148,7 +155,7 @@ impl Lowering<'_> {
     }
 
     /// A remark at the manifest of an object.
-    fn about(&self, key: &Key, concern: Concern, message: String) -> Warning {
+    pub(super) fn about(&self, key: &Key, concern: Concern, message: String) -> Warning {
         let (file, place) = self.places.get(key).cloned().unwrap_or_else(|| self.place("imported"));
         Warning { concern, file, place, path: String::new(), message }
     }

@@ -26,6 +26,7 @@ mod kubelet;
 mod maintenance;
 mod node_groups;
 mod node_pools;
+mod policies;
 mod policy;
 mod profile;
 mod pull_secrets;

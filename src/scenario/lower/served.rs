@@ -21,6 +21,7 @@ impl Lowering<'_> {
         plan.workload.extend(implied.map(Arc::new));
         let edition = plan.served.as_ref().map(|served| served.edition).unwrap_or_default();
         let kinds = ServedKinds::open(plan.manifests(), edition);
+        plan.timings.etcd.snapshot_bytes = kinds.is_open_since(clustersim_objects::Edition::Second).then_some(16 << 20);
         plan.timings.set_kinds(kinds);
         let mut known = vec!["scheduler"];
         known.extend(clustersim_controllers::names(&plan.timings.controllers));

@@ -1,5 +1,6 @@
 //! Reads the body of a request: JSON, YAML or protobuf.
 
+use clustersim_base::Order;
 use clustersim_manifest::{Errors, MAX_DEPTH, Node, Syntax, parse_manifests, parse_on};
 use serde_json::Value;
 
@@ -75,6 +76,20 @@ pub fn yaml(bytes: &[u8]) -> Result<Decoded, String> {
         }));
     }
     Ok(Decoded { document, duplicates })
+}
+
+/// The complaints about repeated keys and unknown fields. For JSON, they are in the order of the body.
+pub fn with_unknown(request: &Request, duplicates: Vec<String>, unknown: &[String]) -> Vec<String> {
+    const NAMED_MAX: usize = 100;
+    let mut errors = Errors::default();
+    let root = parse_on("body", &request.body, Syntax::Json, &mut errors).ok().and_then(|all| all.into_iter().next());
+    let places = errors.into_vec().into_iter().map(|error| error.place).chain(std::iter::repeat(None));
+    let unknown = unknown.iter().take(NAMED_MAX);
+    let unknown =
+        unknown.map(|path| (root.as_ref().and_then(|root| root.place_of(path)), format!("unknown field {path:?}")));
+    let mut all: Vec<_> = places.zip(duplicates).chain(unknown).collect();
+    all.order_by_key(|(place, _)| place.map(|place| (place.line, place.column)));
+    all.into_iter().map(|(_, text)| text).collect()
 }
 
 fn protobuf(bytes: &[u8], api_version: &str, kind: &str) -> Result<Decoded, String> {

@@ -17,6 +17,10 @@ use crate::http::{Failure, Response};
 use crate::selectors;
 
 const TOKEN_VERSION: &str = "meta.k8s.io/v1";
+/// The version in a token that continues an expired list.
+const NEWEST: i64 = -1;
+const EXPIRED_TOKEN: &str = "The provided continue parameter is too old to display a consistent list result. Start a new \
+    list without it, or get the remaining objects in their newest versions with the token in this response.";
 
 /// A part of a list.
 pub struct Page {
@@ -80,8 +84,14 @@ impl Call<'_> {
             if options.version.is_some_and(|version| version != 0) {
                 return Err(Failure::bad_request("specifying resource version is not allowed when using continue"));
             }
-            let expired = "the continue token has expired: start a new list without it";
-            self.list_at(scope, version, expired).await?
+            let expired = |failure: Failure| Failure {
+                next_page: (failure.code == 410).then(|| token(NEWEST.into(), &start).into()),
+                ..failure
+            };
+            match version {
+                Some(version) => self.list_at(scope, version, EXPIRED_TOKEN).await.map_err(expired)?,
+                None => self.list_not_older(scope, None).await?,
+            }
         } else if let Some(version) = options.version.filter(|_| options.is_exact) {
             self.list_at(scope, version, "The resourceVersion for the provided list is too old.").await?
         } else {
@@ -96,9 +106,7 @@ impl Call<'_> {
         let mut metadata = presenter.metadata(revision);
         if let Some(limit) = limit.filter(|limit| *limit < items.len()) {
             let start = format!("{}\0", &items[limit - 1].key.path()[skipped..]);
-            let version = presenter.versions.outward(revision);
-            let token = serde_json::json!({ "v": TOKEN_VERSION, "rv": version, "start": start });
-            metadata["continue"] = BASE64_URL_SAFE_NO_PAD.encode(token.to_string()).into();
+            metadata["continue"] = token(presenter.versions.outward(revision).into(), &start).into();
             if query.text("labelSelector").is_empty() && query.text("fieldSelector").is_empty() {
                 metadata["remainingItemCount"] = (items.len() - limit).into();
             }
@@ -149,12 +157,18 @@ impl Call<'_> {
     }
 }
 
-/// The version of the list, and the end of the first key of the next page.
-fn read_token(token: &str) -> Result<(u64, String), Failure> {
+fn token(version: Value, start: &str) -> String {
+    BASE64_URL_SAFE_NO_PAD.encode(serde_json::json!({ "v": TOKEN_VERSION, "rv": version, "start": start }).to_string())
+}
+
+/// The version of the list unless it is the newest, and the end of the first key of the next page.
+fn read_token(token: &str) -> Result<(Option<u64>, String), Failure> {
     let bytes = BASE64_URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
     let token: Value = String::from_utf8_lossy(&bytes).parse().unwrap_or_default();
     match (token["rv"].as_u64(), token["start"].as_str()) {
-        (Some(version @ 1..), Some(start)) if token["v"] == TOKEN_VERSION => Ok((version, start.to_owned())),
+        (version, Some(start)) if token["v"] == TOKEN_VERSION && (version > Some(0) || token["rv"] == NEWEST) => {
+            Ok((version, start.to_owned()))
+        }
         _ => Err(Failure::bad_request("invalid continue token: continue key is not valid")),
     }
 }

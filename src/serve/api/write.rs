@@ -2,6 +2,7 @@
 
 use clustersim_apiserver::catalog::Subresource;
 use clustersim_apiserver::rest;
+use clustersim_fields::Schema;
 use clustersim_objects::Key;
 use clustersim_objects::validation::Violations;
 use clustersim_protocol::wire::api::{Body, Part, Patch, Verb};
@@ -171,8 +172,17 @@ impl Call<'_> {
     /// The object in the body, and the warnings about its text.
     pub fn body(&self, options: &WriteOptions) -> Result<(Value, Vec<String>), Failure> {
         let has_protobuf = self.resource.custom.is_none() || self.target.subresource == Some("scale");
-        let Decoded { document, duplicates } =
+        let Decoded { document, mut duplicates } =
             decode::object(self.request, self.api_version(), self.kind_name(), has_protobuf)?;
+        if options.validation == FieldValidation::Strict && !duplicates.is_empty() {
+            // The request won't reach the API server, which finds the unknown fields of all others.
+            let unknown = match self.resource.custom.as_ref().filter(|_| !has_protobuf) {
+                Some(custom) => clustersim_fields::custom::decode(custom.open_api(), &mut document.clone()).ok(),
+                None => Schema::of_kind(self.api_version(), self.kind_name())
+                    .and_then(|schema| clustersim_fields::check::prune(schema, &mut document.clone()).ok()),
+            };
+            duplicates = decode::with_unknown(self.request, duplicates, &unknown.unwrap_or_default());
+        }
         Ok((document, warn_or_refuse(duplicates, options).map_err(|why| self.undecodable(&why))?))
     }
 

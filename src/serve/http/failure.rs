@@ -19,11 +19,13 @@ pub struct Failure {
     pub details: Option<Box<Details>>,
     /// Seconds after which the client may try again.
     pub retry_after: Option<u64>,
+    /// For an expired list: the token with which it goes on at the newest version.
+    pub next_page: Option<Box<str>>,
 }
 
 impl Failure {
     pub fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Failure {
-        Failure { code, reason, message: message.into(), details: None, retry_after: None }
+        Failure { code, reason, message: message.into(), details: None, retry_after: None, next_page: None }
     }
 
     pub fn bad_request(message: impl Into<String>) -> Failure {
@@ -66,6 +68,7 @@ impl Failure {
             ("reason", self.reason),
         ]);
         status["metadata"] = Map::new().into();
+        self.next_page.iter().for_each(|token| status["metadata"]["continue"] = (**token).into());
         status["code"] = self.code.into();
         if let Some(details) = &self.details {
             status["details"] = texts(&[("name", &details.name), ("group", &details.group), ("kind", &details.kind)]);
@@ -113,6 +116,7 @@ impl From<ApiError> for Failure {
             Reason::Conflict => "Conflict",
             Reason::Expired => "Expired",
             Reason::Invalid => "Invalid",
+            Reason::RequestEntityTooLarge => "RequestEntityTooLarge",
             Reason::TooManyRequests => "TooManyRequests",
             // A real server names no reason for an error that it has not classified.
             Reason::InternalError if error.details.is_none() => "",
@@ -124,7 +128,7 @@ impl From<ApiError> for Failure {
         // outcome is unknown.
         let code = if error.reason == Reason::ConnectionLost { 503 } else { error.reason.code() };
         let retry_after = error.retry_after.map(|wait| wait.as_secs().max(1));
-        Failure { code, reason, message: error.message, details: error.details, retry_after }
+        Failure { code, reason, message: error.message, details: error.details, retry_after, next_page: None }
     }
 }
 

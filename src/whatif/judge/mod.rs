@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | `blocked`, `bad_image` | changes that miss their goal |
 //! | `harm`, `failures`, `control_plane`, `system` | missing pods, failed requests, lost components |
-//! | `later`, `later_pods` | harm to the next drain or pod |
+//! | `later`, `later_pods`, `policies` | harm to the next drain or pod |
 //! | `unknown`, `arrival`, `fields`, `masked`, `references`, `services`, `webhooks` | what is not known |
 //! | [`autoscaled`] | all of these for node autoscalers |
 //! | `causes`, `growth` | why pods are missing, and what helps |
@@ -30,6 +30,7 @@ mod harm;
 mod later;
 mod later_pods;
 mod masked;
+mod policies;
 mod references;
 mod reviewers;
 mod services;

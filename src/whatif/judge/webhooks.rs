@@ -13,6 +13,7 @@ use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::remedy::Remedy;
 
+use super::policies;
 use super::reviewers::{self, Reviewer};
 use super::{About, Class, Explanation, FOR_GOOD, Finding};
 use crate::Assumption;
@@ -36,7 +37,8 @@ struct Write<'c> {
 
 pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     let mut found = unreachable_webhooks(run);
-    let (before, after) = (reviewers::all(&run.before), reviewers::all(run.observer().objects()));
+    let (before, after) = (reviewers::all(&run.before), unevaluated(run));
+    found.extend(policies::judge(run));
     if !(before.is_empty() && after.is_empty()) {
         let writes = all_writes(run);
         let mut unknown: Vec<Finding> =
@@ -50,7 +52,7 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
 }
 
 pub fn assumptions(run: &ObservedRun) -> Vec<Assumption> {
-    let (premises, reviewers) = (premises(run.experiment), reviewers::all(run.observer().objects()));
+    let (premises, reviewers) = (premises(run.experiment), unevaluated(run));
     let writes = if reviewers.is_empty() { Vec::new() } else { all_writes(run) };
     let sees = |reviewer: &Reviewer, write: &Write| sees(run, reviewer, write, run.observer().objects()) != Match::No;
     let names = |is_meant: &dyn Fn(&Reviewer) -> bool| -> SortedSet<String> {
@@ -82,11 +84,17 @@ pub fn assumptions(run: &ObservedRun) -> Vec<Assumption> {
         ),
         (
             "the matchConditions of the webhook {} are met",
-            names(&|it| it.webhook.as_ref().is_some_and(|webhook| webhook.has_conditions)),
+            names(&|it| it.webhook.as_ref().is_some_and(|webhook| webhook.conditions.may_be_unknown())),
         ),
         ("admission changes new pods of {} as it has changed those in the dump", amended.map(path_name).collect()),
     ];
     all.into_iter().filter_map(|(template, names)| Assumption::naming(template, names)).collect()
+}
+
+/// All webhooks, and the policies whose answers the run does not know.
+fn unevaluated(run: &ObservedRun) -> Vec<Reviewer> {
+    let known = policies::evaluated(run);
+    reviewers::all(run.observer().objects()).into_iter().filter(|it| !known.contains(&it.key)).collect()
 }
 
 fn premises(experiment: &Experiment) -> &Premises {
@@ -255,7 +263,10 @@ fn sees(run: &ObservedRun, reviewer: &Reviewer, write: &Write, objects: &Objects
     let object = find(objects, &key).or_else(|| run.object(&key));
     let known = object.filter(|_| premises(run.experiment).knows_labels_of(namespace));
     let namespace_labels = known.map(|object| &*object.meta().labels);
-    reviewer.matches(&Request { access: write.access, namespace, name, labels: write.labels, namespace_labels })
+    let matched =
+        reviewer.matches(&Request { access: write.access, namespace, name, labels: write.labels, namespace_labels });
+    let is_exempt = |webhook: &Webhook| policies::is_exempt(run, webhook, write.access, &write.about);
+    if matched != Match::No && reviewer.webhook.as_ref().is_some_and(is_exempt) { Match::No } else { matched }
 }
 
 /// The writes of the changes, and those of controllers that matter to pods.

@@ -161,8 +161,10 @@ fn a_body_over_three_mebibytes_is_refused_whole_or_in_chunks() {
 fn malformed_http_is_refused() {
     let mut front = Front::start(Limits::default());
     assert_eq!(code(&mut send(&front.client, b"\x01\x02 nonsense\r\n\r\n")), 400);
-    let long = head(&front.client, "GET /", &format!("X: {}\r\n", "x".repeat(1 << 20)));
-    assert_eq!(code(&mut send(&front.client, long.as_bytes())), 431);
+    for length in [257 << 10, 1 << 20] {
+        let long = head(&front.client, "GET /", &format!("X: {}\r\n", "x".repeat(length)));
+        assert_eq!(code(&mut send(&front.client, long.as_bytes())), 431);
+    }
     assert_eq!(front.client.get("/%ff").unwrap().json()["reason"], "BadRequest");
 }
 

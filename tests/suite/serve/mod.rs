@@ -6,6 +6,7 @@ mod definitions;
 mod guards;
 mod manifests;
 mod page;
+mod policies;
 mod programs;
 mod rest;
 mod views;

@@ -40,7 +40,7 @@ pub(super) fn is_known(format: &str) -> bool {
 
 /// Whether a text has the format. `None` if the API server doesn't check this format. Check digits
 /// are not verified.
-pub(super) fn accepts(format: &str, text: &str) -> Option<bool> {
+pub fn accepts(format: &str, text: &str) -> Option<bool> {
     // `unix_nanos` knows only some centuries, so another year stands in.
     let is_day = || {
         let year: u32 = text[..4].parse().unwrap_or(0);

@@ -7,13 +7,14 @@
 mod coerce;
 mod embedded;
 mod formats;
-mod pattern;
+pub mod pattern;
 mod structural;
 mod structure;
 mod validate;
 
 pub use coerce::{prune, set_defaults};
 pub use embedded::{decode, for_each_embedded};
+pub use formats::accepts as has_format;
 use serde_json::Value;
 pub use structural::{Review, has_rules, review};
 pub use structure::structure;

@@ -4,14 +4,14 @@ use regex_lite::Regex;
 
 /// Why a pattern can't be checked.
 #[derive(Debug, PartialEq)]
-pub(super) enum Unusable {
+pub enum Unusable {
     Invalid(String),
     /// The pattern uses Unicode classes or `\Q`. Go has them, and `regex_lite` doesn't.
     Unsupported,
 }
 
 /// Escapes the characters that Go takes literally and Rust doesn't, and compiles the result.
-pub(super) fn compile(pattern: &str) -> Result<Regex, Unusable> {
+pub fn compile(pattern: &str) -> Result<Regex, Unusable> {
     let (mut ours, mut rest) = (String::new(), pattern);
     // Inside of a class: whether the previous element can begin a range.
     let mut class: Option<bool> = None;

@@ -8,6 +8,8 @@ use crate::table::{Column, Shape, Type};
 
 pub(super) const PREFIX: &str = "#/components/schemas/";
 
+const HEADER: [&str; 3] = ["apiVersion", "kind", "metadata"];
+
 /// Each method adds a schema with all that it refers to, and returns a reference to it.
 #[derive(Default)]
 pub(super) struct Components {
@@ -17,16 +19,21 @@ pub(super) struct Components {
 impl Components {
     /// `None` if the table lacks a built-in kind.
     pub fn kind(&mut self, api_version: &str, resource: &Served<'_>) -> Option<Value> {
-        let Some(schema) = resource.custom else {
-            return Type::of_kind(api_version, resource.kind).map(|of| self.of_type(of));
-        };
+        match resource.custom {
+            Some(schema) => Some(self.custom(api_version, resource.kind, schema)),
+            None => Type::of_kind(api_version, resource.kind).map(|of| self.of_type(of)),
+        }
+    }
+
+    /// A custom kind with this `openAPIV3Schema`.
+    pub fn custom(&mut self, api_version: &str, kind: &str, schema: &Value) -> Value {
         let mut schema = if schema.is_object() { schema.clone() } else { json!({"type": "object"}) };
         self.complete(&mut schema);
         self.add_header(&mut schema, "ObjectMeta");
-        schema[KIND] = json!([kind_of(api_version, resource.kind)]);
+        schema[KIND] = json!([kind_of(api_version, kind)]);
         let (group, version) = group_and_version(api_version);
         let reversed: Vec<&str> = group.rsplit('.').collect();
-        Some(self.add(format!("{}.{version}.{}", reversed.join("."), resource.kind), schema))
+        self.add(format!("{}.{version}.{kind}", reversed.join(".")), schema)
     }
 
     /// `item` is a reference that this type has returned.
@@ -74,6 +81,9 @@ impl Components {
                         "map".into()
                     }
                 };
+            }
+            if of.name() == "ObjectMeta" || (of.api_version().is_some() && HEADER.contains(&column.name)) {
+                describe(&mut property, column.name);
             }
             schema["properties"][column.name] = property;
         }
@@ -156,6 +166,7 @@ impl Components {
         properties["apiVersion"] = self.leaf("string");
         properties["kind"] = self.leaf("string");
         properties["metadata"] = json!({"allOf": [self.meta(metadata)]});
+        HEADER.iter().for_each(|field| describe(&mut properties[*field], field));
     }
 
     /// Spells out what the extensions in the schema of a custom resource imply.
@@ -178,6 +189,13 @@ impl Components {
             required.extend(["kind".into(), "apiVersion".into()]);
             schema["required"] = required.into();
         }
+    }
+}
+
+fn describe(property: &mut Value, field: &str) {
+    let mut lines = include_str!("descriptions.txt").lines().filter_map(|line| line.split_once(": "));
+    if let Some((_, text)) = lines.find(|(name, _)| *name == field) {
+        property["description"] = text.into();
     }
 }
 

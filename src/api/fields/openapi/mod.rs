@@ -1,4 +1,5 @@
-//! The OpenAPI documents of the API server. Built-in fields have no descriptions.
+//! The OpenAPI documents of the API server. Of the built-in fields, only those that all objects
+//! share have descriptions.
 
 mod components;
 mod paths;

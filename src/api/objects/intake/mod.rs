@@ -6,8 +6,8 @@
 //! 2. [`Intake::read`] converts the document to the stored version, gives it its normal form
 //!    (`form`) and its defaults, restores what a client cannot change, checks it, and makes an
 //!    object of it. Enumerations and ranges come from the table of fields (`values`) or from the
-//!    schema of a custom resource (`custom`). All else comes from the [`Strategy`] in the file of
-//!    the kind.
+//!    schema of a custom resource (`custom`), with its rules in CEL. All else comes from the
+//!    [`Strategy`] in the file of the kind.
 //! 3. [`validate`] checks the object.
 //!
 //! [`Intake::accept`] takes all three steps. The API server takes them one by one, because
@@ -42,7 +42,7 @@ use crate::meta::CORRECTIONS;
 use crate::pod::strategy::{check_template, complete_spec};
 use crate::print::look::Look;
 use crate::validation::{Flaw, IMMUTABLE, Violation, Violations, validate};
-use crate::{Kind, Object};
+use crate::{Kind, Object, cel};
 
 /// The fields of the metadata that only the server sets.
 const OF_SERVER: [&str; 6] =
@@ -58,6 +58,9 @@ pub struct Intake<'a> {
     pub old: Option<(&'a Object, &'a Value)>,
     /// Whether the write goes to the subresource `status`.
     pub is_of_status: bool,
+    /// Whether expressions in CEL are checked and evaluated. The journals of 0.3.0 have writes that
+    /// they would refuse.
+    pub has_cel: bool,
 }
 
 /// The result of an [`Intake`].
@@ -74,6 +77,8 @@ pub struct Reading {
     pub unknown_fields: Vec<String>,
     /// The texts of `Warning` headers.
     pub warnings: Vec<String>,
+    /// Says which rules of a custom resource are assumed to hold, and why.
+    pub unevaluated: Vec<String>,
 }
 
 impl<'a> Intake<'a> {
@@ -88,6 +93,7 @@ impl<'a> Intake<'a> {
             version: (kind.strategy().versions)().iter().find(is_meant).or(version),
             old: None,
             is_of_status: false,
+            has_cel: true,
         }
     }
 
@@ -159,6 +165,9 @@ impl<'a> Intake<'a> {
         // The objects of a scenario or a dump may have violations already.
         let known = shown.map(|shown| self.check(&api_version, shown, &mut shown.clone(), Some(shown), &[]).violations);
         let mut reading = self.check(&api_version, document, &mut held, shown, &known.unwrap_or_default());
+        if self.has_cel {
+            self.check_expressions(document, shown, &mut reading);
+        }
         violations.append(&mut reading.violations);
         take(part(&mut held, "metadata"), CORRECTIONS);
         simplify(kind, &mut held);
@@ -167,6 +176,36 @@ impl<'a> Intake<'a> {
             violations.add(Flaw::Invalid, "spec", why);
         }
         Reading { object: object.ok(), violations, ..reading }
+    }
+
+    /// Applies the rules of a custom resource, or checks the expressions in an object. Those that
+    /// the old version has may stay.
+    fn check_expressions(&self, document: &Value, old: Option<&Value>, reading: &mut Reading) {
+        if let Some(version) = self.version {
+            return cel::rules::validate(open_api(version), document, old, reading);
+        }
+        let (kind, api_version) = (self.kind, self.kind.api_version());
+        let is_structural = !reading.violations.iter().any(|violation| violation.path.contains("openAPIV3Schema"));
+        let review = |value: &Value| {
+            let (mut found, warnings) = (Vec::new(), &mut Vec::new());
+            if kind == Kind::DEFINITION && is_structural {
+                found = cel::rules::review(&value["spec"]);
+            } else if kind.group() == "admissionregistration.k8s.io" {
+                cel::admission::review(&mut Check {
+                    kind,
+                    api_version,
+                    value,
+                    old: None,
+                    path: "",
+                    found: &mut found,
+                    warnings,
+                });
+            }
+            found
+        };
+        let found = review(document);
+        let known = old.filter(|_| !found.is_empty()).map(review).unwrap_or_default();
+        reading.violations.extend(found.into_iter().filter(|violation| !known.contains(violation)));
     }
 
     /// Restores the parts that this write cannot change.

@@ -258,6 +258,8 @@ pub enum Reason {
     ConnectionLost,
     /// 500 because an admission webhook could not be called. Nothing was written.
     WebhookFailed,
+    /// 413, which an admission policy may choose for its denial.
+    RequestEntityTooLarge,
 }
 
 impl Reason {
@@ -269,6 +271,7 @@ impl Reason {
             Reason::NotFound => 404,
             Reason::AlreadyExists | Reason::Conflict => 409,
             Reason::Expired => 410,
+            Reason::RequestEntityTooLarge => 413,
             Reason::Invalid => 422,
             Reason::TooManyRequests => 429,
             Reason::InternalError | Reason::WebhookFailed => 500,

@@ -2,16 +2,20 @@
 //! level of the Pod Security Standards and a version, and new pods must meet them. Workloads are
 //! not refused, and pods that run already are not disturbed.
 //!
-//! The modes `warn` and `audit` refuse nothing. Not modelled: the defaults and exemptions in the
-//! configuration file of an API server, and the check of updated pods.
+//! REST clients also get `warnings`. Not modelled: the mode `audit`, the defaults and exemptions in
+//! the configuration file of an API server, and the refusal of updated pods.
 
 mod checks;
+mod warnings;
 
-use clustersim_base::KubernetesVersion;
+use std::fmt;
+
+use clustersim_base::{KubernetesVersion, Name};
 use clustersim_objects::{Labels, PodSpec};
 
 use crate::Refusal;
 
+const PREFIX: &str = "pod-security.kubernetes.io/";
 const LEVEL_LABEL: &str = "pod-security.kubernetes.io/enforce";
 const VERSION_LABEL: &str = "pod-security.kubernetes.io/enforce-version";
 
@@ -30,8 +34,21 @@ impl Standard {
     /// The standard of a namespace with these labels. `None` if it admits all pods. An invalid
     /// level counts as `restricted`, and an invalid version as `latest`.
     pub fn of(labels: &Labels) -> Option<Standard> {
-        let level = labels.get(LEVEL_LABEL).filter(|level| **level != *"privileged")?;
-        let pinned = labels.get(VERSION_LABEL).and_then(|version| version.strip_prefix("v1.")?.parse().ok());
+        Standard::named(labels.get(LEVEL_LABEL)?, labels.get(VERSION_LABEL))
+    }
+
+    /// The standard of the mode `warn`, which is the enforced one unless it has its own labels.
+    fn of_warnings(labels: &Labels) -> Option<Standard> {
+        let version = labels.get(format!("{PREFIX}warn-version").as_str());
+        match labels.get(format!("{PREFIX}warn").as_str()) {
+            Some(level) => Standard::named(level, version),
+            None => Standard::named(labels.get(LEVEL_LABEL)?, version.or(labels.get(VERSION_LABEL))),
+        }
+    }
+
+    fn named(level: &Name, version: Option<&Name>) -> Option<Standard> {
+        let level = Some(level).filter(|level| **level != *"privileged")?;
+        let pinned = version.and_then(|version| version.strip_prefix("v1.")?.parse().ok());
         Some(Standard { is_restricted: *level != *"baseline", pinned })
     }
 
@@ -50,10 +67,17 @@ impl Standard {
     }
 
     pub(crate) fn refusal(self, violations: &[&str]) -> Option<Refusal> {
+        (!violations.is_empty())
+            .then(|| Refusal::PodSecurity { policy: self.to_string(), violations: violations.join(", ") })
+    }
+}
+
+/// For example `baseline:latest`.
+impl fmt::Display for Standard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let level = if self.is_restricted { "restricted" } else { "baseline" };
         let version = self.pinned.map_or_else(|| "latest".to_owned(), |minor| format!("v1.{minor}"));
-        (!violations.is_empty())
-            .then(|| Refusal::PodSecurity { policy: format!("{level}:{version}"), violations: violations.join(", ") })
+        write!(f, "{level}:{version}")
     }
 }
 

@@ -189,6 +189,7 @@ impl SubmittedWrite {
     pub(super) fn intake(&self) -> Intake<'_> {
         let mut intake = Intake::new(self.resource.kind, self.resource.custom.as_ref().map(|custom| custom.version()));
         intake.is_of_status = self.part == Part::Status;
+        intake.has_cel = self.has_cel;
         intake
     }
 
@@ -199,7 +200,7 @@ impl SubmittedWrite {
         intake.old = old;
         let reading = intake.read(document);
         self.violations = reading.violations;
-        self.warnings.extend(reading.warnings);
+        self.warnings.extend(reading.warnings.into_iter().chain(reading.unevaluated));
         self.warnings
             .extend(self.resource.custom.iter().flat_map(|it| not_simulated(it.definition().spec, it.open_api())));
         let Some(mut object) = reading.object else {

@@ -34,6 +34,7 @@ use clustersim_protocol::wire::{ApiError, Outbox};
 pub use custom::check_scale;
 pub use errors::invalid;
 pub use options::check_delete_options;
+pub(crate) use view::{scale_of, shown};
 pub use view::{scale_view, view};
 
 use super::server::Asker;
@@ -48,6 +49,7 @@ pub(crate) struct SubmittedWrite {
     pub user: UserInfo,
     validation: FieldValidation,
     pub is_dry_run: bool,
+    has_cel: bool,
     warnings: Vec<String>,
     /// The violations in the document. They are reported with those of the object.
     violations: Vec<Violation>,
@@ -69,6 +71,7 @@ impl ApiServer {
                 user: submission.user.clone(),
                 validation: submission.validation,
                 is_dry_run: submission.is_dry_run,
+                has_cel: self.evaluates_cel(),
                 warnings: Vec::new(),
                 violations: Vec::new(),
                 policy: None,
@@ -86,6 +89,17 @@ impl ApiServer {
 }
 
 impl SubmittedWrite {
+    pub fn resource(&self) -> &Resource {
+        &self.resource
+    }
+
+    /// A write that is repeated finds its warnings again.
+    pub fn add_warning(&mut self, text: String) {
+        if !self.warnings.contains(&text) {
+            self.warnings.push(text);
+        }
+    }
+
     /// The verb for the transaction.
     fn lower(&mut self, now: Time, mut submission: Box<Submission>) -> Result<Verb, ApiError> {
         let key = submission.key.clone();

@@ -51,13 +51,22 @@ fn node_address(name: &str) -> String {
 
 /// The view in the stored version.
 pub(super) fn whole(resource: &Resource, object: &Object, revision: Revision) -> Value {
+    document(object, revision, resource.storage.counts_generations)
+}
+
+/// The view of an object whose resource may not be served.
+pub(crate) fn shown(object: &Object, revision: Revision) -> Value {
+    document(object, revision, object.kind().is_custom())
+}
+
+fn document(object: &Object, revision: Revision, counts_generations: bool) -> Value {
     let mut document = object.as_served(revision);
-    complete(resource.kind, &mut document);
+    complete(object.kind(), &mut document);
     let metadata = part(&mut document, "metadata");
     if revision == Revision::ZERO {
         take(metadata, "resourceVersion");
     }
-    if resource.storage.counts_generations {
+    if counts_generations {
         fill(metadata, "generation", 1.into());
     }
     if let Some(Value::Array(corrections)) = object.meta().rest.get(CORRECTIONS) {
@@ -82,7 +91,12 @@ pub(super) fn in_version(resource: &Resource, mut document: Value) -> Value {
 
 /// The subresource `scale` of an object.
 pub fn scale_view(resource: &Resource, stored: &Stored) -> Value {
-    if let Some(scale) = custom::scale_view(resource, stored) {
+    scale_of(Some(resource), stored)
+}
+
+/// The same. Only a custom object needs its resource.
+pub(crate) fn scale_of(resource: Option<&Resource>, stored: &Stored) -> Value {
+    if let Some(scale) = resource.and_then(|resource| custom::scale_view(resource, stored)) {
         return scale;
     }
     let object = &stored.object;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use clustersim_base::{Cause, Duration, Map, Name, Order, Set, Time, stable_hash};
 use clustersim_objects::service::SERVICE_NAME_LABEL;
-use clustersim_objects::{Key, Kind, LabelSelector, Labels};
+use clustersim_objects::{Key, Kind, LabelSelector, Labels, Object, Stored};
 use clustersim_protocol::wire::api::{Part, Reason, Scope, Verb};
 use clustersim_protocol::wire::fact::Subject;
 use clustersim_protocol::wire::{Address, ApiError, Conn, Fact, KeepAlive, Outbox, What};
@@ -85,8 +85,9 @@ impl Webhooks {
 }
 
 impl ApiServer {
-    /// Reads the webhooks again, if objects of this kind configure them.
+    /// Reads the webhooks or the policies again, if objects of this kind configure them.
     pub(crate) fn configure_webhooks(&mut self, changed: Kind) {
+        self.configure_policies(changed);
         if !Webhook::is_configured_by(changed) {
             return;
         }
@@ -97,9 +98,16 @@ impl ApiServer {
         self.webhooks.all = all;
     }
 
-    /// Calls the webhooks that match a write, and then continues or refuses it. `labels` are those
-    /// of the new and the old version. Returns false, and does nothing, if no webhook matches.
-    pub(crate) fn call_webhooks(&mut self, now: Time, number: u64, labels: [&Labels; 2], out: &mut Outbox) -> bool {
+    /// Calls the webhooks that match a write, and then continues or refuses it. `versions` are the
+    /// new and the old one. Returns false, and does nothing, if no webhook matches.
+    pub(crate) fn call_webhooks(
+        &mut self,
+        now: Time,
+        number: u64,
+        versions: (&Object, Option<&Stored>),
+        out: &mut Outbox,
+    ) -> bool {
+        let labels = [versions.0, versions.1.map_or(versions.0, |old| &*old.object)].map(|it| &*it.meta().labels);
         let write = &self.writes[&number];
         let (key, access) = (&write.key, access(&write.verb, write.key.kind()));
         if !self.webhooks.cover(access) {
@@ -110,7 +118,14 @@ impl ApiServer {
         let namespace_labels = namespace.map(|namespace| &*namespace.meta().labels);
         let request = Request { access, namespace: key.namespace(), name: key.name(), labels, namespace_labels };
         let matching = self.webhooks.all.iter().filter(|webhook| webhook.matcher.matches(&request) == Match::Yes);
-        let left: VecDeque<_> = matching.cloned().collect();
+        let matching = matching.cloned().collect();
+        let left: VecDeque<_> = match self.with_met_conditions(number, matching, versions) {
+            Ok(met) => met.into(),
+            Err(error) => {
+                self.refuse(number, error, out);
+                return true;
+            }
+        };
         if left.is_empty() {
             return false;
         }

@@ -18,6 +18,7 @@ use clustersim_protocol::wire::api::Reason;
 pub use rules::{Access, Match, Matcher, Operation, Request, Subresource};
 use serde_json::Value;
 
+use crate::policies::Conditions;
 use crate::{CallFailure, Lookup};
 
 /// The API group of webhook configurations and admission policies.
@@ -32,8 +33,7 @@ pub struct Webhook {
     pub name: Name,
     pub is_mutating: bool,
     pub matcher: Matcher,
-    /// Whether it has `matchConditions`. They count as met.
-    pub has_conditions: bool,
+    pub conditions: Conditions,
     /// Whether a failed call refuses the request (`failurePolicy: Fail`).
     pub fails_closed: bool,
     pub timeout: Duration,
@@ -96,7 +96,7 @@ impl Webhook {
             configuration,
             name: webhook.text("name").into(),
             matcher: Matcher::of_webhook(webhook),
-            has_conditions: !webhook.list("matchConditions").is_empty(),
+            conditions: Conditions::read(webhook.list("matchConditions")),
             fails_closed: webhook["failurePolicy"] != "Ignore",
             timeout: Duration::from_secs(seconds),
             service,

@@ -1,12 +1,12 @@
 //! Whether a webhook or an admission policy is asked about a request (k8s.io/apiserver
-//! `pkg/admission/plugin/webhook/predicates`). Match conditions are CEL, and count as met.
+//! `pkg/admission/plugin/webhook/predicates`). `policies` has the match conditions.
 
 use clustersim_base::Name;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Kind, LabelSelector, Labels};
 use serde_json::Value;
 
-use super::ADMISSION_GROUP;
+use super::{ADMISSION_GROUP, Webhook};
 
 /// The label that the API server gives each Namespace.
 const NAME_LABEL: &str = "kubernetes.io/metadata.name";
@@ -32,7 +32,7 @@ pub enum Subresource {
 }
 
 impl Subresource {
-    fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Subresource::None => "",
             Subresource::Status => "status",
@@ -57,6 +57,11 @@ impl Access {
     pub const BINDING: Access = Access::of_pod(Operation::Create, Subresource::Binding);
     pub const EVICTION: Access = Access::of_pod(Operation::Create, Subresource::Eviction);
     pub const POD_DELETION: Access = Access::of_pod(Operation::Delete, Subresource::None);
+
+    /// Whether the write has a new version of the object.
+    pub fn has_new_version(self) -> bool {
+        self.operation != Operation::Delete && self.subresource != Subresource::Eviction
+    }
 
     const fn of_pod(operation: Operation, subresource: Subresource) -> Access {
         Access { operation, kind: Kind::Pod, subresource }
@@ -92,6 +97,7 @@ pub struct Matcher {
     excluded: Vec<Rule>,
     /// Whether a rule must name the version of the request, and not just another one of its kind.
     is_exact: bool,
+    is_of_policy: bool,
     namespaces: LabelSelector,
     objects: LabelSelector,
 }
@@ -138,15 +144,29 @@ impl Matcher {
             rules: value.list(rules).iter().map(Rule::read).collect(),
             excluded: value.list("excludeResourceRules").iter().map(Rule::read).collect(),
             is_exact: value["matchPolicy"] == "Exact",
+            is_of_policy: rules == "resourceRules",
             namespaces: selector("namespaceSelector"),
             objects: selector("objectSelector"),
         }
     }
 
     /// Whether a rule matches, whatever the selectors say. The configurations of admission are
-    /// exempt, so that a broken one can always be removed.
+    /// exempt, so that a broken one can always be removed. Only policies see those of webhooks.
     pub fn covers(&self, access: Access) -> bool {
-        access.kind.group() != ADMISSION_GROUP && self.rules.iter().any(|rule| rule.covers(access, self.is_exact))
+        let is_seen =
+            access.kind.group() != ADMISSION_GROUP || self.is_of_policy && Webhook::is_configured_by(access.kind);
+        is_seen && self.rules.iter().any(|rule| rule.covers(access, self.is_exact))
+    }
+
+    /// Whether the rules name only creations and updates of pods, workloads and Services.
+    pub fn sees_only_versions_of_workloads(&self) -> bool {
+        let is_plain = |(resource, part): &(Name, Name)| {
+            let kind = Kind::MODELLED.into_iter().find(|kind| *resource == *kind.resource());
+            matches!(part.as_str(), "" | "ephemeralcontainers")
+                && kind.is_some_and(|kind| kind.template_path().is_some() || [Kind::Pod, Kind::Service].contains(&kind))
+        };
+        let writes_version = |operation: &Name| matches!(operation.as_str(), "CREATE" | "UPDATE");
+        self.rules.iter().all(|rule| rule.resources.iter().all(is_plain) && rule.operations.iter().all(writes_version))
     }
 
     /// Whether the rules were written for this subresource: one names it, and none is for all

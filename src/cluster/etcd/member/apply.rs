@@ -108,6 +108,9 @@ impl Running {
     fn apply_entry(&mut self, entry: &Entry, wants_answer: bool) -> Result<Answer, EtcdError> {
         assert_eq!(entry.index, self.applied.next(), "entries must be applied in log order");
         self.applied = entry.index;
+        if self.config.snapshot_bytes.is_some() {
+            self.unreleased_bytes += entry.size();
+        }
         let changed = entry.change.as_ref().is_some_and(|change| self.change_membership(change));
         let Some(command) = &entry.command else { return Err(EtcdError::Unavailable) };
         let before = self.store.revision();

@@ -82,9 +82,11 @@ impl Running {
     /// removed entries. A heartbeat of a node leaves this to the next entry, since it takes time.
     pub(super) fn release_log(&mut self) {
         let is_due = self.applied.0 >= self.released.0 + self.config.snapshot_count;
-        if is_due && self.keeps_database && !self.applied_heartbeat {
-            self.released = self.applied;
-            self.raft.release(self.applied, self.config.snapshot_catchup_entries);
+        let is_large = self.config.snapshot_bytes.is_some_and(|most| self.unreleased_bytes > most);
+        if (is_due || is_large) && self.keeps_database && !self.applied_heartbeat {
+            let recent = if is_large { self.applied.0 - self.released.0 } else { u64::MAX };
+            (self.released, self.unreleased_bytes) = (self.applied, 0);
+            self.raft.release(self.applied, self.config.snapshot_catchup_entries.min(recent));
         }
     }
 }

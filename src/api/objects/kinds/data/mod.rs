@@ -172,6 +172,13 @@ impl Kind {
         Kind::Data(KIND.expect("the limit of custom kinds does not apply to NodePools"))
     }
 
+    /// Whether the API server reads the objects of this built-in kind, although no controller does.
+    pub fn is_read_by_admission(self) -> bool {
+        let is_configuration =
+            self.group() == "admissionregistration.k8s.io" && !self.name().starts_with("MutatingAdmission");
+        !self.is_custom() && (is_configuration || ["RuntimeClass", "ServiceAccount"].contains(&self.name()))
+    }
+
     /// Whether the kind is not built in.
     pub fn is_custom(self) -> bool {
         matches!(self, Kind::Data(DataKind(number)) if usize::from(number) >= BUILT_IN.len())

@@ -92,12 +92,9 @@ fn check(found: &mut Check) {
 }
 
 /// The warnings for a write of a custom object whose definition has parts that are not simulated.
-pub fn not_simulated(spec: &Value, schema: &Value) -> Vec<String> {
+pub fn not_simulated(spec: &Value, _schema: &Value) -> Vec<String> {
     let converts = spec["conversion"]["strategy"] == "Webhook" && spec.list("versions").len() > 1;
-    let all = [
-        (custom::has_rules(schema), "does not evaluate the CEL rules (x-kubernetes-validations)"),
-        (converts, "changes only the apiVersion, and does not call the conversion webhook"),
-    ];
+    let all = [(converts, "changes only the apiVersion, and does not call the conversion webhook")];
     let name = format!("{}.{}", spec.text("names.plural"), spec.text("group"));
     all.iter().filter(|(applies, _)| *applies).map(|(_, what)| format!("the simulator {what} of {name}")).collect()
 }

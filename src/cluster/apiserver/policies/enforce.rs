@@ -1,0 +1,171 @@
+//! Applies policies and match conditions to the writes of an API server.
+
+use std::sync::Arc;
+
+use clustersim_base::{Cause, Set};
+use clustersim_objects::cel::{Authorizer, Fault};
+use clustersim_objects::validation::Flaw;
+use clustersim_objects::{Edition, Key, Kind, Object, Stored};
+use clustersim_protocol::wire::api::Scope;
+use clustersim_protocol::wire::fact::Subject;
+use clustersim_protocol::wire::user::{MASTERS, UserInfo};
+use clustersim_protocol::wire::{ApiError, Fact, Outbox, What};
+
+use super::{Attempt, BINDING, Cluster, POLICY, Policy, judge};
+use crate::ApiServer;
+use crate::admission::forbidden;
+use crate::premises::workload_of;
+use crate::rest::errors;
+use crate::webhooks::calls::access;
+use crate::webhooks::{Access, Webhook};
+
+#[derive(Default)]
+pub(crate) struct Policies {
+    all: Vec<Policy>,
+    /// The policies of which a fact says that they could not be evaluated.
+    reported: Set<Key>,
+}
+
+impl Cluster for ApiServer {
+    fn is_whole(&self) -> bool {
+        self.config.kinds.is_open()
+    }
+
+    fn find_kind(&self, group: &str, name: &str) -> Option<Kind> {
+        let mut kinds = self.config.kinds.iter().copied().chain(self.definitions.kinds());
+        kinds.find(|kind| kind.name() == name && kind.group() == group && self.serves(*kind))
+    }
+
+    fn find_all(&self, key: &Key) -> Vec<Stored> {
+        match key.name() {
+            "" if key.kind().namespaced() => {
+                self.cache(key.kind()).list(key.kind(), &Scope::namespace(&key.namespace().into()))
+            }
+            "" => self.cache(key.kind()).objects().cloned().collect(),
+            _ => self.cached(key).into_iter().cloned().collect(),
+        }
+    }
+}
+
+impl ApiServer {
+    /// The first edition of a served cluster has no CEL.
+    pub(crate) fn evaluates_cel(&self) -> bool {
+        !self.config.kinds.is_open() || self.config.kinds.is_open_since(Edition::Second)
+    }
+
+    /// Reads the policies again, if objects of this kind configure them.
+    pub(crate) fn configure_policies(&mut self, changed: Kind) {
+        if ![POLICY, BINDING].contains(&changed)
+            || !self.serves(POLICY)
+            || !self.serves(BINDING)
+            || !self.evaluates_cel()
+        {
+            return;
+        }
+        let [policies, bindings] = [POLICY, BINDING].map(|kind| self.cache(kind).objects().collect::<Vec<_>>());
+        let mut all = Policy::all(&policies, &bindings, &self.policies.all);
+        if !self.is_whole() {
+            // No client reads warnings, and the scenario names the policies with defects.
+            all.iter_mut().for_each(|policy| policy.bindings.retain(|binding| binding.denies));
+            all.retain(|policy| !policy.bindings.is_empty() && policy.defect().is_none());
+        }
+        self.policies.all = all;
+    }
+
+    /// The answers of `authorizer` in the expressions about this user's request.
+    pub(crate) fn authorizer(&self, user: UserInfo) -> Box<Authorizer<'_>> {
+        Box::new(move |question| (question.account.is_none() && user.is_in(MASTERS)).then(|| (true, String::new())))
+    }
+
+    fn attempt<'a>(&'a self, number: u64, new: Option<&'a Object>, old: Option<&'a Stored>) -> Attempt<'a> {
+        let (write, premises) = (&self.writes[&number], &self.config.admission);
+        let (key, access) = (&write.key, access(&write.verb, write.key.kind()));
+        let mut attempt = Attempt::new(access, key, new.filter(|_| access.has_new_version()), old);
+        let namespace = self.seen(number, &Key::new(Kind::Namespace, "", key.namespace()));
+        attempt.namespace = namespace.filter(|_| premises.knows_labels_of(key.namespace()));
+        attempt.user = self.is_whole().then(|| self.requester(number));
+        attempt.authorizer = attempt.user.clone().map(|user| self.authorizer(user));
+        attempt.resource = write.submitted.as_ref().map(|pending| pending.resource());
+        (attempt.verb, attempt.is_dry_run) = (Some(&write.verb), write.is_dry_run());
+        let pod = new.and_then(Object::as_pod).filter(|_| access == Access::NEW_POD && !premises.amendments.is_empty());
+        if let Some(amendment) = pod.and_then(|pod| premises.amendments.get(&workload_of(pod))) {
+            attempt.excused = &amendment.policies;
+        }
+        attempt
+    }
+
+    /// The validating admission that needs no call: the warnings of Pod Security, and policies.
+    /// `old` is absent in a create, and `new` in an eviction.
+    pub(crate) fn enforce(
+        &mut self,
+        number: u64,
+        new: Option<&Object>,
+        old: Option<&Stored>,
+        out: &mut Outbox,
+    ) -> Result<(), ApiError> {
+        if let (true, Some(new)) = (self.config.kinds.is_open_since(Edition::Second), new) {
+            let warnings = self.security_warnings(number, new, old.map(|stored| &*stored.object))?;
+            self.warn(number, warnings);
+        }
+        if self.policies.all.is_empty() {
+            return Ok(());
+        }
+        let write = &self.writes[&number];
+        let (key, access, cause) = (write.key.clone(), access(&write.verb, write.key.kind()), write.cause);
+        if !self.policies.all.iter().any(|policy| policy.matcher.covers(access)) {
+            return Ok(());
+        }
+        let verdict = judge(&self.policies.all, &self.attempt(number, new, old), self);
+        if let Some(denial) = verdict.denials.first() {
+            let refusal = denial.refusal();
+            let error = ApiError { reason: denial.reason, ..forbidden(&key, &refusal) };
+            let error = errors::about(error, key.kind().group(), key.kind().resource(), key.name());
+            return Err(errors::with_cause(error, Flaw::Unclassified, "", refusal.to_string()));
+        }
+        self.warn(number, verdict.warnings);
+        for (policy, why) in verdict.unknown {
+            let text = format!("the admission policy {} is assumed to admit {key}: {why}", policy.name());
+            self.warn(number, vec![text.clone()]);
+            if self.policies.reported.insert(policy.clone()) {
+                out.because(if cause.is_heartbeat() { Cause::NONE } else { cause });
+                out.record(Fact::new(Subject::Object(policy), What::decided(text)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Those of these webhooks whose match conditions a write meets, or may meet.
+    pub(crate) fn with_met_conditions(
+        &mut self,
+        number: u64,
+        webhooks: Vec<Arc<Webhook>>,
+        (new, old): (&Object, Option<&Stored>),
+    ) -> Result<Vec<Arc<Webhook>>, ApiError> {
+        if !self.evaluates_cel() || webhooks.iter().all(|webhook| webhook.conditions.is_empty()) {
+            return Ok(webhooks);
+        }
+        let (attempt, mut met, mut warnings) = (self.attempt(number, Some(new), old), Vec::new(), Vec::new());
+        for webhook in webhooks {
+            match webhook.conditions.hold_for(&attempt) {
+                Ok(true) => met.push(webhook),
+                Err(Fault::Unknown(why)) => {
+                    warnings.push(format!(
+                        "the matchConditions of the webhook {} are assumed to be met: {why}",
+                        webhook.name
+                    ));
+                    met.push(webhook);
+                }
+                Err(error) if webhook.fails_closed => return Err(forbidden(attempt.key, error)),
+                Ok(false) | Err(_) => {}
+            }
+        }
+        self.warn(number, warnings);
+        Ok(met)
+    }
+
+    fn warn(&mut self, number: u64, warnings: Vec<String>) {
+        if let Some(pending) = self.writes.get_mut(&number).and_then(|write| write.submitted.as_mut()) {
+            warnings.into_iter().for_each(|text| pending.add_warning(text));
+        }
+    }
+}
