@@ -6,7 +6,7 @@
 
 use clustersim_base::digest::fnv32a;
 use clustersim_base::{Duration, Revision};
-use clustersim_objects::Key;
+use clustersim_objects::{Edition, Key};
 use clustersim_protocol::wire::api::{Part, Patch, Scope, Verb};
 use clustersim_protocol::wire::submission::{Change, FieldValidation, Submission};
 use serde::Deserialize;
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 /// The name of the journal in the folder of a served run.
 pub const FILE: &str = "journal.jsonl";
-pub const HEADER: &str = r#"{"format":1}"#;
+pub const HEADER: &str = r#"{"format":2}"#;
 /// Begins a line in which the values of a Secret are replaced.
 pub const MASKED: &str = r#"{"masked":true,"#;
 
@@ -39,6 +39,16 @@ pub enum Entry {
     End {
         checksum: u32,
     },
+}
+
+/// The edition of the cluster that recorded a journal with this first line. `None` if the line is
+/// no known header.
+pub fn edition(header: &str) -> Option<Edition> {
+    match json(header).ok()?["format"].as_u64()? {
+        1 => Some(Edition::First),
+        2 => Some(Edition::Second),
+        _ => None,
+    }
 }
 
 /// Adds a line to the checksum of the lines before it, which begins at 0.

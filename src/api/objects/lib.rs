@@ -68,7 +68,7 @@ pub use resource::{Resource, Transition, Workload};
 pub use rollout::{Rollout, RolloutState};
 pub use scheduling::{Affinity, Toleration, TopologySpreadConstraint};
 pub use selector::{LabelSelector, Requirement};
-pub use served_kinds::ServedKinds;
+pub use served_kinds::{Edition, ServedKinds};
 pub use service::Endpoint;
 pub use shared::{List, Rest, Shared};
 pub use text::Text;

@@ -22,7 +22,18 @@ use super::resource::{Served, group_of};
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ServedKinds {
     kinds: Arc<[Kind]>,
-    is_open: bool,
+    /// `None` if the cluster is not open.
+    edition: Option<Edition>,
+}
+
+/// What a cluster with outside clients does. The writes in a journal name revisions, which every
+/// further object or write would shift. So a journal is replayed in the edition that recorded it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub enum Edition {
+    /// That of version 0.3.0.
+    First,
+    #[default]
+    Second,
 }
 
 impl Default for ServedKinds {
@@ -53,19 +64,24 @@ impl ServedKinds {
                 new.extend(others);
             }
         }
-        ServedKinds { kinds: served.into_iter().collect(), is_open: false }
+        ServedKinds { kinds: served.into_iter().collect(), edition: None }
     }
 
     /// The kinds of a cluster with outside clients: all built-in ones and those of the manifests.
-    pub fn open<'a>(manifests: impl IntoIterator<Item = &'a Object>) -> ServedKinds {
+    pub fn open<'a>(manifests: impl IntoIterator<Item = &'a Object>, edition: Edition) -> ServedKinds {
         let all = Kind::built_in().chain(manifests.into_iter().map(Object::kind));
-        ServedKinds { is_open: true, ..ServedKinds::with(all) }
+        ServedKinds { edition: Some(edition), ..ServedKinds::with(all) }
     }
 
     /// Whether outside clients use the cluster. Its components then follow
     /// CustomResourceDefinitions, and create the objects that clients expect in every cluster.
     pub fn is_open(&self) -> bool {
-        self.is_open
+        self.edition.is_some()
+    }
+
+    /// Whether the cluster is open, in this edition or a later one.
+    pub fn is_open_since(&self, edition: Edition) -> bool {
+        self.edition >= Some(edition)
     }
 
     /// Adds a custom kind. It replaces one with the same group and name.

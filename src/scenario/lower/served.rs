@@ -19,7 +19,8 @@ impl Lowering<'_> {
     pub(super) fn open_to_clients(&mut self, written: &file::Served, plan: &mut Plan) {
         let implied = implied::definitions(plan).into_iter().chain(implied::storage_class(plan));
         plan.workload.extend(implied.map(Arc::new));
-        let kinds = ServedKinds::open(plan.manifests());
+        let edition = plan.served.as_ref().map(|served| served.edition).unwrap_or_default();
+        let kinds = ServedKinds::open(plan.manifests(), edition);
         plan.timings.set_kinds(kinds);
         let mut known = vec!["scheduler"];
         known.extend(clustersim_controllers::names(&plan.timings.controllers));
@@ -70,11 +71,11 @@ impl Lowering<'_> {
     fn inputs(&mut self, shown: &str, lines: &[&str]) -> Served {
         let (mut inputs, mut last, mut has_end) = (Vec::new(), Duration::ZERO, false);
         let place = |index: usize| Some(Place { line: index as u32 + 1, column: 1 });
-        if lines.first().and_then(|line| line.parse::<Value>().ok()).is_none_or(|header| header["format"] != 1) {
+        let Some(edition) = lines.first().and_then(|line| journal::edition(line)) else {
             let error = InputError::new(shown, place(0), "", "this is no journal of a known format".to_owned());
             self.errors.push(error.expecting(journal::HEADER));
             return Served::default();
-        }
+        };
         for (index, line) in lines.iter().enumerate().skip(1) {
             let (at, entry) = match Entry::parse(line).and_then(|(at, entry)| match at {
                 _ if has_end => Err("the run has ended before this line".to_owned()),
@@ -116,7 +117,7 @@ impl Lowering<'_> {
             self.warn(Concern::Other, "served", message);
             last = last.max(self.duration);
         }
-        Served { inputs: inputs.into(), end: Some(self.start + last) }
+        Served { inputs: inputs.into(), end: Some(self.start + last), edition }
     }
 
     /// Lowers a fault as if the run began after `at`. The result does not depend on other faults,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Time};
+use clustersim_objects::Edition;
 use clustersim_protocol::wire::api::Verb;
 
 use super::{FaultPlan, Plan};
@@ -15,6 +16,8 @@ pub struct Served {
     pub inputs: Arc<[(Time, OutsideInput)]>,
     /// When that run ended.
     pub end: Option<Time>,
+    /// The edition in which that run was served. Components find it in their `ServedKinds`.
+    pub edition: Edition,
 }
 
 /// An input from outside. It takes effect after all events up to and including its time.
