@@ -9,6 +9,7 @@ use clustersim_base::{Duration, Revision};
 use clustersim_objects::{Edition, Key};
 use clustersim_protocol::wire::api::{Part, Patch, Scope, Verb};
 use clustersim_protocol::wire::submission::{Change, FieldValidation, Submission};
+use clustersim_protocol::wire::user::UserInfo;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -128,7 +129,7 @@ fn request(verb: &Verb) -> Option<String> {
         }
         Verb::CancelWatch { watch } => format!(r#""cancelWatch":{watch}"#),
         Verb::Submit(submission) => {
-            let Submission { key, api_version, part, change, manager, is_dry_run, validation } = &**submission;
+            let Submission { key, api_version, part, change, manager, is_dry_run, validation, user } = &**submission;
             let (change, body) = match change {
                 Change::Create(body) => ("create", body),
                 Change::Replace(body) => ("replace", body),
@@ -144,9 +145,11 @@ fn request(verb: &Verb) -> Option<String> {
             let part = PARTS.iter().find(|(_, it)| it == part)?.0;
             let validation = VALIDATIONS.iter().find(|(_, it)| it == validation)?.0;
             let (key, version, manager) = (text(key.path()), text(api_version), text(manager));
+            let is_default = *user == UserInfo::administrator();
+            let user = if is_default { String::new() } else { format!(r#","user":{}"#, user.to_json()) };
             format!(
                 "\"write\":{key},\"change\":\"{change}\",\"apiVersion\":{version},\"part\":\"{part}\",\
-                 \"manager\":{manager},\"dryRun\":{is_dry_run},\"validation\":\"{validation}\",\"body\":{body}"
+                 \"manager\":{manager}{user},\"dryRun\":{is_dry_run},\"validation\":\"{validation}\",\"body\":{body}"
             )
         }
         Verb::Create { .. }
@@ -183,6 +186,7 @@ fn submission(line: &Value, body: Value) -> Result<Submission, String> {
         manager: field(line, "manager")?,
         is_dry_run: field(line, "dryRun")?,
         validation: validation.ok_or_else(|| unknown("validation"))?.1,
+        user: if line["user"].is_null() { UserInfo::administrator() } else { field(line, "user")? },
     })
 }
 
@@ -213,6 +217,7 @@ mod tests {
             r#"{"at":5,"watch":"/registry/pods/","from":3,"timeout":9}"#,
             r#"{"at":6,"cancelWatch":5}"#,
             write,
+            &write.replace(r#""helm""#, r#""helm","user":{"groups":["a"],"username":"jane"}"#),
             &write.replace("create", "forcedApply").replace("main", "scale"),
             r#"{"at":8,"fault":{"at":"0s","registryDown":{}},"workloads":["/registry/deployments/default/web"]}"#,
             r#"{"at":9,"endFault":0}"#,

@@ -48,6 +48,7 @@ mod premises;
 mod quota;
 mod recent_conditions;
 mod refusal;
+mod requester;
 pub mod rest;
 mod runtime_class;
 mod server;

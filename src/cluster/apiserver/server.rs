@@ -13,8 +13,8 @@ use clustersim_protocol::wire::etcd::{
     Answer, EtcdError, KeyRange, Operation, Range, Response, Watch, WatchEvent as StoreEvent,
 };
 use clustersim_protocol::wire::{
-    Actor, ApiError, ApiRequest, ApiResponse, Boot, Conn, Input, Member, Message, Outbox, Server, ServerMessage, Work,
-    WorkId,
+    Actor, Address, ApiError, ApiRequest, ApiResponse, Boot, Conn, Input, Member, Message, Outbox, Server,
+    ServerMessage, Work, WorkId,
 };
 
 use super::admission::{INITIAL_NAMESPACES, Specs};
@@ -66,6 +66,8 @@ pub struct ApiServer {
     /// would repeat some 60 lists until etcd has a leader, which is most of the work of its start.
     later_fills: Vec<Kind>,
     pub(super) clients: Set<Conn>,
+    /// The process at the other end of each client's connection.
+    pub(super) peers: Map<Conn, Address>,
     /// The clients that accept no messages.
     pub(super) blocked_since: Map<Conn, Time>,
     pub(super) watchers: Watchers,
@@ -186,6 +188,7 @@ impl ApiServer {
             definitions: Definitions::default(),
             ready: false,
             clients: Set::default(),
+            peers: Map::default(),
             blocked_since: Map::default(),
             watchers: Watchers::default(),
             reads: Map::default(),
@@ -272,8 +275,9 @@ impl Actor for ApiServer {
                 self.etcd.wake(now, out, &mut outputs);
                 self.fire(now, out);
             }
-            Some(Input::Accepted(conn, _)) => {
+            Some(Input::Accepted(conn, peer)) => {
                 self.clients.insert(conn);
+                self.peers.insert(conn, peer);
             }
             Some(Input::Data(conn, ServerMessage::Client(request))) => self.request(now, conn, *request, out),
             Some(Input::Closed(conn, _)) => self.drop_client(conn),
@@ -686,6 +690,7 @@ impl ApiServer {
 
     fn drop_client(&mut self, conn: Conn) {
         self.clients.remove(&conn);
+        self.peers.remove(&conn);
         self.blocked_since.remove(&conn);
         self.watchers.remove_conn(conn);
         self.waiting.retain(|(_, read)| read.client.conn != conn);

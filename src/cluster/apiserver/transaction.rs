@@ -41,7 +41,7 @@ pub(super) const GENERATED_BASE_MAX: usize = 58;
 /// A write that has not been answered yet.
 pub(super) struct Write {
     /// `None` if the server itself makes the write.
-    client: Option<Asker>,
+    pub client: Option<Asker>,
     pub cause: Cause,
     pub verb: Verb,
     /// The key of the object that the current transaction writes. For a new object with
@@ -68,7 +68,7 @@ pub(super) struct Write {
     /// The objects that admission has read from etcd, because the cache lacks them.
     read: Vec<Stored>,
     /// Only for the write of a REST client.
-    submitted: Option<Box<SubmittedWrite>>,
+    pub submitted: Option<Box<SubmittedWrite>>,
     /// The revision that the current transaction expects.
     expected: Revision,
     /// The etcd keys of the cluster IPs and node ports that other Services have turned out to have.

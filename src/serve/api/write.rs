@@ -207,7 +207,8 @@ impl Call<'_> {
         };
         let WriteOptions { manager, is_dry_run, validation } = options.clone();
         let api_version = self.resource.api_version.clone();
-        let submission = Submission { key, api_version, part, change, manager, is_dry_run, validation };
+        let user = clustersim_protocol::wire::user::UserInfo::administrator();
+        let submission = Submission { key, api_version, part, change, manager, is_dry_run, validation, user };
         match self.api.link.ask(Verb::Submit(Box::new(submission))).await? {
             Body::Submitted(done) => Ok(*done),
             _ => Err(unexpected()),

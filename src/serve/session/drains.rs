@@ -5,6 +5,7 @@ use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::api::{Part, Patch, Verb};
 use clustersim_protocol::wire::submission::{Change, Submission};
+use clustersim_protocol::wire::user::UserInfo;
 use clustersim_scenario::journal::Entry;
 use clustersim_simulator::engine::plan::{Action, Drain};
 use clustersim_simulator::engine::record::UnfinishedStep;
@@ -83,6 +84,7 @@ fn pods_left(run: &Run, node: &Name) -> Option<Vec<Key>> {
 
 fn request(key: Key, change: Change) -> Verb {
     let (api_version, manager, validation) = (key.kind().api_version().into(), MANAGER.into(), Default::default());
-    let submission = Submission { key, api_version, part: Part::Main, change, manager, is_dry_run: false, validation };
+    let (part, user) = (Part::Main, UserInfo::administrator());
+    let submission = Submission { key, api_version, part, change, manager, is_dry_run: false, validation, user };
     Verb::Submit(Box::new(submission))
 }

@@ -22,6 +22,7 @@ pub mod reasons;
 pub mod scaling;
 pub mod submission;
 pub mod usage;
+pub mod user;
 
 pub use actor::{
     Actor, Boot, CloseReason, Conn, DiskOp, DiskRecord, Effect, EndpointChange, Input, KeepAlive, MachineOp, NetOp,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::api::{Part, Patch};
+use super::user::UserInfo;
 
 /// A write that the API server has yet to decode, check and complete.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -22,6 +23,8 @@ pub struct Submission {
     pub manager: Name,
     pub is_dry_run: bool,
     pub validation: FieldValidation,
+    /// The sender, who is authorized to make the request.
+    pub user: UserInfo,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -29,6 +29,7 @@ use clustersim_objects::validation::Violation;
 use clustersim_objects::{Key, Labels, Object, Stored};
 use clustersim_protocol::wire::api::{Body, Part, Propagation, Verb};
 use clustersim_protocol::wire::submission::{Change, Effect, FieldValidation, Submission, Submitted};
+use clustersim_protocol::wire::user::UserInfo;
 use clustersim_protocol::wire::{ApiError, Outbox};
 pub use custom::check_scale;
 pub use errors::invalid;
@@ -44,6 +45,7 @@ pub(crate) struct SubmittedWrite {
     resource: Resource,
     part: Part,
     manager: Name,
+    pub user: UserInfo,
     validation: FieldValidation,
     pub is_dry_run: bool,
     warnings: Vec<String>,
@@ -64,6 +66,7 @@ impl ApiServer {
                 resource,
                 part: submission.part,
                 manager: submission.manager.clone(),
+                user: submission.user.clone(),
                 validation: submission.validation,
                 is_dry_run: submission.is_dry_run,
                 warnings: Vec::new(),

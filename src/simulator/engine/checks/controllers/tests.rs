@@ -216,6 +216,7 @@ fn a_job_may_count_an_adopted_pod_and_have_the_status_of_an_outside_client() {
             manager: "test".into(),
             is_dry_run: false,
             validation: FieldValidation::Warn,
+            user: clustersim_protocol::wire::user::UserInfo::administrator(),
         })));
         assert_eq!(world.put(job.clone()).len(), violations);
     }

@@ -1,0 +1,32 @@
+//! The user behind a write, for webhooks and admission policies.
+
+use clustersim_objects::Kind;
+use clustersim_protocol::wire::Address;
+use clustersim_protocol::wire::user::{AUTHENTICATED, MASTERS, UserInfo};
+
+use super::ApiServer;
+
+impl ApiServer {
+    /// Simulated components have their usual names. All controllers share one, as without
+    /// `--use-service-account-credentials`.
+    pub(crate) fn requester(&self, number: u64) -> UserInfo {
+        let write = &self.writes[&number];
+        if let Some(pending) = &write.submitted {
+            return pending.user.clone();
+        }
+        let Some(client) = write.client else { return UserInfo::named("system:apiserver", &[MASTERS]) };
+        match self.peers.get(&client.conn) {
+            Some(Address::Operator) => UserInfo::administrator(),
+            Some(Address::Scheduler(_)) => UserInfo::named("system:kube-scheduler", &[AUTHENTICATED]),
+            Some(Address::Autoscaler) => UserInfo::of_account("kube-system", "cluster-autoscaler"),
+            Some(Address::Kubelet(_)) => {
+                // A kubelet writes only its Node, its Lease and its pods.
+                let object = write.object.as_deref().or_else(|| self.seen(number, &write.key));
+                let of_pod = object.and_then(|object| object.as_pod()?.node.as_deref());
+                let node = if write.key.kind() == Kind::Pod { of_pod.unwrap_or_default() } else { write.key.name() };
+                UserInfo::named(&format!("system:node:{node}"), &["system:nodes", AUTHENTICATED])
+            }
+            _ => UserInfo::named("system:kube-controller-manager", &[AUTHENTICATED]),
+        }
+    }
+}
