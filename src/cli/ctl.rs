@@ -1,6 +1,9 @@
 //! `sim ctl`: controls the clock and the faults of a running `sim serve`.
 
-use std::path::PathBuf;
+use std::fs::{OpenOptions, Permissions};
+use std::io::{self, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use clustersim_scenario::units::{format_duration, parse_duration};
@@ -11,8 +14,8 @@ use super::{Outcome, lacking, print_out};
 
 /// Control the clock and the faults of a running `sim serve`.
 ///
-/// Each action prints the state of the run when it is done. It is also a route of the server, under
-/// /sim/v1/.
+/// Each action but `kubeconfig` prints the state of the run when it is done. Each is also a route of
+/// the server, under /sim/v1/.
 #[derive(Args)]
 #[command(after_help = "\
 Exit status: 0 done; 1 the cluster did not get steady, or an invariant is broken; 2 the command line is wrong; \
@@ -22,6 +25,7 @@ Examples:
   sim ctl lose node/worker-3 && sim ctl advance 6m
   sim ctl inject '{ kill: [etcd-leader], for: 30s }'
   sim ctl steady --limit 20m
+  sim ctl kubeconfig shop/operator --out operator.kubeconfig
   sim ctl rewind 5m")]
 pub struct Ctl {
     #[command(subcommand)]
@@ -96,6 +100,17 @@ enum Action {
     },
     /// Go back to the moment at which the server became ready.
     Reset,
+    /// Print a kubeconfig with the rights of a ServiceAccount.
+    ///
+    /// Run a controller with it to test the roles that it ships with. Its token lasts as long as the
+    /// account.
+    Kubeconfig {
+        /// NAMESPACE/NAME, or a NAME in the namespace `default`.
+        account: String,
+        /// Write it to this file, which only you can read.
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+    },
     /// End the server, and wait until it has saved the run.
     Stop,
 }
@@ -120,6 +135,11 @@ impl Ctl {
                 500 => Outcome::Failed,
                 _ => Outcome::Lacking,
             });
+        }
+        if let (Action::Kubeconfig { out: Some(file), .. }, Some(text)) = (&self.action, status["kubeconfig"].as_str())
+        {
+            write_private(file, text).map_err(|error| lacking(format!("cannot write {}: {error}", file.display())))?;
+            return Ok(Outcome::Held);
         }
         // This process may be a part of the command, for whose end the server waits.
         if matches!(self.action, Action::Stop) && status["hasCommand"] == false {
@@ -155,6 +175,7 @@ impl Action {
             Action::Faults => return ("GET", "faults".to_owned(), String::new()),
             Action::End { fault } => return ("DELETE", format!("faults/{fault}"), String::new()),
             Action::Inject { fault } => return ("POST", "faults".to_owned(), fault.clone()),
+            Action::Kubeconfig { account, .. } => ("kubeconfig", json!({ "account": account })),
             Action::Pause => ("pause", json!({})),
             Action::Resume => ("resume", json!({})),
             Action::Reset => ("reset", json!({})),
@@ -176,7 +197,9 @@ impl Action {
             let span = value.as_str().and_then(parse_duration).unwrap_or_default();
             format_duration(clustersim_base::Duration::from_millis(span.as_millis()))
         };
-        if let Some(faults) = status["faults"].as_array() {
+        if let Action::Kubeconfig { .. } = self {
+            return text(&status["kubeconfig"]);
+        } else if let Some(faults) = status["faults"].as_array() {
             let line = |fault: &Value| {
                 let until =
                     if fault["until"].is_null() { String::new() } else { format!(" to {}", time(&fault["until"])) };
@@ -203,6 +226,15 @@ impl Action {
         let states: Vec<String> = states.into_iter().filter_map(|(holds, words)| holds.then_some(words)).collect();
         format!("at {} ({}): {}\n", time(&status["elapsed"]), text(&status["time"]), states.join(", "))
     }
+}
+
+fn write_private(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+    // The mode above is only that of a new file.
+    if file.metadata()?.is_file() {
+        file.set_permissions(Permissions::from_mode(0o600))?;
+    }
+    file.write_all(text.as_bytes())
 }
 
 fn fault_id(text: &str) -> Result<String, &'static str> {

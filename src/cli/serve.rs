@@ -158,7 +158,8 @@ impl Serve {
                 print_out(&format!("{}\n", export(kubeconfig)));
             }
             Notice::Ready { kubeconfig, .. } if !self.quiet => eprintln!("{}", export(kubeconfig)),
-            Notice::Ready { .. } => {}
+            Notice::Warning(text) if !self.quiet => eprintln!("warning: {text}"),
+            Notice::Ready { .. } | Notice::Warning(_) => {}
             Notice::Open(file) => super::view::open(file),
             Notice::Error(text) => eprintln!("error: {text}"),
         }

@@ -172,6 +172,7 @@ fn request(key: &Key, verb: &Verb) -> (&'static str, Option<&'static str>, Value
         Part::Status => Some("status"),
         Part::Scale => Some("scale"),
         Part::Finalize => Some("finalize"),
+        Part::Approval => Some("approval"),
     };
     match verb {
         Verb::Create { object } => ("create", None, object.to_json()),

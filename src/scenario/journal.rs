@@ -4,6 +4,7 @@
 //! nanoseconds since the start of the run, and the fields of one [`Entry`]. `docs/architecture.md`
 //! lists them. Objects and kinds are named by their keys in etcd.
 
+use clustersim_apiserver::webhooks::outside::{CallId, Reply};
 use clustersim_base::digest::fnv32a;
 use clustersim_base::{Duration, Revision};
 use clustersim_objects::{Edition, Key};
@@ -19,8 +20,13 @@ pub const HEADER: &str = r#"{"format":2}"#;
 /// Begins a line in which the values of a Secret are replaced.
 pub const MASKED: &str = r#"{"masked":true,"#;
 
-const PARTS: [(&str, Part); 4] =
-    [("main", Part::Main), ("status", Part::Status), ("scale", Part::Scale), ("finalize", Part::Finalize)];
+const PARTS: [(&str, Part); 5] = [
+    ("main", Part::Main),
+    ("status", Part::Status),
+    ("scale", Part::Scale),
+    ("finalize", Part::Finalize),
+    ("approval", Part::Approval),
+];
 const VALIDATIONS: [(&str, FieldValidation); 3] =
     [("Ignore", FieldValidation::Ignore), ("Warn", FieldValidation::Warn), ("Strict", FieldValidation::Strict)];
 
@@ -36,6 +42,13 @@ pub enum Entry {
     },
     /// Ends the fault with this number, counted from 0.
     EndFault(u32),
+    /// The reply of a webhook.
+    Reply {
+        call: CallId,
+        reply: Reply,
+        /// Whether the call was about a Secret.
+        is_secret: bool,
+    },
     /// The last line, with the [`checksum`] of all others.
     End {
         checksum: u32,
@@ -66,6 +79,14 @@ impl Entry {
                 format!(r#""fault":{written},"workloads":{}"#, serde_json::to_value(workloads).ok()?)
             }
             Entry::EndFault(number) => format!(r#""endFault":{number}"#),
+            Entry::Reply { call, reply, is_secret } => {
+                let call = serde_json::to_value((call.server, call.incarnation, call.number)).ok()?;
+                let result = match reply {
+                    Ok(response) => format!(r#""response":{response}"#),
+                    Err(why) => format!(r#""failure":{}"#, Value::from(why.as_str())),
+                };
+                format!(r#""reply":{call},"secret":{is_secret},{result}"#)
+            }
             Entry::End { checksum } => format!(r#""end":true,"checksum":{checksum}"#),
         };
         Some(format!(r#"{{"at":{},{fields}}}"#, at.nanos()))
@@ -74,7 +95,8 @@ impl Entry {
     /// The inverse of [`Entry::line`].
     pub fn parse(line: &str) -> Result<(Duration, Entry), String> {
         // The body is parsed by itself, so that it may be as deep as that of a request.
-        let (head, body) = match line.split_once(r#","body":"#).filter(|(head, _)| head.contains(r#","validation":"#)) {
+        let is_write = |(head, _): &(&str, &str)| head.contains(r#","validation":"#) && !head.contains(r#","reply":["#);
+        let (head, body) = match line.split_once(r#","body":"#).filter(is_write) {
             Some((head, body)) => (json(&format!("{head}}}"))?, Some(json(body.strip_suffix('}').unwrap_or(""))?)),
             None => (json(line)?, None),
         };
@@ -101,6 +123,10 @@ impl Entry {
             Entry::Fault { written: line["fault"].clone(), workloads: field(line, "workloads")? }
         } else if has("endFault") {
             Entry::EndFault(field(line, "endFault")?)
+        } else if has("reply") {
+            let (server, incarnation, number) = field(line, "reply")?;
+            let reply = if has("response") { Ok(line["response"].clone()) } else { Err(field(line, "failure")?) };
+            Entry::Reply { call: CallId { server, incarnation, number }, reply, is_secret: field(line, "secret")? }
         } else if has("end") {
             Entry::End { checksum: if has("checksum") { field(line, "checksum")? } else { 0 } }
         } else {
@@ -221,6 +247,8 @@ mod tests {
             &write.replace("create", "forcedApply").replace("main", "scale"),
             r#"{"at":8,"fault":{"at":"0s","registryDown":{}},"workloads":["/registry/deployments/default/web"]}"#,
             r#"{"at":9,"endFault":0}"#,
+            r#"{"at":9,"reply":[1,1,4],"secret":false,"response":{"a":0,"validation":{"a":0,"body":1}}}"#,
+            r#"{"at":9,"reply":[2,1,5],"secret":true,"failure":"no answer"}"#,
             r#"{"at":9,"end":true,"checksum":17}"#,
         ] {
             let (at, entry) = Entry::parse(line).unwrap_or_else(|error| panic!("{line}: {error}"));

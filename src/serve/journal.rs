@@ -46,10 +46,16 @@ impl Journal {
     pub fn add(&mut self, at: Duration, entry: &Entry) -> bool {
         let Some(line) = entry.line(at) else { return false };
         let masked = match entry {
-            Entry::Request(Verb::Submit(submission)) => self.masks.of_request(submission, &line),
+            Entry::Request(Verb::Submit(submission)) => {
+                self.masks.of_request(submission, &line).map(|masked| Entry::Request(Verb::Submit(Box::new(masked))))
+            }
+            &Entry::Reply { call, reply: Ok(ref response), is_secret } => self
+                .masks
+                .of_response(response, is_secret, &line)
+                .map(|it| Entry::Reply { call, reply: Ok(it), is_secret }),
             _ => None,
         };
-        let masked = masked.and_then(|masked| Entry::Request(Verb::Submit(Box::new(masked))).line(at));
+        let masked = masked.and_then(|masked| masked.line(at));
         self.attempt(&|[shared, originals]| match &masked {
             Some(masked) => writeln!(shared, "{MASKED}{}", &masked[1..]).and_then(|()| writeln!(originals, "{line}")),
             None => writeln!(shared, "{line}"),

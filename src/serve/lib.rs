@@ -10,13 +10,14 @@
 //! run, without a verb. `control` has the routes of `sim ctl`, and `page` those of the live page.
 //! `server` starts and ends it all.
 //!
-//! Not served: authorization, `exec`, `attach`, port forwarding, proxies, and calls of real
-//! webhooks.
+//! `tokens` knows the tokens of ServiceAccounts, and `webhooks` calls the webhooks of clients.
+//!
+//! Not served: `exec`, `attach`, port forwarding and proxies.
 //!
 //! Invariants:
 //! - This crate reads the wall clock, but the run does not. Every input is in the `journal`, so a
 //!   replay gives the same run without HTTP.
-//! - The server listens only on a loopback address, and runs on one thread.
+//! - The server listens on and connects to loopback addresses only, and runs on one thread.
 
 mod api;
 mod clock;
@@ -35,6 +36,8 @@ mod server;
 mod session;
 mod steady;
 pub mod table;
+mod tokens;
+mod webhooks;
 
 pub use clock::{Pace, Speed, time_of_day};
 pub use link::{Link, Versions, Watch};

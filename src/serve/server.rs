@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
+use clustersim_apiserver::webhooks::outside::Registered;
 use clustersim_base::Name;
 use clustersim_report::folder;
 use clustersim_scenario::secrets::Masks;
@@ -51,6 +52,8 @@ pub enum Notice<'a> {
     /// This file leads a browser to the page. Other users could read the token of the page's
     /// address in the browser's command line.
     Open(&'a Path),
+    /// Something about the scenario.
+    Warning(&'a str),
     /// A broken invariant, a command that can't start, or a journal that can't be written.
     Error(&'a str),
 }
@@ -79,7 +82,10 @@ pub fn serve(loaded: Loaded, options: &Options, notify: &mut dyn FnMut(Notice)) 
     let journal = Journal::create(folder, masks).map_err(cannot_write)?;
     // With this file, even the run of a killed server can be repeated.
     fs::write(folder.join("scenario.json"), &scenario).map_err(cannot_write)?;
-    let mut session = Session::new(loaded, options.checks, options.pace, journal);
+    for warning in loaded.plan.manifests().flat_map(|object| Registered::default().warnings(object)) {
+        notify(Notice::Warning(&warning));
+    }
+    let mut session = Session::new(loaded, options.checks, options.pace, journal, listener.credentials());
     session.has_command = !options.command.is_empty();
     (session.saved_scenario, session.unsimulated) = (scenario.clone(), options.unsimulated.clone());
     let (link, status) = (Link::new(session), Rc::new(Cell::new(None)));
@@ -126,6 +132,9 @@ async fn drive(link: &Link, notify: &mut dyn FnMut(Notice)) {
                 return;
             }
             let rest = session.turn();
+            for call in std::mem::take(&mut session.calls.new) {
+                spawn_local(crate::webhooks::perform(link.clone(), session.epoch, call));
+            }
             if let (false, Err(error)) =
                 (std::mem::replace(&mut was_broken, session.violation().is_some()), session.check())
             {

@@ -2,13 +2,16 @@
 //!
 //! Invariant: every input reaches the simulation through [`Session::feed`], which records it.
 
+mod calls;
 pub(crate) mod drains;
 mod pacing;
 mod rewind;
+mod token_secrets;
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use clustersim_base::{Duration, Name, Revision, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
@@ -25,6 +28,7 @@ use serde_json::Value;
 use tokio::sync::oneshot;
 
 use crate::clock::{Activity, Clock, Pace};
+use crate::http::Credentials;
 use crate::journal::Journal;
 use crate::link::{Inbox, Versions};
 use crate::steady::Steadiness;
@@ -57,6 +61,8 @@ pub(crate) struct Session {
     pub saved_scenario: String,
     /// Sentences about the workloads of the input that are not simulated.
     pub unsimulated: Vec<Name>,
+    pub calls: calls::Calls,
+    token_secrets: token_secrets::TokenSecrets,
     plan: Plan,
     options: Options,
     /// The resolved scenario, against which injected faults are checked.
@@ -78,7 +84,13 @@ pub(crate) struct Session {
 
 impl Session {
     /// Starts the run, and simulates until the API answers and the nodes are ready.
-    pub fn new(loaded: Loaded, options: Options, pace: Pace, journal: Journal) -> Session {
+    pub fn new(
+        loaded: Loaded,
+        options: Options,
+        pace: Pace,
+        journal: Journal,
+        credentials: Arc<Credentials>,
+    ) -> Session {
         let Loaded { plan, resolved, .. } = loaded;
         let mut run = Run::new(plan.clone(), options);
         let planned = plan.start + plan.warm_up();
@@ -100,6 +112,8 @@ impl Session {
             earlier_failures: SortedSet::new(),
             saved_scenario: String::new(),
             unsimulated: Vec::new(),
+            calls: calls::Calls::default(),
+            token_secrets: token_secrets::TokenSecrets::new(credentials, &plan),
             plan,
             options,
             scenario: resolved,
@@ -218,8 +232,12 @@ impl Session {
     /// Passes the answers of the simulation to those who wait for them.
     fn deliver(&mut self) {
         self.highest = self.highest.max(self.run.engine.actors.revision());
+        self.collect_calls();
         let mut too_slow = Vec::new();
         for ApiResponse { id, body } in self.run.outside().take_answers() {
+            if let Body::Submitted(done) = &body {
+                self.token_secrets.note(&done.stored.key);
+            }
             if let Some((sender, activity)) = self.asked.remove(&id) {
                 if matches!(body, Body::Submitted(_)) && !self.watches.is_empty() {
                     self.settled_at = self.now() + ROUND_TRIP;
@@ -266,6 +284,7 @@ fn input(entry: Entry, faults: &mut dyn Iterator<Item = &Vec<FaultPlan>>) -> Opt
         Entry::Request(verb) => Some(OutsideInput::Request(verb)),
         Entry::Fault { .. } => faults.next().cloned().map(OutsideInput::Faults),
         Entry::EndFault(number) => Some(OutsideInput::EndFault(number)),
+        Entry::Reply { call, reply, .. } => Some(OutsideInput::Reply(call, reply)),
         Entry::End { .. } => None,
     }
 }

@@ -9,20 +9,13 @@ the protobuf numbers and don't say which zero values Go omits, so that comes fro
 """
 
 import json
-import secrets
-import socket
-import ssl
-import subprocess
 import sys
-import tempfile
-import time
-import urllib.request
 from collections.abc import Iterator
-from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
 from go_types import Program
+from real_server import real_server
 
 Schema = dict[str, Any]
 
@@ -45,61 +38,12 @@ LEAVES = {
 ANSWERS = {"APIGroup", "APIVersions", "WatchEvent"}
 
 
-def free_port() -> int:
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return listener.getsockname()[1]
-
-
 def served_schemas(programs: Path) -> dict[str, Schema]:
     """The schemas of all OpenAPI documents of a new API server."""
-    with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-
-        def start(name: str, *arguments: str) -> None:
-            process = subprocess.Popen([programs / name, *arguments], cwd=folder, stdout=log, stderr=log)
-            stack.callback(process.wait)
-            stack.callback(process.kill)
-
-        log = stack.enter_context(open(folder / "log", "w"))
-        token, port = secrets.token_hex(), free_port()
-        etcd, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
-        (folder / "tokens").write_text(f"{token},admin,admin,system:masters\n")
-        subprocess.run(["openssl", "genrsa", "-out", folder / "key", "2048"], check=True, stderr=log)
-        start("etcd", f"--listen-client-urls={etcd}", f"--advertise-client-urls={etcd}", f"--listen-peer-urls={peer}")
-        start(
-            "kube-apiserver",
-            f"--etcd-servers={etcd}",
-            "--bind-address=127.0.0.1",
-            f"--secure-port={port}",
-            "--advertise-address=127.0.0.1",
-            "--endpoint-reconciler-type=none",
-            "--cert-dir=.",
-            "--token-auth-file=tokens",
-            "--service-account-issuer=test",
-            "--service-account-key-file=key",
-            "--service-account-signing-key-file=key",
-            "--service-cluster-ip-range=10.96.0.0/16",
-        )
-
-        def get(path: str) -> bytes:
-            request = urllib.request.Request(f"https://127.0.0.1:{port}/{path}")
-            request.add_header("Authorization", f"Bearer {token}")
-            trust = ssl.create_default_context(cafile=folder / "apiserver.crt")
-            handlers = urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
-            return urllib.request.build_opener(*handlers).open(request, timeout=60).read()
-
-        for _ in range(180):
-            try:
-                get("readyz")
-                break
-            except OSError:
-                time.sleep(1)
-        else:
-            sys.exit("the API server did not start:\n" + (folder / "log").read_text()[-4000:])
+    with real_server(programs) as server:
         schemas = {}
-        for path in json.loads(get("openapi/v3"))["paths"]:
-            schemas.update(json.loads(get(f"openapi/v3/{path}")).get("components", {}).get("schemas", {}))
+        for path in json.loads(server.get("openapi/v3"))["paths"]:
+            schemas.update(json.loads(server.get(f"openapi/v3/{path}")).get("components", {}).get("schemas", {}))
         return schemas
 
 

@@ -24,6 +24,7 @@ pub mod intake;
 pub mod key;
 pub mod kinds;
 mod label_index;
+pub mod loopback;
 pub mod meta;
 pub mod object;
 pub mod print;

@@ -18,6 +18,19 @@ impl Object {
         Key::new(self.kind(), &meta.namespace, &meta.name)
     }
 
+    /// A field beside the metadata of an object without behaviour. Null if it has no such field.
+    pub fn field(&self, name: &str) -> &Value {
+        let Object::Data(data) = self else { return &Value::Null };
+        data.fields.get(name).unwrap_or(&Value::Null)
+    }
+
+    /// Sets such a field. Null removes it.
+    pub fn set_field(&mut self, name: &str, value: Value) {
+        if let Object::Data(data) = self {
+            if value.is_null() { data.fields.remove(name) } else { data.fields.insert(name, value) }
+        }
+    }
+
     /// The number of pods that the object requests: 1 for a pod, the replicas for a workload.
     pub fn pods(&self) -> u64 {
         self.workload().map_or(u64::from(self.as_pod().is_some()), |workload| workload.replicas)

@@ -1,16 +1,16 @@
 //! The objects that an API server creates when it starts: the initial namespaces, and for outside
-//! clients the Service `kubernetes` and the system's PriorityClasses.
+//! clients the Service `kubernetes`, the system's PriorityClasses and the default roles.
 
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Time};
-use clustersim_objects::{Kind, Meta, Object, PriorityClass};
+use clustersim_objects::{Edition, Kind, Meta, Object, PriorityClass};
 use clustersim_protocol::wire::Outbox;
 use clustersim_protocol::wire::api::Verb;
 use serde_json::json;
 
 use super::server::Timer;
-use super::{ApiServer, Creator};
+use super::{ApiServer, Creator, rbac};
 
 impl ApiServer {
     /// Creates the objects that are missing. The others wait until the namespaces exist.
@@ -19,6 +19,9 @@ impl ApiServer {
         let mut missing: Vec<Object> = Creator::initial_namespaces().filter(is_missing).collect();
         if missing.is_empty() && self.config.kinds.is_open() {
             missing.extend(for_clients().filter(is_missing));
+            if self.config.kinds.is_open_since(Edition::Second) {
+                missing.extend(rbac::defaults().iter().filter(|role| is_missing(role)).cloned());
+            }
         }
         let has_missing = !missing.is_empty();
         for object in missing {

@@ -22,7 +22,9 @@
 //! [`catalog`] lists the resources that REST clients can use. In a cluster with such clients,
 //! `custom` adds and removes kinds at run time, as CustomResourceDefinitions come and go.
 //!
-//! Not modelled: authentication and authorization, priority and fairness, admission policies.
+//! [`rbac`] decides what such clients may do.
+//!
+//! Not modelled: priority and fairness, admission policies.
 //!
 //! Invariants:
 //! - Each watcher gets the events of a kind once and in the order of their revisions
@@ -46,6 +48,7 @@ mod past_lists;
 mod pod_security;
 mod premises;
 mod quota;
+pub mod rbac;
 mod recent_conditions;
 mod refusal;
 mod requester;
@@ -54,6 +57,7 @@ mod runtime_class;
 mod server;
 #[cfg(test)]
 mod tests;
+mod token_volume;
 mod transaction;
 mod watch_cache;
 mod watchers;

@@ -19,6 +19,7 @@ use super::ApiServer;
 use super::admission::forbidden;
 use super::server::Token;
 use super::transaction::write_error;
+use super::webhooks::outside::Stage;
 use super::{watch_cache, write};
 
 /// Number of repetitions after conflicts (`checkQuotas`).
@@ -53,6 +54,9 @@ impl ApiServer {
     /// Charges a new object to the quotas of its namespace, and then stores it. A dry run is only
     /// checked.
     pub(super) fn charge(&mut self, now: Time, number: u64, out: &mut Outbox) {
+        if !self.outside.is_empty() && self.review_outside(now, number, Stage::Validation, out) {
+            return;
+        }
         let namespace = Name::new(self.writes[&number].key.namespace());
         if self.quotas_in(&namespace).is_empty() {
             return self.send_create(now, number, out);

@@ -28,6 +28,7 @@ use super::transaction::Write;
 use super::watch_cache::{self, KindCache};
 use super::watchers::{WatcherId, Watchers};
 use super::webhooks::calls::Webhooks;
+use super::webhooks::outside::OutsideWebhooks;
 use super::{CallFailure, Catalog, Config};
 
 /// How long a consistent list waits for the cache to reach etcd's revision (upstream
@@ -53,8 +54,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Start it with [`Input::Boot`]. It answers 503 until [`ApiServer::is_ready`].
 pub struct ApiServer {
     pub(super) config: Config,
-    me: Server,
-    incarnation: Incarnation,
+    pub(super) me: Server,
+    pub(super) incarnation: Incarnation,
     pub(super) stream: Stream,
     pub(super) etcd: EtcdClient<Token>,
     pub(super) kinds: PerKind<KindState>,
@@ -83,6 +84,7 @@ pub struct ApiServer {
     pub(super) writes: Map<u64, Write>,
     pub(super) quotas: Quotas,
     pub(super) webhooks: Webhooks,
+    pub(super) outside: OutsideWebhooks,
     pub(super) violations: KnownViolations,
     pub(super) next_number: u64,
     pub(super) specs: Specs,
@@ -166,6 +168,8 @@ pub(super) enum Timer {
     CallEnds(u64),
     CallAnswered(u64),
     Definitions,
+    /// A webhook on this machine has replied, or the time of the write with this number is over.
+    Review(u64),
 }
 
 impl ApiServer {
@@ -199,6 +203,7 @@ impl ApiServer {
             writes: Map::default(),
             quotas: Quotas::default(),
             webhooks: Webhooks::default(),
+            outside: OutsideWebhooks::default(),
             violations: KnownViolations::default(),
             next_number: 0,
             specs: Specs::default(),
@@ -382,6 +387,7 @@ impl ApiServer {
                     self.serve_waiting(now, None, out);
                 }
                 Timer::Definitions => self.keep_up_definitions(now, out),
+                Timer::Review(write) => self.review_due(now, write, out),
                 Timer::Compaction => self.compaction_turn(now, out),
                 Timer::CallEnds(call) => self.call_due(now, call, Err(CallFailure::NoAnswer), out),
                 Timer::CallAnswered(call) => self.call_due(now, call, Ok(()), out),

@@ -25,6 +25,7 @@ use super::rest::{SubmittedWrite, managed};
 use super::server::{Asker, Token, etcd_error};
 use super::watch_cache;
 use super::webhooks::calls::access;
+use super::webhooks::outside::{self, Reviewed};
 use super::write::{self, Outcome};
 use super::{ApiServer, Refusal, Standard};
 
@@ -63,6 +64,8 @@ pub(super) struct Write {
     stage: Stage,
     /// Whether the webhooks have been asked.
     is_reviewed: bool,
+    /// What the webhooks on this machine have made of it.
+    pub reviewed: Reviewed,
     /// The standard that the namespace of a new pod enforces.
     standard: Option<Standard>,
     /// The objects that admission has read from etcd, because the cache lacks them.
@@ -95,7 +98,12 @@ impl Write {
     }
 
     /// The effect of an update, patch, deletion or binding.
-    fn outcome(&mut self, specs: &mut Specs, now: Time, current: &Stored) -> Result<Outcome, ApiError> {
+    pub fn outcome(&mut self, specs: &mut Specs, now: Time, current: &Stored) -> Result<Outcome, ApiError> {
+        if let Reviewed::Update(revision, outcome) = &self.reviewed
+            && *revision == current.revision
+        {
+            return Ok(outcome.clone());
+        }
         match &mut self.submitted {
             Some(pending) => pending.mutate(specs, now, &self.verb, current),
             None => write::mutate(specs, now, &self.verb, current)
@@ -141,6 +149,7 @@ impl ApiServer {
                 chooses_ip: false,
                 stage: Stage::Look,
                 is_reviewed: false,
+                reviewed: Reviewed::Nothing,
                 standard: None,
                 read: Vec::new(),
                 submitted,
@@ -254,7 +263,10 @@ impl ApiServer {
         self.create_with_references(now, number, out);
     }
 
-    fn create(&mut self, now: Time, number: u64, out: &mut Outbox) {
+    pub(super) fn create(&mut self, now: Time, number: u64, out: &mut Outbox) {
+        if !self.outside.is_empty() && self.review_outside(now, number, outside::Stage::Mutation, out) {
+            return;
+        }
         match self.created(now, number) {
             Err(error) => self.refuse(number, error, out),
             Ok((object, chooses_ip)) => {
@@ -276,7 +288,7 @@ impl ApiServer {
 
     /// Returns the new object as it will be stored, and whether the server has chosen its cluster
     /// IP.
-    fn created(&mut self, now: Time, number: u64) -> Result<(Object, bool), ApiError> {
+    pub(super) fn created(&mut self, now: Time, number: u64) -> Result<(Object, bool), ApiError> {
         let Verb::Create { object } = &self.writes[&number].verb else { unreachable!("the write is not a create") };
         let mut object = object.clone();
         if let Some(pod) = object.as_pod()
@@ -285,6 +297,7 @@ impl ApiServer {
         {
             pod.spec = spec;
         }
+        self.mount_token(number, &mut object);
         let meta = object.meta();
         let name = if meta.name.is_empty() && !meta.generate_name.is_empty() {
             let base: String = meta.generate_name.chars().take(GENERATED_BASE_MAX).collect();
@@ -325,6 +338,7 @@ impl ApiServer {
             Some(pending) => pending.created(&object, &name, created)?,
             None => created?,
         };
+        self.authorize_creation(number, &mut created)?;
         limit_ranger::check(&created, &ranges)?;
         if self.config.kinds.is_open() {
             admission::within_limits(&created, self.cache(Kind::Pod).count())?;
@@ -380,7 +394,10 @@ impl ApiServer {
                 Ok(Some(create)) => {
                     pending.replaced = Some(std::mem::replace(&mut write.verb, create));
                     (write.tries, write.expected) = (0, Revision::ZERO);
-                    return self.begin_create(now, number, &key, out);
+                    return match self.may_create(number) {
+                        Ok(()) => self.begin_create(now, number, &key, out),
+                        Err(error) => self.refuse(number, error, out),
+                    };
                 }
                 Err(error) => return self.refuse(number, error, out),
             }
@@ -388,7 +405,7 @@ impl ApiServer {
         self.refuse(number, ApiError::not_found(&key), out);
     }
 
-    fn read_live(&mut self, now: Time, number: u64, out: &mut Outbox) {
+    pub(super) fn read_live(&mut self, now: Time, number: u64, out: &mut Outbox) {
         let range = Range::one(self.writes[&number].key.path().clone());
         self.send(now, number, Operation::Range(range.into()), Token::Live(number), out);
     }
@@ -429,7 +446,11 @@ impl ApiServer {
     }
 
     /// Applies the write to `current` and sends the result to etcd.
-    fn mutate(&mut self, now: Time, number: u64, current: Stored, is_live: bool, out: &mut Outbox) {
+    pub(super) fn mutate(&mut self, now: Time, number: u64, current: Stored, is_live: bool, out: &mut Outbox) {
+        let stage = || outside::Stage::Change(current.clone(), is_live);
+        if !self.outside.is_empty() && self.review_outside(now, number, stage(), out) {
+            return;
+        }
         if !self.webhooks.is_empty() && self.review_change(now, number, &current, out) {
             return;
         }
@@ -447,6 +468,7 @@ impl ApiServer {
             }
             _ => write.outcome(&mut self.specs, now, &current),
         };
+        let outcome = outcome.and_then(|outcome| self.authorize_change(now, number, &current.object, outcome));
         let outcome = self.allocated(number, outcome, &current.object);
         let write = self.writes.get_mut(&number).expect("the write is in progress");
         if let (true, Ok(Outcome::Put(new))) = (write.cause.is_heartbeat(), &outcome)

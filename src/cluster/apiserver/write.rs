@@ -87,7 +87,7 @@ pub fn mutate(specs: &mut Specs, now: Time, verb: &Verb, current: &Stored) -> Re
             }
             match part {
                 Part::Main => update(specs, current, object.clone()),
-                Part::Status => update_status(current, object),
+                Part::Status | Part::Approval => update_status(current, object),
                 Part::Scale => update_scale(specs, current, object),
                 Part::Finalize => finalize(&current.object, object),
             }
@@ -235,7 +235,7 @@ fn apply_patch(
     }
     match part {
         Part::Main => update(specs, current, Arc::new(object)),
-        Part::Status => update_status(current, &object),
+        Part::Status | Part::Approval => update_status(current, &object),
         Part::Scale => update_scale(specs, current, &object),
         Part::Finalize => finalize(old, &object),
     }

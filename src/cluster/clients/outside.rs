@@ -213,6 +213,7 @@ fn intent(Submission { key, part, change, manager, is_dry_run, .. }: &Submission
     let part = match part {
         Part::Main => "",
         Part::Status => "the status of ",
+        Part::Approval => "the approval of ",
         Part::Scale => "the scale of ",
         Part::Finalize => "the finalizers of ",
     };

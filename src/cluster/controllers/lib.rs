@@ -34,6 +34,7 @@ pub mod pod_gc;
 mod recount;
 pub mod replicaset;
 pub mod resource_quota;
+mod role_aggregation;
 mod service_account;
 pub mod statefulset;
 pub mod taint_eviction;
@@ -180,6 +181,9 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
     if config.kinds.is_open() {
         all.push(Adapter::boxed(service_account::ServiceAccountController));
         all.push(Adapter::boxed(load_balancer::LoadBalancerController));
+    }
+    if config.kinds.is_open_since(clustersim_objects::Edition::Second) {
+        all.push(Adapter::boxed(role_aggregation::RoleAggregationController));
     }
     all.retain(|controller| controller.watches().iter().all(|kind| config.kinds.contains(kind)));
     all.retain(|controller| config.without.iter().all(|name| name != controller.name()));

@@ -238,7 +238,7 @@ fn merge(present: &Object, new: &Object, part: Part) -> Object {
             merged.meta_mut().generation += u64::from(merged.raises_generation(present));
             merged
         }
-        Part::Status => {
+        Part::Status | Part::Approval => {
             let mut merged = present.clone();
             assert!(merged.update_status(new), "{} has no status", present.key());
             merged

@@ -92,6 +92,7 @@ impl Lowering<'_> {
             last = at;
             let input = match entry {
                 Entry::Request(verb) => OutsideInput::Request(verb),
+                Entry::Reply { call, reply, .. } => OutsideInput::Reply(call, reply),
                 Entry::EndFault(number) => OutsideInput::EndFault(number),
                 Entry::Fault { written, workloads } => {
                     let (faults, errors) = self.injected(at, written, workloads);

@@ -47,6 +47,19 @@ impl Masks {
         (self.0.replaced > before).then_some(masked)
     }
 
+    /// The same for the response of a webhook. What it says about a Secret is left out, since it may
+    /// quote the values and no simulated component reads it.
+    pub fn of_response(&mut self, response: &Value, is_secret: bool, line: &str) -> Option<Value> {
+        let mut masked = response.clone();
+        if is_secret {
+            masked = json!({ "allowed": response["allowed"], "patch": response["patch"] });
+            masked["patch"].as_array_mut().into_iter().flatten().for_each(|operation| self.operation(operation));
+        } else if line.contains("\"Secret") {
+            self.document(&mut masked, false);
+        }
+        (masked != *response).then_some(masked)
+    }
+
     fn document(&mut self, document: &mut Value, is_secret: bool) {
         let mut node = Node::from_json(document);
         match is_secret {

@@ -4,7 +4,9 @@
 //! Invariant: every `resourceVersion` passes [`crate::Versions`] in both directions.
 
 mod accept;
-mod decode;
+mod access;
+mod accounts;
+pub(crate) mod decode;
 mod health;
 mod options;
 mod path;
@@ -16,15 +18,17 @@ mod write;
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use clustersim_apiserver::catalog::{Backing, Catalog, Resource};
 use clustersim_base::{Revision, go_duration};
 use clustersim_objects::{Kind, Stored};
 use clustersim_protocol::wire::submission::Details;
+use clustersim_protocol::wire::user::UserInfo;
 use hyper::Method;
 use serde_json::Value;
 
-use crate::http::{self, Content, Failure, Listener, Request, Response, respond};
+use crate::http::{self, Content, Credentials, Failure, Listener, Request, Response, respond};
 use crate::{Link, discovery, metrics, openapi, page};
 use accept::{Form, Shape};
 use path::Target;
@@ -34,6 +38,8 @@ impl Listener {
     pub async fn run(self, link: Link) {
         let api = Rc::new(Api {
             link,
+            url: self.url(),
+            credentials: self.credentials(),
             built_in: Catalog::default(),
             defined: RefCell::default(),
             open_api: openapi::Documents::default(),
@@ -49,6 +55,8 @@ impl Listener {
 /// The state that all requests share.
 struct Api {
     link: Link,
+    url: String,
+    credentials: Arc<Credentials>,
     built_in: Catalog,
     defined: RefCell<Defined>,
     open_api: openapi::Documents,
@@ -77,6 +85,7 @@ struct Call<'a> {
     target: Target<'a>,
     resource: &'a Resource,
     form: Form,
+    user: UserInfo,
 }
 
 impl Api {
@@ -109,15 +118,23 @@ impl Api {
     }
 
     async fn route(&self, request: &Request) -> Result<Response, Failure> {
-        if request.path.starts_with("/sim/v1/") {
+        let segments: Vec<&str> = request.path.trim_matches('/').split('/').collect();
+        let (group, version, rest) = match segments[..] {
+            ["api", version, ref rest @ ..] => ("", version, rest),
+            ["apis", group, version, ref rest @ ..] if !group.is_empty() => (group, version, rest),
+            _ => ("", "", &[][..]),
+        };
+        let target = Target::parse(rest);
+        let user = self.authorize(request, target.as_ref().map(|target| (group, target)))?;
+        if request.path == "/sim/v1/kubeconfig" {
+            return self.kubeconfig(request).await;
+        } else if request.path.starts_with("/sim/v1/") {
             return crate::control::handle(&self.link, request).await;
         } else if let Some(route) = request.path.strip_prefix(page::PATH) {
             return self.page.handle(&self.link, route, request).await;
         }
-        let segments: Vec<&str> = request.path.trim_matches('/').split('/').collect();
-        let (group, version, rest) = match segments[..] {
-            ["api", version, ref rest @ ..] if !rest.is_empty() => ("", version, rest),
-            ["apis", group, version, ref rest @ ..] if !group.is_empty() && !rest.is_empty() => (group, version, rest),
+        match segments[..] {
+            _ if !rest.is_empty() => {}
             [probe @ ("healthz" | "livez" | "readyz"), ref check @ ..] => {
                 return Ok(health::answer(&self.link, probe, check, &request.query).await);
             }
@@ -128,8 +145,8 @@ impl Api {
                 };
             }
             _ => return self.describe(request, &segments),
-        };
-        let Some(target) = Target::parse(rest) else { return self.not_found(&segments) };
+        }
+        let Some(target) = target else { return self.not_found(&segments) };
         let catalog;
         let resource = match self.built_in.find(group, version, target.plural) {
             None => {
@@ -145,7 +162,7 @@ impl Api {
             Some("log" | "exec" | "attach" | "portforward" | "proxy") => Form::json(request),
             _ => Form::of(request)?,
         };
-        let mut response = Call { api: self, request, target, resource, form }.answer(rest).await?;
+        let mut response = Call { api: self, request, target, resource, form, user }.answer(rest).await?;
         http::warn(&mut response, deprecation(resource).as_slice());
         Ok(response)
     }
@@ -158,6 +175,7 @@ impl Api {
         let (document, content_type) = match (found, segments) {
             (Some(found), _) => found,
             (None, [""]) => (root(&catalog), "application/json"),
+            (None, _) if let Some(document) = self.issuer_document(segments) => (document, "application/json"),
             (None, _) => return self.not_found(segments),
         };
         if request.method != Method::GET {

@@ -6,13 +6,14 @@ use clustersim_apiserver::catalog::Resource;
 use clustersim_apiserver::rest;
 use clustersim_base::Revision;
 use clustersim_objects::Stored;
+use clustersim_protocol::wire::ApiError;
 use serde_json::Value;
 
 use super::Call;
 use super::accept::{Form, Shape};
 use crate::http::{Content, Failure, Response, respond, texts};
 use crate::table::Table;
-use crate::{Link, Versions};
+use crate::{Link, Versions, webhooks};
 
 /// Presents the objects of one request. A watch keeps it.
 pub struct Presenter {
@@ -75,8 +76,15 @@ impl Presenter {
         }
     }
 
-    pub fn object(&self, code: u16, stored: &Stored) -> Response {
-        self.form.respond(code, &self.shaped(self.view(stored), true))
+    /// Lets the conversion webhook give objects the version of the request. Their views need that.
+    pub async fn convert(&self, items: &mut [Stored]) -> Result<(), ApiError> {
+        webhooks::convert(&self.link, &self.resource, items).await
+    }
+
+    pub async fn object(&self, code: u16, stored: &Stored) -> Result<Response, Failure> {
+        let mut stored = [stored.clone()];
+        self.convert(&mut stored).await?;
+        Ok(self.form.respond(code, &self.shaped(self.view(&stored[0]), true)))
     }
 
     pub fn list(&self, items: &[Stored], mut metadata: Value) -> Response {

@@ -29,17 +29,19 @@ impl Call<'_> {
         let presenter = self.presenter(false)?;
         let version = options::version(&self.request.query)?;
         self.check_reached(version)?;
-        let stored = self.stored(version != Some(0)).await?;
+        let mut stored = self.stored(version != Some(0)).await?;
+        presenter.convert(std::slice::from_mut(&mut stored)).await?;
         if self.target.subresource == Some("scale") {
             rest::check_scale(self.resource, &stored)?;
         }
-        Ok(presenter.object(200, &stored))
+        presenter.object(200, &stored).await
     }
 
     fn not_found(&self) -> Failure {
         let (name, group) = (self.target.name.unwrap_or_default(), self.resource.group());
         let (plural, dot) = (&self.resource.plural, if group.is_empty() { "" } else { "." });
-        let details = Details { name: name.into(), group: group.into(), kind: plural.to_string(), causes: Vec::new() };
+        let details =
+            Details { name: name.into(), group: group.into(), kind: plural.to_string(), ..Details::default() };
         Failure::new(404, "NotFound", format!("{plural}{dot}{group} {name:?} not found")).with(details)
     }
 
@@ -104,6 +106,7 @@ impl Call<'_> {
             }
             items.truncate(limit);
         }
+        presenter.convert(&mut items).await?;
         Ok(Page { items, metadata })
     }
 

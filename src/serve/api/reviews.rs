@@ -1,49 +1,43 @@
-//! Reviews of access and identity, and tokens of ServiceAccounts. Authorization is not simulated:
-//! the token of the kubeconfig is the only identity, and everybody may do everything.
+//! Reviews of access and identity. They are answered from the committed state, and not stored.
 
-use base64::Engine;
-use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use clustersim_base::Duration;
+use clustersim_apiserver::rbac::{Action, Decision, Rights};
 use clustersim_fields::{Schema, check};
+use clustersim_objects::intake::paths::put;
+use clustersim_objects::print::look::Look;
 use clustersim_objects::validation::Violations;
+use clustersim_protocol::wire::user::UserInfo;
 use serde_json::{Value, json};
 
 use super::Call;
+use super::accept::Shape;
 use super::options::{Write, WriteOptions};
 use super::write::warn_or_refuse;
-use crate::http::{Failure, Response, texts, warn};
-
-const REASON: &str = "the simulated cluster has no authorization, so it allows everything";
-const ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
-/// The default and the limits of a token's life, in seconds (upstream `apis/authentication`).
-const TOKEN_SECONDS: i64 = 3600;
-const MIN_TOKEN_SECONDS: i64 = 600;
-const MAX_TOKEN_SECONDS: i64 = 1 << 32;
+use crate::http::{Bearer, Failure, Response, texts, warn};
+use crate::tokens::{self, ISSUER};
 
 impl Call<'_> {
     pub fn review(&self) -> Result<Response, Failure> {
+        if self.form.shape == Shape::Table {
+            let message = format!("the resource {} does not support being converted to a Table", self.resource.plural);
+            return Err(Failure::new(406, "NotAcceptable", message));
+        }
         let (mut review, warnings) = self.checked_body()?;
         let spec = &review["spec"];
         review["status"] = match self.kind_name() {
-            "SelfSubjectReview" => {
-                let groups = ["system:masters", "system:authenticated"];
-                json!({ "userInfo": { "username": "clustersim", "groups": groups } })
-            }
+            "SelfSubjectReview" => json!({ "userInfo": self.user.to_json() }),
             "SelfSubjectRulesReview" if is_unset(&spec["namespace"]) => {
                 return Err(Failure::bad_request("no namespace on request"));
             }
-            "SelfSubjectRulesReview" => json!({
-                "resourceRules": [{ "verbs": ["*"], "apiGroups": ["*"], "resources": ["*"] }],
-                "nonResourceRules": [{ "verbs": ["*"], "nonResourceURLs": ["*"] }],
-                "incomplete": false,
-            }),
+            "SelfSubjectRulesReview" => self.rules_in(spec.text("namespace")),
             "TokenReview" if is_unset(&spec["token"]) => {
                 return Err(Failure::bad_request("token is required for TokenReview in authentication"));
             }
-            "TokenReview" => json!({ "user": {}, "error": "the simulated cluster authenticates no other tokens" }),
+            "TokenReview" => self.token_status(spec),
             kind => {
-                check_access_review(spec, kind == "SelfSubjectAccessReview")?;
-                json!({ "allowed": true, "reason": REASON })
+                let is_about_self = kind == "SelfSubjectAccessReview";
+                check_access_review(spec, is_about_self, self.target.namespace)?;
+                let other = UserInfo::named(spec.text("user"), &words(&spec["groups"]));
+                self.access_status(spec, if is_about_self { &self.user } else { &other })
             }
         };
         let mut response = self.form.respond(201, &review);
@@ -51,50 +45,53 @@ impl Call<'_> {
         Ok(response)
     }
 
-    /// The token has the form of a JWT, for programs that read its claims. It has no signature.
-    pub async fn token(&self) -> Result<Response, Failure> {
-        let (mut request, mut warnings) = self.checked_body()?;
-        let seconds = request["spec"]["expirationSeconds"].as_i64().unwrap_or(TOKEN_SECONDS);
-        let mut causes = Vec::new();
-        let mut invalid = |why| causes.invalid("spec.expirationSeconds", seconds, why);
-        if seconds < MIN_TOKEN_SECONDS {
-            invalid("may not specify a duration less than 10 minutes");
-        } else if seconds > MAX_TOKEN_SECONDS {
-            invalid("may not specify a duration larger than 2^32 seconds");
-        }
-        Failure::unless_valid("authentication.k8s.io", "TokenRequest", causes)?;
+    fn access_status(&self, spec: &Value, user: &UserInfo) -> Value {
+        let action = match spec.get("nonResourceAttributes").filter(|it| !it.is_null()) {
+            Some(it) => Action { verb: it.text("verb"), path: Some(it.text("path")), ..Action::default() },
+            None => {
+                let fields = ["verb", "group", "resource", "subresource", "namespace", "name"];
+                let [verb, group, resource, subresource, namespace, name] =
+                    fields.map(|field| spec["resourceAttributes"].text(field));
+                Action { verb, path: None, group, resource, subresource, namespace, name }
+            }
+        };
+        let Decision { is_allowed, reason } =
+            self.api.link.inspect(|run| action.decide(run.engine.actors.observer().objects(), user));
+        let mut status = texts(&[("reason", &reason)]);
+        status["allowed"] = is_allowed.into();
+        status
+    }
 
-        let account = self.stored(true).await?;
-        let (meta, now) = (account.object.meta(), self.api.link.now().truncate_to_second());
-        request["spec"]["expirationSeconds"] = seconds.into();
-        if is_unset(&request["spec"]["audiences"]) {
-            request["spec"]["audiences"] = vec![ISSUER].into();
+    fn rules_in(&self, namespace: &str) -> Value {
+        self.api.link.inspect(|run| {
+            let rights = Rights::of(run.engine.actors.observer().objects(), &self.user, namespace);
+            let with = |field: &str| rights.rules().filter(|rule| rule.has(field)).cloned().collect::<Value>();
+            let mut status =
+                json!({"resourceRules": with("resources"), "nonResourceRules": with("nonResourceURLs"), "incomplete": false});
+            put(&mut status, "evaluationError", rights.error().into());
+            status
+        })
+    }
+
+    fn token_status(&self, spec: &Value) -> Value {
+        let wanted = Some(words(&spec["audiences"])).filter(|all| !all.is_empty()).unwrap_or_else(|| vec![ISSUER]);
+        let result = match self.api.credentials.bearer(spec.text("token")) {
+            Some(Bearer::Administrator) if wanted.contains(&ISSUER) => Ok((UserInfo::administrator(), vec![ISSUER])),
+            Some(Bearer::Account(token)) => {
+                let result = self.api.link.inspect(|run| tokens::authenticate(&token, run, &wanted));
+                result.map_err(|why| format!("[invalid bearer token, {why}]"))
+            }
+            Some(Bearer::Administrator) | None => Err("invalid bearer token".to_owned()),
+        };
+        match result {
+            Ok((user, audiences)) => json!({"authenticated": true, "user": user.to_json(), "audiences": audiences}),
+            Err(why) => json!({"user": {}, "error": why}),
         }
-        let issued = clustersim_base::time::EPOCH_UNIX_SECONDS + now.as_secs_f64() as i64;
-        let subject = format!("system:serviceaccount:{}:{}", meta.namespace, meta.name);
-        let mut claims = texts(&[("iss", ISSUER), ("sub", &subject)]);
-        claims["aud"] = request["spec"]["audiences"].clone();
-        claims["iat"] = issued.into();
-        claims["exp"] = (issued + seconds).into();
-        let [header, claims] =
-            [texts(&[("alg", "none")]), claims].map(|it| BASE64_URL_SAFE_NO_PAD.encode(it.to_string()));
-        let expires = (now + Duration::from_secs(seconds.unsigned_abs())).to_rfc3339();
-        request["status"] = texts(&[("token", &format!("{header}.{claims}.")), ("expirationTimestamp", &expires)]);
-        request["metadata"] = texts(&[
-            ("name", &meta.name),
-            ("namespace", &meta.namespace),
-            ("uid", &meta.uid),
-            ("creationTimestamp", &now.to_rfc3339()),
-        ]);
-        warnings.push("the simulated cluster does not accept this token, only that of its kubeconfig".to_owned());
-        let mut response = self.form.respond(201, &request);
-        warn(&mut response, &warnings);
-        Ok(response)
     }
 
     /// The document of a request that doesn't reach the simulated API server, without unknown
     /// fields, and the warnings about it.
-    fn checked_body(&self) -> Result<(Value, Vec<String>), Failure> {
+    pub(super) fn checked_body(&self) -> Result<(Value, Vec<String>), Failure> {
         let options = WriteOptions::of(self.request, Write::Create)?;
         let (api_version, kind) = (self.api_version(), self.kind_name());
         let (mut document, mut warnings) = self.body(&options)?;
@@ -114,7 +111,8 @@ impl Call<'_> {
     }
 }
 
-fn check_access_review(spec: &Value, is_about_self: bool) -> Result<(), Failure> {
+/// `namespace` is that of a LocalSubjectAccessReview.
+fn check_access_review(spec: &Value, is_about_self: bool, namespace: Option<&str>) -> Result<(), Failure> {
     let mut causes = Vec::new();
     let (resource, other) = (&spec["resourceAttributes"], &spec["nonResourceAttributes"]);
     if resource.is_null() && other.is_null() {
@@ -127,9 +125,22 @@ fn check_access_review(spec: &Value, is_about_self: bool) -> Result<(), Failure>
     if !is_about_self && is_unset(&spec["user"]) && is_unset(&spec["groups"]) {
         causes.invalid("spec.user", "", "at least one of user or group must be specified");
     }
+    if namespace.is_some() && !other.is_null() {
+        causes.invalid("spec.nonResourceAttributes", other.clone(), "disallowed on this kind of request");
+    } else if !resource.is_null() && namespace.is_some_and(|namespace| resource.text("namespace") != namespace) {
+        causes.invalid(
+            "spec.resourceAttributes.namespace",
+            resource.text("namespace"),
+            "must match metadata.namespace",
+        );
+    }
     Failure::unless_valid("authorization.k8s.io", "", causes)
 }
 
-fn is_unset(field: &Value) -> bool {
+pub(super) fn is_unset(field: &Value) -> bool {
     field.is_null() || field == "" || field.as_array().is_some_and(Vec::is_empty)
+}
+
+fn words(list: &Value) -> Vec<&str> {
+    list.list("").iter().filter_map(Value::as_str).collect()
 }

@@ -129,7 +129,8 @@ impl Call<'_> {
 
         let mut backlog = VecDeque::new();
         let from = if options.sends_initial_events {
-            let (revision, items) = self.list_not_older(scope.clone(), options.version).await?;
+            let (revision, mut items) = self.list_not_older(scope.clone(), options.version).await?;
+            presenter.convert(&mut items).await?;
             for stored in items {
                 backlog.push_back(WatchEvent::Added(stored));
             }
@@ -203,9 +204,9 @@ impl Events {
             while chunk.len() < CHUNK {
                 let ready = self.backlog.pop_front().or_else(|| self.watch.as_mut()?.try_next());
                 match (ready, &mut self.watch) {
-                    (Some(event), _) => self.write(event, &mut chunk),
+                    (Some(event), _) => self.write(event, &mut chunk).await,
                     (None, Some(watch)) if chunk.is_empty() => match timeout_at(self.alarm, watch.next()).await {
-                        Ok(event) => self.write(event, &mut chunk),
+                        Ok(event) => self.write(event, &mut chunk).await,
                         Err(_) => self.ring().await,
                     },
                     (None, _) => break,
@@ -242,7 +243,13 @@ impl Events {
         self.backlog.push_back(WatchEvent::Bookmark(newest));
     }
 
-    fn write(&mut self, event: WatchEvent, out: &mut String) {
+    async fn write(&mut self, mut event: WatchEvent, out: &mut String) {
+        if let WatchEvent::Added(stored) | WatchEvent::Modified(stored) | WatchEvent::Deleted(stored) = &mut event
+            && let Err(error) = self.presenter.convert(std::slice::from_mut(stored)).await
+        {
+            self.backlog.clear();
+            event = WatchEvent::End(Some(error));
+        }
         let (name, stored) = match event {
             WatchEvent::Added(stored) => ("ADDED", stored),
             WatchEvent::Modified(stored) => ("MODIFIED", stored),

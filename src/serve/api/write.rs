@@ -99,9 +99,9 @@ impl Call<'_> {
         let resource = self.resource;
         let returns_object = resource.custom.is_none() && RETURN_DELETED.split(' ').any(|it| resource.plural == it);
         let mut response = if done.effect != Effect::Removed {
-            presenter.object(if cascades { 202 } else { 200 }, &done.stored)
+            presenter.object(if cascades { 202 } else { 200 }, &done.stored).await?
         } else if returns_object {
-            presenter.object(200, &done.stored)
+            presenter.object(200, &done.stored).await?
         } else {
             let (mut status, meta) = (success(), done.stored.object.meta());
             status["details"] = texts(&[
@@ -189,8 +189,13 @@ impl Call<'_> {
     ) -> Result<Response, Failure> {
         let presenter = self.presenter(false)?;
         let done = self.submit(self.target.key(self.resource), change, options).await?;
-        let mut response = presenter.object(if done.effect == Effect::Created { 201 } else { 200 }, &done.stored);
+        let mut response =
+            presenter.object(if done.effect == Effect::Created { 201 } else { 200 }, &done.stored).await?;
         warnings.extend(done.warnings);
+        if !options.is_dry_run {
+            let object = self.resource.custom.as_ref().map_or(&*done.stored.object, |custom| custom.object());
+            warnings.extend(self.api.link.inspect(|run| run.engine.actors.registered.warnings(object)));
+        }
         warn(&mut response, &warnings);
         Ok(response)
     }
@@ -199,6 +204,7 @@ impl Call<'_> {
         let part = match self.target.subresource {
             None | Some("binding" | "eviction") => Part::Main,
             Some("status") => Part::Status,
+            Some("approval") => Part::Approval,
             Some("scale") => Part::Scale,
             Some("finalize") => Part::Finalize,
             Some(other) => {
@@ -207,7 +213,7 @@ impl Call<'_> {
         };
         let WriteOptions { manager, is_dry_run, validation } = options.clone();
         let api_version = self.resource.api_version.clone();
-        let user = clustersim_protocol::wire::user::UserInfo::administrator();
+        let user = self.user.clone();
         let submission = Submission { key, api_version, part, change, manager, is_dry_run, validation, user };
         match self.api.link.ask(Verb::Submit(Box::new(submission))).await? {
             Body::Submitted(done) => Ok(*done),

@@ -13,6 +13,9 @@ use ring::rand::{SecureRandom, SystemRandom};
 use rustls::ServerConfig;
 use rustls::pki_types::{PrivatePkcs8KeyDer, UnixTime};
 
+use super::Bearer;
+use super::signer::Signer;
+
 /// The name of the cluster, the context and the user in the kubeconfig.
 pub const NAME: &str = "clustersim";
 
@@ -24,6 +27,7 @@ const VALID_DAYS: u32 = 800;
 pub struct Credentials {
     pub token: String,
     pub tls: Arc<ServerConfig>,
+    pub signer: Signer,
     /// The certificate that has signed the server's, in DER.
     authority: Vec<u8>,
 }
@@ -35,23 +39,30 @@ impl Credentials {
         let (authority, tls) = certificates().map_err(io::Error::other)?;
         // Hexadecimal, because a token that begins with "-" looks like a flag on a command line.
         let token = secret.iter().map(|byte| format!("{byte:02x}")).collect();
-        Ok(Credentials { token, tls: Arc::new(tls), authority })
+        Ok(Credentials { token, tls: Arc::new(tls), signer: Signer::new()?, authority })
+    }
+
+    /// `None` if the token is not one of this server.
+    pub fn bearer(&self, token: &str) -> Option<Bearer> {
+        if self.is_token(token) { Some(Bearer::Administrator) } else { self.signer.verify(token).map(Bearer::Account) }
     }
 
     /// Compares digests, so that the time of the comparison doesn't depend on the common prefix.
-    pub fn is_token(&self, given: &str) -> bool {
+    fn is_token(&self, given: &str) -> bool {
         let [given, own] = [given, &self.token].map(|token| digest(&SHA256, token.as_bytes()));
         given.as_ref().iter().zip(own.as_ref()).fold(0, |difference, (left, right)| difference | (left ^ right)) == 0
     }
 
-    pub fn kubeconfig(&self, url: &str) -> String {
-        let mut pem = b"-----BEGIN CERTIFICATE-----\n".to_vec();
-        for line in BASE64_STANDARD.encode(&self.authority).as_bytes().chunks(64) {
-            pem.extend_from_slice(line);
-            pem.push(b'\n');
-        }
-        pem.extend_from_slice(b"-----END CERTIFICATE-----\n");
-        let (authority, token) = (BASE64_STANDARD.encode(pem), &self.token);
+    /// The certificate that clients must trust, in PEM.
+    pub fn authority(&self) -> String {
+        let lines: String = self.authority.chunks(48).map(|line| BASE64_STANDARD.encode(line) + "\n").collect();
+        format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
+    }
+
+    /// `namespace` may be empty.
+    pub fn kubeconfig_with(&self, url: &str, token: &str, namespace: &str) -> String {
+        let authority = BASE64_STANDARD.encode(self.authority());
+        let namespace = if namespace.is_empty() { String::new() } else { format!("\n    namespace: {namespace:?}") };
         format!(
             "\
 apiVersion: v1
@@ -66,7 +77,7 @@ contexts:
 - name: {NAME}
   context:
     cluster: {NAME}
-    user: {NAME}
+    user: {NAME}{namespace}
 users:
 - name: {NAME}
   user:

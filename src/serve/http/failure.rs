@@ -3,11 +3,11 @@
 use clustersim_objects::validation::Violation;
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::Reason;
-use clustersim_protocol::wire::submission::Details;
+use clustersim_protocol::wire::submission::{Denial, Details};
 use hyper::header::RETRY_AFTER;
 use serde_json::{Map, Value};
 
-use super::response::{Content, Response, respond};
+use super::response::{Content, Response, respond, warn};
 
 /// A `Status` with `status: Failure`. Unlike an [`ApiError`], it can have any HTTP status.
 #[derive(Clone, Debug)]
@@ -28,6 +28,10 @@ impl Failure {
 
     pub fn bad_request(message: impl Into<String>) -> Failure {
         Failure::new(400, "BadRequest", message)
+    }
+
+    pub fn unauthorized() -> Failure {
+        Failure::new(401, "Unauthorized", "Unauthorized")
     }
 
     pub fn no_route() -> Failure {
@@ -57,17 +61,21 @@ impl Failure {
         Failure { details: Some(Box::new(details)), ..self }
     }
 
+    fn denial(&self) -> Option<&Denial> {
+        self.details.as_ref()?.denial.as_ref()
+    }
+
     pub fn to_json(&self) -> Value {
         let mut status = texts(&[
             ("kind", "Status"),
             ("apiVersion", "v1"),
             ("status", "Failure"),
             ("message", &self.message),
-            ("reason", self.reason),
+            ("reason", self.denial().map_or(self.reason, |denial| &denial.reason)),
         ]);
         status["metadata"] = Map::new().into();
         status["code"] = self.code.into();
-        if let Some(details) = &self.details {
+        if let Some(details) = self.details.as_ref().filter(|_| self.denial().is_none_or(|it| it.has_details)) {
             status["details"] = texts(&[("name", &details.name), ("group", &details.group), ("kind", &details.kind)]);
             if !details.causes.is_empty() {
                 let cause = |it: &Violation| {
@@ -87,7 +95,7 @@ impl Failure {
         let status = self.to_json();
         let details = in_order(&status["details"], &["name", "group", "kind", "causes", "retryAfterSeconds"]);
         let mut text = in_order(&status, &["kind", "apiVersion", "metadata", "status", "message", "reason"]);
-        if self.details.is_some() || self.retry_after.is_some() {
+        if status.get("details").is_some() {
             text += &format!(",\"details\":{{{details}}}");
         }
         let text = format!("{{{text},\"code\":{}}}\n", self.code);
@@ -99,6 +107,7 @@ impl Failure {
         if let Some(seconds) = self.retry_after {
             response.headers_mut().insert(RETRY_AFTER, seconds.into());
         }
+        self.denial().inspect(|denial| warn(&mut response, &denial.warnings));
         response
     }
 }
@@ -123,6 +132,7 @@ impl From<ApiError> for Failure {
         // A lost connection gets no `Retry-After`, because clients would repeat a write whose
         // outcome is unknown.
         let code = if error.reason == Reason::ConnectionLost { 503 } else { error.reason.code() };
+        let code = error.details.as_ref().and_then(|it| it.denial.as_ref()).map_or(code, |denial| denial.code);
         let retry_after = error.retry_after.map(|wait| wait.as_secs().max(1));
         Failure { code, reason, message: error.message, details: error.details, retry_after }
     }

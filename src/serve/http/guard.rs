@@ -11,7 +11,7 @@ use percent_encoding::percent_decode_str;
 use super::credentials::Credentials;
 use super::failure::Failure;
 use super::listener::MAX_BODY;
-use super::request::{Query, Request, header};
+use super::request::{Bearer, Query, Request, header};
 
 /// Refuses requests that a foreign web page may have sent: with its own name for the loopback
 /// address (DNS rebinding), or from another origin.
@@ -32,11 +32,10 @@ pub fn check_sender(head: &Parts, port: u16) -> Result<(), Failure> {
     Ok(())
 }
 
-pub fn check_token(head: &Parts, credentials: &Credentials) -> Result<(), Failure> {
-    match header(&head.headers, "authorization").split_once(' ') {
-        Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") && credentials.is_token(token) => Ok(()),
-        _ => Err(Failure::new(401, "Unauthorized", "Unauthorized")),
-    }
+pub fn check_token(head: &Parts, credentials: &Credentials) -> Result<Bearer, Failure> {
+    let given = header(&head.headers, "authorization").split_once(' ');
+    let given = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+    given.and_then(|(_, token)| credentials.bearer(token)).ok_or_else(Failure::unauthorized)
 }
 
 /// Whether this is one of the names in the server's certificate.
@@ -44,7 +43,7 @@ pub fn is_local(host: &str) -> bool {
     host == "127.0.0.1" || host.eq_ignore_ascii_case("localhost")
 }
 
-pub async fn read(head: Parts, body: Incoming, patience: Duration) -> Result<Request, Failure> {
+pub async fn read(head: Parts, bearer: Bearer, body: Incoming, patience: Duration) -> Result<Request, Failure> {
     let path = percent_decode_str(head.uri.path()).decode_utf8();
     let path = path.map_err(|_| Failure::bad_request("the path is not valid UTF-8"))?.into_owned();
     let query = Query::parse(head.uri.query().unwrap_or_default());
@@ -54,7 +53,7 @@ pub async fn read(head: Parts, body: Incoming, patience: Duration) -> Result<Req
         let late = |_| Failure::new(408, "Timeout", "the body of the request did not arrive in time");
         tokio::time::timeout(patience, bytes(body)).await.map_err(late)??
     };
-    Ok(Request { method: head.method, path, query, headers: head.headers, body })
+    Ok(Request { method: head.method, path, query, headers: head.headers, body, bearer })
 }
 
 async fn bytes(mut body: Incoming) -> Result<Vec<u8>, Failure> {

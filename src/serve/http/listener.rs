@@ -6,6 +6,7 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::Method;
@@ -73,14 +74,14 @@ pub type Handler = Box<dyn Fn(Request) -> Pin<Box<dyn Future<Output = Response>>
 pub struct Listener {
     socket: std::net::TcpListener,
     port: u16,
-    credentials: Credentials,
+    credentials: Arc<Credentials>,
     pub limits: Limits,
 }
 
 /// The state that all connections share.
 struct Server {
     port: u16,
-    credentials: Credentials,
+    credentials: Arc<Credentials>,
     limits: Limits,
     handler: Handler,
 }
@@ -91,7 +92,7 @@ impl Listener {
         let socket = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         socket.set_nonblocking(true)?;
         let port = socket.local_addr()?.port();
-        Ok(Listener { socket, port, credentials: Credentials::new()?, limits: Limits::default() })
+        Ok(Listener { socket, port, credentials: Credentials::new()?.into(), limits: Limits::default() })
     }
 
     pub fn port(&self) -> u16 {
@@ -100,6 +101,10 @@ impl Listener {
 
     pub fn token(&self) -> &str {
         &self.credentials.token
+    }
+
+    pub(crate) fn credentials(&self) -> Arc<Credentials> {
+        self.credentials.clone()
     }
 
     pub fn url(&self) -> String {
@@ -115,7 +120,7 @@ impl Listener {
 
     /// The text of a kubeconfig for this server. It contains the token.
     pub fn kubeconfig(&self) -> String {
-        self.credentials.kubeconfig(&self.url())
+        self.credentials.kubeconfig_with(&self.url(), self.token(), "")
     }
 
     /// Serves until the future is dropped. It must run in a `LocalSet`.
@@ -190,11 +195,11 @@ impl Server {
         if head.method == Method::GET && head.uri.path() == page::PATH {
             return Ok(page::shell());
         }
-        guard::check_token(&head, &self.credentials)?;
+        let bearer = guard::check_token(&head, &self.credentials)?;
         if !has_room {
             return Err(Failure::too_many(format!("too many connections: the limit is {}", self.limits.connections)));
         }
         is_known.set(true);
-        Ok((self.handler)(guard::read(head, body, self.limits.transfer).await?).await)
+        Ok((self.handler)(guard::read(head, bearer, body, self.limits.transfer).await?).await)
     }
 }

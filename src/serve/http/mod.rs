@@ -1,21 +1,26 @@
 //! HTTP on a loopback port: connections, TLS, the token and the limits, and a small client.
 //!
-//! Invariant: a handler only sees requests that have the token and a complete body.
+//! Invariant: a handler only sees requests that have a token of this server and a complete body.
 
 mod client;
 mod credentials;
 mod failure;
 mod guard;
 mod listener;
+pub(crate) mod outbound;
 mod request;
 mod response;
+mod signer;
 mod socket;
 
 pub use client::{Answer, Client, Lines};
+pub(crate) use credentials::Credentials;
 pub use failure::{Failure, texts};
 pub use listener::{Handler, Limits, Listener, MAX_BODY};
-pub use request::{Query, Request};
+pub use request::{Bearer, Query, Request};
 pub use response::{Chunks, Content, Response, json, respond, text, warn};
+pub use signer::Signed;
+pub(crate) use signer::{ALGORITHM, random_uid};
 
 use std::pin::pin;
 use std::task::Poll;

@@ -2,6 +2,23 @@
 
 use hyper::{HeaderMap, Method};
 
+use super::Signed;
+
+/// The token of a request.
+#[derive(Debug)]
+pub enum Bearer {
+    /// That of the kubeconfig.
+    Administrator,
+    Account(Signed),
+}
+
+impl Default for Bearer {
+    /// A token of no account.
+    fn default() -> Bearer {
+        Bearer::Account(Signed::default())
+    }
+}
+
 /// A request that has passed the guards.
 #[derive(Debug, Default)]
 pub struct Request {
@@ -11,6 +28,7 @@ pub struct Request {
     pub query: Query,
     pub headers: HeaderMap,
     pub body: Vec<u8>,
+    pub bearer: Bearer,
 }
 
 impl Request {

@@ -1,7 +1,7 @@
 //! Lets virtual time pass, in slices that keep the server responsive.
 //!
 //! Time passes for four reasons: the wall clock goes on, a request waits for its answer, a
-//! [`Goal`] is not reached yet, or the clock is fast.
+//! [`Goal`] is not reached yet, or the clock is fast. While a webhook thinks, only the second holds.
 
 use std::time::Duration as WallDuration;
 
@@ -43,6 +43,9 @@ impl Session {
 
     /// Does one slice of work. Returns how long there is nothing to do, unless an input arrives.
     pub fn turn(&mut self) -> WallDuration {
+        if self.awaits_webhook() {
+            self.clock.set(self.now());
+        }
         let speed = self.speed();
         let due = if self.clock.pace.is_paused { self.now() } else { self.clock.due(self.now(), speed) };
         // Requests get the time of their arrival.
@@ -53,7 +56,9 @@ impl Session {
             self.clock.set(self.now());
         }
         let until_flush = self.journal.flush_if_due();
-        if !is_done && self.violation().is_none() {
+        if self.held_at() <= self.now() {
+            return until_flush;
+        } else if !is_done && self.violation().is_none() {
             return WallDuration::ZERO;
         }
         self.rest(due, speed, until_flush)
@@ -85,7 +90,7 @@ impl Session {
         self.run.engine.run_until(self.now());
         loop {
             self.deliver();
-            let until = self.continue_drains().min(target(self));
+            let until = self.continue_token_secrets().min(self.continue_drains()).min(target(self)).min(self.held_at());
             if self.now() >= until || self.violation().is_some() {
                 return true;
             } else if wall_now() >= end {

@@ -64,6 +64,8 @@ impl Session {
         self.epoch += 1;
         self.highest = self.run.engine.actors.revision();
         self.steadiness = Steadiness::default();
+        (self.calls.open, self.calls.new) = Default::default();
+        self.token_secrets.begin_again();
         self.settled_at = self.now();
         self.clock.set(self.now());
         self.clock.last_request = self.now();

@@ -185,9 +185,11 @@ fn why_not_again(run: &ObservedRun, reviewer: &Reviewer, write: &Write, matched:
     let creation = Access { operation: Operation::Create, ..write.access };
     let is_guard = match subresource {
         Subresource::Eviction | Subresource::Scale => reviewer.matcher.singles_out(subresource),
-        Subresource::None | Subresource::Status | Subresource::Finalize | Subresource::Binding => {
-            operation == Operation::Delete && !reviewer.matcher.covers(creation)
-        }
+        Subresource::None
+        | Subresource::Status
+        | Subresource::Finalize
+        | Subresource::Approval
+        | Subresource::Binding => operation == Operation::Delete && !reviewer.matcher.covers(creation),
     };
     if is_guard {
         return Some("its rules single out such requests, so it exists to refuse some of them".to_owned());

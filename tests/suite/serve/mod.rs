@@ -8,7 +8,9 @@ mod manifests;
 mod page;
 mod programs;
 mod rest;
+mod roles;
 mod views;
+mod webhooks;
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read};
@@ -142,6 +144,17 @@ impl Stopped {
     /// A file of the saved run.
     pub fn file(&self, name: impl AsRef<Path>) -> PathBuf {
         self.folder.path().join("out").join(name)
+    }
+
+    /// Runs the saved scenario, which must give the digest of the served run.
+    #[track_caller]
+    pub fn assert_replays(&self) {
+        let mut replay = Command::new(SIM);
+        replay.arg("run").arg(self.file("scenario.json")).args(["--no-plots", "--out"]).arg(self.file("replay"));
+        let output = replay.output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let digest = |file| fs::read_to_string(self.file(file)).unwrap().parse::<Value>().unwrap()["digest"].take();
+        assert_eq!(digest("replay/summary.json").as_str().unwrap(), digest("summary.json"));
     }
 }
 

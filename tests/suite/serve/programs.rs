@@ -11,9 +11,13 @@ use serde_json::{Value, json};
 
 use super::{SIM, Server};
 
+fn passes(options: &[&str], command: &[&str]) -> String {
+    ends_with(0, options, command)
+}
+
 /// Runs `sim serve OPTIONS -- COMMAND`, and then the saved scenario, which must have its digest.
 /// Returns what the command has printed.
-fn passes(options: &[&str], command: &[&str]) -> String {
+fn ends_with(status: i32, options: &[&str], command: &[&str]) -> String {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
     let kubectl = env::var_os("SIM_KUBECTL").expect("SIM_KUBECTL names a kubectl");
@@ -29,7 +33,7 @@ fn passes(options: &[&str], command: &[&str]) -> String {
         sim.env_clear().env("PATH", &path).env("HOME", home).env("USER", "test").env("PYTHONDONTWRITEBYTECODE", "1");
         let output = sim.args(arguments).args(["--no-plots", "--out"]).arg(out).args(command).output().unwrap();
         let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert!(output.status.success(), "{}\n{printed}", output.status);
+        assert_eq!(output.status.code(), Some(if command.is_empty() { 0 } else { status }), "{printed}");
         let summary: Value = std::fs::read_to_string(out.join("summary.json")).unwrap().parse().unwrap();
         (summary["digest"].as_str().expect("a summary has a digest").to_owned(), printed)
     };
@@ -136,4 +140,27 @@ fn an_operator_manages_its_custom_resource() {
 #[ignore = "needs SIM_KUBECTL, and kube-scheduler in SIM_PROGRAMS"]
 fn kube_scheduler_binds_and_preempts() {
     passes(&["--without", "scheduler", "--speed", "3"], &["bash", "tests/serve/scheduler.sh"]);
+}
+
+/// `tests/upstream-types/real_server.py` has recorded the answers.
+#[test]
+#[ignore = "needs SIM_KUBECTL, python3 and openssl"]
+fn roles_tokens_and_webhooks_answer_in_the_words_of_a_real_server() {
+    for name in ["access", "webhooks"] {
+        let script = format!("python3 tests/serve/{name}.py | diff tests/serve/{name}.txt -");
+        passes(&[], &["bash", "-o", "pipefail", "-c", &script]);
+    }
+}
+
+#[test]
+#[ignore = "needs SIM_KUBECTL, openssl, and kopf in SIM_PROGRAMS"]
+fn an_operator_with_webhooks_passes_with_its_role_and_fails_without_a_verb() {
+    let test = ["bash", "tests/serve/operator/test.sh"];
+    passes(&["--skip-waits"], &test);
+    let role = std::fs::read_to_string("tests/serve/operator/role.yaml").unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, role.replace("[deployments], verbs: [create, patch]", "[deployments], verbs: [create]"))
+        .unwrap();
+    let printed = ends_with(1, &["--skip-waits"], &[&test[..], &[file.path().to_str().unwrap()]].concat());
+    assert!(printed.contains("site-operator") && printed.contains("cannot patch resource"), "{printed}");
 }

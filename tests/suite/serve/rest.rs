@@ -61,14 +61,6 @@ fn what_is_not_simulated_says_so() {
             server.request(&format!("POST /api/v1/namespaces/default/pods/p/{part}"), &[], &Value::Null).json();
         assert!(status["code"] == 501 && status["message"].as_str().unwrap().contains("is simulated"), "{status}");
     }
-    let review = json!({ "spec": { "user": "anybody", "resourceAttributes": { "verb": "delete" } } });
-    let status = &server.send("POST /apis/authorization.k8s.io/v1/subjectaccessreviews", &review)["status"];
-    assert!(status["allowed"] == true && status["reason"].as_str().unwrap().contains("no authorization"));
-
-    let answer = server.request("POST /api/v1/namespaces/default/serviceaccounts/default/token", &[], &json!({}));
-    assert!(answer.header("warning").contains("does not accept this token"));
-    let bearer = format!("Bearer {}", answer.json()["status"]["token"].as_str().unwrap());
-    assert_eq!(server.request("GET /version", &[("authorization", &bearer)], &Value::Null).code, 401);
 }
 
 #[test]

@@ -98,6 +98,8 @@ pub enum Part {
     Scale,
     /// `/finalize`: only `spec.finalizers` of a namespace is written.
     Finalize,
+    /// `/approval`: only the conditions of a CertificateSigningRequest are written.
+    Approval,
 }
 
 /// Selects the objects of a kind for a list or watch. An object must match every field that is set.

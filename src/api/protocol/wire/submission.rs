@@ -83,4 +83,16 @@ pub struct Details {
     /// The plural, or the kind for an invalid object.
     pub kind: String,
     pub causes: Vec<Violation>,
+    pub denial: Option<Denial>,
+}
+
+/// The parts of a `Status` that the webhook which has denied a request chooses freely.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Denial {
+    pub code: u16,
+    pub reason: String,
+    /// Whether the webhook's status has `details`.
+    pub has_details: bool,
+    /// The warnings of all webhooks of the request.
+    pub warnings: Vec<String>,
 }

@@ -54,6 +54,11 @@ pub struct ScalePaths {
 }
 
 impl Custom {
+    /// The CustomResourceDefinition.
+    pub fn object(&self) -> &Object {
+        &self.object
+    }
+
     pub fn definition(&self) -> Definition<'_> {
         Definition::of(&self.object).expect("a custom resource comes from a definition")
     }
@@ -68,8 +73,8 @@ impl Custom {
         open_api(self.version())
     }
 
-    /// The `apiVersion` in which writes of this version are stored. An object that a webhook would
-    /// convert stays in its version, so that the schema of another one doesn't prune it.
+    /// The `apiVersion` in which writes of this version are stored. An object that a webhook
+    /// converts stays in its version until then, so that another schema doesn't prune it.
     pub(crate) fn storage_version(&self) -> Name {
         let definition = self.definition();
         let storage = definition.versions().iter().find(|version| version["storage"] == true);

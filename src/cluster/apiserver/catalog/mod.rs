@@ -126,6 +126,11 @@ impl Catalog {
         self.resources.iter().find(|it| it.plural == *plural && it.group() == group && it.version() == version)
     }
 
+    /// The resources that serve the stored objects of a kind.
+    pub(crate) fn versions_of(&self, kind: Kind) -> Vec<Resource> {
+        self.resources.iter().filter(|it| it.kind == kind && it.backing == Backing::Stored).cloned().collect()
+    }
+
     /// The resource that serves the stored objects of a kind in this version.
     pub fn of_kind(&self, kind: Kind, api_version: &str) -> Option<&Resource> {
         let is_wanted = |it: &&Resource| it.kind == kind && it.api_version == *api_version;

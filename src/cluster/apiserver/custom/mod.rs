@@ -5,7 +5,7 @@
 //! `upkeep` establishes definitions and cleans up after them. `serving` keeps the catalog and the
 //! watch caches in step with the definitions.
 //!
-//! Not simulated: CEL rules and conversion webhooks. Each write that they concern gets a warning.
+//! Not simulated: CEL rules. Each write that they concern gets a warning.
 
 mod serving;
 mod upkeep;

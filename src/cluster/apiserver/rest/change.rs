@@ -87,6 +87,7 @@ impl SubmittedWrite {
         let held = self.keep_exact(&mut object, &document, held);
         self.keep_managers(now, &mut object, managers, (!is_applied).then_some((Some(live), held)));
         self.set_storage_version(&mut object);
+        self.draft = Some(object.clone());
         let outcome = store(specs, now, self.part, object, current);
         let outcome = errors::with_violations(&self.resource, current.key.name(), outcome, &self.violations, true)?;
         Ok(match outcome {
@@ -113,7 +114,7 @@ impl SubmittedWrite {
             Change::Replace(document) => {
                 write::same_uid(key, current.object.meta(), &document.text("metadata.uid").into())?;
                 self.check_version(document, current, self.part != Part::Scale)?;
-                return Ok((document.clone(), false));
+                return Ok((document.clone(), self.keeps_managers));
             }
             Change::Patch(patch) => {
                 let mut document = live.clone();
@@ -188,7 +189,7 @@ impl SubmittedWrite {
 
     pub(super) fn intake(&self) -> Intake<'_> {
         let mut intake = Intake::new(self.resource.kind, self.resource.custom.as_ref().map(|custom| custom.version()));
-        intake.is_of_status = self.part == Part::Status;
+        intake.is_of_status = matches!(self.part, Part::Status | Part::Approval);
         intake
     }
 
@@ -199,6 +200,7 @@ impl SubmittedWrite {
         intake.old = old;
         let reading = intake.read(document);
         self.violations = reading.violations;
+        self.flawed = (!self.violations.is_empty()).then(|| document.clone());
         self.warnings.extend(reading.warnings);
         self.warnings
             .extend(self.resource.custom.iter().flat_map(|it| not_simulated(it.definition().spec, it.open_api())));
@@ -251,7 +253,7 @@ fn set(object: &mut Object, field: &str, list: Value) {
 /// The effect of the new version of an object. Unlike the write of a simulated client, a write of
 /// the status also changes the metadata.
 fn store(specs: &mut Specs, now: Time, part: Part, object: Object, current: &Stored) -> Result<Outcome, ApiError> {
-    if part == Part::Status {
+    if matches!(part, Part::Status | Part::Approval) {
         return write::replace_status(current, object);
     }
     write::mutate(specs, now, &Verb::Update { object: Arc::new(object), part, revision: None }, current)

@@ -23,7 +23,9 @@ impl SubmittedWrite {
     fn format(&self) -> (&str, &str) {
         match self.part {
             Part::Scale => ("autoscaling/v1", "Scale"),
-            Part::Main | Part::Status | Part::Finalize => (&self.resource.api_version, &self.resource.kind_name),
+            Part::Main | Part::Status | Part::Finalize | Part::Approval => {
+                (&self.resource.api_version, &self.resource.kind_name)
+            }
         }
     }
 

@@ -36,7 +36,7 @@ pub fn invalid(group: &str, kind: &str, name: &str, causes: Vec<Violation>) -> A
     }
     let all = if texts.len() == 1 { texts.remove(0) } else { format!("[{}]", texts.join(", ")) };
     let dot = if group.is_empty() { "" } else { "." };
-    let details = Details { name: name.to_owned(), group: group.to_owned(), kind: kind.to_owned(), causes };
+    let details = Details { name: name.into(), group: group.into(), kind: kind.into(), causes, denial: None };
     let message = format!("{kind}{dot}{group} \"{name}\" is invalid: {all}");
     ApiError { details: Some(Box::new(details)), ..ApiError::new(Reason::Invalid, message) }
 }
@@ -46,7 +46,7 @@ const TEXTS_MAX: usize = 1000;
 
 /// Adds the details that the errors of simulated clients do without.
 pub(super) fn completed(error: ApiError, resource: &Resource, name: &str) -> ApiError {
-    let is_named = error.details.as_ref().is_some_and(|details| !details.kind.is_empty());
+    let is_named = error.details.as_ref().is_some_and(|details| !details.kind.is_empty() || details.denial.is_some());
     let is_of_object = matches!(
         error.reason,
         Reason::NotFound | Reason::AlreadyExists | Reason::Conflict | Reason::Forbidden | Reason::NamespaceTerminating

@@ -91,7 +91,9 @@ impl Writer<'_> {
     fn names(&self) -> (&str, &str) {
         match self.part {
             Part::Scale => ("autoscaling/v1", "Scale"),
-            Part::Main | Part::Status | Part::Finalize => (&self.resource.api_version, &self.resource.kind_name),
+            Part::Main | Part::Status | Part::Finalize | Part::Approval => {
+                (&self.resource.api_version, &self.resource.kind_name)
+            }
         }
     }
 
@@ -109,6 +111,7 @@ impl Writer<'_> {
                 ("status", &[&["spec"], &["metadata", "labels"]])
             }
             Part::Status => ("status", &[&["spec"]]),
+            Part::Approval => ("approval", &[&["spec"]]),
             Part::Scale => ("scale", &[]),
             Part::Finalize => ("finalize", &[&["status"]]),
         };

@@ -18,6 +18,7 @@ mod decode;
 pub(crate) mod errors;
 mod exact;
 pub(crate) mod managed;
+mod mutated;
 mod options;
 mod storage;
 mod view;
@@ -34,6 +35,8 @@ use clustersim_protocol::wire::{ApiError, Outbox};
 pub use custom::check_scale;
 pub use errors::invalid;
 pub use options::check_delete_options;
+use serde_json::Value;
+pub(crate) use view::{in_other_version, whole};
 pub use view::{scale_view, view};
 
 use super::server::Asker;
@@ -48,7 +51,7 @@ pub(crate) struct SubmittedWrite {
     pub user: UserInfo,
     validation: FieldValidation,
     pub is_dry_run: bool,
-    warnings: Vec<String>,
+    pub warnings: Vec<String>,
     /// The violations in the document. They are reported with those of the object.
     violations: Vec<Violation>,
     /// The propagation policy of a deletion, if the client has named one.
@@ -57,24 +60,18 @@ pub(crate) struct SubmittedWrite {
     annotations: Labels,
     /// The replace or apply that has become a create, because its object was absent.
     pub replaced: Option<Verb>,
+    /// The object of the last change, before the server has checked it.
+    pub draft: Option<Object>,
+    /// The last document, if it has violations. Its object has substitutes for invalid values.
+    flawed: Option<Value>,
+    /// Whether the document of a replace has its `managedFields` already.
+    keeps_managers: bool,
 }
 
 impl ApiServer {
     pub(super) fn submit(&mut self, now: Time, client: Option<Asker>, submission: Box<Submission>, out: &mut Outbox) {
         let lowered = self.resource_of(&submission).and_then(|resource| {
-            let mut pending = Box::new(SubmittedWrite {
-                resource,
-                part: submission.part,
-                manager: submission.manager.clone(),
-                user: submission.user.clone(),
-                validation: submission.validation,
-                is_dry_run: submission.is_dry_run,
-                warnings: Vec::new(),
-                violations: Vec::new(),
-                policy: None,
-                annotations: Labels::new(),
-                replaced: None,
-            });
+            let mut pending = Box::new(SubmittedWrite::new(resource, &submission));
             Ok((pending.lower(now, submission)?, pending))
         });
         match (lowered, client) {
@@ -86,6 +83,25 @@ impl ApiServer {
 }
 
 impl SubmittedWrite {
+    fn new(resource: Resource, submission: &Submission) -> SubmittedWrite {
+        SubmittedWrite {
+            resource,
+            part: submission.part,
+            manager: submission.manager.clone(),
+            user: submission.user.clone(),
+            validation: submission.validation,
+            is_dry_run: submission.is_dry_run,
+            warnings: Vec::new(),
+            violations: Vec::new(),
+            policy: None,
+            annotations: Labels::new(),
+            replaced: None,
+            draft: None,
+            flawed: None,
+            keeps_managers: false,
+        }
+    }
+
     /// The verb for the transaction.
     fn lower(&mut self, now: Time, mut submission: Box<Submission>) -> Result<Verb, ApiError> {
         let key = submission.key.clone();

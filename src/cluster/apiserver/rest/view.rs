@@ -50,7 +50,7 @@ fn node_address(name: &str) -> String {
 }
 
 /// The view in the stored version.
-pub(super) fn whole(resource: &Resource, object: &Object, revision: Revision) -> Value {
+pub(crate) fn whole(resource: &Resource, object: &Object, revision: Revision) -> Value {
     let mut document = object.as_served(revision);
     complete(resource.kind, &mut document);
     let metadata = part(&mut document, "metadata");
@@ -78,6 +78,15 @@ pub(super) fn in_version(resource: &Resource, mut document: Value) -> Value {
         resource.schema().inspect(|schema| normalize(schema, &mut document));
     }
     document
+}
+
+/// Converts a document of any version, without a webhook.
+pub(crate) fn in_other_version(resource: &Resource, mut document: Value) -> Value {
+    if let Some(other) = resource.kind.strategy().other_version.filter(|it| document["apiVersion"] == it.api_version) {
+        put(&mut document, "apiVersion", resource.kind.api_version().into());
+        (other.to_stored)(&mut document, &Value::Null);
+    }
+    in_version(resource, document)
 }
 
 /// The subresource `scale` of an object.

@@ -56,6 +56,7 @@ pub(crate) fn access(verb: &Verb, kind: Kind) -> Access {
     let update = |part: Part| match part {
         Part::Main => (Operation::Update, Subresource::None),
         Part::Status => (Operation::Update, Subresource::Status),
+        Part::Approval => (Operation::Update, Subresource::Approval),
         Part::Scale => (Operation::Update, Subresource::Scale),
         Part::Finalize => (Operation::Update, Subresource::Finalize),
     };
@@ -95,6 +96,7 @@ impl ApiServer {
         let mut all: Vec<_> = all.filter(|it| self.config.admission.can_hold_up(it)).map(Arc::new).collect();
         all.order_by_key(|webhook| !webhook.is_mutating);
         self.webhooks.all = all;
+        self.configure_outside_webhooks();
     }
 
     /// Calls the webhooks that match a write, and then continues or refuses it. `labels` are those

@@ -1,11 +1,12 @@
 //! Admission webhooks (k8s.io/apiserver `pkg/admission/plugin/webhook`): their configurations, the
 //! requests that they are asked about (`rules`), and the calls (`calls`).
 //!
-//! A webhook's code can't run here. If it is reached, it admits the request unchanged, unless the
-//! scenario gives it a [`WebhookBehaviour`]. The server picks a ready endpoint of the webhook's
-//! Service itself, as with `--enable-aggregator-routing`.
+//! Only the webhooks in [`outside`] run any code. If another one is reached, it admits the request
+//! unchanged, unless the scenario gives it a [`WebhookBehaviour`]. The server picks a ready endpoint
+//! of the webhook's Service itself, as with `--enable-aggregator-routing`.
 
 pub(super) mod calls;
+pub mod outside;
 mod rules;
 
 use clustersim_base::{Duration, Name, Time};

@@ -29,10 +29,11 @@ pub enum Subresource {
     Finalize,
     Binding,
     Eviction,
+    Approval,
 }
 
 impl Subresource {
-    fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Subresource::None => "",
             Subresource::Status => "status",
@@ -40,6 +41,7 @@ impl Subresource {
             Subresource::Finalize => "finalize",
             Subresource::Binding => "binding",
             Subresource::Eviction => "eviction",
+            Subresource::Approval => "approval",
         }
     }
 }
@@ -149,6 +151,12 @@ impl Matcher {
         access.kind.group() != ADMISSION_GROUP && self.rules.iter().any(|rule| rule.covers(access, self.is_exact))
     }
 
+    /// Whether a rule that covers a write names this version of its kind.
+    pub fn names_version(&self, access: Access, version: &str) -> bool {
+        let mut versions = self.rules.iter().filter(|rule| rule.covers(access, false)).flat_map(|rule| &rule.versions);
+        versions.any(|named| *named == "*" || *named == version)
+    }
+
     /// Whether the rules were written for this subresource: one names it, and none is for all
     /// resources.
     pub fn singles_out(&self, subresource: Subresource) -> bool {
@@ -166,7 +174,7 @@ impl Matcher {
         let is_selected = match access.subresource {
             // Such a request has an object of its own, without the labels of its target.
             Subresource::Scale | Subresource::Binding | Subresource::Eviction => self.objects.matches(&Labels::new()),
-            Subresource::None | Subresource::Status | Subresource::Finalize => {
+            Subresource::None | Subresource::Status | Subresource::Finalize | Subresource::Approval => {
                 request.labels.iter().any(|labels| self.objects.matches(labels))
             }
         };

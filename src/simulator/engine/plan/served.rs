@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use clustersim_apiserver::webhooks::outside::{CallId, Reply};
 use clustersim_base::{Duration, Time};
 use clustersim_objects::Edition;
 use clustersim_protocol::wire::api::Verb;
@@ -28,6 +29,8 @@ pub enum OutsideInput {
     Faults(Vec<FaultPlan>),
     /// Ends the fault with this number, or cancels it if it has not begun.
     EndFault(u32),
+    /// The reply of a webhook on this machine.
+    Reply(CallId, Reply),
 }
 
 impl Plan {

@@ -4,6 +4,7 @@
 //! expectations and the invariant checks, because they read what the etcd members applied and
 //! compare members with each other.
 
+mod calls;
 mod heartbeats;
 mod samples;
 mod scaling;
@@ -14,6 +15,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use clustersim_apiserver::ApiServer;
+use clustersim_apiserver::webhooks::outside::Registered;
 use clustersim_autoscalers::Autoscaler;
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Incarnation, Name, Revision, SortedSet, Time};
@@ -90,6 +92,8 @@ pub struct Cluster {
     pub(crate) outside: Outside,
     /// Shares the process of `outside`.
     event_writer: Option<Box<EventWriter>>,
+    /// The URLs of webhooks that outside clients have registered.
+    pub registered: Registered,
     /// The sum of all clock drifts, in ppm.
     drift: u64,
     clients: Vec<Option<traffic::ServiceClient>>,
@@ -176,6 +180,7 @@ impl Cluster {
             cloud: SimCloud::new(plan.clone()),
             outside: Outside::default(),
             event_writer: None,
+            registered: Registered::default(),
             drift,
             clients: none(client_plans.len()),
             client_plans,
@@ -354,8 +359,9 @@ impl Actors for Cluster {
                 *slot(&mut self.etcd, member.0) = Some(Box::new(actor));
             }
             Address::Api(number) => {
-                let actor =
+                let mut actor =
                     ApiServer::new(timings.apiserver.clone(), number, self.plan.first_members(), stream("server"));
+                actor.allow_calls(self.registered.clone());
                 *slot(&mut self.servers, number.0) = Some(Box::new(actor.eventful_only_in(self.eventful.clone())));
             }
             Address::Manager(replica) => {

@@ -28,6 +28,7 @@ impl Run {
         self.engine.run_until(at);
         match input {
             OutsideInput::Request(verb) => {
+                self.engine.actors.register_webhooks(&verb);
                 let id = self.outside().send(verb);
                 self.engine.rearm(Address::Outside);
                 id
@@ -42,6 +43,12 @@ impl Run {
                 }
                 first
             }
+            OutsideInput::Reply(call, reply) => {
+                if self.engine.actors.answer_call(call, reply) {
+                    self.engine.rearm(Address::Api(call.server));
+                }
+                0
+            }
             OutsideInput::EndFault(number) => {
                 self.engine.end_fault(number);
                 0
@@ -49,13 +56,14 @@ impl Run {
         }
     }
 
-    /// Runs towards `until`, but stops after an instant with answers for outside clients, or after
-    /// about `instants` instants.
+    /// Runs towards `until`, but stops after an instant with answers for outside clients or calls of
+    /// their webhooks, or after about `instants` instants.
     pub fn run_some(&mut self, until: Time, instants: u32) {
         for _ in 0..instants {
             let next = self.engine.next_event().min(until);
             self.engine.run_until(next);
-            if next == until || self.outside().has_answers() || !self.engine.recorder.violations.is_empty() {
+            let has_news = self.outside().has_answers() || self.engine.actors.has_new_calls();
+            if next == until || has_news || !self.engine.recorder.violations.is_empty() {
                 return;
             }
         }

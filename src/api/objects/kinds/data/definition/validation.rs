@@ -93,7 +93,8 @@ fn check(found: &mut Check) {
 
 /// The warnings for a write of a custom object whose definition has parts that are not simulated.
 pub fn not_simulated(spec: &Value, schema: &Value) -> Vec<String> {
-    let converts = spec["conversion"]["strategy"] == "Webhook" && spec.list("versions").len() > 1;
+    let is_local = crate::loopback::LoopbackUrl::parse(spec.text("conversion.webhook.clientConfig.url")).is_some();
+    let converts = spec["conversion"]["strategy"] == "Webhook" && spec.list("versions").len() > 1 && !is_local;
     let all = [
         (custom::has_rules(schema), "does not evaluate the CEL rules (x-kubernetes-validations)"),
         (converts, "changes only the apiVersion, and does not call the conversion webhook"),

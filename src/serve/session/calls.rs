@@ -1,0 +1,47 @@
+//! Holds up virtual time while a webhook on this machine thinks.
+
+use clustersim_apiserver::webhooks::outside::{CallId, OpenCall};
+use clustersim_base::{SortedMap, Time};
+
+use super::Session;
+
+/// The calls that have no reply yet.
+#[derive(Default)]
+pub(crate) struct Calls {
+    /// Those of API servers, each with the request that waits for it.
+    pub(super) open: SortedMap<CallId, Option<u64>>,
+    /// Those among them that no task makes yet.
+    pub new: Vec<OpenCall>,
+    /// The number of calls that convert objects for an answer.
+    pub conversions: usize,
+}
+
+impl Session {
+    pub(super) fn collect_calls(&mut self) {
+        for call in self.run.engine.actors.take_calls() {
+            self.calls.open.insert(call.id, call.request);
+            self.calls.new.push(call);
+        }
+    }
+
+    pub fn end_call(&mut self, id: CallId) {
+        self.calls.open.remove(&id);
+        self.clock.set(self.now());
+    }
+
+    pub fn end_conversion(&mut self) {
+        self.calls.conversions -= 1;
+        self.clock.set(self.now());
+    }
+
+    pub(super) fn awaits_webhook(&self) -> bool {
+        !self.calls.open.is_empty() || self.calls.conversions > 0
+    }
+
+    /// How far the simulation may go. As with a paused clock, the requests that wait for no webhook
+    /// still advance it: they may come from the webhook itself.
+    pub(super) fn held_at(&self) -> Time {
+        let is_blocked = |id: &u64| self.calls.open.values().any(|request| *request == Some(*id));
+        if self.awaits_webhook() && self.asked.keys().all(is_blocked) { self.settled_at } else { Time::NEVER }
+    }
+}
