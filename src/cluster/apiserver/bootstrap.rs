@@ -1,5 +1,6 @@
 //! The objects that an API server creates when it starts: the initial namespaces, and for outside
-//! clients the Service and the ServiceCIDR `kubernetes`, and the system's PriorityClasses.
+//! clients the Service and the ServiceCIDR `kubernetes`, the system's PriorityClasses and the
+//! default roles.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use clustersim_protocol::wire::api::Verb;
 use serde_json::json;
 
 use super::server::Timer;
-use super::{ApiServer, Creator};
+use super::{ApiServer, Creator, rbac};
 
 impl ApiServer {
     /// Creates the objects that are missing. The others wait until the namespaces exist.
@@ -18,8 +19,11 @@ impl ApiServer {
         let is_missing = |object: &Object| self.cached(&object.key()).is_none();
         let mut missing: Vec<Object> = Creator::initial_namespaces().filter(is_missing).collect();
         if missing.is_empty() && self.config.kinds.is_open() {
-            let range = self.config.kinds.is_open_since(Edition::Second).then(|| service_range(now));
-            missing.extend(for_clients().chain(range).filter(is_missing));
+            missing.extend(for_clients().filter(is_missing));
+            if self.config.kinds.is_open_since(Edition::Second) {
+                missing.extend(rbac::defaults().iter().filter(|role| is_missing(role)).cloned());
+                missing.extend(Some(service_range(now)).filter(is_missing));
+            }
         }
         let has_missing = !missing.is_empty();
         for object in missing {

@@ -72,7 +72,7 @@ pub(super) fn call(machine: &mut Machine, name: &str, args: &[Val]) -> Evaluated
 pub type Authorizer<'a> = dyn Fn(&Question) -> Option<(bool, String)> + 'a;
 
 /// What an expression asks the authorizer.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct Question {
     /// The namespace and the name of the ServiceAccount that it is about, instead of the requester.
     pub account: Option<(Name, Name)>,

@@ -196,6 +196,11 @@ impl Conditions {
         self.0.iter().any(|program| program.defect().is_some() || needs_user(program))
     }
 
+    /// The warning for a webhook whose conditions have an unknown result.
+    pub(crate) fn assumed(webhook: &str, why: &str) -> String {
+        format!("the matchConditions of the webhook {webhook} are assumed to be met: {why}")
+    }
+
     /// The fault is [`Fault::Error`] or [`Fault::Unknown`].
     pub fn hold(&self, attributes: &Attributes, authorizer: &Authorizer) -> Result<bool, Fault> {
         if self.is_empty() { Ok(true) } else { self.test(&Inputs::of(attributes), Some(authorizer)) }

@@ -3,18 +3,19 @@
 use std::sync::Arc;
 
 use clustersim_base::{Cause, Set};
-use clustersim_objects::cel::{Authorizer, Fault};
+use clustersim_objects::cel::{Authorizer, Fault, Question};
 use clustersim_objects::validation::Flaw;
 use clustersim_objects::{Edition, Key, Kind, Object, Stored};
 use clustersim_protocol::wire::api::Scope;
 use clustersim_protocol::wire::fact::Subject;
-use clustersim_protocol::wire::user::{MASTERS, UserInfo};
+use clustersim_protocol::wire::user::UserInfo;
 use clustersim_protocol::wire::{ApiError, Fact, Outbox, What};
 
-use super::{Attempt, BINDING, Cluster, POLICY, Policy, judge};
+use super::{Attempt, BINDING, Cluster, Conditions, POLICY, Policy, judge};
 use crate::ApiServer;
 use crate::admission::forbidden;
 use crate::premises::workload_of;
+use crate::rbac::Action;
 use crate::rest::errors;
 use crate::webhooks::calls::access;
 use crate::webhooks::{Access, Webhook};
@@ -74,7 +75,13 @@ impl ApiServer {
 
     /// The answers of `authorizer` in the expressions about this user's request.
     pub(crate) fn authorizer(&self, user: UserInfo) -> Box<Authorizer<'_>> {
-        Box::new(move |question| (question.account.is_none() && user.is_in(MASTERS)).then(|| (true, String::new())))
+        Box::new(move |question| {
+            let Question { account, verb, path, group, resource, subresource, namespace, name } = question;
+            let action = Action { verb, path: path.as_deref(), group, resource, subresource, namespace, name };
+            let account = account.as_ref().map(|(namespace, name)| UserInfo::of_account(namespace, name));
+            let decision = action.decide(self, account.as_ref().unwrap_or(&user));
+            Some((decision.is_allowed, decision.reason))
+        })
     }
 
     fn attempt<'a>(&'a self, number: u64, new: Option<&'a Object>, old: Option<&'a Stored>) -> Attempt<'a> {
@@ -105,7 +112,7 @@ impl ApiServer {
     ) -> Result<(), ApiError> {
         if let (true, Some(new)) = (self.config.kinds.is_open_since(Edition::Second), new) {
             let warnings = self.security_warnings(number, new, old.map(|stored| &*stored.object))?;
-            self.warn(number, warnings);
+            self.warn_client(number, warnings);
         }
         if self.policies.all.is_empty() {
             return Ok(());
@@ -122,10 +129,10 @@ impl ApiServer {
             let error = errors::about(error, key.kind().group(), key.kind().resource(), key.name());
             return Err(errors::with_cause(error, Flaw::Unclassified, "", refusal.to_string()));
         }
-        self.warn(number, verdict.warnings);
+        self.warn_client(number, verdict.warnings);
         for (policy, why) in verdict.unknown {
             let text = format!("the admission policy {} is assumed to admit {key}: {why}", policy.name());
-            self.warn(number, vec![text.clone()]);
+            self.warn_client(number, [text.clone()]);
             if self.policies.reported.insert(policy.clone()) {
                 out.because(if cause.is_heartbeat() { Cause::NONE } else { cause });
                 out.record(Fact::new(Subject::Object(policy), What::decided(text)));
@@ -149,23 +156,14 @@ impl ApiServer {
             match webhook.conditions.hold_for(&attempt) {
                 Ok(true) => met.push(webhook),
                 Err(Fault::Unknown(why)) => {
-                    warnings.push(format!(
-                        "the matchConditions of the webhook {} are assumed to be met: {why}",
-                        webhook.name
-                    ));
+                    warnings.push(Conditions::assumed(&webhook.name, &why));
                     met.push(webhook);
                 }
                 Err(error) if webhook.fails_closed => return Err(forbidden(attempt.key, error)),
                 Ok(false) | Err(_) => {}
             }
         }
-        self.warn(number, warnings);
+        self.warn_client(number, warnings);
         Ok(met)
-    }
-
-    fn warn(&mut self, number: u64, warnings: Vec<String>) {
-        if let Some(pending) = self.writes.get_mut(&number).and_then(|write| write.submitted.as_mut()) {
-            warnings.into_iter().for_each(|text| pending.add_warning(text));
-        }
     }
 }

@@ -91,12 +91,14 @@ fn check(found: &mut Check) {
     }
 }
 
-/// The warnings for a write of a custom object whose definition has parts that are not simulated.
-pub fn not_simulated(spec: &Value, _schema: &Value) -> Vec<String> {
-    let converts = spec["conversion"]["strategy"] == "Webhook" && spec.list("versions").len() > 1;
-    let all = [(converts, "changes only the apiVersion, and does not call the conversion webhook")];
+/// The warning for a write of a custom object whose definition has parts that are not simulated.
+pub fn not_simulated(spec: &Value) -> Option<String> {
+    let is_local = crate::loopback::LoopbackUrl::parse(spec.text("conversion.webhook.clientConfig.url")).is_some();
+    let converts = spec["conversion"]["strategy"] == "Webhook" && spec.list("versions").len() > 1 && !is_local;
     let name = format!("{}.{}", spec.text("names.plural"), spec.text("group"));
-    all.iter().filter(|(applies, _)| *applies).map(|(_, what)| format!("the simulator {what} of {name}")).collect()
+    converts.then(|| {
+        format!("the simulator changes only the apiVersion, and does not call the conversion webhook of {name}")
+    })
 }
 
 impl Check<'_> {
@@ -210,8 +212,7 @@ impl Check<'_> {
                 .unchecked_patterns
                 .iter()
                 .map(|it| format!("the simulator does not check the pattern {it:.100}"));
-            let new: Vec<String> =
-                formats.chain(patterns).take(WARNINGS_MAX).chain(not_simulated(spec, schema)).collect();
+            let new: Vec<String> = formats.chain(patterns).take(WARNINGS_MAX).chain(not_simulated(spec)).collect();
             self.warnings.extend(new.into_iter().filter(|it| !self.warnings.contains(it)).collect::<Vec<_>>());
         }
         if is_wanted("subresources") && version["subresources"]["scale"].is_object() {
