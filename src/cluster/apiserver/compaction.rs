@@ -4,8 +4,8 @@
 //! The servers coordinate through the version of one key. The server that increments the version
 //! compacts; the others adopt the new version.
 //!
-//! A served cluster also takes a turn whenever [`HISTORY_BYTES`] have been written, so that a client
-//! cannot fill the memory with old versions. kube-apiserver has no such limit.
+//! A served cluster also takes a turn whenever [`HISTORY_BYTES`] have been written, so that a
+//! client cannot fill the memory with old versions. kube-apiserver has no such limit.
 
 use clustersim_base::{Cause, Revision, Time};
 use clustersim_objects::Edition;

@@ -165,7 +165,7 @@ impl Premises {
         self.simulated_service(webhook).is_some() || self.describes(webhook)
     }
 
-    /// Whether a policy, or a webhook of a configuration, may delay or refuse the heartbeats of nodes.
+    /// Whether a policy, or a webhook of a configuration, may delay or refuse heartbeats of nodes.
     pub fn can_hold_up_heartbeats(&self, configuration: &Object) -> bool {
         let heartbeats = [(Kind::Lease, Subresource::None), (Kind::Node, Subresource::Status)]
             .map(|(kind, subresource)| Access { operation: Operation::Update, kind, subresource });

@@ -78,7 +78,7 @@ pub fn yaml(bytes: &[u8]) -> Result<Decoded, String> {
     Ok(Decoded { document, duplicates })
 }
 
-/// The complaints about repeated keys and unknown fields. For JSON, they are in the order of the body.
+/// The complaints about repeated keys and unknown fields. For JSON, in the order of the body.
 pub fn with_unknown(request: &Request, duplicates: Vec<String>, unknown: &[String]) -> Vec<String> {
     const NAMED_MAX: usize = 100;
     let mut errors = Errors::default();

@@ -190,7 +190,7 @@ impl Server {
         is_known: &Cell<bool>,
     ) -> Result<Response, Failure> {
         let (head, body) = request.into_parts();
-        // hyper's own limit is only checked between two reads, so it lets nearly twice as much pass.
+        // hyper's own limit is checked only between two reads, so nearly twice as much passes.
         let fields = head.headers.iter().map(|(name, value)| name.as_str().len() + value.len() + ": \r\n".len());
         if fields.sum::<usize>() + head.uri.path_and_query().map_or(0, |it| it.as_str().len()) > MAX_BUFFER {
             return Err(Failure::new(431, "", format!("the headers of a request may have {MAX_BUFFER} bytes")));

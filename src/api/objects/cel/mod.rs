@@ -2,7 +2,7 @@
 //!
 //! `syntax` parses an expression, `types` checks it against the signatures in `functions.txt`, and
 //! a [`Machine`] evaluates it with the functions of `library` and `kubernetes`. [`rules`] applies
-//! the rules of CustomResourceDefinitions, and [`admission`] compiles policies and match conditions.
+//! the rules of custom resources, and [`admission`] compiles policies and match conditions.
 //!
 //! Invariants, none of which the crate `cel` 0.16 has:
 //! - An evaluation gives a value, the error of a real server, or [`Fault::Unknown`]. An unknown

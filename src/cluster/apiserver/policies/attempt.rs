@@ -28,7 +28,7 @@ pub struct Attempt<'a> {
     old: Option<&'a Stored>,
     /// `None` if it is not known, or if the object has none.
     pub(super) namespace: Option<&'a Object>,
-    /// Only a served cluster knows its users. Otherwise, those of the real cluster have other names.
+    /// Only a served cluster knows its users. Those of a real cluster have other names.
     pub(super) user: Option<UserInfo>,
     pub(super) authorizer: Option<Box<Authorizer<'a>>>,
     pub(super) verb: Option<&'a Verb>,

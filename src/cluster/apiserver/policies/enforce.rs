@@ -163,6 +163,7 @@ impl ApiServer {
                 Ok(false) | Err(_) => {}
             }
         }
+        drop(attempt);
         self.warn_client(number, warnings);
         Ok(met)
     }

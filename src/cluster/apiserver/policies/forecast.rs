@@ -86,7 +86,6 @@ impl<'a> Forecast<'a> {
             new
         });
         let key = new.key();
-        let mut attempt = Attempt::new(access, &key, Some(&new), old);
         // A namespace without a manifest has no labels of its own.
         let name = Key::new(Kind::Namespace, "", key.namespace());
         let namespace = self.objects.get(&name).map(|stored| Object::clone(&stored.object));
@@ -95,12 +94,13 @@ impl<'a> Forecast<'a> {
         });
         namespace.set_defaults();
         let is_known = key.kind().namespaced() && self.premises.knows_labels_of(name.name());
+        let mut attempt = Attempt::new(access, &key, Some(&new), old);
         (attempt.namespace, attempt.excused) = (is_known.then_some(&namespace), excused);
         judge(&self.policies, &attempt, self)
     }
 }
 
-/// A pod as the controller of a workload would send it, without the labels that the controller adds.
+/// A pod as the controller of a workload would send it, without the labels that it adds.
 pub fn next_pod(workload: &Object) -> Option<Object> {
     let (template, owner) = (workload.workload()?.template, workload.meta());
     let makers = [(Kind::Deployment, Kind::ReplicaSet), (Kind::CronJob, Kind::Job)];

@@ -180,8 +180,8 @@ impl Policy {
         }
     }
 
-    /// The values of `params`, for each of which the policy is evaluated. The error says whether the
-    /// mistake is in the binding, and which it is.
+    /// The values of `params`, for each of which the policy is evaluated. The error says whether
+    /// the mistake is in the binding, and which it is.
     fn params(&self, binding: &Binding, attempt: &Attempt, cluster: &dyn Cluster) -> Result<Vec<Val>, (bool, String)> {
         let (reference, absent) = (&binding.param_ref, Val::Unknown("the input lacks its parameters"));
         let (api_version, name) = (self.spec.text("paramKind.apiVersion"), self.spec.text("paramKind.kind"));
