@@ -174,6 +174,7 @@ fn request(key: &Key, verb: &Verb) -> (&'static str, Option<&'static str>, Value
         Part::Finalize => Some("finalize"),
         Part::Resize => Some("resize"),
         Part::EphemeralContainers => Some("ephemeralcontainers"),
+        Part::Approval => Some("approval"),
     };
     match verb {
         Verb::Create { object } => ("create", None, object.to_json()),

@@ -4,12 +4,14 @@
 //! nanoseconds since the start of the run, and the fields of one [`Entry`]. `docs/architecture.md`
 //! lists them. Objects and kinds are named by their keys in etcd.
 
+use clustersim_apiserver::webhooks::outside::{CallId, Reply};
 use clustersim_base::digest::fnv32a;
 use clustersim_base::{Duration, Name, Revision};
 use clustersim_objects::{Edition, Key};
 use clustersim_protocol::wire::api::{Part, Patch, Scope, Verb};
 use clustersim_protocol::wire::container::ContainerId;
 use clustersim_protocol::wire::submission::{Change, FieldValidation, Submission};
+use clustersim_protocol::wire::user::UserInfo;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -26,6 +28,7 @@ const PARTS: &[(&str, Part)] = &[
     ("finalize", Part::Finalize),
     ("resize", Part::Resize),
     ("ephemeralcontainers", Part::EphemeralContainers),
+    ("approval", Part::Approval),
 ];
 const VALIDATIONS: [(&str, FieldValidation); 3] =
     [("Ignore", FieldValidation::Ignore), ("Warn", FieldValidation::Warn), ("Strict", FieldValidation::Strict)];
@@ -46,6 +49,13 @@ pub enum Entry {
     AddNode(Name),
     /// The user of a container's shell has left it with this code.
     Exit(ContainerId, i32),
+    /// The reply of a webhook.
+    Reply {
+        call: CallId,
+        reply: Reply,
+        /// Whether the call was about a Secret.
+        is_secret: bool,
+    },
     /// The last line, with the [`checksum`] of all others.
     End {
         checksum: u32,
@@ -80,6 +90,14 @@ impl Entry {
             Entry::Exit(container, code) => {
                 format!(r#""exit":{},"code":{code}"#, serde_json::to_value(container).ok()?)
             }
+            Entry::Reply { call, reply, is_secret } => {
+                let call = serde_json::to_value((call.server, call.incarnation, call.number)).ok()?;
+                let result = match reply {
+                    Ok(response) => format!(r#""response":{response}"#),
+                    Err(why) => format!(r#""failure":{}"#, Value::from(why.as_str())),
+                };
+                format!(r#""reply":{call},"secret":{is_secret},{result}"#)
+            }
             Entry::End { checksum } => format!(r#""end":true,"checksum":{checksum}"#),
         };
         Some(format!(r#"{{"at":{},{fields}}}"#, at.nanos()))
@@ -88,7 +106,8 @@ impl Entry {
     /// The inverse of [`Entry::line`].
     pub fn parse(line: &str) -> Result<(Duration, Entry), String> {
         // The body is parsed by itself, so that it may be as deep as that of a request.
-        let (head, body) = match line.split_once(r#","body":"#).filter(|(head, _)| head.contains(r#","validation":"#)) {
+        let is_write = |(head, _): &(&str, &str)| head.contains(r#","validation":"#) && !head.contains(r#","reply":["#);
+        let (head, body) = match line.split_once(r#","body":"#).filter(is_write) {
             Some((head, body)) => (json(&format!("{head}}}"))?, Some(json(body.strip_suffix('}').unwrap_or(""))?)),
             None => (json(line)?, None),
         };
@@ -119,6 +138,10 @@ impl Entry {
             Entry::AddNode(field(line, "addNode")?)
         } else if has("exit") {
             Entry::Exit(field(line, "exit")?, field(line, "code")?)
+        } else if has("reply") {
+            let (server, incarnation, number) = field(line, "reply")?;
+            let reply = if has("response") { Ok(line["response"].clone()) } else { Err(field(line, "failure")?) };
+            Entry::Reply { call: CallId { server, incarnation, number }, reply, is_secret: field(line, "secret")? }
         } else if has("end") {
             Entry::End { checksum: if has("checksum") { field(line, "checksum")? } else { 0 } }
         } else {
@@ -147,7 +170,7 @@ fn request(verb: &Verb) -> Option<String> {
         }
         Verb::CancelWatch { watch } => format!(r#""cancelWatch":{watch}"#),
         Verb::Submit(submission) => {
-            let Submission { key, api_version, part, change, manager, is_dry_run, validation } = &**submission;
+            let Submission { key, api_version, part, change, manager, is_dry_run, validation, user } = &**submission;
             let (change, body) = match change {
                 Change::Create(body) => ("create", body),
                 Change::Replace(body) => ("replace", body),
@@ -163,9 +186,11 @@ fn request(verb: &Verb) -> Option<String> {
             let part = PARTS.iter().find(|(_, it)| it == part)?.0;
             let validation = VALIDATIONS.iter().find(|(_, it)| it == validation)?.0;
             let (key, version, manager) = (text(key.path()), text(api_version), text(manager));
+            let is_default = *user == UserInfo::administrator();
+            let user = if is_default { String::new() } else { format!(r#","user":{}"#, user.to_json()) };
             format!(
                 "\"write\":{key},\"change\":\"{change}\",\"apiVersion\":{version},\"part\":\"{part}\",\
-                 \"manager\":{manager},\"dryRun\":{is_dry_run},\"validation\":\"{validation}\",\"body\":{body}"
+                 \"manager\":{manager}{user},\"dryRun\":{is_dry_run},\"validation\":\"{validation}\",\"body\":{body}"
             )
         }
         Verb::Create { .. }
@@ -202,6 +227,7 @@ fn submission(line: &Value, body: Value) -> Result<Submission, String> {
         manager: field(line, "manager")?,
         is_dry_run: field(line, "dryRun")?,
         validation: validation.ok_or_else(|| unknown("validation"))?.1,
+        user: if line["user"].is_null() { UserInfo::administrator() } else { field(line, "user")? },
     })
 }
 
@@ -232,10 +258,13 @@ mod tests {
             r#"{"at":5,"watch":"/registry/pods/","from":3,"timeout":9}"#,
             r#"{"at":6,"cancelWatch":5}"#,
             write,
+            &write.replace(r#""helm""#, r#""helm","user":{"groups":["a"],"username":"jane"}"#),
             &write.replace("create", "forcedApply").replace("main", "scale"),
             r#"{"at":8,"fault":{"at":"0s","registryDown":{}},"workloads":["/registry/deployments/default/web"]}"#,
             r#"{"at":9,"endFault":0}"#,
             r#"{"at":9,"addNode":"worker-1"}"#,
+            r#"{"at":9,"reply":[1,1,4],"secret":false,"response":{"a":0,"validation":{"a":0,"body":1}}}"#,
+            r#"{"at":9,"reply":[2,1,5],"secret":true,"failure":"no answer"}"#,
             r#"{"at":9,"end":true,"checksum":17}"#,
         ] {
             let (at, entry) = Entry::parse(line).unwrap_or_else(|error| panic!("{line}: {error}"));

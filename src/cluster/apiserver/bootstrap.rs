@@ -1,5 +1,6 @@
 //! The objects that an API server creates when it starts: the initial namespaces, and for outside
-//! clients the Service `kubernetes` and the system's PriorityClasses.
+//! clients the Service and the ServiceCIDR `kubernetes`, the system's PriorityClasses and the
+//! default roles.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use clustersim_protocol::wire::api::Verb;
 use serde_json::json;
 
 use super::server::Timer;
-use super::{ApiServer, Creator};
+use super::{ApiServer, Creator, rbac};
 
 impl ApiServer {
     /// Creates the objects that are missing. The others wait until the namespaces exist.
@@ -19,6 +20,10 @@ impl ApiServer {
         let mut missing: Vec<Object> = Creator::initial_namespaces().filter(is_missing).collect();
         if missing.is_empty() && self.config.kinds.is_open() {
             missing.extend(for_clients().filter(is_missing));
+            if self.config.kinds.is_open_since(Edition::Second) {
+                missing.extend(rbac::defaults().iter().filter(|role| is_missing(role)).cloned());
+                missing.extend(Some(service_range(now)).filter(is_missing));
+            }
         }
         if missing.iter().all(|it| it.kind() != Kind::Namespace) && self.config.kinds.is_open_since(Edition::Second) {
             missing.extend(own_endpoints().into_iter().filter(is_missing));
@@ -33,6 +38,23 @@ impl ApiServer {
             self.arm(now + self.config.request_timeout.min(Duration::from_secs(10)), Timer::InitialObjects);
         }
     }
+}
+
+/// The range from which Services get their addresses.
+fn service_range(now: Time) -> Object {
+    let ready = json!({
+        "type": "Ready",
+        "status": "True",
+        "lastTransitionTime": now.truncate_to_second().to_rfc3339(),
+        "reason": "",
+        "message": "Kubernetes default Service CIDR is ready",
+    });
+    let range = json!({
+        "metadata": {"name": "kubernetes", "finalizers": ["networking.k8s.io/service-cidr-finalizer"]},
+        "spec": {"cidrs": ["10.96.0.0/16"]},
+        "status": {"conditions": [ready]},
+    });
+    Object::from_json_as(Kind::of_data("ServiceCIDR"), range).expect("the range of Services is valid")
 }
 
 fn for_clients() -> impl Iterator<Item = Object> {

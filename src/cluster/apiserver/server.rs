@@ -13,8 +13,8 @@ use clustersim_protocol::wire::etcd::{
     Answer, EtcdError, KeyRange, Operation, Range, Response, Watch, WatchEvent as StoreEvent,
 };
 use clustersim_protocol::wire::{
-    Actor, ApiError, ApiRequest, ApiResponse, Boot, Conn, Input, Member, Message, Outbox, Server, ServerMessage, Work,
-    WorkId,
+    Actor, Address, ApiError, ApiRequest, ApiResponse, Boot, Conn, Input, Member, Message, Outbox, Server,
+    ServerMessage, Work, WorkId,
 };
 
 use super::admission::{INITIAL_NAMESPACES, Specs};
@@ -28,6 +28,7 @@ use super::transaction::Write;
 use super::watch_cache::{self, KindCache};
 use super::watchers::{WatcherId, Watchers};
 use super::webhooks::calls::Webhooks;
+use super::webhooks::outside::OutsideWebhooks;
 use super::{CallFailure, Catalog, Config};
 
 /// How long a consistent list waits for the cache to reach etcd's revision (upstream
@@ -53,8 +54,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Start it with [`Input::Boot`]. It answers 503 until [`ApiServer::is_ready`].
 pub struct ApiServer {
     pub(super) config: Config,
-    me: Server,
-    incarnation: Incarnation,
+    pub(super) me: Server,
+    pub(super) incarnation: Incarnation,
     pub(super) stream: Stream,
     pub(super) etcd: EtcdClient<Token>,
     pub(super) kinds: PerKind<KindState>,
@@ -66,6 +67,8 @@ pub struct ApiServer {
     /// would repeat some 60 lists until etcd has a leader, which is most of the work of its start.
     later_fills: Vec<Kind>,
     pub(super) clients: Set<Conn>,
+    /// The process at the other end of each client's connection.
+    pub(super) peers: Map<Conn, Address>,
     /// The clients that accept no messages.
     pub(super) blocked_since: Map<Conn, Time>,
     pub(super) watchers: Watchers,
@@ -81,6 +84,8 @@ pub struct ApiServer {
     pub(super) writes: Map<u64, Write>,
     pub(super) quotas: Quotas,
     pub(super) webhooks: Webhooks,
+    pub(super) policies: super::policies::Policies,
+    pub(super) outside: OutsideWebhooks,
     pub(super) violations: KnownViolations,
     pub(super) next_number: u64,
     pub(super) specs: Specs,
@@ -164,6 +169,8 @@ pub(super) enum Timer {
     CallEnds(u64),
     CallAnswered(u64),
     Definitions,
+    /// A webhook on this machine has replied, or the time of the write with this number is over.
+    Review(u64),
 }
 
 impl ApiServer {
@@ -186,6 +193,7 @@ impl ApiServer {
             definitions: Definitions::default(),
             ready: false,
             clients: Set::default(),
+            peers: Map::default(),
             blocked_since: Map::default(),
             watchers: Watchers::default(),
             reads: Map::default(),
@@ -196,6 +204,8 @@ impl ApiServer {
             writes: Map::default(),
             quotas: Quotas::default(),
             webhooks: Webhooks::default(),
+            policies: Default::default(),
+            outside: OutsideWebhooks::default(),
             violations: KnownViolations::default(),
             next_number: 0,
             specs: Specs::default(),
@@ -272,8 +282,9 @@ impl Actor for ApiServer {
                 self.etcd.wake(now, out, &mut outputs);
                 self.fire(now, out);
             }
-            Some(Input::Accepted(conn, _)) => {
+            Some(Input::Accepted(conn, peer)) => {
                 self.clients.insert(conn);
+                self.peers.insert(conn, peer);
             }
             Some(Input::Data(conn, ServerMessage::Client(request))) => self.request(now, conn, *request, out),
             Some(Input::Closed(conn, _)) => self.drop_client(conn),
@@ -378,6 +389,7 @@ impl ApiServer {
                     self.serve_waiting(now, None, out);
                 }
                 Timer::Definitions => self.keep_up_definitions(now, out),
+                Timer::Review(write) => self.review_due(now, write, out),
                 Timer::Compaction => self.compaction_turn(now, out),
                 Timer::CallEnds(call) => self.call_due(now, call, Err(CallFailure::NoAnswer), out),
                 Timer::CallAnswered(call) => self.call_due(now, call, Ok(()), out),
@@ -478,6 +490,7 @@ impl ApiServer {
     fn store_events(&mut self, now: Time, watch: u64, events: &[StoreEvent], out: &mut Outbox) {
         let Some(kind) = self.kind_of(watch) else { return };
         self.dispatch(now, kind, events, out);
+        self.limit_history(now, events, out);
         self.configure_webhooks(kind);
         self.follow_definitions(now, kind, out);
         if matches!(kind, Kind::Namespace | Kind::DEFINITION) && !self.ready {
@@ -686,6 +699,7 @@ impl ApiServer {
 
     fn drop_client(&mut self, conn: Conn) {
         self.clients.remove(&conn);
+        self.peers.remove(&conn);
         self.blocked_since.remove(&conn);
         self.watchers.remove_conn(conn);
         self.waiting.retain(|(_, read)| read.client.conn != conn);

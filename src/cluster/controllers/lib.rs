@@ -36,6 +36,7 @@ mod recount;
 mod rehearsal;
 pub mod replicaset;
 pub mod resource_quota;
+mod role_aggregation;
 mod root_ca;
 mod service_account;
 pub mod statefulset;
@@ -190,6 +191,7 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
         all.push(Adapter::boxed(endpoints::EndpointsController::default()));
         all.push(Adapter::boxed(endpoints::MirroringController));
         all.push(Adapter::boxed(volumes::Resizer::new(config.volume_provision_time)));
+        all.push(Adapter::boxed(role_aggregation::RoleAggregationController));
     }
     all.retain(|controller| controller.watches().iter().all(|kind| config.kinds.contains(kind)));
     all.retain(|controller| config.without.iter().all(|name| name != controller.name()));

@@ -21,6 +21,7 @@ impl Lowering<'_> {
         plan.workload.extend(implied.map(Arc::new));
         let edition = plan.served.as_ref().map(|served| served.edition).unwrap_or_default();
         let kinds = ServedKinds::open(plan.manifests(), edition);
+        plan.timings.etcd.snapshot_bytes = kinds.is_open_since(Edition::Second).then_some(16 << 20);
         plan.timings.set_kinds(kinds);
         if edition >= Edition::Second {
             plan.timings.kubelet.for_clients = Some(Arc::new(implied::references(plan)));
@@ -98,6 +99,7 @@ impl Lowering<'_> {
             last = at;
             let input = match entry {
                 Entry::Request(verb) => OutsideInput::Request(verb),
+                Entry::Reply { call, reply, .. } => OutsideInput::Reply(call, reply),
                 Entry::EndFault(number) => OutsideInput::EndFault(number),
                 Entry::AddNode(like) => OutsideInput::AddNode(like),
                 Entry::Exit(container, code) => OutsideInput::Exit(container, code),

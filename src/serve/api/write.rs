@@ -2,6 +2,7 @@
 
 use clustersim_apiserver::catalog::Subresource;
 use clustersim_apiserver::rest;
+use clustersim_fields::Schema;
 use clustersim_objects::validation::{Violation, Violations};
 use clustersim_objects::{Key, Pod};
 use clustersim_protocol::wire::api::{Body, Part, Patch, Verb};
@@ -99,9 +100,9 @@ impl Call<'_> {
         let resource = self.resource;
         let returns_object = resource.custom.is_none() && RETURN_DELETED.split(' ').any(|it| resource.plural == it);
         let mut response = if done.effect != Effect::Removed {
-            presenter.object(if cascades { 202 } else { 200 }, &done.stored)
+            presenter.object(if cascades { 202 } else { 200 }, &done.stored).await?
         } else if returns_object {
-            presenter.object(200, &done.stored)
+            presenter.object(200, &done.stored).await?
         } else {
             let (mut status, meta) = (success(), done.stored.object.meta());
             status["details"] = texts(&[
@@ -171,8 +172,17 @@ impl Call<'_> {
     /// The object in the body, and the warnings about its text.
     pub fn body(&self, options: &WriteOptions) -> Result<(Value, Vec<String>), Failure> {
         let has_protobuf = self.resource.custom.is_none() || self.target.subresource == Some("scale");
-        let Decoded { document, duplicates } =
+        let Decoded { document, mut duplicates } =
             decode::object(self.request, self.api_version(), self.kind_name(), has_protobuf)?;
+        if options.validation == FieldValidation::Strict && !duplicates.is_empty() {
+            // The request won't reach the API server, which finds the unknown fields of all others.
+            let unknown = match self.resource.custom.as_ref().filter(|_| !has_protobuf) {
+                Some(custom) => clustersim_fields::custom::decode(custom.open_api(), &mut document.clone()).ok(),
+                None => Schema::of_kind(self.api_version(), self.kind_name())
+                    .and_then(|schema| clustersim_fields::check::prune(schema, &mut document.clone()).ok()),
+            };
+            duplicates = decode::with_unknown(self.request, duplicates, &unknown.unwrap_or_default());
+        }
         Ok((document, warn_or_refuse(duplicates, options).map_err(|why| self.undecodable(&why))?))
     }
 
@@ -201,8 +211,13 @@ impl Call<'_> {
             }
         }
         let done = self.submit(self.target.key(self.resource), change, options).await?;
-        let mut response = presenter.object(if done.effect == Effect::Created { 201 } else { 200 }, &done.stored);
+        let mut response =
+            presenter.object(if done.effect == Effect::Created { 201 } else { 200 }, &done.stored).await?;
         warnings.extend(done.warnings);
+        if !options.is_dry_run {
+            let object = self.resource.custom.as_ref().map_or(&*done.stored.object, |custom| custom.object());
+            warnings.extend(self.api.link.inspect(|run| run.engine.actors.registered.warnings(object)));
+        }
         warn(&mut response, &warnings);
         Ok(response)
     }
@@ -213,6 +228,7 @@ impl Call<'_> {
             Some("status") => Part::Status,
             Some("resize") => Part::Resize,
             Some("ephemeralcontainers") => Part::EphemeralContainers,
+            Some("approval") => Part::Approval,
             Some("scale") => Part::Scale,
             Some("finalize") => Part::Finalize,
             Some(other) => {
@@ -221,7 +237,8 @@ impl Call<'_> {
         };
         let WriteOptions { manager, is_dry_run, validation } = options.clone();
         let api_version = self.resource.api_version.clone();
-        let submission = Submission { key, api_version, part, change, manager, is_dry_run, validation };
+        let user = self.user.clone();
+        let submission = Submission { key, api_version, part, change, manager, is_dry_run, validation, user };
         match self.api.link.ask(Verb::Submit(Box::new(submission))).await? {
             Body::Submitted(done) => Ok(*done),
             _ => Err(unexpected()),

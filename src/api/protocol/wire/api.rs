@@ -102,6 +102,8 @@ pub enum Part {
     Resize,
     /// `/ephemeralcontainers`: only this list of a pod is written.
     EphemeralContainers,
+    /// `/approval`: only the conditions of a CertificateSigningRequest are written.
+    Approval,
 }
 
 /// Selects the objects of a kind for a list or watch. An object must match every field that is set.
@@ -262,6 +264,8 @@ pub enum Reason {
     ConnectionLost,
     /// 500 because an admission webhook could not be called. Nothing was written.
     WebhookFailed,
+    /// 413, which an admission policy may choose for its denial.
+    RequestEntityTooLarge,
 }
 
 impl Reason {
@@ -273,6 +277,7 @@ impl Reason {
             Reason::NotFound => 404,
             Reason::AlreadyExists | Reason::Conflict => 409,
             Reason::Expired => 410,
+            Reason::RequestEntityTooLarge => 413,
             Reason::Invalid => 422,
             Reason::TooManyRequests => 429,
             Reason::InternalError | Reason::WebhookFailed => 500,

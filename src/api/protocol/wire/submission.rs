@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::api::{Part, Patch};
+use super::user::UserInfo;
 
 /// A write that the API server has yet to decode, check and complete.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -22,6 +23,8 @@ pub struct Submission {
     pub manager: Name,
     pub is_dry_run: bool,
     pub validation: FieldValidation,
+    /// The sender, who is authorized to make the request.
+    pub user: UserInfo,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -80,4 +83,16 @@ pub struct Details {
     /// The plural, or the kind for an invalid object.
     pub kind: String,
     pub causes: Vec<Violation>,
+    pub denial: Option<Denial>,
+}
+
+/// The parts of a `Status` that the webhook which has denied a request chooses freely.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Denial {
+    pub code: u16,
+    pub reason: String,
+    /// Whether the webhook's status has `details`.
+    pub has_details: bool,
+    /// The warnings of all webhooks of the request.
+    pub warnings: Vec<String>,
 }

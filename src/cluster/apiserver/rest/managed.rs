@@ -91,7 +91,7 @@ impl Writer<'_> {
     fn names(&self) -> (&str, &str) {
         match self.part {
             Part::Scale => ("autoscaling/v1", "Scale"),
-            Part::Main | Part::Status | Part::Finalize | Part::Resize | Part::EphemeralContainers => {
+            Part::Main | Part::Status | Part::Finalize | Part::Approval | Part::Resize | Part::EphemeralContainers => {
                 (&self.resource.api_version, &self.resource.kind_name)
             }
         }
@@ -113,6 +113,7 @@ impl Writer<'_> {
             Part::Status => ("status", &[&["spec"]]),
             Part::Resize => ("resize", &[&["status"]]),
             Part::EphemeralContainers => ("ephemeralcontainers", &[&["status"]]),
+            Part::Approval => ("approval", &[&["spec"]]),
             Part::Scale => ("scale", &[]),
             Part::Finalize => ("finalize", &[&["status"]]),
         };

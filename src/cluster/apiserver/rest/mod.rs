@@ -18,6 +18,7 @@ mod decode;
 pub(crate) mod errors;
 mod exact;
 pub(crate) mod managed;
+mod mutated;
 mod options;
 mod pod_parts;
 mod storage;
@@ -30,10 +31,13 @@ use clustersim_objects::validation::Violation;
 use clustersim_objects::{Key, Labels, Object, Stored};
 use clustersim_protocol::wire::api::{Body, Part, Propagation, Verb};
 use clustersim_protocol::wire::submission::{Change, Effect, FieldValidation, Submission, Submitted};
+use clustersim_protocol::wire::user::UserInfo;
 use clustersim_protocol::wire::{ApiError, Outbox};
 pub use custom::check_scale;
 pub use errors::invalid;
 pub use options::check_delete_options;
+use serde_json::Value;
+pub(crate) use view::{in_other_version, scale_of, shown, whole};
 pub use view::{scale_view, view};
 
 use super::server::Asker;
@@ -45,9 +49,11 @@ pub(crate) struct SubmittedWrite {
     resource: Resource,
     part: Part,
     manager: Name,
+    pub user: UserInfo,
     validation: FieldValidation,
     pub is_dry_run: bool,
-    warnings: Vec<String>,
+    has_cel: bool,
+    pub warnings: Vec<String>,
     /// The violations in the document. They are reported with those of the object.
     violations: Vec<Violation>,
     /// The propagation policy of a deletion, if the client has named one.
@@ -56,23 +62,19 @@ pub(crate) struct SubmittedWrite {
     annotations: Labels,
     /// The replace or apply that has become a create, because its object was absent.
     pub replaced: Option<Verb>,
+    /// The object of the last change, before the server has checked it.
+    pub draft: Option<Object>,
+    /// The last document, if it has violations. Its object has substitutes for invalid values.
+    flawed: Option<Value>,
+    /// Whether the document of a replace has its `managedFields` already.
+    keeps_managers: bool,
 }
 
 impl ApiServer {
     pub(super) fn submit(&mut self, now: Time, client: Option<Asker>, submission: Box<Submission>, out: &mut Outbox) {
         let lowered = self.resource_of(&submission).and_then(|resource| {
-            let mut pending = Box::new(SubmittedWrite {
-                resource,
-                part: submission.part,
-                manager: submission.manager.clone(),
-                validation: submission.validation,
-                is_dry_run: submission.is_dry_run,
-                warnings: Vec::new(),
-                violations: Vec::new(),
-                policy: None,
-                annotations: Labels::new(),
-                replaced: None,
-            });
+            let mut pending = Box::new(SubmittedWrite::new(resource, &submission));
+            pending.has_cel = self.evaluates_cel();
             Ok((pending.lower(now, submission)?, pending))
         });
         match (lowered, client) {
@@ -84,6 +86,33 @@ impl ApiServer {
 }
 
 impl SubmittedWrite {
+    fn new(resource: Resource, submission: &Submission) -> SubmittedWrite {
+        SubmittedWrite {
+            resource,
+            part: submission.part,
+            manager: submission.manager.clone(),
+            user: submission.user.clone(),
+            validation: submission.validation,
+            is_dry_run: submission.is_dry_run,
+            has_cel: true,
+            warnings: Vec::new(),
+            violations: Vec::new(),
+            policy: None,
+            annotations: Labels::new(),
+            replaced: None,
+            draft: None,
+            flawed: None,
+            keeps_managers: false,
+        }
+    }
+
+    /// A write that is repeated finds its warnings again.
+    pub fn add_warning(&mut self, text: String) {
+        if !self.warnings.contains(&text) {
+            self.warnings.push(text);
+        }
+    }
+
     /// The verb for the transaction.
     fn lower(&mut self, now: Time, mut submission: Box<Submission>) -> Result<Verb, ApiError> {
         let key = submission.key.clone();

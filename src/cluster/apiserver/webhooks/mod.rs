@@ -1,11 +1,12 @@
 //! Admission webhooks (k8s.io/apiserver `pkg/admission/plugin/webhook`): their configurations, the
 //! requests that they are asked about (`rules`), and the calls (`calls`).
 //!
-//! A webhook's code can't run here. If it is reached, it admits the request unchanged, unless the
-//! scenario gives it a [`WebhookBehaviour`]. The server picks a ready endpoint of the webhook's
-//! Service itself, as with `--enable-aggregator-routing`.
+//! Only the webhooks in [`outside`] run any code. If another one is reached, it admits the request
+//! unchanged, unless the scenario gives it a [`WebhookBehaviour`]. The server picks a ready endpoint
+//! of the webhook's Service itself, as with `--enable-aggregator-routing`.
 
 pub(super) mod calls;
+pub mod outside;
 mod rules;
 
 use clustersim_base::{Duration, Name, Time};
@@ -18,6 +19,7 @@ use clustersim_protocol::wire::api::Reason;
 pub use rules::{Access, Match, Matcher, Operation, Request, Subresource};
 use serde_json::Value;
 
+use crate::policies::Conditions;
 use crate::{CallFailure, Lookup};
 
 /// The API group of webhook configurations and admission policies.
@@ -32,8 +34,7 @@ pub struct Webhook {
     pub name: Name,
     pub is_mutating: bool,
     pub matcher: Matcher,
-    /// Whether it has `matchConditions`. They count as met.
-    pub has_conditions: bool,
+    pub conditions: Conditions,
     /// Whether a failed call refuses the request (`failurePolicy: Fail`).
     pub fails_closed: bool,
     pub timeout: Duration,
@@ -96,7 +97,7 @@ impl Webhook {
             configuration,
             name: webhook.text("name").into(),
             matcher: Matcher::of_webhook(webhook),
-            has_conditions: !webhook.list("matchConditions").is_empty(),
+            conditions: Conditions::read(webhook.list("matchConditions")),
             fails_closed: webhook["failurePolicy"] != "Ignore",
             timeout: Duration::from_secs(seconds),
             service,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use clustersim_apiserver::webhooks::outside::{CallId, Reply};
 use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::Edition;
 use clustersim_protocol::wire::api::Verb;
@@ -35,6 +36,8 @@ pub enum OutsideInput {
     AddNode(Name),
     /// The shell of a container exits with this code, because its user has left it.
     Exit(ContainerId, i32),
+    /// The reply of a webhook on this machine.
+    Reply(CallId, Reply),
 }
 
 impl Plan {
