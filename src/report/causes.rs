@@ -1,53 +1,48 @@
-//! The causes of a fact. The record names one cause for each fact; the functions here correct it
-//! where it misleads.
+//! The causes of facts. The summary, the tables, `sim explain`, the page and `sim whatif` all take
+//! them from here.
+//!
+//! A record names the trigger of each fact: the change that woke a controller, or the last one that
+//! a proxy saw. After a restart, a relist or two quick changes, that is not why it happened.
+//! [`trace`] therefore follows the state of pods, nodes, workloads and Services, and replaces a
+//! trigger that this state does not bear out.
 
-use clustersim_base::{Duration, FactId};
-use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_protocol::wire::reasons::PullError;
-use clustersim_protocol::wire::{Address, NodeId};
+mod faults;
+mod trace;
+
+use clustersim_base::Duration;
+use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::record::{Entry, Record};
 
-use crate::transfers::last_pull;
+pub(crate) use faults::of_control_plane;
+
+/// For each fact, the position of its cause and that of the fact with which its chain begins.
+pub(crate) fn links(record: &Record) -> &[(Option<u32>, u32)] {
+    record.links.0.get_or_init(|| trace::all(record))
+}
 
 /// The causes of a fact, the nearest first.
-///
-/// A kubelet that restarts reports its pods as not ready until their probes have succeeded again.
-/// The record then names the pod's earlier readiness as the cause. The true cause is the start of
-/// the kubelet.
-///
-/// A container that ends by itself does so because of its behaviour, and not because it was
-/// started. The record names the cause of its start, so the chain ends at such an exit.
-///
-/// If a fault made a pull fail, the chain goes from that pull to the fault.
-pub fn causes<'r>(record: &'r Record, entry: &'r Entry) -> Vec<&'r Entry> {
-    let mut chain = record.chain(entry.id);
-    if let Some((last, started)) = chain.iter().enumerate().find_map(|(at, it)| Some((at, restart_behind(record, it)?)))
-    {
-        chain.truncate(last + 1);
-        chain.extend(record.chain(started.id));
-    }
-    chain.drain(..chain.len().min(1));
-    if ran_for(record, entry).is_some() {
-        return Vec::new();
-    }
-    let mut links = [entry].into_iter().chain(chain.iter().copied()).enumerate();
-    if let Some((kept, fault)) = links.find_map(|(kept, link)| Some((kept, fault_behind(record, link)?))) {
-        chain.truncate(kept);
-        chain.push(fault);
-    }
-    let end = chain.iter().position(|cause| ran_for(record, cause).is_some());
-    chain.into_iter().take(end.map_or(usize::MAX, |end| end + 1)).collect()
+pub fn causes<'r>(record: &'r Record, entry: &Entry) -> Vec<&'r Entry> {
+    chain(record, entry).collect()
+}
+
+/// The same, one by one.
+pub fn chain<'r>(record: &'r Record, entry: &Entry) -> impl Iterator<Item = &'r Entry> + use<'r> {
+    let above = |position: &usize| links(record)[*position].0.map(|cause| cause as usize);
+    let position = record.facts.binary_search_by_key(&entry.id, |it| it.id).ok();
+    std::iter::successors(position, above).skip(1).map(|position| &record.facts[position])
 }
 
 /// The first of the [`causes`].
 pub(crate) fn cause<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
-    let corrected = fault_behind(record, entry).or_else(|| restart_behind(record, entry));
-    corrected.or_else(|| record.fact(entry.cause?)).filter(|_| ran_for(record, entry).is_none())
+    chain(record, entry).next()
 }
 
 /// If a container ended by itself or for lack of memory: how long it had run.
 pub(crate) fn ran_for(record: &Record, exited: &Entry) -> Option<Duration> {
     let What::ContainerExited { container, .. } = &exited.fact.what else { return None };
+    if cause(record, exited).is_some_and(|cause| cause.fact.subject == exited.fact.subject) {
+        return None;
+    }
     let before = record.facts.partition_point(|other| other.id < exited.id);
     let mut since_cause = record.facts[..before].iter().rev().take_while(|it| Some(it.id) > exited.cause);
     let started = since_cause.find(|started| {
@@ -56,35 +51,4 @@ pub(crate) fn ran_for(record: &Record, exited: &Entry) -> Option<Duration> {
     })?;
     // The fact that stops a container is the cause of its end.
     (started.cause == exited.cause).then(|| exited.at.since(started.at))
-}
-
-/// The start of the pod's kubelet, if it came between a change of the pod's readiness and the
-/// earlier one that the record names as its cause.
-fn restart_behind<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
-    let cause = record.fact(entry.cause?)?;
-    let is_readiness = |entry: &Entry| matches!(entry.fact.what, What::PodReady { .. });
-    if !is_readiness(entry) || !is_readiness(cause) || cause.fact.subject != entry.fact.subject {
-        return None;
-    }
-    let before = |id: FactId| record.facts.partition_point(|other| other.id < id);
-    let node = record.facts[..before(cause.id)].iter().rev().find_map(|bound| match &bound.fact.what {
-        What::PodBound { node, .. } if bound.fact.subject == entry.fact.subject => Some(node),
-        _ => None,
-    })?;
-    let kubelet = record.scenario.nodes.iter().position(|info| info.name == *node)?;
-    let kubelet = Subject::Actor(Address::Kubelet(NodeId(kubelet as u32)));
-    let between = &record.facts[before(cause.id)..before(entry.id)];
-    between.iter().rev().find(|started| started.fact.what == What::Started && started.fact.subject == kubelet)
-}
-
-/// The fault that made a pull fail, if the fact reports such a pull. The fact's own cause is the
-/// reason for the attempt.
-pub(crate) fn fault_behind<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
-    let (Subject::Object(pod), What::PullFailed { image, .. }, Some(PullError::Runtime(error))) =
-        (&entry.fact.subject, &entry.fact.what, entry.fact.pull_error())
-    else {
-        return None;
-    };
-    let pull = last_pull(record, pod, image, entry.at)?;
-    record.fact(pull.fault.filter(|_| pull.error == Some(error))?)
 }

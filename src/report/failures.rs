@@ -1,19 +1,17 @@
-//! The requests to each Service that failed, by the fault or step that caused it.
-//!
-//! The cause is that of the fact about the requests, so nothing here is guessed: requests whose
-//! cause the record does not know are counted as [`Origin::Unknown`].
+//! The requests to each Service that failed, by their origin, and the harms that have none.
 
-use clustersim_base::{Duration, FactId, Map, SortedMap, Time};
+use clustersim_base::{SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_protocol::wire::reasons::Decision;
+use clustersim_protocol::wire::reasons::{Decision, Setback};
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::{Entry, Record};
 
-use super::causes::causes;
-use super::model::{FailedRequests, Model, is_slice};
+use super::causes::chain;
+use super::model::{FailedRequests, Model};
 use super::origin::Origin;
+use super::story;
 
 /// The requests to one Service that failed because of one fault or step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,128 +33,110 @@ pub type ByOrigin = SortedMap<(Origin, usize), Failures>;
 
 /// All requests that failed.
 pub fn by_origin(model: &Model) -> ByOrigin {
-    summed(blamed(model).into_iter().map(|(failed, service, origin, _)| (origin, service, failed)))
+    summed(blamed(model).map(|(failed, service, origin)| (origin, service, failed)))
 }
 
-/// The requests to a Service that failed with no fault or step behind them, by what happened to its
-/// pods: `container main is OOMKilled at its limit of 64Mi`. The text is empty if nothing did.
-pub fn unprompted(model: &Model, service: usize) -> Vec<(String, Failures)> {
-    let is_picked = |(_, of, origin, _): &Blamed| *of == service && *origin == Origin::Unknown;
-    let mut known: Map<FactId, String> = Map::default();
-    let mut why = |cause: &Entry| known.entry(cause.id).or_insert_with(|| trouble(model.record, cause)).clone();
-    let losses = losses_of(model.record, model.traffic[service].service);
-    let picked = blamed(model).into_iter().filter(is_picked).map(|(failed, _, _, cause)| {
-        // A pod refuses requests from the end of its container on, a moment before any fact has it.
-        let is_refusal = matches!(model.record.facts[failed.fact].fact.what, What::Traffic { timeout: 0, .. });
-        let next = losses.get(losses.partition_point(|loss| loss.at + UNNOTICED < failed.at));
-        let next = next.copied().filter(|loss| is_refusal && loss.at <= failed.at + UNNOTICED);
-        let found = cause.into_iter().chain(next).map(&mut why).find(|why| !why.is_empty());
-        (found.unwrap_or_default(), service, failed)
-    });
-    summed(picked).into_iter().map(|((why, _), failed)| (why, failed)).collect()
-}
-
-/// How long a kubelet and the proxies need to act on the end of a container.
-const UNNOTICED: Duration = Duration::from_secs(2);
-
-/// The facts with which a Service has lost a ready endpoint.
-fn losses_of<'r>(record: &'r Record, service: &Key) -> Vec<&'r Entry> {
-    let mut slices = SortedMap::new();
-    let is_loss = |entry: &&'r Entry| match (&entry.fact.subject, &entry.fact.what) {
-        (Subject::Object(slice), What::Endpoints { ready, total, .. }) if is_slice(slice, service) => {
-            slices.insert(slice, *ready).map_or(ready < total, |before| *ready < before)
-        }
-        _ => false,
+/// Why the requests of a row failed, to follow "because". The load and the behaviour of pods can do
+/// that in several ways, each with its share. The text is empty if there is no cause.
+pub fn reasons(model: &Model, origin: Origin, failed: Failures) -> Vec<(String, Failures)> {
+    let description = model.description(origin);
+    let plain = match origin {
+        Origin::Start | Origin::Unknown => String::new(),
+        Origin::Step(_) => format!("of the step \"{description}\""),
+        Origin::Client(_) => format!("the client {description}"),
+        Origin::Fault(_) | Origin::Autoscaler | Origin::Load(_) | Origin::Behaviour => format!("of {description}"),
     };
-    record.facts.iter().filter(is_loss).collect()
+    if !matches!(origin, Origin::Load(_) | Origin::Behaviour) {
+        return vec![(plain, failed)];
+    }
+    let why = |fact: usize| match (trouble(model, &model.record.facts[fact]), origin) {
+        (Some(trouble), Origin::Behaviour) => trouble,
+        (Some(trouble), _) => format!("{trouble}, under {description}"),
+        (None, _) => plain.clone(),
+    };
+    let own = blamed(model).filter(|(_, service, of)| (*service, *of) == (failed.service, origin));
+    let sums = summed(own.map(|(failed, service, _)| (why(failed.fact), service, failed)));
+    sums.into_iter().map(|((why, _), failed)| (why, failed)).collect()
 }
 
-/// The nearest trouble of a pod among a fact and its causes. Empty if there is none.
-fn trouble(record: &Record, entry: &Entry) -> String {
-    let chain = record.chain(entry.id);
-    // What came before a pod's binding, or before the start of its container, did not end it.
-    let is_start = |what: &What| matches!(what, What::ContainerStarted { .. } | What::PodBound { .. });
-    let mut recent = chain.iter().take_while(|it| !is_start(&it.fact.what));
-    let found = recent.find_map(|entry| match entry.fact.decision() {
-        Decision::Evicted(why) => Some(format!("a kubelet evicted a pod ({why})")),
-        _ => Obstacle::of_fact(&record.facts, entry).map(|obstacle| match obstacle {
-            Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. } => {
-                format!("{obstacle}, and restarts after a back-off")
-            }
-            // The length of the queue differs each time.
-            Obstacle::Probe { container, probe, by: Some(Hindrance::ProbeTimedOut { .. }) } => {
-                format!("the {probe} probe of {container} times out in the queue")
-            }
-            _ => obstacle.to_string(),
-        }),
-    });
-    found.unwrap_or_default()
+/// The nearest trouble of a pod behind failed requests.
+fn trouble(model: &Model, failed: &Entry) -> Option<String> {
+    // Further back, the facts are about other pods.
+    let mut near = chain(model.record, failed).take(5).peekable();
+    match (near.peek(), failed.fact.setback()) {
+        (_, Some(Setback::QueueFull | Setback::TimedOut { is_busy: true, .. })) => return None,
+        (None, Some(Setback::NotListening { .. })) => return Some("pods got requests before they served".to_owned()),
+        (None, Some(Setback::TimedOut { .. })) => return Some("answers took longer than the clients wait".to_owned()),
+        _ => {}
+    }
+    near.find_map(|entry| match (&entry.fact.subject, &entry.fact.what, entry.fact.decision()) {
+        (_, _, Decision::Evicted(why)) => Some(format!("a kubelet evicted a pod ({why})")),
+        (_, What::Nominated { .. }, _) => Some("a pod with a higher priority preempted one".to_owned()),
+        (Subject::Object(pod), ..) => {
+            let is_stopped = |cause: &Entry| cause.fact.subject == entry.fact.subject;
+            Some(match Obstacle::of_fact(&model.record.facts, entry)? {
+                Obstacle::Exits { .. } if chain(model.record, entry).take(1).any(is_stopped) => return None,
+                ended @ (Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. })
+                    if model.pods.iter().any(|it| it.restarts > 0 && it.key == pod) =>
+                {
+                    format!("{ended}, and restarts after a back-off")
+                }
+                // The length of the queue differs each time.
+                Obstacle::Probe { container, probe, by: Some(Hindrance::ProbeTimedOut { .. }) } => {
+                    format!("the {probe} probe of {container} times out in the queue")
+                }
+                other => other.to_string(),
+            })
+        }
+        _ => None,
+    })
 }
 
-/// Failed requests with the index of their Service, their origin, and the fact that caused them.
-type Blamed<'m, 'r> = (&'m FailedRequests<'r>, usize, Origin, Option<&'r Entry>);
-
-fn blamed<'m, 'r>(model: &'m Model<'r>) -> Vec<Blamed<'m, 'r>> {
-    let record = model.record;
+/// Failed requests with the index of their Service, and their origin.
+fn blamed<'m, 'r>(model: &'m Model<'r>) -> impl Iterator<Item = (&'m FailedRequests<'r>, usize, Origin)> {
     let answered: Vec<Time> = model
         .traffic
         .iter()
         .map(|traffic| traffic.buckets.iter().find(|bucket| bucket.ok > 0).map_or(Time::NEVER, |bucket| bucket.at))
         .collect();
-    let (mut outages, mut origins) = (SortedMap::new(), Map::default());
-    let index = |id: FactId| record.facts.binary_search_by_key(&id, |entry| entry.id).ok();
-    let blame = |failed: &'m FailedRequests<'r>| {
+    model.failed_requests.iter().filter_map(move |failed| {
         let service = model.traffic.binary_search_by_key(&failed.service, |traffic| traffic.service).ok()?;
-        let cause = record.facts[failed.fact].cause.and_then(|id| record.fact(id)).map(|cause| {
-            // Endpoints that change during an outage are not its cause, least of all the one that
-            // will end it.
-            let outages = outages.entry(service).or_insert_with(|| outages_of(record, failed.service));
-            let is_during = |(first, until): &&(&Entry, FactId)| first.id < cause.id && cause.id < *until;
-            let outage = outages.iter().find(is_during).filter(|_| failed.at > answered[service]);
-            outage.filter(|_| !matches!(cause.fact.what, What::FaultInjected { .. })).map_or(cause, |(first, _)| *first)
-        });
-        let origin_of = |entry: &Entry| index(entry.id).map_or(Origin::Unknown, |index| model.origin(index));
-        let origin = cause.map_or(Origin::Unknown, |cause| {
-            *origins.entry(cause.id).or_insert_with(|| match origin_of(cause) {
-                // A story finds causes that the record does not name.
-                Origin::Unknown => causes(record, cause).last().map_or(Origin::Unknown, |root| origin_of(root)),
-                known => known,
-            })
-        });
-        let is_early = origin == Origin::Unknown && failed.at <= answered[service];
-        Some((failed, service, if is_early { Origin::Start } else { origin }, cause))
-    };
-    model.failed_requests.iter().filter_map(blame).collect()
+        let origin = model.origin(failed.fact);
+        let is_early = matches!(origin, Origin::Behaviour | Origin::Unknown) && failed.at <= answered[service];
+        Some((failed, service, if is_early { Origin::Start } else { origin }))
+    })
 }
 
-/// The times in which a Service had no ready endpoint: the fact with which each
-/// began, and the one that ended it. The removal of the last endpoint begins another one.
-fn outages_of<'r>(record: &'r Record, service: &Key) -> Vec<(&'r Entry, FactId)> {
-    const NEVER: FactId = FactId(u64::MAX);
-    let (mut found, mut slices) = (Vec::<(&Entry, FactId)>::new(), SortedMap::new());
-    let mut before = (0, 0);
-    for entry in &record.facts {
-        let (Subject::Object(slice), What::Endpoints { ready, total, .. }) = (&entry.fact.subject, &entry.fact.what)
-        else {
-            continue;
-        };
-        if !is_slice(slice, service) {
-            continue;
-        }
-        slices.insert(slice, (*ready, *total));
-        let (ready, total) = slices.values().fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
-        let is_emptied = total == 0 && before.1 > 0;
-        let going = found.last_mut().filter(|(_, until)| *until == NEVER);
-        let is_new = going.is_none() || is_emptied;
-        if let Some((_, until)) = going.filter(|_| ready > 0 || is_emptied) {
-            *until = entry.id;
-        }
-        if ready == 0 && is_new {
-            found.push((entry, NEVER));
-        }
-        before = (ready, total);
+/// A harm without a cause.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Unexplained {
+    /// The Service whose requests failed, or the workload that lost a pod.
+    pub object: Key,
+    /// How many requests failed, or how many pods were lost.
+    pub count: u64,
+    /// The first of them and its nearest causes, in words and with their times.
+    pub facts: Vec<String>,
+}
+
+/// The failed requests, and the shortages after a loss of pods, that lead back to nothing: no
+/// fault, step, request of a client or load, and no behaviour that the scenario gives its pods.
+pub fn unexplained(record: &Record) -> Vec<Unexplained> {
+    let model = Model::new(record);
+    let requests = blamed(&model).filter(|(.., origin)| *origin == Origin::Unknown);
+    let requests = requests.map(|(failed, ..)| (failed.service, failed.fact, u64::from(failed.requests)));
+    let lasting = model.workloads.iter().enumerate().filter(|(_, workload)| !workload.key.kind().is_finite());
+    let losses = lasting.flat_map(|(number, workload)| {
+        let spans = model.shortages(number).iter().flat_map(|shortage| &shortage.spans).filter(|span| span.is_loss);
+        spans.map(|span| (workload.key, workload.steps[span.index].fact, 1))
+    });
+    let mut found: SortedMap<&Key, Unexplained> = SortedMap::new();
+    for (object, fact, count) in requests.chain(losses.filter(|(_, fact, _)| model.origin(*fact) == Origin::Unknown)) {
+        let (entry, words) = (&record.facts[fact], |entry: &Entry| story::reason(record, entry));
+        let facts = || [entry].into_iter().chain(chain(record, entry)).take(12).map(words).collect();
+        let new = || Unexplained { object: object.clone(), count: 0, facts: facts() };
+        found.entry(object).or_insert_with(new).count += count;
     }
-    found
+    found.into_values().collect()
 }
 
 fn summed<'m, K: Ord>(

@@ -10,8 +10,8 @@
 //!
 //! 1. [`model`] reads the facts once and builds timelines.
 //! 2. Findings that several outputs share: [`origin`] and [`causes`] of facts, [`failures`] of
-//!    requests, [`recovery`], [`jobs`], [`fleet`], [`waiting`] pods and others. [`Report`] holds
-//!    those that every run needs.
+//!    requests, the [`deciding`] settings, [`recovery`], [`jobs`], [`fleet`], [`waiting`] pods and
+//!    others. [`Report`] holds those that every run needs.
 //! 3. The outputs:
 //!
 //! | module | output |
@@ -34,6 +34,8 @@ pub mod availability;
 pub mod causes;
 #[doc(hidden)]
 pub mod clients;
+#[doc(hidden)]
+pub mod deciding;
 #[doc(hidden)]
 pub mod events;
 #[doc(hidden)]
@@ -92,6 +94,8 @@ pub use clients::Clients;
 use clustersim_base::words::count;
 use clustersim_base::{Duration, Order};
 use clustersim_simulator::engine::record::{HostResults, Record, RecordKind, Results, Sample};
+#[doc(hidden)]
+pub use failures::{Unexplained, unexplained};
 pub use files::ReportError;
 pub use model::Model;
 pub use recovery::Recovery;

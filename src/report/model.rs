@@ -10,9 +10,11 @@ use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_protocol::wire::scaling::{Removal, Scaling};
-use clustersim_simulator::engine::record::{FaultInfo, Record};
+use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 
 use crate::availability::{Shortage, shortages};
+use crate::causes::links;
+use crate::origin::{Source, load_words};
 
 /// The timelines of a record.
 pub struct Model<'r> {
@@ -35,9 +37,8 @@ pub struct Model<'r> {
     pub failed_requests: Vec<FailedRequests<'r>>,
     /// In the order in which they began.
     pub steps: Vec<Step<'r>>,
-    /// For each fact, the index of the first fact in its chain of causes: a fault, a step, a
-    /// removal that an autoscaler chose, or a fact without a cause.
-    roots: Vec<u32>,
+    /// The description of each [`Origin::Load`](crate::origin::Origin::Load).
+    pub(crate) loads: Map<usize, String>,
     /// When an autoscaler first chose to remove a node, or else the start.
     pub(crate) first_removal: Time,
     /// For each workload, the indexes of its pods.
@@ -301,7 +302,7 @@ impl<'r> Model<'r> {
             reactions: Vec::new(),
             failed_requests: Vec::new(),
             steps: steps(record),
-            roots: roots(record),
+            loads: loads(record),
             first_removal: record
                 .rentals
                 .first()
@@ -320,7 +321,11 @@ impl<'r> Model<'r> {
 
     /// The first fact in the chain of causes of a fact.
     pub fn root(&self, fact: usize) -> &'r Fact {
-        &self.record.facts[self.roots[fact] as usize].fact
+        &self.record.facts[self.root_position(fact)].fact
+    }
+
+    pub(crate) fn root_position(&self, fact: usize) -> usize {
+        links(self.record)[fact].1 as usize
     }
 
     /// The number of the fault that caused a fact.
@@ -410,12 +415,7 @@ impl<'r> Model<'r> {
                         p50: *p50,
                         p99: *p99,
                     };
-                    let service = match &entry.fact.subject {
-                        Subject::Actor(Address::Traffic(client)) => record.scenario.traffic.get(*client as usize),
-                        Subject::Object(service) => Some(service),
-                        _ => None,
-                    };
-                    if let Some(service) = service {
+                    if let Some(service) = service_of(record, entry) {
                         let requests = bucket.failed();
                         if requests > 0 {
                             self.failed_requests.push(FailedRequests { service, at, requests, fact: index });
@@ -574,22 +574,19 @@ fn top_level_workloads(record: &Record) -> Vec<Workload<'_>> {
     owned.into_iter().filter(|&(_, owned)| !owned).map(|(key, _)| Workload { key, steps: Vec::new() }).collect()
 }
 
-/// For each fact, the index of the first fact in its chain of causes. Faults and steps always start
-/// a chain, even if the engine names a cause for them.
-fn roots(record: &Record) -> Vec<u32> {
-    let mut roots: Vec<u32> = Vec::with_capacity(record.facts.len());
-    for (index, entry) in record.facts.iter().enumerate() {
-        let begins = matches!(
-            entry.fact.what,
-            What::FaultInjected { .. } | What::StepBegan { .. } | What::StepDone { .. } | What::StepFailed { .. }
-        ) || is_chosen_removal(&entry.fact.what);
-        let cause = entry.cause.filter(|_| !begins).and_then(|id| {
-            // A cause has a lower id than its effect.
-            record.facts[..index].binary_search_by_key(&id, |earlier| earlier.id).ok()
-        });
-        roots.push(cause.map_or(index as u32, |cause| roots[cause]));
+fn loads(record: &Record) -> Map<usize, String> {
+    let all = record.facts.iter().zip(links(record)).enumerate();
+    let roots = all.filter(|(at, (entry, (_, root)))| *root as usize == *at && Source::of(&entry.fact) == Source::Load);
+    roots.map(|(at, (entry, _))| (at, load_words(record, entry))).collect()
+}
+
+/// The Service of a fact about requests.
+pub(crate) fn service_of<'r>(record: &'r Record, entry: &'r Entry) -> Option<&'r Key> {
+    match &entry.fact.subject {
+        Subject::Actor(Address::Traffic(client)) => record.scenario.traffic.get(*client as usize),
+        Subject::Object(service) => Some(service),
+        _ => None,
     }
-    roots
 }
 
 /// Whether an autoscaler begins to remove a healthy node. What follows is its doing, even if an

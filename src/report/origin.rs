@@ -1,12 +1,13 @@
-//! The faults and steps of a run, as the causes of what happened.
+//! What begins a chain of causes: a fault, a step, the request of a client, or the load.
 
 use clustersim_base::Time;
-use clustersim_protocol::wire::fact::What;
-use clustersim_protocol::wire::reasons::StepRole;
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::reasons::{Decision, Setback, StepRole};
+use clustersim_protocol::wire::{Address, Hindrance};
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
-use clustersim_simulator::engine::record::FaultInfo;
+use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 
-use super::model::{Model, is_chosen_removal};
+use super::model::{Model, is_chosen_removal, path_name, service_of};
 
 pub use super::model::Step;
 
@@ -21,34 +22,101 @@ pub enum Origin {
     Step(u32),
     /// The removals of nodes that an autoscaler chose, all together.
     Autoscaler,
-    /// The record names no fault and no step.
+    /// The request of a client of `sim serve`: the position of its fact.
+    Client(usize),
+    /// The load on a Service, or a metric of an autoscaler: the position of the fact that reports
+    /// its change, or else its first effect.
+    Load(usize),
+    /// What the scenario says about the pods themselves: they crash, leak, or start slowly.
+    Behaviour,
+    /// The record does not say.
     Unknown,
 }
 
-impl Model<'_> {
-    /// The fault or step that caused a fact.
-    pub fn origin(&self, fact: usize) -> Origin {
-        let root = self.root(fact);
-        match &root.what {
-            What::FaultInjected { fault, .. } => Origin::Fault(self.fault_order(*fault)),
+/// The kind of origin that a fact is if it begins a chain.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Source {
+    Fault,
+    Step,
+    Autoscaler,
+    Client,
+    Load,
+    Behaviour,
+    Unknown,
+}
+
+impl Source {
+    pub(crate) fn of(fact: &Fact) -> Source {
+        match (&fact.what, fact.setback()) {
+            (What::FaultInjected { .. }, _) => Source::Fault,
             // What happens later is not due to the creation of the workload.
-            _ if root.step_role() == StepRole::Workload => Origin::Unknown,
-            What::StepBegan { step, .. } | What::StepDone { step, .. } | What::StepFailed { step, .. } => {
-                Origin::Step(*step)
+            _ if fact.step_role() == StepRole::Workload => Source::Unknown,
+            (What::StepBegan { .. } | What::StepDone { .. } | What::StepFailed { .. }, _) => Source::Step,
+            (what, _) if is_chosen_removal(what) => Source::Autoscaler,
+            (What::Decided { .. }, _) if fact.subject == Subject::Actor(Address::Outside) => Source::Client,
+            (What::Decided { .. }, _) if matches!(fact.decision(), Decision::Evicted(_)) => Source::Behaviour,
+            (What::LoadChanged { .. } | What::Autoscaled { .. }, _)
+            | (What::Hindered { by: Hindrance::ProbeTimedOut { .. } | Hindrance::ProbeRefused, .. }, _)
+            | (_, Some(Setback::QueueFull | Setback::TimedOut { is_busy: true, .. })) => Source::Load,
+            (
+                What::ContainerExited { .. }
+                | What::ProbeFailed { .. }
+                | What::Hindered { .. }
+                | What::Nominated { .. },
+                _,
+            ) => Source::Behaviour,
+            (_, Some(Setback::NotListening { pod } | Setback::TimedOut { pod, .. })) if !pod.is_empty() => {
+                Source::Behaviour
             }
-            what if is_chosen_removal(what) => Origin::Autoscaler,
-            _ => Origin::Unknown,
+            _ => Source::Unknown,
+        }
+    }
+}
+
+/// What reports call the load with which this fact begins a chain.
+pub(crate) fn load_words(record: &Record, entry: &Entry) -> String {
+    let key = if let Subject::Object(key) = &entry.fact.subject { Some(key) } else { service_of(record, entry) };
+    let name = key.map(path_name).unwrap_or_default();
+    match &entry.fact.what {
+        change @ What::LoadChanged { .. } => format!("the load on {name}, which {change}"),
+        What::Autoscaled { .. } => format!("the metrics of the autoscaler {name}"),
+        _ => format!("the load on {name}"),
+    }
+}
+
+impl Origin {
+    /// Whether it was done to the cluster, and is no fault.
+    pub fn is_change(self) -> bool {
+        matches!(self, Origin::Step(_) | Origin::Autoscaler | Origin::Client(_) | Origin::Load(_))
+    }
+}
+
+impl Model<'_> {
+    /// What caused a fact.
+    pub fn origin(&self, fact: usize) -> Origin {
+        let root = self.root_position(fact);
+        match (Source::of(self.root(fact)), &self.root(fact).what) {
+            (Source::Fault, What::FaultInjected { fault, .. }) => Origin::Fault(self.fault_order(*fault)),
+            (
+                Source::Step,
+                What::StepBegan { step, .. } | What::StepDone { step, .. } | What::StepFailed { step, .. },
+            ) => Origin::Step(*step),
+            (Source::Autoscaler, _) => Origin::Autoscaler,
+            (Source::Client, _) => Origin::Client(root),
+            (Source::Load, _) => Origin::Load(root),
+            (Source::Behaviour, _) => Origin::Behaviour,
+            (Source::Fault | Source::Step | Source::Unknown, _) => Origin::Unknown,
         }
     }
 
-    /// The fault or step that is held responsible for a fact. If the chain of causes names neither,
-    /// that is the last fault before the fact.
+    /// What is held responsible for a fact. If the chain of causes names nothing, that is the last
+    /// fault before the fact, unless it was over by then.
     pub fn responsible(&self, fact: usize) -> Origin {
+        let at = self.record.facts[fact].at;
+        let lasts = |fault: &usize| at <= self.faults()[*fault].end(Time::NEVER);
         match self.origin(fact) {
-            Origin::Start | Origin::Unknown => {
-                self.last_fault_by(self.record.facts[fact].at).map_or(Origin::Unknown, Origin::Fault)
-            }
-            known @ (Origin::Fault(_) | Origin::Step(_) | Origin::Autoscaler) => known,
+            Origin::Unknown => self.last_fault_by(at).filter(lasts).map_or(Origin::Unknown, Origin::Fault),
+            known => known,
         }
     }
 
@@ -58,7 +126,8 @@ impl Model<'_> {
             Origin::Fault(fault) => self.faults()[fault].at,
             Origin::Step(number) => self.step(number).map_or(self.start, |step| step.began),
             Origin::Autoscaler => self.first_removal,
-            Origin::Start | Origin::Unknown => self.start,
+            Origin::Client(fact) | Origin::Load(fact) => self.record.facts[fact].at,
+            Origin::Start | Origin::Behaviour | Origin::Unknown => self.start,
         }
     }
 
@@ -69,6 +138,12 @@ impl Model<'_> {
             Origin::Fault(fault) => &self.faults()[fault].description,
             Origin::Step(number) => self.step(number).map_or(APPLY_WORKLOAD, |step| step.description),
             Origin::Autoscaler => "node removals by the autoscaler",
+            Origin::Client(fact) => match &self.record.facts[fact].fact.what {
+                What::Decided { text } => text,
+                _ => "",
+            },
+            Origin::Load(fact) => self.loads.get(&fact).map_or("", String::as_str),
+            Origin::Behaviour => "the behaviour of the pods",
             Origin::Unknown => "no fault or step behind them",
         }
     }
@@ -84,6 +159,9 @@ impl Model<'_> {
             Origin::Start => "start",
             Origin::Step(_) => "step",
             Origin::Autoscaler => "autoscaler",
+            Origin::Client(_) => "client",
+            Origin::Load(_) => "load",
+            Origin::Behaviour => "behaviour",
             Origin::Unknown => "unknown",
         };
         (kind, vec![self.description(origin)])

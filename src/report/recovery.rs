@@ -6,7 +6,7 @@
 //!
 //! The chain of causes decides which fault a loss belongs to. A deletion or shortfall that was
 //! caused by a step or by another fault is not counted. If the chain contains neither, the loss
-//! belongs to the last fault before it.
+//! belongs to the last fault before it, if that is still under way.
 //!
 //! These figures are those of the control plane, which notices a lost node only after some time.
 //! What clients saw is in [`Recovery::requests`]: the failed requests to the Service that has the
@@ -112,14 +112,15 @@ fn of_faults(model: &Model) -> Vec<Recovery> {
     rows
 }
 
-/// The rows of the steps that made a workload lose pods that it wanted.
+/// The rows of the steps, requests and loads that made a workload lose pods that it wanted.
 fn of_steps(model: &Model) -> Vec<Recovery> {
     // The first loss of each workload because of each step.
     let mut hurt: SortedMap<(Origin, usize), Time> = SortedMap::new();
     // The pods of a Job stop being available when their work is done.
     for (workload, of) in model.workloads.iter().enumerate().filter(|(_, of)| !of.key.kind().is_finite()) {
         for span in model.shortages(workload).iter().flat_map(|shortage| &shortage.spans).filter(|span| span.is_loss) {
-            if let origin @ (Origin::Step(_) | Origin::Autoscaler) = model.origin(of.steps[span.index].fact) {
+            let origin = model.origin(of.steps[span.index].fact);
+            if origin.is_change() {
                 hurt.entry((origin, workload)).or_insert(span.from);
             }
         }
@@ -154,10 +155,7 @@ impl Recovery {
 
     /// The number of the fault; `None` for a step.
     pub fn fault(&self) -> Option<usize> {
-        match self.origin {
-            Origin::Fault(fault) => Some(fault),
-            Origin::Start | Origin::Step(_) | Origin::Autoscaler | Origin::Unknown => None,
-        }
+        if let Origin::Fault(fault) = self.origin { Some(fault) } else { None }
     }
 
     /// The number of requests that failed.

@@ -4,6 +4,7 @@
 
 mod admission;
 mod build;
+mod causes;
 mod cli;
 mod cloud;
 mod commands;

@@ -156,6 +156,10 @@ impl Manager {
         self.process.as_ref()?.leading.as_ref().map(|leading| leading.session.informers())
     }
 
+    pub fn throttled(&self) -> Option<clustersim_protocol::client::Throttled> {
+        self.process.as_ref()?.leading.as_ref()?.session.throttled()
+    }
+
     /// Whether the controllers run and follow the changes of Leases.
     pub fn watches_leases(&self) -> bool {
         let leading = self.process.as_ref().and_then(|process| process.leading.as_ref());

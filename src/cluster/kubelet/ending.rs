@@ -14,6 +14,7 @@ use clustersim_protocol::wire::reasons::{Decision, Eviction};
 use super::Env;
 use super::admission::{PodFailure, is_critical};
 use super::eviction::{Candidate, Observations, Pods, Resource, Threshold, message, rank};
+use super::oom::empty_dir;
 use super::pod_manager::{PodManager, Shared};
 use super::pod_worker::{PodWorker, Stage};
 use super::static_pods::is_static;
@@ -130,9 +131,15 @@ fn used_by(pod: &Uid, usage: &SortedMap<ContainerId, u64>) -> Vec<(u16, i64)> {
     own.map(|(container, used)| (container.index, i64::try_from(*used).unwrap_or(i64::MAX))).collect()
 }
 
-/// Why a pod is evicted that uses more local storage than its containers' limits allow together, or
-/// one of them alone (`eviction_manager.go`, localStorageEviction).
+/// Why a pod is evicted that uses more local storage than an `emptyDir` allows, its containers'
+/// limits together, or one of them alone (`eviction_manager.go`, localStorageEviction).
 fn over_limit(worker: &PodWorker, used: &[(u16, i64)]) -> Option<Eviction> {
+    let written = || used.iter().filter_map(|(it, used)| Some((empty_dir(worker.pod(), worker.spec(*it).0)?, used)));
+    let use_of = |volume: &str| written().filter(|((name, _), _)| **name == *volume).map(|it| it.1).sum::<i64>();
+    if let Some(((volume, limit), _)) = written().find(|((volume, limit), _)| use_of(volume) > limit.value()) {
+        let sentence = format!("Usage of EmptyDir volume \"{volume}\" exceeds the limit \"{limit}\"");
+        return Some(Eviction::OverLimit(sentence.into()));
+    }
     let name = Resource::Storage.name();
     let total: i64 = used.iter().map(|(_, used)| used).sum();
     if let Some(limit) = worker.pod().spec.limits().get(name).filter(|limit| total > limit.value()) {

@@ -347,6 +347,10 @@ impl Kubelet {
         self.session.informers()
     }
 
+    pub fn throttled(&self) -> Option<clustersim_protocol::client::Throttled> {
+        self.session.throttled()
+    }
+
     /// The admitted pods that have not terminated, for invariant checks.
     pub fn admitted(&self) -> impl Iterator<Item = &Pod> {
         self.active.iter().flat_map(|active| active.pods.admitted())

@@ -1,8 +1,9 @@
 //! How much a container's processes are protected when the node is out of memory (k/k
 //! `pkg/kubelet/qos/policy.go`).
 
+use clustersim_base::Name;
 use clustersim_objects::pod::ResourceList;
-use clustersim_objects::{Container, Pod};
+use clustersim_objects::{Container, Pod, Quantity};
 use clustersim_protocol::wire::container::MemoryRules;
 use clustersim_protocol::wire::usage::Resource;
 
@@ -30,6 +31,28 @@ pub fn pod_storage_limit(pod: &Pod) -> Option<u64> {
     let mut containers = pod.spec.containers.iter().chain(&pod.spec.init_containers);
     let is_limited = containers.any(|container| container.resources.limits.contains_key(Resource::Storage.name()));
     if is_limited { limit(&pod.spec.limits(), Resource::Storage) } else { None }
+}
+
+/// The `emptyDir` volume that holds a container's local storage, and its `sizeLimit`. That is the
+/// largest one on disk to which the container can write. `None` if that one has no limit.
+pub fn empty_dir<'p>(pod: &'p Pod, container: &Container) -> Option<(&'p Name, Quantity)> {
+    let mounts = container.rest.get("volumeMounts")?.as_array()?;
+    let is_written = |name: &str| mounts.iter().any(|mount| mount["name"] == name && mount["readOnly"] != true);
+    let limits = pod.spec.volumes.iter().filter_map(|volume| {
+        let source = volume.rest.get("emptyDir").filter(|it| it["medium"].as_str().is_none_or(str::is_empty))?;
+        let limit = &source["sizeLimit"];
+        let limit = Quantity::parse(&limit.as_str().map_or_else(|| limit.to_string(), str::to_owned));
+        is_written(&volume.name).then(|| Some((&volume.name, limit.filter(|limit| limit.value() > 0)?)))
+    });
+    limits.collect::<Option<Vec<_>>>()?.into_iter().max_by_key(|(_, limit)| limit.value())
+}
+
+/// The use of local storage from which the kubelet has to look at a container's `emptyDir`. The
+/// containers that share it can't exceed its limit until one of them exceeds its share.
+pub fn empty_dir_share(pod: &Pod, container: &Container) -> Option<u64> {
+    let volume = empty_dir(pod, container)?;
+    let all = pod.spec.containers.iter().chain(&pod.spec.init_containers);
+    Some(volume.1.value().unsigned_abs() / all.filter(|it| empty_dir(pod, it) == Some(volume)).count().max(1) as u64)
 }
 
 /// The `oom_score_adj` of a container: -1000 to 1000. The kernel first kills what has the highest

@@ -406,6 +406,7 @@ impl PodWorker {
         // Without a limit of its own, a container may still use no more than the pod.
         let storage_limit =
             oom::limit(&spec.resources.limits, Resource::Storage).or_else(|| oom::pod_storage_limit(self.pod()));
+        let storage_limit = storage_limit.into_iter().chain(oom::empty_dir_share(self.pod(), spec)).min();
         let cpu = |list: &ResourceList| Some(list.get("cpu")?.milli_value().unsigned_abs()).filter(|milli| *milli > 0);
         let limit = cpu(&spec.resources.limits).or_else(|| cpu(&self.pod().spec.resources.as_ref()?.limits));
         let cpu_milli = limit.map(|limit| limit.max(LEAST_CPU_LIMIT_MILLI));

@@ -142,6 +142,10 @@ impl Scheduler {
         self.session.informers()
     }
 
+    pub fn throttled(&self) -> Option<clustersim_protocol::client::Throttled> {
+        self.session.throttled()
+    }
+
     pub fn is_leading(&self) -> bool {
         self.booted && self.elector.is_leading()
     }

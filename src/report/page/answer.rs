@@ -101,7 +101,7 @@ fn verdict(
     if let Some(first) = harms.first() {
         let has_other_failure = !record.violations.is_empty() || record.expectations.iter().any(Verdict::failed);
         let is_told = first.class == Class::Step && !lines.is_empty() && !has_other_failure;
-        let lead = if lines.is_empty() { "" } else { "First harm: " };
+        let lead = if lines.is_empty() { "" } else { "At first, " };
         lines.extend((!is_told).then(|| format!("{lead}{}", first.sentence)));
         lines.extend(first.why.iter().cloned());
     }
@@ -121,12 +121,13 @@ fn verdict(
         }
     });
     for other in grave.chain(others).take(MOST_OTHERS) {
-        lines.push(if lines.is_empty() { other } else { format!("Also: {other}") });
+        lines.push(if lines.is_empty() { other } else { format!("Also, {other}") });
     }
     let has_harm = !lines.is_empty();
     let unchecked = record.expectations.iter().filter(|verdict| !verdict.reached).count();
     lines.extend(record.inventory.unsimulated.first().map(|it| format!("Some workloads are not simulated: {it}")));
     lines.extend((unchecked > 0).then(|| format!("The run ended too early for {}", count(unchecked, "expectation"))));
+    lines.extend(summary::boot_warnings(record).map(|warning| crate::story::capital(&warning)));
     let (tone, label) = match (record.held(), has_harm) {
         (false, _) => (Tone::Bad, "Failed"),
         (true, true) => (Tone::Warn, "Disrupted"),

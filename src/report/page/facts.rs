@@ -94,7 +94,9 @@ fn by_importance(items: &Items, has_all_pods: bool) -> (Vec<FactNumber>, usize) 
 pub fn tone(fact: &Fact) -> Tone {
     match &fact.what {
         What::FaultInjected { .. } => Tone::Fault,
-        What::FaultEnded { .. } | What::StepBegan { .. } | What::StepDone { .. } => Tone::Busy,
+        What::FaultEnded { .. } | What::StepBegan { .. } | What::StepDone { .. } | What::LoadChanged { .. } => {
+            Tone::Busy
+        }
         What::PodReady { reason, .. } if reason == "PodCompleted" => Tone::Plain,
         What::StepFailed { .. }
         | What::Stopped

@@ -3,7 +3,7 @@
 use clustersim_base::words::{count, some_of, span, tenths};
 use clustersim_base::{Duration, Time};
 use clustersim_objects::Kind;
-use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::Decision;
 use clustersim_simulator::engine::record::FaultInfo;
 
@@ -14,10 +14,13 @@ use crate::availability::{self, SLOW};
 use crate::failures::Failures;
 use crate::model::{Bucket, Model, Workload, path_name};
 use crate::origin::Origin;
-use crate::story::{self, Narrator};
+use crate::story::{self, Narrator, World};
 
 /// A pod may be stuck for this long, if it recovers.
 const PASSING: Duration = Duration::from_secs(10);
+
+/// The beginning of the sentence about a harm's cause.
+const BECAUSE: &str = "This happened because";
 
 /// Among harms with the same origin, a page opens at that of the first class.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -76,7 +79,7 @@ fn all(report: &Report, items: &Items, interest: Interest) -> Vec<Harm> {
         let lasts = |it: &&FaultInfo| (items.millis(it.at)..=items.millis(it.end(items.model.end))).contains(&harm.at);
         let fault = items.model.faults().iter().rfind(lasts);
         let place = harm.why.len().min(1);
-        harm.why.splice(place..place, fault.map(|it| format!("During a fault: {}", it.description)));
+        harm.why.splice(place..place, fault.map(|it| format!("A fault was under way: {}", it.description)));
     }
     harms
 }
@@ -85,10 +88,12 @@ fn all(report: &Report, items: &Items, interest: Interest) -> Vec<Harm> {
 fn at_fact(items: &Items, class: Class, fact: usize, sentence: Option<String>) -> Harm {
     let record = items.model.record;
     let entry = &record.facts[fact];
-    let why = story::origin(record, entry).map(|origin| format!("Because {}", story::reason(record, origin)));
+    let origin = items.model.origin(fact);
+    let why = story::origin(record, entry).map(|origin| story::reason(record, origin));
+    let why =
+        why.or_else(|| matches!(origin, Origin::Load(_)).then(|| format!("of {}", items.model.description(origin))));
+    let why = why.map(|why| format!("{BECAUSE} {why}"));
     let sentence = sentence.unwrap_or_else(|| story::sentence(record, entry));
-    let root = story::causes(record, entry).last().map_or(fact, |root| facts::number(record, root).0);
-    let origin = Some(items.model.origin(root)).filter(|it| *it != Origin::Unknown).unwrap_or(items.model.origin(fact));
     Harm { class, origin, sentence, why: Vec::from_iter(why), fact: Some(FactNumber(fact)), at: items.millis(entry.at) }
 }
 
@@ -178,16 +183,24 @@ fn of_workloads(items: &Items, interest: Interest) -> Vec<Harm> {
     // If a node was lost, its story says why its pods are not replaced at once.
     let causes = story::causes(model.record, &model.record.facts[first.fact]);
     let node = causes.iter().find(|cause| matches!(cause.fact.what, What::NodeReady { .. }));
-    let node = node.and_then(|cause| items.subjects[facts::number(model.record, cause).0]);
+    let node = node.and_then(|it| if let Subject::Object(node) = &it.fact.subject { Some(node) } else { None });
     let mut moves =
         model.pods_of(first.workload).flat_map(|pod| [Some(pod.created), pod.deleted.map(|it| it.at)]).flatten();
     let is_replacing = moves.any(|at| (first.from..=middle).contains(&at));
-    let of_node = node
-        .filter(|_| !is_replacing)
-        .and_then(|node| Some(format!("{}: {}", items[node].name, conclusion(items, Some(node), middle).get(1)?)));
-    let when = if first.until.is_some() { "Halfway through: " } else { "" };
-    let state = || conclusion(items, Some(items.workload(first.workload)), middle).into_iter().next();
-    harm.why.extend(of_node.or_else(|| Some(format!("{when}{}", state()?))));
+    let world = (model.record.facts.len() <= details::MOST_FACTS).then(|| World::new(model.record, middle));
+    let key = model.workloads[first.workload].key;
+    let when = match (first.until, interest.live) {
+        (Some(_), _) => "Halfway through",
+        (None, Some(_)) => "Now",
+        (None, None) => "At the end",
+    };
+    harm.why.extend(world.iter().filter_map(|world| {
+        let of_node = node.filter(|_| !is_replacing).and_then(|node| story::pods_of_lost_node(world, node));
+        of_node.or_else(|| Some(format!("{when}, {}", story::lack(world, key)?)))
+    }));
+    let settings = world.iter().flat_map(World::settings).filter(|it| it.concerns().any(|it| it == key));
+    let mut settings = settings.filter(|it| it.at >= first.from && first.until.is_none_or(|until| it.at <= until));
+    harm.why.extend(settings.next().map(|it| story::capital(&it.sentence(model.record))));
     // The summary has a line about each shortage that lasts until the end.
     let weight = |it: &Lack| u128::from(it.worst.0) * u128::from(length(it).nanos());
     let others = all.iter().filter(|it| it.until.is_some() || interest.live.is_some());
@@ -224,7 +237,7 @@ fn of_dead_pods(items: &Items, interest: Interest, shortages: &[Harm]) -> Option
 
 /// A harm whose reason is the fact itself.
 fn at_cause(items: &Items, class: Class, fact: usize, sentence: String) -> Harm {
-    let why = format!("Because {}", story::reason(items.model.record, &items.model.record.facts[fact]));
+    let why = format!("{BECAUSE} {}", story::reason(items.model.record, &items.model.record.facts[fact]));
     Harm { why: vec![why], ..at_fact(items, class, fact, Some(sentence)) }
 }
 

@@ -10,14 +10,23 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Detail, Eviction, PullError, StepRole};
 use clustersim_simulator::engine::record::{FaultKind, Record};
 
+use crate::model::is_slice;
+
 pub fn restore(record: &mut Record) {
     for fault in &mut record.scenario.faults {
         fault.variant = FaultKind::ALL.iter().copied().find(|kind| fault.kind == kind.name()).unwrap_or_default();
     }
     // The latest step with each description.
     let mut steps: Map<Name, u32> = Map::default();
+    let mut ready_endpoints: Map<Key, u32> = Map::default();
     for entry in &mut record.facts {
         let detail = match &entry.fact.what {
+            What::Endpoints { ready, .. } if let Subject::Object(slice) = &entry.fact.subject => {
+                let is_loss = ready_endpoints.insert(slice.clone(), *ready).map_or(*ready == 0, |it| *ready < it);
+                let service = record.scenario.traffic.iter().find(|service| is_loss && is_slice(slice, service));
+                let Some(service) = service else { continue };
+                Detail::LostEndpoints { service: service.clone(), pods: Vec::new() }
+            }
             What::StepBegan { step, description } => {
                 steps.insert(description.clone(), *step);
                 Detail::Step(step_role(description))

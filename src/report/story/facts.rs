@@ -10,7 +10,7 @@ use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 
 use super::object::{Led, Topic};
 use super::words::{self, impersonal, who};
-use crate::causes::fault_behind;
+use crate::causes::links;
 use crate::model::{Bucket, Model, is_slice, path_name};
 
 /// Similar facts share a line if less time than this passes between them. The pods of a roll-out
@@ -171,7 +171,7 @@ impl<'r> Begun<'r> {
 /// The facts that a fault or step led to, with its beginning and end.
 pub fn caused_by<'r>(record: &'r Record, begun: &Begun) -> Vec<&'r Entry> {
     // Causes come before their effects.
-    let mut caused = SortedSet::new();
+    let mut caused = SortedSet::<u32>::new();
     let is_own = |what: &What| match what {
         What::FaultInjected { fault, .. } | What::FaultEnded { fault, .. } => begun.is_fault && *fault == begun.number,
         What::StepBegan { step, .. } | What::StepDone { step, .. } | What::StepFailed { step, .. } => {
@@ -179,14 +179,10 @@ pub fn caused_by<'r>(record: &'r Record, begun: &Begun) -> Vec<&'r Entry> {
         }
         _ => false,
     };
-    let facts = record.facts.iter().filter(|entry| {
-        let is_caused = is_own(&entry.fact.what)
-            || entry.cause.is_some_and(|cause| caused.contains(&cause))
-            || fault_behind(record, entry).is_some_and(|fault| is_own(&fault.fact.what));
-        if is_caused {
-            caused.insert(entry.id);
-        }
-        is_caused
+    let facts = (0..).zip(&record.facts).zip(links(record)).filter_map(|((position, entry), (cause, _))| {
+        let is_caused = is_own(&entry.fact.what) || cause.is_some_and(|cause| caused.contains(&cause));
+        caused.extend(is_caused.then_some(position));
+        is_caused.then_some(entry)
     });
     facts
         .filter(|entry| {

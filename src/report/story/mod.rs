@@ -32,10 +32,11 @@ use crate::causes::ran_for;
 use crate::timeline;
 
 pub use crate::causes::causes;
-pub(crate) use conclusion::{World, never_ran, origin};
+pub(crate) use conclusion::{World, capital, lack, leaderless, missed_because, never_ran, origin, pods_of_lost_node};
 pub use containers::ContainerStories;
 pub(crate) use narrator::Narrator;
 pub(crate) use object::{Led, Topic};
+pub(crate) use words::{object as name_of, who};
 
 /// The facts that a text has shown so far.
 struct Shown {
@@ -110,6 +111,9 @@ pub fn explain<'r>(
 pub(crate) fn own_end(record: &Record, exited: &Entry) -> Option<String> {
     let ran = tenths(ran_for(record, exited)?);
     Some(match &exited.fact.what {
+        What::ContainerExited { out_of_memory: Some(limit), .. } if limit.is_empty() => {
+            format!("its node ran out of memory {ran} s after its start")
+        }
         What::ContainerExited { out_of_memory: Some(_), .. } => {
             format!("its use of memory had grown for {ran} s since its start")
         }

@@ -97,6 +97,10 @@ fn phrases(record: &Record, fact: &Fact, [was, its]: [&str; 2]) -> Words {
         What::Silent { of, since } if of == subject => {
             once(format!("had not been heard from for {} s", tenths(*since)))
         }
+        // The API server may have answered, and refused.
+        What::Silent { of: Subject::Actor(Address::ApiBalancer), since } => {
+            once(format!("had not been able to renew its Lease for {} s", tenths(*since)))
+        }
         What::Silent { of, since } => once(format!("had not heard from {} for {} s", who(record, of), tenths(*since))),
 
         What::RefusedToStart { reason } => once(format!("refused to start: {reason}")),
@@ -240,6 +244,7 @@ fn phrases(record: &Record, fact: &Fact, [was, its]: [&str; 2]) -> Words {
 
         What::EtcdOperations { sent, ok, .. } => once(format!("began {sent} operations, of which {ok} were answered")),
         What::Traffic { sent, ok, .. } => once(format!("sent {sent} requests, of which {ok} succeeded")),
+        What::LoadChanged { .. } => once(format!("had a change of its traffic, which {what}")),
         What::ResponseTimes { retries, .. } => once(format!("repeated {retries} requests")),
     }
 }
@@ -309,6 +314,9 @@ pub fn reason(record: &Record, entry: &Entry) -> String {
         What::StepBegan { description, .. } => format!("of a step: {description}, at {at} s"),
         What::StepDone { description, .. } => format!("of the end of a step: {description}, at {at} s"),
         what if impersonal(what) => format!("{happened}, at {at} s"),
+        change @ What::LoadChanged { .. } => {
+            format!("the traffic to {} {change} at {at} s", who(record, &entry.fact.subject))
+        }
         // For a creation, "was created at" is more informative than "existed since".
         What::Created { .. } => format!("{} {happened} at {at} s", who(record, &entry.fact.subject)),
         _ => match lasts {

@@ -10,7 +10,7 @@ use super::line::Line;
 use crate::Report;
 use crate::jobs::{FORBIDDEN, Job, JobResult, was_forbidden};
 use crate::model::path_name;
-use crate::story::{World, never_ran};
+use crate::story::{World, missed_because, never_ran};
 
 /// More Jobs than this share one line.
 const FEW: usize = 3;
@@ -98,6 +98,7 @@ fn add_missed(report: &Report, missed: &MissedRuns, lines: &mut Vec<Line>) {
             let some = if missed.runs > 1 { "at least once, " } else { "" };
             text.push_str(&format!(" ({some}{FORBIDDEN})"));
         }
+        text.extend(missed_because(report.model.record, &missed.first).map(|why| format!(", because {why}")));
         lines.push(Line::about_the_end(text));
     }
 }

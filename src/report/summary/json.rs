@@ -48,6 +48,12 @@ struct Summary<'r> {
     /// What the run assumed, because the scenario does not say it; only if there is anything.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     assumptions: Vec<&'r str>,
+    /// The expectations that held only during the boot; only if there are any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+    /// The settings that decided about a harm; only if there are any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    settings: Vec<Value>,
     counts: Counts,
     /// `null` if the scenario has no etcd clients.
     clients: Option<ClientFigures>,
@@ -232,6 +238,8 @@ pub fn json(report: &Report) -> String {
         failed_steps: steps(&record.failed_steps, &instant),
         steps: times_of_steps(record, &instant),
         assumptions: record.assumptions.iter().map(|assumption| assumption.as_str()).collect(),
+        warnings: super::boot_warnings(record).collect(),
+        settings: crate::deciding::all(model).iter().map(|setting| setting.json(record)).collect(),
         counts: Counts {
             events: record.counts.events,
             messages: record.counts.messages,

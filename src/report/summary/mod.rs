@@ -40,15 +40,17 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::ending::NOT_CREATED;
-use clustersim_simulator::engine::record::{Entry, RecordKind, UnfinishedStep, Verdict};
+use clustersim_simulator::engine::record::{Entry, Record, RecordKind, UnfinishedStep, Verdict};
 
 use self::line::{BOLD, FAINT, GREEN, Line, Paint, RED, YELLOW};
 use super::model::{Model, path_name};
-use super::{Report, timeline};
+use super::{Report, deciding, timeline};
 
 /// Maximum number of lines about events and problems. If there are more, events in the middle are
 /// omitted.
 const STORY: usize = 12;
+/// Maximum number of lines about settings. `summary.json` has all.
+const SETTINGS: usize = 3;
 
 /// The whole summary. It ends in `digest <32 hex digits>` and a newline.
 pub fn summary(report: &Report, colours: bool) -> String {
@@ -75,6 +77,9 @@ pub fn text(report: &Report, colours: bool, verbose: bool) -> String {
     if !record.expectations.is_empty() {
         text.push('\n');
         text.push_str(&expectations(&record.expectations, &paint));
+        for warning in boot_warnings(record) {
+            text.push_str(&format!("  {} {}\n", paint.with(YELLOW, "warning:"), printable(&warning)));
+        }
     }
     if !(record.unfinished.is_empty() && record.failed_steps.is_empty()) {
         text.push_str(if record.expectations.is_empty() { "\n" } else { "" });
@@ -101,6 +106,12 @@ pub fn text(report: &Report, colours: bool, verbose: bool) -> String {
     }
     text.push_str(&format!("digest {}\n", record.digest));
     text
+}
+
+/// A sentence about each expectation that held only because nothing was up yet.
+pub(crate) fn boot_warnings(record: &Record) -> impl Iterator<Item = String> {
+    let verdicts = record.ending.held_at_boot.iter().filter_map(|position| record.expectations.get(*position));
+    verdicts.map(|it| format!("the expectation \"{}\" held only during the boot ({})", it.description, it.seen))
 }
 
 fn expectations(verdicts: &[Verdict], paint: &Paint) -> String {
@@ -203,6 +214,8 @@ pub(crate) fn story(report: &Report) -> Vec<Line> {
     let room = STORY.saturating_sub(lines.len()).max(STORY / 2);
     lines.extend(shortened(timed, room));
     requests::add(report, &mut lines);
+    let settings = deciding::all(model).into_iter().filter(|it| !it.effect.is_told_in_summary()).take(SETTINGS);
+    lines.extend(settings.map(|it| Line { at: None, text: it.sentence(model.record), grave: false }));
     lines
 }
 

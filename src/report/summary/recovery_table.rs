@@ -28,10 +28,8 @@ const NONE: &str = "-";
 /// answers from the first moment. So a first line says whose view the columns show.
 pub(crate) fn text(report: &Report, paint: &Paint) -> String {
     let losses = report.losses();
-    let rows: Vec<&Recovery> = losses
-        .into_iter()
-        .filter(|row| matches!(row.origin, Origin::Fault(_) | Origin::Step(_) | Origin::Autoscaler))
-        .collect();
+    let rows: Vec<&Recovery> =
+        losses.into_iter().filter(|row| row.fault().is_some() || row.origin.is_change()).collect();
     if rows.is_empty() {
         return String::new();
     }

@@ -52,12 +52,8 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
         let mut causes: Vec<(String, Failures)> = Vec::new();
         for row in losses.iter() {
             let Some(failed) = row.requests.filter(|failed| failed.service == service) else { continue };
-            if row.origin == Origin::Unknown {
-                let words = |why: String| if why.is_empty() { why } else { format!("because {why}") };
-                causes.extend(failures::unprompted(model, service).into_iter().map(|(why, it)| (words(why), it)));
-            } else {
-                causes.push((origin(model, row.origin, &failed), failed));
-            }
+            let reasons = failures::reasons(model, row.origin, failed).into_iter();
+            causes.extend(reasons.map(|(why, failed)| (origin(model, row.origin, why, &failed), failed)));
         }
         // The sort is stable: equal numbers stay in the order of their causes.
         causes.order_by_key(|(_, failed)| Reverse(failed.requests));
@@ -75,16 +71,15 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
     }
 }
 
-/// `because of power loss of worker-3`. Empty if no fault or step is behind the requests.
-fn origin(model: &Model, origin: Origin, failed: &Failures) -> String {
+/// `because of power loss of worker-3`. Empty if the requests have no cause.
+fn origin(model: &Model, origin: Origin, why: String, failed: &Failures) -> String {
     match origin {
         Origin::Start if model.traffic[failed.service].sum(|bucket| bucket.ok) == 0 => {
             "and the Service never answered".to_owned()
         }
         Origin::Start => "before the first answer".to_owned(),
-        Origin::Fault(_) | Origin::Autoscaler => format!("because of {}", model.description(origin)),
-        Origin::Step(_) => format!("because of the step \"{}\"", model.description(origin)),
-        Origin::Unknown => String::new(),
+        _ if why.is_empty() => why,
+        _ => format!("because {why}"),
     }
 }
 

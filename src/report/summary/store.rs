@@ -1,5 +1,5 @@
-//! The lines of the summary about times in which etcd took no writes: it had no leader, or its
-//! database was full.
+//! The lines of the summary about times in which the control plane did not act: a component had no
+//! leader, or the database of etcd was full.
 
 use clustersim_base::words::tenths;
 use clustersim_base::{Duration, Time};
@@ -7,9 +7,12 @@ use clustersim_simulator::engine::record::{Role, Sample};
 
 use super::line::Line;
 use crate::Report;
+use crate::story::{self, Led};
 
 /// An election takes a second or two. Only longer times without a leader get a line.
 const LONG: Duration = Duration::from_secs(5);
+/// A successor takes a Lease over within 20 s.
+const LONG_FOR_LEASE: Duration = Duration::from_secs(30);
 
 /// A time without a leader or without space, by samples. `end` is `None` if it lasted to the end of
 /// the run.
@@ -42,6 +45,12 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
             times => format!("{times} times, the longest {}", when(longest)),
         };
         lines.push(Line::about_the_end(format!("etcd had no leader {times}{}", lost_members(longest.samples))));
+    }
+    for led in [Led::ControllerManager, Led::Scheduler] {
+        let lasted = |it: &(Time, Option<Time>, String)| it.1.unwrap_or(model.end).since(it.0);
+        let times = story::leaderless(model.record, led).into_iter().map(|it| (it.from, it.until, it.words));
+        let worst = times.filter(|it| lasted(it) >= LONG_FOR_LEASE).max_by_key(|it| (it.1.is_none(), lasted(it)));
+        lines.extend(worst.map(|(_, until, text)| Line { at: None, text, grave: until.is_none() }));
     }
     let has_space = |sample: &Sample| !sample.etcd.iter().any(|member| member.no_space);
     if let Some(full) = spans(samples, has_space).first() {

@@ -253,9 +253,10 @@ fn placement(report: &Report, rows: &mut Rows) -> io::Result<()> {
 /// The rows of `recovery.csv`, which is about faults, and of `disruptions.csv`, which has the rest.
 ///
 /// The columns up to `down_seconds` are the view of the control plane, the others that of clients.
-/// `fault` is `step` for a step of the scenario, `start` for requests before a Service's first
-/// answer, and `unknown` for requests that neither a fault nor a step made fail. `target` is then
-/// the description. Seconds of requests have the names of `traffic.csv`: their ends.
+/// `fault` is `step`, `autoscaler`, `client`, `load` or `behaviour` for these origins, `start` for
+/// requests before a Service's first answer, and `unknown` for those without a cause. `target` is
+/// then the description.
+/// Seconds of requests have the names of `traffic.csv`: their ends.
 fn losses(report: &Report, losses: &[Recovery], rows: &mut Rows) -> io::Result<()> {
     let model = &report.model;
     for row in losses {

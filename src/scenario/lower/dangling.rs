@@ -1,6 +1,8 @@
 //! Finds references that lead to nothing: selectors, ports and targets of autoscalers, and steps
 //! that change nothing.
 
+use std::sync::Arc;
+
 use clustersim_base::{Name, Order, SortedMap, SortedSet};
 use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
 use clustersim_manifest::{Concern, suggestion};
@@ -100,8 +102,9 @@ impl Lowering<'_> {
     }
 
     /// Warns about steps that set an image or a size that the workload already has. `steps` are
-    /// those of `written` that kubectl performs, in the same order.
-    pub(super) fn idle_steps(&mut self, written: &[file::Step], steps: &[Step]) {
+    /// those of `written` that kubectl performs, in the same order. `first` has the objects as they
+    /// are before the steps.
+    pub(super) fn idle_steps(&mut self, written: &[file::Step], steps: &[Step], first: &SortedMap<Key, Arc<Object>>) {
         let of_kubectl = |step: &file::Step| Lowering::kubectl_fields(step).iter().any(|(_, is_given)| *is_given);
         let numbers = written.iter().enumerate().filter(|(_, step)| of_kubectl(step)).map(|(number, _)| number);
         let mut in_time: Vec<(usize, &Step)> = numbers.zip(steps).collect();
@@ -116,7 +119,7 @@ impl Lowering<'_> {
         for (number, step) in in_time {
             match &step.action {
                 Action::SetImage { key, container, image } => {
-                    let spec = self.objects.get(key).and_then(|object| object.pod_spec());
+                    let spec = first.get(key).and_then(|object| object.pod_spec());
                     let given = spec.and_then(|spec| spec.containers.iter().find(|known| known.name == *container));
                     let before = images.insert((key, container), image).or(given.map(|known| &known.image));
                     if before == Some(image) {
@@ -127,7 +130,7 @@ impl Lowering<'_> {
                     }
                 }
                 Action::Scale { key, replicas } if !scaled(key) => {
-                    let given = self.objects.get(key).and_then(|object| Some(object.workload()?.replicas));
+                    let given = first.get(key).and_then(|object| Some(object.workload()?.replicas));
                     if sizes.insert(key, *replicas).or(given) == Some(*replicas) {
                         idle.push((number, format!("changes nothing: {} already has this size", Reference::to(key))));
                     }

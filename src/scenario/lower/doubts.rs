@@ -2,7 +2,9 @@
 //! of [`idle`](super::idle) and [`unplaceable`](super::unplaceable), and amounts that can't be
 //! meant.
 
-use clustersim_base::SortedSet;
+use std::sync::Arc;
+
+use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{Concern, Warning, short};
 use clustersim_objects::{Container, Key, Object, PodSpec, Reference, image_reference};
 use clustersim_simulator::engine::plan::Step;
@@ -39,6 +41,7 @@ impl Lowering<'_> {
         cluster: &file::Cluster,
         written: &[file::Step],
         steps: &[Step],
+        first: &SortedMap<Key, Arc<Object>>,
         scheduler: &clustersim_scheduler::Config,
     ) -> SortedSet<Key> {
         let (unfit, unbound) = (self.unfit_pods(steps, scheduler), self.unbound_claims());
@@ -59,7 +62,7 @@ impl Lowering<'_> {
                 self.warnings.push(Warning { concern: Concern::Mistake, file, place, path: String::new(), message });
             }
         }
-        self.idle_steps(written, steps);
+        self.idle_steps(written, steps, first);
         self.small_nodes(cluster);
         self.warnings.append(&mut others);
         unplaced

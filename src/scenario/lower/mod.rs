@@ -225,6 +225,7 @@ impl Lowering<'_> {
         }
         let imported = scenario.imported.as_ref().map(|written| self.imported(written, &parts, &mut timings));
         let mut workload = self.workload(scenario);
+        let first = if scenario.steps.is_empty() { SortedMap::new() } else { self.objects.clone() };
         // Lower steps before everything that may refer to the objects that they apply.
         let mut steps = self.steps(&scenario.steps);
         let written_steps = steps.len();
@@ -244,7 +245,8 @@ impl Lowering<'_> {
         self.registries(&cluster.images, &scenario.steps, &mut parts.images);
         self.image_settings(&timings.kubelet);
         self.assume_new_images(&scenario.steps, &parts.images);
-        let unplaced = self.warn_of_mistakes(cluster, &scenario.steps, &steps[..written_steps], &timings.scheduler);
+        let unplaced =
+            self.warn_of_mistakes(cluster, &scenario.steps, &steps[..written_steps], &first, &timings.scheduler);
         let mut traffic = self.traffic(&scenario.traffic, &behaviours);
         let mut metrics = self.metrics(&scenario.metrics);
         self.autoscalers(&behaviours, &traffic, &mut metrics);

@@ -21,7 +21,7 @@ pub(crate) mod service_level;
 #[doc(hidden)]
 pub mod steps;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 pub use clustersim_base::{Digest, Duration, FactId, Index, Name, Revision, Term, Time};
 pub use clustersim_containers::docker::results::HostResults;
@@ -100,6 +100,27 @@ pub struct Record {
     #[doc(hidden)]
     #[serde(default)]
     pub has_reasons: bool,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub links: Links,
+}
+
+/// Keeps what `report/causes` has derived from the facts: the position of each one's true cause,
+/// and that of the first fact in its chain. A copy is empty, since its facts may be changed.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Links(pub OnceLock<Vec<(Option<u32>, u32)>>);
+
+impl Clone for Links {
+    fn clone(&self) -> Links {
+        Links::default()
+    }
+}
+
+impl PartialEq for Links {
+    fn eq(&self, _: &Links) -> bool {
+        true
+    }
 }
 
 /// The state of the workloads when the run ended, as far as facts don't show it. Empty in records
@@ -116,6 +137,12 @@ pub struct Ending {
     pub overloads: Vec<Overload>,
     /// In the order of their keys.
     pub held: Vec<HeldObject>,
+    /// The processes whose requests have waited long for their own rate limits.
+    #[doc(hidden)]
+    pub throttles: Vec<(Address, clustersim_protocol::client::Throttled)>,
+    /// The positions of the expectations with `eventually` that held only during the boot.
+    #[doc(hidden)]
+    pub held_at_boot: Vec<usize>,
 }
 
 /// An object that was deleted, and still existed because of its finalizers.

@@ -10,6 +10,7 @@
 //! do that by itself, and it saves about 4 % of a large run.
 
 mod added_faults;
+mod boot;
 mod clock;
 #[doc(hidden)]
 pub mod cluster;
@@ -27,6 +28,7 @@ mod machines;
 #[doc(hidden)]
 pub mod observer;
 mod ties;
+mod truth;
 
 use std::hash::{Hash, Hasher};
 
@@ -198,6 +200,8 @@ pub struct Engine<A, H> {
     faults: Vec<FaultPlan>,
     /// Each fault that has begun, with its resolved targets. The same targets recover when it ends.
     injected: Vec<Option<FaultPlan>>,
+    /// The changes of load that are still to come, the next one last.
+    loads: Vec<(Time, Fact)>,
     options: Options,
     ties: Ties,
     /// Covers the events up to the last whole second, and those since then.
@@ -242,6 +246,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             directory: Directory::new(&addresses),
             injected: vec![None; faults.len()],
             faults,
+            loads: Vec::new(),
             options,
             ties: Ties::new(&addresses, options.shuffle_ties),
             trace: Digester::default(),
@@ -416,7 +421,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             }
             // A client that gives up waiting can't know why there was no answer, but the host does.
             if let Some(conn) = self.actors.gives_up(now, address) {
-                cause = self.host.left_unanswered_by(address, conn);
+                cause = self.host.left_unanswered_by(self.now, address, conn);
             }
         }
         if let Some(conn) = shape.conn()
@@ -457,7 +462,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     pub fn end_requests(&mut self) {
         for client in self.actors.late_clients(self.now) {
             let conn = self.actors.gives_up(Time::NEVER, client);
-            self.out.begin(conn.map_or(Cause::NONE, |conn| self.host.left_unanswered_by(client, conn)));
+            self.out.begin(conn.map_or(Cause::NONE, |conn| self.host.left_unanswered_by(self.now, client, conn)));
             self.actors.finish_client(self.now, client, &mut self.out);
             self.perform(client);
         }
@@ -542,7 +547,8 @@ impl<A: Actors, H: Host> Engine<A, H> {
     #[inline(never)]
     fn perform_other(&mut self, address: Address, cause: Cause, effect: Effect) {
         match effect {
-            Effect::Record(id, fact) => {
+            Effect::Record(id, mut fact) => {
+                self.add_truth(address, cause, &mut fact);
                 let cause = match &fact.what {
                     What::Silent { of, .. } => self.recorder.cause_of_silence(of, self.now, &self.host).or(cause),
                     _ => cause,
@@ -639,7 +645,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                     // With any of them, a client finds that its requests have timed out. A step has
                     // one cause, so an input without one shares that of the timeouts.
                     if let Some(conn) = self.actors.gives_up(self.processes[index].clock.show(self.now), address) {
-                        pending.cause = pending.cause.or(self.host.left_unanswered_by(address, conn));
+                        pending.cause = pending.cause.or(self.host.left_unanswered_by(self.now, address, conn));
                     }
                     self.deliver(pending);
                 }
@@ -706,6 +712,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
 
     #[inline(never)]
     fn second(&mut self) {
+        self.record_loads();
         let Engine { actors, recorder, processes, directory, history, .. } = self;
         let up = |address: Address| processes[directory.index(address)].state != State::Down;
         actors.second(self.now, &up, recorder);

@@ -18,6 +18,7 @@
 
 mod addresses;
 mod disk;
+pub mod ends;
 mod images;
 mod past;
 mod pause;
@@ -115,6 +116,8 @@ struct Container {
     exit: Option<Exit>,
     /// Whether the process was killed because it ran out of memory.
     oom_killed: bool,
+    /// Whether it was killed because the machine ran out of memory.
+    is_victim: bool,
     /// Its CPU limit in thousandths of a core.
     cpu_milli: Option<u64>,
     cpu_request_milli: u64,
@@ -290,9 +293,12 @@ impl ContainerEngine {
     /// evict pods.
     fn resource_short(&mut self, now: Time, answers: &mut Vec<Answer>) {
         for shortage in self.usage.wake(now) {
+            let is_victim = matches!(shortage, Shortage::Victim(_));
             match shortage {
-                Shortage::Killed(id) => {
-                    let cause = self.containers.get(&id).map_or(Cause::NONE, |container| container.cause);
+                Shortage::Killed(id) | Shortage::Victim(id) => {
+                    let Some(container) = self.containers.get_mut(&id) else { continue };
+                    let cause = container.cause;
+                    container.is_victim = is_victim;
                     self.crash(now, cause, &id, KILLED, true);
                 }
                 Shortage::Alarm => {
@@ -734,6 +740,7 @@ impl Container {
             process: None,
             exit: None,
             oom_killed: false,
+            is_victim: false,
             cpu_milli,
             cpu_request_milli,
             defect,

@@ -87,8 +87,10 @@ impl User {
 /// What a machine's memory causes.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Shortage {
-    /// The kernel kills this container.
+    /// The kernel kills this container, which exceeds its limit.
     Killed(ContainerId),
+    /// The kernel kills this container, because the machine has no memory left.
+    Victim(ContainerId),
     /// The containers use more than the alarm level.
     Alarm,
 }
@@ -190,8 +192,8 @@ impl Memory {
         }
         let mut found = Vec::new();
         while let Some(victim) = self.victim(now) {
-            self.containers.remove(&victim);
-            found.push(Shortage::Killed(victim));
+            let is_over = self.containers.remove(&victim).is_some_and(|user| user.exceeds_own_limit(now));
+            found.push(if is_over { Shortage::Killed(victim) } else { Shortage::Victim(victim) });
         }
         if self.armed && (self.total(now) > self.alarm() || self.is_own_limit_exceeded(now)) {
             self.armed = false;
@@ -356,9 +358,9 @@ mod tests {
             shortages(&mut memory),
             [
                 (91, Shortage::Alarm),
-                (291, Shortage::Killed(container("small"))),
-                (301, Shortage::Killed(container("burstable"))),
-                (501, Shortage::Killed(container("guaranteed"))),
+                (291, Shortage::Victim(container("small"))),
+                (301, Shortage::Victim(container("burstable"))),
+                (501, Shortage::Victim(container("guaranteed"))),
             ]
         );
     }

@@ -199,6 +199,7 @@ fn hurt(model: &Model, plan: &Plan) -> SortedSet<Planned> {
             Origin::Fault(number) => model.faults().iter().skip(number).map(|fault| fault.at).collect(),
             Origin::Step(number) => plan.steps.iter().skip(number as usize).map(|step| step.at).collect(),
             Origin::Start | Origin::Autoscaler | Origin::Unknown => Vec::new(),
+            Origin::Client(_) | Origin::Load(_) | Origin::Behaviour => Vec::new(),
         };
         Some((*times.first()?, times.iter().filter(|at| **at == times[0]).count()))
     };

@@ -23,6 +23,12 @@ pub enum Source {
     Autoscaler,
     /// No fault and no step is known.
     Unknown,
+    /// The requests of the clients of `sim serve`.
+    Client,
+    /// The load, and its changes.
+    Load,
+    /// The behaviour of the pods themselves.
+    Behaviour,
 }
 
 impl Source {
@@ -36,6 +42,9 @@ impl Source {
             Source::Step(step) => format!("step{}", u64::from(*step) + 1),
             Source::Autoscaler => "autoscaler".to_owned(),
             Source::Unknown => "unknown".to_owned(),
+            Source::Client => "client".to_owned(),
+            Source::Load => "load".to_owned(),
+            Source::Behaviour => "behaviour".to_owned(),
         }
     }
 }
@@ -173,7 +182,7 @@ impl Figure {
             Source::Drawn(drawn) => row.drawn && row.description == *drawn,
             Source::Step(step) => row.step == Some(*step),
             Source::Autoscaler => row.autoscaler,
-            Source::All | Source::Start | Source::Unknown => false,
+            Source::All | Source::Start | Source::Unknown | Source::Client | Source::Load | Source::Behaviour => false,
         }
     }
 

@@ -114,7 +114,8 @@ impl Outcome {
                 down: micros(u128::from(row.down.nanos())),
             }
         };
-        let steps = report.other_losses.iter().filter(|row| row.fault().is_none() && row.workload.is_some());
+        let steps = report.other_losses.iter().filter(|row| matches!(row.origin, Origin::Step(_) | Origin::Autoscaler));
+        let steps = steps.filter(|row| row.workload.is_some());
         let verdict = |verdict: &clustersim_simulator::engine::record::Verdict| ExpectationResult {
             description: verdict.description.to_string(),
             held: verdict.held,
@@ -164,6 +165,9 @@ fn source(report: &Report, origin: Origin) -> Source {
         Origin::Start => Source::Start,
         Origin::Step(step) => Source::Step(step),
         Origin::Autoscaler => Source::Autoscaler,
+        Origin::Client(_) => Source::Client,
+        Origin::Load(_) => Source::Load,
+        Origin::Behaviour => Source::Behaviour,
         Origin::Unknown => Source::Unknown,
     }
 }

@@ -159,6 +159,7 @@ pub fn draw(wanted: &WantedFigure, about: &str, groups: &[LaneGroup]) -> Result<
             Source::All | Source::Start | Source::Unknown => "",
             Source::Fault(_) | Source::Drawn(_) | Source::Step(_) if what.is_since_fault() => "after ",
             Source::Fault(_) | Source::Drawn(_) | Source::Step(_) | Source::Autoscaler => "because of ",
+            Source::Client | Source::Load | Source::Behaviour => "because of ",
         };
         subtitle.push(format!("{link}{}", lanes[0].cause));
     }

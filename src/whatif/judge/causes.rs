@@ -1,19 +1,21 @@
 //! Finds why a workload lacks pods, at the end or for a while, and what to do instead.
 
 use clustersim_base::words::{count, some_of};
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Name, SortedSet, Time};
 use clustersim_objects::{Key, Kind, Object, Phase, Pod, RolloutState};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_report::causes::causes;
 use clustersim_report::model::path_name;
-use clustersim_report::waiting;
+use clustersim_report::{story, waiting};
 use clustersim_scheduler::Unfit;
 use clustersim_simulator::engine::obstacle::{Obstacle, Refuser};
-use clustersim_simulator::engine::record::WaitingPods;
+use clustersim_simulator::engine::record::{Entry, WaitingPods};
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::Explanation;
 use super::autoscaled::no_node::without_new_node;
 use super::growth::helped_by_growth;
+use crate::change::experiment::PlannedChange;
 use crate::run::{ObservedRun, state};
 
 const LACKS_VOLUMES: &str = "the dump lacks claims or StorageClasses";
@@ -194,10 +196,47 @@ fn why_refused(run: &ObservedRun, workload: &Key, obstacle: &Obstacle) -> Explan
     }
 }
 
+/// The causes of the loss that left a workload with the fewest ready pods, as the reports have
+/// them. Empty if a single change explains every loss.
+fn behind_worst_loss<'r>(run: &'r ObservedRun, workload: &Key) -> Vec<&'r Entry> {
+    let facts = run.recorder().facts();
+    let since = || facts[facts.partition_point(|it| it.at < run.measured.begin)..].iter();
+    let is_bystander = |entry: &Entry| unheard_node(run, entry).is_some();
+    if run.begun.len() < 2 && !since().any(is_bystander) {
+        return Vec::new();
+    }
+    let counts = since().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
+        (Subject::Object(key), What::Replicas { ready, wanted, .. }) if key == workload && ready < wanted => {
+            Some((*ready, entry))
+        }
+        _ => None,
+    });
+    counts.min_by_key(|(ready, _)| *ready).map_or_else(Vec::new, |(_, entry)| causes(run.record(), entry))
+}
+
+/// The node whose silence a fact reports, if no change has taken that node.
+fn unheard_node<'e>(run: &ObservedRun, entry: &'e Entry) -> Option<&'e str> {
+    let What::Silent { of: Subject::Object(node), .. } = &entry.fact.what else { return None };
+    Some(node.name())
+        .filter(|name| !run.lost_nodes.contains(&Name::new(name)) && run.node(name).is_some_and(|it| it.is_ready()))
+}
+
 /// How the changes took pods from a workload. `None` if they took none.
 pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
+    let (chain, name) = (behind_worst_loss(run, workload), path_name(workload));
+    if chain.iter().any(|entry| unheard_node(run, entry).is_some()) {
+        let nodes: SortedSet<&str> = run.recorder().facts().iter().filter_map(|it| unheard_node(run, it)).collect();
+        let (nodes, why) = (some_of(nodes.into_iter().map(str::to_owned)), story::reason(run.record(), chain.last()?));
+        return Some(Explanation::new(format!(
+            "the simulated control plane did not hear the healthy nodes {nodes}, and marked their pods as not ready, because {why}"
+        )));
+    }
     let touched = run.touched.get(workload).filter(|touched| !touched.ended.is_empty())?;
-    let (name, by) = (path_name(workload), &touched.by);
+    let is_root = |change: &&&PlannedChange| match chain.last().map(|root| &root.fact.what) {
+        Some(What::StepBegan { step, .. }) => change.steps.contains(step),
+        _ => false,
+    };
+    let by = run.begun.iter().find(is_root).map_or(touched.by.as_str(), |change| &change.description);
     if let Some(pod) = &touched.preempted_for {
         return Some(Explanation::new(format!("the scheduler preempts {name} to make room for {}", path_name(pod))));
     }

@@ -13,7 +13,7 @@ use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_simulator::engine::obstacle::Finder;
 use clustersim_simulator::engine::plan::{Action, Behaviour};
 use clustersim_simulator::engine::record::recorder::Recorder;
-use clustersim_simulator::engine::record::{Ending, ending};
+use clustersim_simulator::engine::record::{Ending, Record, ending};
 use clustersim_simulator::engine::run::observer::{Observer, Tally};
 use clustersim_simulator::host::sim::Run;
 
@@ -101,6 +101,7 @@ pub struct ObservedRun<'e> {
     pub excused: SortedSet<Key>,
     coverage: OnceCell<Coverage>,
     ending: OnceCell<Ending>,
+    record: OnceCell<Record>,
     /// The cache of `judge/growth.rs`.
     pub helped_by_growth: OnceCell<SortedSet<Key>>,
 }
@@ -136,6 +137,7 @@ impl<'e> ObservedRun<'e> {
             excused: SortedSet::new(),
             coverage: OnceCell::new(),
             ending: OnceCell::new(),
+            record: OnceCell::new(),
             helped_by_growth: OnceCell::new(),
         }
     }
@@ -259,6 +261,11 @@ impl<'e> ObservedRun<'e> {
     pub fn ending(&self) -> &Ending {
         let (facts, events) = (self.recorder().facts(), &self.recorder().event_objects);
         self.ending.get_or_init(|| ending::of(self.now(), self.observer(), facts, events.all()))
+    }
+
+    /// The record that reports read. Only for a run that has ended.
+    pub fn record(&self) -> &Record {
+        self.record.get_or_init(|| self.simulator.snapshot(0))
     }
 
     /// Reads the facts that are new since the last call.

@@ -198,6 +198,7 @@ pub fn every_value() -> Record {
     Record {
         rentals: Vec::new(),
         has_reasons: false,
+        links: Default::default(),
         failed_checks: Vec::new(),
         scenario: ScenarioInfo {
             name: name("every-value"),

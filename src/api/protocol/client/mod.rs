@@ -23,5 +23,5 @@ pub use cache::{Cache, Change};
 pub use etcd::{EtcdClient, EtcdOutput};
 pub use leader::{LeaderConfig, LeaderElector, LeaderTimings, Leadership};
 pub use limiter::TokenBucket;
-pub use session::{Informers, Reply, Session, SessionConfig, SessionOutput};
+pub use session::{Informers, Reply, Session, SessionConfig, SessionOutput, Throttled};
 pub use work_queue::{LONGEST_BACK_OFF, WorkQueue};

@@ -19,6 +19,7 @@
 //! `requests` waits in exactly one place: its limiter's queue, `unsent`, a retry timer, or the
 //! server.
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 
 use clustersim_base::{Agenda, Cause, Duration, Map, Order, Revision, Stream, Time, shrink_if_sparse};
@@ -142,6 +143,19 @@ struct Limiter {
     /// `None` means no limit.
     bucket: Option<TokenBucket>,
     queue: VecDeque<u64>,
+    /// In thousandths of a request per second.
+    rate_milli: u64,
+    /// The longest queue so far, and when it first had this length.
+    longest: (usize, Reverse<Time>),
+}
+
+/// The longest time for which a request has waited for its client's rate limit.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Serialize, serde::Deserialize)]
+pub struct Throttled {
+    pub waited: Duration,
+    pub since: Time,
+    /// The limit, in thousandths of a request per second.
+    pub rate_milli: u64,
 }
 
 impl<T> Session<T> {
@@ -150,6 +164,8 @@ impl<T> Session<T> {
         let limiter = |&(rate_milli, burst): &(u64, u64)| Limiter {
             bucket: ((rate_milli, burst) != (0, 0)).then(|| TokenBucket::new(rate_milli, burst)),
             queue: VecDeque::new(),
+            rate_milli,
+            longest: (0, Reverse(Time::ZERO)),
         };
         Session {
             limiters: config.limits.iter().map(limiter).collect(),
@@ -258,6 +274,15 @@ impl<T> Session<T> {
         if let Some(reflector) = self.reflectors.iter_mut().find(|reflector| reflector.kind == kind) {
             reflector.saw(revision);
         }
+    }
+
+    /// `None` if the session has no limiter.
+    pub fn throttled(&self) -> Option<Throttled> {
+        let of = |&Limiter { longest: (requests, Reverse(since)), rate_milli, .. }: &Limiter| {
+            let waited = Duration::from_millis(requests as u64 * 1_000_000 / rate_milli.max(1));
+            Throttled { waited, since, rate_milli }
+        };
+        self.limiters.iter().map(of).max()
     }
 
     /// Number of requests that have not been answered yet.
@@ -480,6 +505,7 @@ impl<T> Session<T> {
             self.pass(now, id, out);
         } else {
             limiter.queue.push_back(id);
+            limiter.longest = limiter.longest.max((limiter.queue.len(), Reverse(now)));
             self.limiters_deadline = self.limiters_deadline.min(limiter.next(now));
         }
     }

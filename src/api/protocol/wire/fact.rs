@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::address::{Address, Member};
 use super::hindrance::Hindrance;
-use super::reasons::{Decision, Detail, PullError, StepRole};
+use super::reasons::{Decision, Detail, PullError, Setback, StepRole};
 use super::scaling::Scaling;
 
 /// Something that happened to a subject.
@@ -57,6 +57,10 @@ impl Fact {
 
     pub fn decision(&self) -> &Decision {
         if let Some(Detail::Decision(decision)) = self.detail.as_deref() { decision } else { &Decision::Other }
+    }
+
+    pub fn setback(&self) -> Option<&Setback> {
+        if let Some(Detail::Setback(setback)) = self.detail.as_deref() { Some(setback) } else { None }
     }
 
     pub fn pull_error(&self) -> Option<PullError> {
@@ -241,7 +245,7 @@ pub enum What {
         container: Name,
         code: i32,
         /// Set if it was killed for lack of memory (`OOMKilled`): its memory limit, or an empty
-        /// text without one.
+        /// text if the node has run out of memory.
         #[serde(default)]
         out_of_memory: Option<Name>,
     },
@@ -348,6 +352,13 @@ pub enum What {
 
     // Node autoscalers and the cloud.
     Scaling(Box<Scaling>),
+
+    /// The scenario's clients send more or fewer requests to a Service from now on. Both rates are
+    /// in thousandths of a request per second.
+    LoadChanged {
+        before_milli: u64,
+        rate_milli: u64,
+    },
 }
 
 impl What {
@@ -429,6 +440,7 @@ impl What {
             What::Nominated { .. } => "Nominated",
             What::Considered { .. } => "Considered",
             What::Scaling(scaling) => scaling.kind(),
+            What::LoadChanged { .. } => "LoadChanged",
         }
     }
 }
@@ -515,6 +527,10 @@ impl fmt::Display for What {
             }
             What::Considered { nodes, feasible, .. } => write!(f, "{feasible} of {nodes} nodes fit"),
             What::Scaling(scaling) => scaling.fmt(f),
+            What::LoadChanged { before_milli, rate_milli } => {
+                let [before, rate] = [before_milli, rate_milli].map(|milli| *milli as f64 / 1000.0);
+                write!(f, "{} from {before} to {rate} requests/s", if rate > before { "rose" } else { "fell" })
+            }
         }
     }
 }

@@ -26,6 +26,34 @@ pub enum Detail {
     Change(Change),
     Pull(PullError),
     Decision(Decision),
+    /// For requests of which some have failed.
+    Setback(Setback),
+    /// For a change of an EndpointSlice: the pods that are no longer ready endpoints in it.
+    LostEndpoints {
+        service: Key,
+        pods: Vec<Key>,
+    },
+    /// For the exit of a container that its image or its command has ended.
+    EndedByProgram,
+}
+
+/// The state that made requests fail. Only the simulated host knows it. `pod` is a UID, and empty
+/// if no pod has had the address.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Setback {
+    /// The client's proxy had no endpoint for the Service.
+    NoEndpoint,
+    /// The pod's program had ended, or did not serve yet.
+    NotListening {
+        pod: Name,
+    },
+    QueueFull,
+    /// `from` is the client's machine. `is_busy`: an idle pod would have answered in time.
+    TimedOut {
+        pod: Name,
+        from: Name,
+        is_busy: bool,
+    },
 }
 
 /// What reports need to know about the action of a step.
@@ -51,6 +79,15 @@ pub enum Decision {
     /// A decision that reports only quote.
     #[default]
     Other,
+    /// Calls of a webhook begin to fail, or succeed again.
+    Webhook {
+        name: Name,
+        /// Why the API server refuses the writes that the webhook matches, as in its answers.
+        /// Empty if it admits them.
+        refusal: Name,
+        /// The namespaces in which components can't renew their Leases because of that.
+        blocks_leases_in: Vec<Name>,
+    },
 }
 
 /// Why a kubelet evicts a pod. `Display` gives the first sentence of the kubelet's message.

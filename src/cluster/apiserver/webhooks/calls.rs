@@ -10,6 +10,7 @@ use clustersim_objects::service::SERVICE_NAME_LABEL;
 use clustersim_objects::{Key, Kind, LabelSelector, Labels};
 use clustersim_protocol::wire::api::{Part, Reason, Scope, Verb};
 use clustersim_protocol::wire::fact::Subject;
+use clustersim_protocol::wire::reasons::{Decision, Detail};
 use clustersim_protocol::wire::{Address, ApiError, Conn, Fact, KeepAlive, Outbox, What};
 
 use super::{Access, Match, Operation, Request, Route, Subresource, Webhook, WebhookBehaviour};
@@ -262,6 +263,20 @@ impl ApiServer {
             out.because(Cause::NONE);
         }
         let subject = Subject::Object(webhook.configuration.clone());
-        out.record(Fact::new(subject, What::decided(text)));
+        let refusal = failure.filter(|_| webhook.fails_closed).map(|it| Name::from(it.to_string()));
+        let blocked = ["kube-system", "kube-node-lease"].into_iter().filter(|_| refusal.is_some());
+        let blocks_leases_in = blocked.filter(|it| self.reviews_leases(webhook, it)).map(Name::new).collect();
+        let (name, refusal) = (webhook.name.clone(), refusal.unwrap_or_default());
+        let detail = Detail::Decision(Decision::Webhook { name, refusal, blocks_leases_in });
+        out.record(Fact::new(subject, What::decided(text)).with(detail));
+    }
+
+    /// Whether the webhook is called for the renewals of the Leases in this namespace.
+    fn reviews_leases(&self, webhook: &Webhook, namespace: &str) -> bool {
+        let access = Access { operation: Operation::Update, kind: Kind::Lease, subresource: Subresource::None };
+        let stored = self.cache(Kind::Namespace).get(&Key::new(Kind::Namespace, "", namespace));
+        let (none, namespace_labels) = (Labels::default(), stored.map(|it| &*it.object.meta().labels));
+        let request = Request { access, namespace, name: "", labels: [&none; 2], namespace_labels };
+        webhook.matcher.matches(&request) == Match::Yes
     }
 }

@@ -70,22 +70,12 @@ pub fn failed_requests(
     pick: impl Fn(Origin, &Key) -> bool,
 ) -> Vec<String> {
     let record = world.record;
-    let cause = |origin: Origin| match origin {
-        Origin::Fault(number) => {
-            record.scenario.faults.get(number).map(|fault| format!("a fault: {}", fault.description))
-        }
-        Origin::Step(number) => {
-            let step = Begun::steps(record).into_iter().find(|begun| begun.number == number);
-            step.map(|begun| format!("a step: {}", begun.description))
-        }
-        Origin::Autoscaler => Some(model.description(origin).to_owned()),
-        Origin::Start | Origin::Unknown => None,
-    };
     let rows = losses.faults.iter().chain(&losses.others).filter_map(|row| Some((row.origin, row.requests?)));
     let rows = rows.filter(|(origin, failed)| pick(*origin, model.traffic[failed.service].service));
     let rows = rows.flat_map(|(origin, failed)| match origin {
-        Origin::Unknown => failures::unprompted(model, failed.service),
-        _ => vec![(cause(origin).map_or_else(String::new, |cause| format!("of {cause}")), failed)],
+        Origin::Fault(_) => vec![(format!("of a fault: {}", model.description(origin)), failed)],
+        Origin::Step(_) => vec![(format!("of a step: {}", model.description(origin)), failed)],
+        _ => failures::reasons(model, origin, failed),
     });
     let line = |(why, failed): (String, Failures)| {
         let service = path_name(model.traffic[failed.service].service);
@@ -110,7 +100,10 @@ pub fn step(world: &World, number: usize) -> Vec<String> {
     let end = end.last();
     let open = record.unfinished.iter().find(|step| step.number == Some(begun.number));
     let mut lines = vec![match end.map(|end| (end, &end.fact.what)) {
-        Some((end, What::StepFailed { error, .. })) => format!("Failed after {} s: {error}", took(end)),
+        Some((end, What::StepFailed { error, .. })) => match end.fact.step_failure().0 {
+            reason if reason.is_empty() => format!("Failed after {} s: {error}", took(end)),
+            reason => format!("Failed after {} s: {}: {reason}", took(end), begun.description),
+        },
         Some((end, _)) => format!("Ended after {} s", took(end)),
         None => match open {
             Some(step) => format!("Had not ended at {}: {}", since(record, record.scenario.end), step.reason),

@@ -1,12 +1,15 @@
 //! The conclusions about leaders: of etcd, and of the components that lead through a Lease.
 
-use clustersim_base::{SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::Decision;
 use clustersim_protocol::wire::{Address, Member};
-use clustersim_simulator::engine::record::{Entry, Sample};
+use clustersim_simulator::engine::obstacle::Refusal;
+use clustersim_simulator::engine::record::{Entry, FaultInfo, Record, Sample};
 
 use super::world::World;
-use super::{capital, since};
+use super::{capital, is_from_outside, since};
+use crate::causes::of_control_plane;
 use crate::story::object::Led;
 use crate::story::{causes, words};
 
@@ -66,24 +69,76 @@ fn group<'r>(world: &World<'r>, belongs: fn(&Address) -> bool) -> Group<'r> {
 
 /// `, because of a fault: kill of etcd-1, at 30.0 s`. Without a known cause, the faults that were
 /// under way.
-fn reason(world: &World, entry: &Entry) -> String {
-    let root = causes(world.record, entry).last().copied();
-    if let Some(root) = root.filter(|root| words::impersonal(&root.fact.what)) {
-        return format!(", because {}", words::reason(world.record, root));
+fn reason(record: &Record, entry: &Entry) -> String {
+    let chain = causes(record, entry);
+    let refusal = chain.iter().find_map(|cause| match cause.fact.decision() {
+        Decision::Webhook { refusal, .. } => Refusal::parse(refusal),
+        _ => None,
+    });
+    let root = chain.last().copied();
+    let outside =
+        root.filter(|root| is_from_outside(root)).map(|root| format!(", because {}", words::reason(record, root)));
+    if let Some(refusal) = refusal {
+        let (cause, outside) = (refusal.cause(), outside.unwrap_or_default());
+        return format!(", because the API server refused each renewal of the Lease: {cause}{outside}");
     }
-    let faults = under_way(world, entry.at);
-    match (faults.is_empty(), root) {
+    let lasts = |fault: &&FaultInfo| fault.at <= entry.at && entry.at < fault.end(record.scenario.end);
+    let faults: Vec<&str> = record.scenario.faults.iter().filter(lasts).map(|it| it.description.as_str()).collect();
+    outside.unwrap_or_else(|| match (faults.is_empty(), root) {
         (false, _) => format!(", while a fault was under way: {}", faults.join("; ")),
-        (true, Some(root)) => format!(", because {}", words::reason(world.record, root)),
+        (true, Some(root)) => format!(", because {}", words::reason(record, root)),
         (true, None) => String::new(),
-    }
+    })
 }
 
-/// The faults that had begun and not ended.
-fn under_way<'r>(world: &World<'r>, at: Time) -> Vec<&'r str> {
-    let record = world.record;
-    let faults = record.scenario.faults.iter().filter(|fault| fault.at <= at && at < fault.end(record.scenario.end));
-    faults.map(|fault| fault.description.as_str()).collect()
+/// A time in which a component had no leader.
+pub struct Leaderless {
+    pub from: Time,
+    /// `None` if it lasted until the end.
+    pub until: Option<Time>,
+    /// `kube-scheduler had no leader from 180.0 s to 558.2 s, because of a fault: ...`
+    pub words: String,
+}
+
+/// The times in which a component had lost its leader.
+pub fn leaderless(record: &Record, led: Led) -> Vec<Leaderless> {
+    let (mut leader, mut found) = (None, Vec::<(&Entry, Option<Time>)>::new());
+    for entry in &record.facts {
+        match (&entry.fact.subject, &entry.fact.what) {
+            (Subject::Actor(address), What::Leading) if of_lease(led)(address) => {
+                leader = Some(address);
+                found.last_mut().into_iter().for_each(|(_, until)| _ = until.get_or_insert(entry.at));
+            }
+            (Subject::Actor(address), What::Stopped | What::StoppedLeading) if leader == Some(address) => {
+                leader = None;
+                found.push((entry, None));
+            }
+            _ => {}
+        }
+    }
+    let name = if led == Led::Scheduler { "kube-scheduler" } else { "kube-controller-manager" };
+    let describe = |(lost, until): (&Entry, Option<Time>)| {
+        let (from, why) = (since(record, lost.at), reason(record, lost));
+        let words = match until {
+            Some(until) => format!("{name} had no leader from {from} to {}{why}", since(record, until)),
+            None => format!("{name} has had no leader since {from}{why}"),
+        };
+        Leaderless { from: lost.at, until, words }
+    };
+    found.into_iter().map(describe).collect()
+}
+
+/// Why nothing started the runs of a CronJob that were due at these times, to follow "because".
+/// `None` unless the control plane was out of order at the first of them.
+pub fn missed_because(record: &Record, due: &[Time]) -> Option<String> {
+    // A run is missed after a minute.
+    let (due, late) = (*due.first()?, *due.first()? + Duration::from_secs(59));
+    let mut times = leaderless(record, Led::ControllerManager).into_iter();
+    times.find(|it| it.from <= late && it.until.is_none_or(|until| until > late)).map(|it| it.words).or_else(|| {
+        let fault = &record.scenario.faults[of_control_plane(record, due..=due)?];
+        let is_idle = |entry: &Entry| entry.fact.what.revision().is_none() || !(due..late).contains(&entry.at);
+        record.facts.iter().all(is_idle).then(|| format!("of a fault: {}", fault.description))
+    })
 }
 
 fn changes(changes: usize) -> String {
@@ -102,7 +157,7 @@ pub fn etcd(world: &World) -> Vec<String> {
             vec![format!("{leader} has led since {}{change}{}", since(world.record, entry.at), changes(group.changes))];
         // A leader that is paused can't notice that it has lost its followers.
         lines.extend(group.candidates.iter().filter(|(_, began)| began.id > entry.id).map(|(member, began)| {
-            let (at, why) = (since(world.record, began.at), reason(world, began));
+            let (at, why) = (since(world.record, began.at), reason(world.record, began));
             format!("{member} no longer hears from {leader} and has asked for votes since {at}{why}")
         }));
         lines.extend(full(world).map(|text| capital(&text)));
@@ -112,7 +167,7 @@ pub fn etcd(world: &World) -> Vec<String> {
     let up = voters.iter().filter(|member| !group.down.contains(&Address::Etcd(**member))).count();
     let majority = voters.len() / 2 + 1;
     let (from, why) = match group.lost {
-        Some((_, entry)) => (format!("No leader since {}", since(world.record, entry.at)), reason(world, entry)),
+        Some((_, entry)) => (format!("No leader since {}", since(world.record, entry.at)), reason(world.record, entry)),
         None => ("There was never a leader".to_owned(), String::new()),
     };
     let votes = if up < majority {
@@ -137,7 +192,7 @@ pub fn outages(world: &World) -> Vec<String> {
         return vec![format!(
             "{}, so the cluster can store no change{}",
             no_leader("etcd", entry),
-            reason(world, entry)
+            reason(world.record, entry)
         )];
     }
     if let Some(full) = full(world) {
@@ -146,11 +201,12 @@ pub fn outages(world: &World) -> Vec<String> {
     let manager = lost(of_lease(Led::ControllerManager));
     let scheduler = lost(of_lease(Led::Scheduler));
     let manager = manager.map(|entry| {
-        let why = reason(world, entry);
+        let why = reason(world.record, entry);
         format!("{}, so nothing reacts to changes{why}", no_leader("kube-controller-manager", entry))
     });
-    let scheduler = scheduler
-        .map(|entry| format!("{}, so no pod gets a node{}", no_leader("kube-scheduler", entry), reason(world, entry)));
+    let scheduler = scheduler.map(|entry| {
+        format!("{}, so no pod gets a node{}", no_leader("kube-scheduler", entry), reason(world.record, entry))
+    });
     manager.into_iter().chain(scheduler).collect()
 }
 
@@ -180,7 +236,7 @@ fn before(world: &World, elected: &Entry) -> String {
     let Some(Subject::Actor(old)) = lost.last().map(|entry| &entry.fact.subject) else {
         return String::new();
     };
-    let why = reason(world, elected);
+    let why = reason(world.record, elected);
     if why.is_empty() { format!(", after {old}") } else { why }
 }
 
@@ -199,7 +255,7 @@ pub fn lease(world: &World, led: Led) -> Vec<String> {
     let mut lines = Vec::new();
     match (group.leader, group.lost) {
         (Some((leader, entry)), _) => {
-            let why = if group.changes > 0 { reason(world, entry) } else { String::new() };
+            let why = if group.changes > 0 { reason(world.record, entry) } else { String::new() };
             let changes = changes(group.changes);
             lines.push(format!("{leader} has led since {}{why}{changes}", since(world.record, entry.at)));
         }
@@ -207,7 +263,7 @@ pub fn lease(world: &World, led: Led) -> Vec<String> {
             lines.push(format!(
                 "No leader since {}: {last} was the last{}",
                 since(world.record, entry.at),
-                reason(world, entry)
+                reason(world.record, entry)
             ));
         }
         (None, None) => lines.push("There was never a leader".to_owned()),
@@ -223,7 +279,7 @@ fn given_up(world: &World, led: Led) -> Vec<String> {
     for entry in world.record.facts.iter().take_while(|entry| entry.at <= world.at) {
         match &entry.fact.subject {
             Subject::Actor(address) if belongs(address) && entry.fact.what == What::StoppedLeading => {
-                found.entry(reason(world, entry)).or_insert_with(|| (entry, address.to_string(), 0)).2 += 1;
+                found.entry(reason(world.record, entry)).or_insert_with(|| (entry, address.to_string(), 0)).2 += 1;
             }
             _ => {}
         }

@@ -21,15 +21,16 @@ use clustersim_base::Time;
 use clustersim_base::words::tenths;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::What;
-use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::object::Topic;
 use super::{causes, words};
+use crate::origin::Source;
 
-pub use leaders::outages;
-pub use workload::never_ran;
+pub use leaders::{leaderless, missed_because, outages};
+pub use node::pods_of_lost_node;
+pub use workload::{lack, never_ran};
 pub use world::World;
 
 /// The sentences, without full stops. Empty if the facts say nothing about the topic. `outages` are
@@ -39,6 +40,7 @@ pub fn sentences(world: &World, topic: &Topic, outages: &[String]) -> Vec<String
         Topic::Object(key) => of_object(world, key)
             .into_iter()
             .chain(scaling::conclusion(world, key))
+            .chain(settings(world, key))
             .chain(outages.iter().cloned())
             .collect(),
         Topic::Etcd => leaders::etcd(world),
@@ -46,6 +48,14 @@ pub fn sentences(world: &World, topic: &Topic, outages: &[String]) -> Vec<String
         Topic::Fault(number) => disruption::fault(world, *number),
         Topic::Step(number) => disruption::step(world, *number),
     }
+}
+
+/// The settings that have decided about a harm to this object, or to the workload of this pod.
+fn settings<'w>(world: &'w World, key: &'w Key) -> impl Iterator<Item = String> + 'w {
+    let owner = world.pods.get(key).and_then(|pod| pod.owner);
+    let is_about = move |it: &&Key| *it == key || Some(*it) == owner;
+    let own = world.settings().iter().filter(move |it| it.at <= world.at && it.concerns().any(|it| is_about(&it)));
+    own.filter(|it| !it.effect.is_told_in_stories()).map(|it| capital(&it.sentence(world.record)))
 }
 
 fn of_object(world: &World, key: &Key) -> Vec<String> {
@@ -66,10 +76,10 @@ fn fault_behind<'r>(world: &World<'r>, entry: &'r Entry) -> Option<&'r str> {
     }
 }
 
-/// Whether this is a fault or a step. Everything goes back to the step that applies the workload,
-/// so that one explains nothing.
+/// Whether this is a fault, a step, the request of a client or a change of load.
 fn is_from_outside(entry: &Entry) -> bool {
-    words::impersonal(&entry.fact.what) && entry.fact.step_role() != StepRole::Workload
+    matches!(Source::of(&entry.fact), Source::Fault | Source::Step | Source::Client)
+        || matches!(entry.fact.what, What::FaultEnded { .. } | What::LoadChanged { .. })
 }
 
 /// What led to a fact: the fault or step behind it, or else the nearest event that a component
@@ -84,6 +94,7 @@ pub fn origin<'r>(record: &'r Record, entry: &'r Entry) -> Option<&'r Entry> {
                 | What::Decided { .. }
                 | What::NodeReady { .. }
                 | What::Silent { .. }
+                | What::Autoscaled { .. }
         )
     };
     let root = chain.last().filter(|root| is_from_outside(root));
@@ -111,7 +122,7 @@ fn since(record: &Record, at: Time) -> String {
 }
 
 /// The text with a capital at its beginning.
-fn capital(text: &str) -> String {
+pub(crate) fn capital(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }

@@ -21,16 +21,12 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     if let Some(removed) = node.removed {
         return vec![format!("Removed at {}{}", at(removed), reason(world.record, removed))];
     }
-    let pods: Vec<&Pod> = world
-        .pods
-        .values()
-        .filter(|pod| pod.removed.is_none() && pod.node == Some(key.name()) && !pod.phase.is_terminal())
-        .collect();
+    let pods = pods_on(world, key);
     let mut lines = Vec::new();
     match node.readiness {
         Some(entry) if !node.is_ready => {
             lines.push(format!("Not Ready since {}{}", at(entry), reason(world.record, entry)));
-            lines.extend(fate(world, key, node, &pods));
+            lines.extend(fate(world, key, node, &pods, "Its"));
         }
         Some(entry) => lines.push(format!("Ready since {}, with {}", at(entry), plain_count(pods.len(), "pod"))),
         None => lines.push("Has never reported that it is Ready".to_owned()),
@@ -63,8 +59,19 @@ fn terminating(world: &World, pod: &Pod) -> Option<String> {
     })
 }
 
-/// What happens to the pods of a lost node.
-fn fate(world: &World, key: &Key, node: &Node, pods: &[&Pod]) -> Option<String> {
+/// What happens to the pods of a lost node, as a sentence that names it.
+pub fn pods_of_lost_node(world: &World, key: &Key) -> Option<String> {
+    let node = world.nodes.get(key.name()).filter(|node| !node.is_ready && node.removed.is_none())?;
+    fate(world, key, node, &pods_on(world, key), &format!("On {},", key.name()))
+}
+
+fn pods_on<'w, 'r>(world: &'w World<'r>, key: &Key) -> Vec<&'w Pod<'r>> {
+    let is_there = |pod: &&Pod| pod.removed.is_none() && pod.node == Some(key.name()) && !pod.phase.is_terminal();
+    world.pods.values().filter(is_there).collect()
+}
+
+/// What happens to the pods of a lost node. `its` comes before their number.
+fn fate(world: &World, key: &Key, node: &Node, pods: &[&Pod], its: &str) -> Option<String> {
     let evicts = |taint: &str| taint.ends_with(":NoExecute") && taint.starts_with("node.kubernetes.io/");
     let tainted = node.taints.iter().find(|(taint, _)| evicts(taint)).map(|(_, entry)| *entry);
     let (left, gone) = (pods.iter().filter(|pod| pod.deleted.is_none()).count(), deleted(world, key, node));
@@ -73,12 +80,12 @@ fn fate(world: &World, key: &Key, node: &Node, pods: &[&Pod]) -> Option<String> 
         return Some(match (gone, left) {
             (0, 0) => return None,
             (0, left) => format!(
-                "Its {} there until the time in {} tolerations has passed (default 300 s), counted from {at}",
+                "{its} {} there until the time in {} tolerations has passed (default 300 s), counted from {at}",
                 if left == 1 { "1 pod stays".to_owned() } else { format!("{left} pods stay") },
                 if left == 1 { "its" } else { "their" }
             ),
-            (gone, 0) => format!("Its {} evicted", were(gone)),
-            (gone, left) => format!("{} evicted, {} still bound to it", were(gone), plain_count(left, "pod")),
+            (gone, 0) => format!("{its} {} evicted", were(gone)),
+            (gone, left) => format!("{its} {} evicted, {} still bound to it", were(gone), plain_count(left, "pod")),
         });
     }
     let lost = node.readiness.filter(|entry| left > 0 && world.at.since(entry.at) > TAINTED_SOON)?;
@@ -93,15 +100,15 @@ fn fate(world: &World, key: &Key, node: &Node, pods: &[&Pod]) -> Option<String> 
     };
     let since = since(world.record, lost.at);
     Some(if everywhere {
-        format!("Its {} not evicted: all nodes are lost, so the node lifecycle controller stops evictions", are(left))
+        format!("{its} {} not evicted: all nodes are lost, so the node lifecycle controller stops evictions", are(left))
     } else if stops_evictions(all - down, down) {
         format!(
-            "Its {} not evicted: {down} of {all} nodes of {place} are lost, so the node lifecycle controller stops \
+            "{its} {} not evicted: {down} of {all} nodes of {place} are lost, so the node lifecycle controller stops \
              evictions there",
             are(left)
         )
     } else {
-        format!("Its {} not evicted yet: no controller has tainted the node since {since}", are(left))
+        format!("{its} {} not evicted yet: no controller has tainted the node since {since}", are(left))
     })
 }
 

@@ -1,9 +1,8 @@
 //! The conclusion about a Service: whether pods stand behind it, and why not.
 
+use clustersim_base::SortedMap;
 use clustersim_base::words::plain_count;
-use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
-use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::selects;
 use clustersim_objects::{Key, Object, Service};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -11,7 +10,6 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use super::world::{Pod, World};
 use super::{capital, disruption, shortage, workload};
 use crate::model::{Model, is_slice};
-use crate::origin::Origin;
 use crate::overload::{Attempts, overload};
 use crate::recovery::recoveries;
 
@@ -53,32 +51,8 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         let losses = recoveries(&model);
         lines.extend(disruption::failed_requests(world, &model, &losses, true, |_, service| service == key));
         lines.extend(overload(world.record, &Attempts::new(world.record), key).map(|text| capital(&text)));
-        let by_steps = disruption::failed_requests(world, &model, &losses, false, |origin, service| {
-            matches!(origin, Origin::Step(_)) && service == key
-        });
-        if !by_steps.is_empty() {
-            let workloads: SortedSet<&Key> = pods.iter().filter_map(|pod| pod.owner).collect();
-            lines.extend(workloads.into_iter().filter_map(|workload| unprotected(world, workload)));
-        }
     }
     lines
-}
-
-/// The settings of a workload that let requests fail when its pods are replaced. The facts don't
-/// say which of them did.
-fn unprotected(world: &World, workload: &Key) -> Option<String> {
-    let object = world.record.object(workload)?;
-    let containers = &object.pod_spec()?.containers;
-    let recreates = object.as_deployment().is_some_and(|it| it.spec.strategy.kind == StrategyKind::Recreate);
-    let has_probe = containers.iter().any(|it| it.readiness_probe.is_some() || it.startup_probe.is_some());
-    let has_hook = containers.iter().any(|it| it.lifecycle.as_ref().is_some_and(|hooks| hooks.pre_stop.is_some()));
-    let settings = [
-        (recreates, "the strategy Recreate ends all pods before it starts new ones"),
-        (!has_probe, "without a readiness probe, new pods get requests before they serve"),
-        (!has_hook, "without a preStop sleep, old pods end before clients stop sending to them"),
-    ];
-    let found: Vec<&str> = settings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text).collect();
-    (!found.is_empty()).then(|| format!("Possible causes in {}: {}", workload.name(), found.join("; ")))
 }
 
 /// (ready, all) endpoints in the Service's slices. `None` if no fact has the numbers, because a

@@ -1,10 +1,15 @@
 //! The state of pods, nodes and workloads at an instant, as far as the facts tell it.
 
+use std::cell::OnceCell;
+
 use clustersim_base::{Name, SortedMap, Time};
 use clustersim_objects::{Change, Key, Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Eviction};
 use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, Record};
+
+use crate::deciding::{self, Setting};
+use crate::model::Model;
 
 /// What the facts until `at` say.
 pub struct World<'r> {
@@ -23,6 +28,7 @@ pub struct World<'r> {
     owners: SortedMap<&'r Key, &'r Key>,
     /// The events of type Warning, by the object that they are about.
     warnings: SortedMap<&'r Key, Vec<&'r EventObject>>,
+    settings: OnceCell<Vec<Setting>>,
 }
 
 pub struct Pod<'r> {
@@ -98,6 +104,7 @@ impl<'r> World<'r> {
                 .collect(),
             owners: SortedMap::new(),
             warnings: SortedMap::new(),
+            settings: OnceCell::new(),
         };
         for entry in record.facts.iter().take_while(|entry| entry.at <= at) {
             let Subject::Object(key) = &entry.fact.subject else { continue };
@@ -188,6 +195,11 @@ impl<'r> World<'r> {
         self.pods.values().filter(|pod| pod.removed.is_none()).filter(is_below)
     }
 
+    /// The deciding settings of the whole run.
+    pub fn settings(&self) -> &[Setting] {
+        self.settings.get_or_init(|| deciding::all(&Model::new(self.record)))
+    }
+
     /// Whether the objects of the record are as they were at this time.
     pub fn is_end(&self) -> bool {
         self.at >= self.record.scenario.end
@@ -258,7 +270,7 @@ impl<'r> Pod<'r> {
                     self.reported = Some(text);
                     self.ended = Some((text.as_str(), decision));
                 }
-                Decision::Other => self.reported = Some(text),
+                Decision::Other | Decision::Webhook { .. } => self.reported = Some(text),
             },
             _ => {}
         }

@@ -96,7 +96,7 @@ pub enum Obstacle {
         container: Name,
         code: i32,
     },
-    /// `limit` is empty if the container has none.
+    /// `limit` is empty if the node has run out of memory.
     OutOfMemory {
         container: Name,
         limit: Name,
@@ -255,6 +255,7 @@ impl Obstacle {
             OutOfMemory { container, limit } if !limit.is_empty() => {
                 format!("raise the memory limit of the container {container}").into()
             }
+            OutOfMemory { .. } => "request the memory that the node's containers use, or use larger nodes".into(),
             Outlived { runs, .. } => {
                 format!("make {runs} a sidecar: an init container with restartPolicy Always").into()
             }
@@ -272,7 +273,6 @@ impl Obstacle {
             | NotStarted { .. }
             | Starting
             | Exits { .. }
-            | OutOfMemory { .. }
             | Probe { .. }
             | Unready(_)
             | Young(_)

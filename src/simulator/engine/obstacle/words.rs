@@ -55,7 +55,7 @@ impl Obstacle {
                 None => format!("image {image}"),
             },
             Exits { code, .. } => format!("exit code {code}"),
-            OutOfMemory { limit, .. } if limit.is_empty() => "OOMKilled".to_owned(),
+            OutOfMemory { limit, .. } if limit.is_empty() => "OOMKilled, since its node had no memory left".to_owned(),
             OutOfMemory { limit, .. } => format!("OOMKilled at its limit of {limit}"),
             Probe { container, probe, by: None } => format!("Container {container} failed {probe} probe"),
             Young(seconds) => format!("for less than {seconds} s (minReadySeconds)"),
@@ -127,7 +127,7 @@ impl fmt::Display for Obstacle {
             Starting => Ok(()),
             Exits { container, code } => write!(f, "container {container} exits with code {code}"),
             OutOfMemory { container, limit } if limit.is_empty() => {
-                write!(f, "container {container} is OOMKilled, without a memory limit of its own")
+                write!(f, "container {container} is OOMKilled, since its node has no memory left")
             }
             OutOfMemory { container, limit } => write!(f, "container {container} is OOMKilled at its limit of {limit}"),
             Probe { container, probe, by } => {

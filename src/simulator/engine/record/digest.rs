@@ -250,6 +250,7 @@ fn what(out: &mut Writer, what: &What) {
                     out.signed(*score);
                 });
             }),
+        What::LoadChanged { before_milli, rate_milli } => out.number(95u8).number(*before_milli).number(*rate_milli),
         What::JobFinished { revision, succeeded, reason } => {
             out.number(41u8).number(revision.get()).flag(*succeeded).text(reason)
         }

@@ -36,8 +36,8 @@ pub fn of(now: Time, observer: &Observer, facts: &[Entry], events: &[EventObject
         waiting: waiting(now, observer, &Finder::new(now, observer, facts, events)),
         missed_runs: missed_runs.collect(),
         held: held(observer),
-        // Only the host knows them.
-        overloads: Vec::new(),
+        // The run adds what the objects don't show.
+        ..Ending::default()
     }
 }
 

@@ -5,6 +5,7 @@ use clustersim_base::{Name, SortedMap, SortedSet, Time};
 use clustersim_clients::operator::{APPLY_WORKLOAD, Drain, NodePair, Replacement, TaintChange, WORKLOAD};
 use clustersim_objects::{Key, Kind, Node, Pod, PodDisruptionBudget};
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::Decision;
 
 use super::{Entry, UnfinishedStep, ending};
 use crate::engine::obstacle::{Obstacle, finalizers};
@@ -63,6 +64,14 @@ pub fn failed(plan: &Plan, facts: &[Entry]) -> Vec<UnfinishedStep> {
         Some(UnfinishedStep { number: Some(*step), at, description, reason, may_fail, objects: Vec::new() })
     });
     failed.collect()
+}
+
+/// What a step that fails now is waiting for, if a budget has refused one of its evictions.
+pub(crate) fn held_up(plan: &Plan, step: u32, observer: &Observer, facts: &[Entry]) -> Option<String> {
+    let action = &plan.steps.get(step as usize)?.action;
+    let was_refused = || facts.iter().rev().any(|it| *it.fact.decision() == Decision::EvictionRefused { step });
+    let is_held = concerned(action, observer).iter().any(|key| key.kind() == Kind::PodDisruptionBudget);
+    (is_held && was_refused()).then(|| waiting_for(action, observer))
 }
 
 /// The objects that a step acts on, and those that it is waiting for.

@@ -8,6 +8,7 @@ mod heartbeats;
 mod samples;
 mod scaling;
 mod served;
+mod throttles;
 mod whereabouts;
 
 use std::ops::Range;
@@ -273,6 +274,10 @@ impl Cluster {
     /// The observer, which holds the newest committed version of every object.
     pub fn observer(&self) -> &Observer {
         &self.observer
+    }
+
+    pub(super) fn plan(&self) -> &Plan {
+        &self.plan
     }
 
     pub fn revision(&self) -> Revision {

@@ -6,6 +6,7 @@ use clustersim_base::{Map, Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind, Phase, RolloutState};
 use clustersim_protocol::wire::Member;
 
+use super::boot::Boot;
 use super::observer::Observer;
 use crate::engine::plan::{Expectation, JobState, Plan, PodState, Predicate, When};
 use crate::engine::record::Verdict;
@@ -20,6 +21,8 @@ struct Tracker {
     from: Time,
     until: Time,
     verdict: Option<(bool, String)>,
+    /// Whether it is an `eventually` that has held during the boot, and not since.
+    is_of_boot: bool,
 }
 
 /// The shortfall of a workload so far: the integral of max(0, wanted - available) over time, in
@@ -42,6 +45,7 @@ pub struct Expectations {
     clients: Vec<std::ops::Range<u32>>,
     start: Time,
     planned_end: Time,
+    boot: Boot,
 }
 
 impl Expectations {
@@ -61,7 +65,7 @@ impl Expectations {
                 When::Eventually => (plan.start, end),
                 When::AtEnd => (end, end),
             };
-            Tracker { expectation: expectation.clone(), from, until: until.min(end), verdict: None }
+            Tracker { expectation: expectation.clone(), from, until: until.min(end), verdict: None, is_of_boot: false }
         };
         let lack = |expectation: &Expectation| {
             let Predicate::UnavailablePodMillis { workload, .. } = &expectation.predicate else { return None };
@@ -74,6 +78,7 @@ impl Expectations {
             clients,
             start: plan.start,
             planned_end: end,
+            boot: Boot::new(plan),
         }
     }
 
@@ -135,8 +140,19 @@ impl Expectations {
         failed.map(|tracker| tracker.expectation.description.as_str())
     }
 
+    /// The positions of the expectations with `eventually` that have held only during the boot. The
+    /// boot must be over.
+    pub fn held_at_boot(&self) -> Vec<usize> {
+        (0..self.trackers.len()).filter(|it| self.boot.is_over() && self.trackers[*it].is_of_boot).collect()
+    }
+
     fn judge(&mut self, due: impl Fn(&Tracker) -> bool, now: Time, observer: &Observer, recorder: &Recorder) {
+        self.boot.follow(now, observer, recorder);
         for number in 0..self.trackers.len() {
+            if self.trackers[number].is_of_boot && self.boot.is_over() {
+                let (holds, _) = self.evaluate(&self.trackers[number].expectation.predicate, now, observer, recorder);
+                self.trackers[number].is_of_boot = !holds;
+            }
             let tracker = &self.trackers[number];
             // The clients report the requests of a second later, so these are judged at the end.
             if matches!(tracker.expectation.predicate, Predicate::ServiceLevel { .. }) {
@@ -165,6 +181,8 @@ impl Expectations {
                 When::Always { .. } | When::Never { .. } => due.then_some(true),
                 When::Eventually => due.then_some(false),
             };
+            self.trackers[number].is_of_boot =
+                holds && matches!(tracker.expectation.when, When::Eventually) && !self.boot.is_over();
             self.trackers[number].verdict =
                 held.map(|held| (held, format!("{seen} at {:.3} s", at.since(self.start).as_secs_f64())));
         }

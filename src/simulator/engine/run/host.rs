@@ -1,12 +1,15 @@
 //! The interface between the engine and the hosts that run the actors.
 
 use clustersim_base::{Cause, Incarnation, Time};
+use clustersim_objects::Uid;
 use clustersim_protocol::wire::container::PodIdentity;
+use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, Boot, Conn, Effect, Message, NetOp, NodeId, Server};
 
 use super::event::{HostEvent, Queue};
 use crate::engine::cloud::{MachineChange, MachineTable};
 use crate::engine::plan::Fault;
+use crate::models::container_engine::ends::EndedBy;
 
 /// A host performs the effects of actors. `host::sim` jumps through virtual time, and `host::real`
 /// waits in real time; the same engine drives both.
@@ -77,7 +80,17 @@ pub trait Host {
 
     /// Why a client has no answer: the fault behind its oldest request, or else what brought more
     /// load to the pod of `request`, the connection that it gives up.
-    fn left_unanswered_by(&mut self, _client: Address, _request: Conn) -> Cause {
+    fn left_unanswered_by(&mut self, _now: Time, _client: Address, _request: Conn) -> Cause {
         Cause::NONE
+    }
+
+    /// The state that made the latest requests of a client with this cause fail.
+    fn setback(&self, _client: Address, _cause: Cause, _is_timeout: bool) -> Option<Setback> {
+        None
+    }
+
+    /// Why the latest container of a pod of this kubelet has ended.
+    fn ended_by(&self, _kubelet: Address, _pod: &Uid) -> Option<EndedBy> {
+        None
     }
 }

@@ -310,8 +310,8 @@ impl Observer {
     }
 
     /// The objects that decide what happens to pods, without those that controllers made:
-    /// workloads, Services, disruption budgets, autoscalers and quotas. Also the pods without a
-    /// controller, unless they are too many, as in the replay of a trace.
+    /// workloads, Services, disruption budgets, autoscalers, quotas and PriorityClasses. Also the
+    /// pods without a controller, unless they are too many, as in the replay of a trace.
     pub fn settings(&self) -> Vec<FinalObject> {
         const MOST_PODS: usize = 1000;
         let with_pods = (1..=MOST_PODS).contains(&self.bare_pods);
@@ -321,6 +321,7 @@ impl Observer {
                 || object.as_pod_disruption_budget().is_some()
                 || object.as_horizontal_pod_autoscaler().is_some()
                 || object.as_resource_quota().is_some()
+                || object.as_priority_class().is_some()
         };
         let is_setting = |stored: &Stored| {
             let is_wanted = if stored.key.kind() == Kind::Pod { with_pods } else { decides(&stored.object) };

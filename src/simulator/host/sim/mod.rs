@@ -24,6 +24,7 @@ mod runtimes;
 mod scheduler_alone;
 mod served;
 mod serving;
+mod setbacks;
 mod shared_runtime;
 mod shutdown;
 mod silence;
@@ -33,9 +34,10 @@ mod storage;
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Set, SortedMap, Stream, Time};
 use clustersim_clients::proxy::{EndpointLog, NodeTable};
-use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
+use clustersim_objects::{Key, Uid};
 use clustersim_protocol::wire::container::PodIdentity;
+use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{
     Address, Boot, Conn, DiskOp, Effect, HttpResponse, Input, MachineId, Member, Message, NetOp, NodeId, Provision,
     Server,
@@ -57,6 +59,7 @@ use crate::engine::record::Overload;
 use crate::engine::run::event::{Event, HostEvent, LifeChange, QueuedEvent, push};
 use crate::engine::{Host, Queue};
 use crate::host::faults::{Change, effect, partition};
+use crate::models::container_engine::ends::EndedBy;
 use crate::models::container_engine::{Answer, ContainerEngine};
 use crate::models::network::{Links, Place};
 use crate::models::registry::{PullResult, Registry, Trouble};
@@ -149,6 +152,7 @@ pub struct SimHost {
     unanswered: Vec<Unanswered>,
     /// Why the last program at each pod address ended. Clients may go on sending requests there.
     ended_pods: Map<PodIp, Cause>,
+    setbacks: setbacks::Setbacks,
     /// The API server that gets the next connection, and the next one for heartbeats, counted from
     /// 0.
     next_server: [usize; 2],
@@ -201,6 +205,7 @@ impl SimHost {
             registry_faults: SortedMap::new(),
             unanswered: Vec::new(),
             ended_pods: Map::default(),
+            setbacks: setbacks::Setbacks::default(),
             next_server: [0; 2],
             busy_until: Time::ZERO,
             answers: Vec::new(),
@@ -341,6 +346,7 @@ impl SimHost {
                 && let Some(ip) = self.runtimes[&id].address(&container.pod)
             {
                 self.ended_pods.insert(ip, cause);
+                self.setbacks.last_pods.insert(ip, container.pod.clone());
             }
             if let clustersim_protocol::wire::container::ContainerEvent::Exited { .. }
             | clustersim_protocol::wire::container::ContainerEvent::SandboxStopped { .. } = event
@@ -602,8 +608,18 @@ impl Host for SimHost {
         }
     }
 
-    fn left_unanswered_by(&mut self, client: Address, request: Conn) -> Cause {
+    fn left_unanswered_by(&mut self, now: Time, client: Address, request: Conn) -> Cause {
         let silence = self.silence_before(client, request);
-        if silence.is_none() { self.overload_before(request) } else { silence }
+        let cause = if silence.is_none() { self.overload_before(request) } else { silence };
+        self.note_timeout(now, client, request, cause);
+        cause
+    }
+
+    fn setback(&self, client: Address, cause: Cause, is_timeout: bool) -> Option<Setback> {
+        self.setbacks.of(client, cause, is_timeout)
+    }
+
+    fn ended_by(&self, kubelet: Address, pod: &Uid) -> Option<EndedBy> {
+        self.runtimes.get(&self.processes.get(&kubelet)?.machine)?.ended_by(pod)
     }
 }

@@ -5,6 +5,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Time};
 use clustersim_clients::proxy::{Choice, NodeTable};
 use clustersim_objects::pod::PodIp;
+use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{
     Address, CloseReason, Conn, HttpResponse, Input, KeepAlive, MachineId, Message, NetOp, Server, raft,
 };
@@ -88,6 +89,7 @@ impl SimHost {
         let Some((target, there)) = target else {
             let link = self.links.between(here, here);
             let at = now + self.delay(light, link, here, here);
+            self.setbacks.note(dial.from, cause, Setback::NoEndpoint);
             self.push_input(queue, at, dial.from, Input::Refused(conn), cause);
             return;
         };
@@ -118,6 +120,7 @@ impl SimHost {
                 Address::Pod(ip) => self.ended_pods.get(&ip).copied().unwrap_or_default(),
                 process => self.processes.get(&process).map_or(Cause::NONE, |process| process.holds.cause(now)),
             };
+            self.note_silent_pod(dial.from, behind.or(cause), there, target);
             self.push_input(queue, back, dial.from, Input::Refused(conn), behind.or(cause));
             return;
         }
@@ -559,6 +562,10 @@ impl SimHost {
         for address in self.connections.pods_on(machine) {
             let Address::Pod(ip) = address else { continue };
             if self.runtimes[&machine].serving(ip, now, &self.workloads).is_none() {
+                for (conn, _) in self.connections.owned_by(address, machine) {
+                    let client = self.connections.get(conn).expect("the connection is open").ends[0].address;
+                    self.note_silent_pod(client, cause, machine, address);
+                }
                 self.end_connections_of(now, address, machine, true, cause, queue);
             }
         }

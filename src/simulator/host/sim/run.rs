@@ -79,6 +79,7 @@ impl Run {
         let mut engine = Engine::new(cluster, host, &starts, plan.start, plan.seed, faults, options);
         engine.gate = Gate::new(plan.start, &plan.timings.kubelet);
         engine.actors.introduce(&mut engine.recorder);
+        engine.plan_loads(&plan);
         let pods = plan.workload.iter().map(|object| object.pods()).sum::<u64>() as usize;
         engine.recorder.reserve(preloaded.len(), pods.saturating_sub(preloaded.len()) + plan.steps.len());
         engine.preload(&preloaded);
@@ -150,6 +151,7 @@ impl Run {
     pub(super) fn finish_at(self, now: Time) -> Record {
         let Run { plan, mut engine, .. } = self;
         engine.end_requests();
+        let held_at_boot = engine.actors.expectations.held_at_boot();
         let expectations = engine.actors.finish(now, &mut engine.recorder);
         let violations = std::mem::take(&mut engine.recorder.violations);
         let unfinished = steps::unfinished(&plan, now, engine.actors.observer(), engine.recorder.facts());
@@ -159,6 +161,7 @@ impl Run {
         let events = engine.recorder.event_objects.all();
         let mut ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events);
         ending.overloads = engine.host.overloads.values().cloned().collect();
+        (ending.throttles, ending.held_at_boot) = (engine.actors.throttles(), held_at_boot);
         let whereabouts = engine.whereabouts();
         let mut record = Record {
             scenario: scenario_info(&plan, &engine.actors, now),

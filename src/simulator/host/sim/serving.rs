@@ -7,6 +7,7 @@ use clustersim_base::{Cause, Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::container::ContainerOp;
+use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, Conn, HttpResponse, MachineId};
 
 use super::SimHost;
@@ -33,6 +34,7 @@ impl SimHost {
     pub(super) fn requested(&mut self, now: Time, conn: Conn, cause: Cause, queue: &mut Queue) {
         let Some(connection) = self.connections.get(conn) else { return };
         let (id, Address::Pod(ip)) = (connection.ends[1].machine, connection.ends[1].address) else { return };
+        let client = connection.ends[0].address;
         // Without the container, the connection is about to be reset.
         let Some(answering) = self.runtimes[&id].serving_once_resumed(ip, now, &self.workloads) else { return };
         let Some(capacity) = self.workloads.capacity(answering) else { return };
@@ -50,6 +52,7 @@ impl SimHost {
                 overload.refused += 1;
             }
             let cause = self.overload_before(conn).or(cause);
+            self.setbacks.note(client, cause, Setback::QueueFull);
             self.served(now, conn, HttpResponse::Unavailable, cause, queue);
         }
         self.arm_servers(id, queue);

@@ -1,0 +1,79 @@
+//! Finds the fault behind a delay or a silence. Nothing passes a cause on when a message is only
+//! late, so these functions choose among the faults that were under way where it mattered.
+
+use std::ops::RangeInclusive;
+
+use clustersim_base::{Duration, Name, Time};
+use clustersim_protocol::wire::Address;
+use clustersim_simulator::engine::record::{FaultInfo, FaultKind, Record};
+
+/// A node's last heartbeat before a fault is at most this much older.
+const HEARTBEAT: Duration = Duration::from_secs(15);
+
+/// What a fault does to the processes that it hits.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Reach {
+    /// It delays only those that write to their disks: the members of etcd.
+    SlowsDisk,
+    Slows,
+    StopsDisk,
+    Stops,
+}
+
+fn reach(kind: FaultKind) -> Option<Reach> {
+    use FaultKind::*;
+    match kind {
+        Kill | Pause | PowerLoss | Freeze | Reboot | Partition | KubeletDown | RuntimePause => Some(Reach::Stops),
+        DiskStall | DiskFull | DiskCorrupt => Some(Reach::StopsDisk),
+        SlowLink | SlowMachine | ClockDrift => Some(Reach::Slows),
+        SlowDisk | UnreliableLink => Some(Reach::SlowsDisk),
+        RegistryDown | RegistrySlow | RegistryUnauthorized | ContainerCrash => None,
+        NoCapacity | NeverJoins | SpotInterruption => None,
+    }
+}
+
+/// The position of the fault that best explains trouble in this time, among those that `hits`
+/// accepts: the gravest one, and of these the last that was there when the trouble began.
+fn best(record: &Record, time: RangeInclusive<Time>, hits: &dyn Fn(&FaultInfo, Reach) -> bool) -> Option<usize> {
+    let rank = |(position, fault): (usize, &FaultInfo)| {
+        // A corrupted disk stays so.
+        let end = if fault.variant == FaultKind::DiskCorrupt { Time::NEVER } else { fault.end(Time::NEVER) };
+        let reach = reach(fault.variant).filter(|_| fault.at <= *time.end() && *time.start() <= end)?;
+        let is_grave = reach >= Reach::StopsDisk && fault.variant != FaultKind::DiskCorrupt;
+        hits(fault, reach).then(|| (is_grave, fault.at <= *time.start() + HEARTBEAT, position))
+    };
+    record.scenario.faults.iter().enumerate().filter_map(rank).max().map(|(.., position)| position)
+}
+
+fn hits_control_plane(record: &Record, fault: &FaultInfo) -> bool {
+    let is_hit = |(process, machine): &(Address, Name)| {
+        !matches!(process, Address::Scheduler(_))
+            && fault.targets.iter().any(|target| target == machine || **target == *process.to_string())
+    };
+    record.inventory.processes.iter().any(is_hit)
+}
+
+fn hits_machine(fault: &FaultInfo, reach: Reach, machine: &str) -> bool {
+    matches!(reach, Reach::Slows | Reach::Stops) && fault.targets.iter().any(|target| **target == *machine)
+}
+
+/// A fault of etcd, an API server or a controller manager.
+pub(crate) fn of_control_plane(record: &Record, time: RangeInclusive<Time>) -> Option<usize> {
+    best(record, time, &|fault, _| hits_control_plane(record, fault))
+}
+
+/// A fault between a node's kubelet and the controller that waits for its heartbeats.
+pub(super) fn of_heartbeats(record: &Record, time: RangeInclusive<Time>, node: &str) -> Option<usize> {
+    best(record, time, &|fault, reach| hits_machine(fault, reach, node) || hits_control_plane(record, fault))
+}
+
+/// A fault of one of these kinds on one of these machines.
+pub(super) fn of_machines(
+    record: &Record,
+    time: RangeInclusive<Time>,
+    kinds: &[FaultKind],
+    machines: &[&str],
+) -> Option<usize> {
+    let hits = |fault: &FaultInfo, reach| machines.iter().any(|machine| hits_machine(fault, reach, machine));
+    best(record, time, &|fault, reach| kinds.contains(&fault.variant) && hits(fault, reach))
+}

@@ -1,0 +1,502 @@
+//! Reads the facts once, and gives each the cause that the state before it bears out.
+//!
+//! | fact | its cause |
+//! | --- | --- |
+//! | a request fails | the loss of the last endpoint, the end or start of its pod, the load |
+//! | an endpoint is lost | the loss of its pod |
+//! | a pod is no longer ready | its container, its node, a restart of its kubelet |
+//! | a pod is deleted | a request, or a change of its workload, its namespace or its node |
+//! | a container ends by itself | the template that brought the trouble, or else nothing |
+//! | a node or a leader is silent | a webhook that refuses Leases, a fault on the way |
+//! | an autoscaler sets a size | the load, a loss of pods, a size that a client has set |
+//!
+//! The recorded cause stays if it leads to the same origin. Facts are named by their positions.
+
+mod requests;
+
+use std::cell::OnceCell;
+
+use clustersim_base::{Duration, FactId, Map, Name, SortedMap};
+use clustersim_objects::{Change, Key, Kind, Object};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::{Decision, Detail, PullError, StepRole};
+use clustersim_protocol::wire::{Address, Hindrance};
+use clustersim_simulator::engine::record::{Entry, FaultKind, Record};
+
+use super::faults;
+use crate::model::is_chosen_removal;
+use crate::origin::Source;
+use crate::transfers::last_pull;
+
+/// The position of a fact, if there is one.
+type Link = Option<usize>;
+
+#[derive(Default)]
+struct Pod<'r> {
+    owner: Option<&'r Key>,
+    node: &'r str,
+    created: usize,
+    /// The fact that gave it its template.
+    template: Link,
+    /// When it last became ready.
+    ready: Link,
+    serves: bool,
+    /// The fact with which it, or the pod that had its name before, last stopped serving.
+    lost: Link,
+    deleted: Link,
+    /// The latest exit, failed probe or eviction since it last became ready.
+    trouble: Link,
+    /// The latest exit since it first became ready.
+    exit: Link,
+    /// The latest start of each container.
+    starts: Vec<(&'r Name, usize)>,
+}
+
+#[derive(Default)]
+struct Workload {
+    created: usize,
+    template: Link,
+    gone: Link,
+    /// Wanted, ready and available pods.
+    counts: (u64, u64, u64),
+    /// The latest change of its size, and the same while it has too many pods.
+    resized: Link,
+    shrunk: Link,
+    /// The latest loss of one of its pods.
+    lost: Link,
+    /// Whether the first trouble of its containers came with a new template.
+    is_sensitive: Option<bool>,
+}
+
+#[derive(Default)]
+struct Node {
+    is_ready: bool,
+    /// When it last stopped being Ready.
+    lost: Link,
+    /// The latest restart of its kubelet.
+    started: Link,
+    /// The latest taint that evicts pods, or its removal from the API.
+    evicts: Link,
+}
+
+struct Tracer<'r> {
+    record: &'r Record,
+    links: Vec<(Option<u32>, u32)>,
+    pods: Vec<Pod<'r>>,
+    pod_of_key: Map<&'r Key, usize>,
+    /// Only in a run with traffic.
+    pod_of_uid: Map<&'r Name, usize>,
+    workloads: Map<&'r Key, Workload>,
+    nodes: Map<&'r str, Node>,
+    services: Map<&'r Key, requests::Service<'r>>,
+    /// The first overload without another cause, by the namespace and name of what had it.
+    overloads: Map<(&'r str, &'r str), usize>,
+    /// The deletions of namespaces.
+    namespaces: Map<&'r str, usize>,
+    /// The latest size that each autoscaler has set.
+    autoscalers: Map<&'r Key, usize>,
+    /// The latest report about each webhook, with the namespaces whose Leases it blocks.
+    webhooks: SortedMap<&'r Name, (usize, &'r [Name])>,
+    /// The beginnings of the faults.
+    faults: Vec<usize>,
+    /// When a controller manager last took over.
+    takeover: Link,
+    objects: OnceCell<Map<Key, &'r Object>>,
+}
+
+pub(super) fn all(record: &Record) -> Vec<(Option<u32>, u32)> {
+    let mut tracer = Tracer {
+        record,
+        links: Vec::with_capacity(record.facts.len()),
+        pods: Vec::new(),
+        pod_of_key: Map::default(),
+        pod_of_uid: Map::default(),
+        workloads: Map::default(),
+        nodes: Map::default(),
+        services: Map::default(),
+        overloads: Map::default(),
+        namespaces: Map::default(),
+        autoscalers: Map::default(),
+        webhooks: SortedMap::new(),
+        faults: Vec::new(),
+        takeover: None,
+        objects: OnceCell::new(),
+    };
+    for (at, entry) in record.facts.iter().enumerate() {
+        let cause = tracer.follow(at, entry, entry.cause.and_then(|id| tracer.position(id)));
+        let root = tracer.first_of_chain(at, entry, cause);
+        tracer.links.push((cause.map(|cause| cause as u32), root as u32));
+    }
+    tracer.links
+}
+
+impl<'r> Tracer<'r> {
+    /// The position of an earlier fact.
+    fn position(&self, id: FactId) -> Link {
+        self.record.facts[..self.links.len()].binary_search_by_key(&id, |it| it.id).ok()
+    }
+
+    fn entry(&self, fact: usize) -> &'r Entry {
+        &self.record.facts[fact]
+    }
+
+    fn root(&self, fact: usize) -> usize {
+        self.links[fact].1 as usize
+    }
+
+    fn source(&self, fact: Link) -> Source {
+        fact.map_or(Source::Unknown, |fact| Source::of(&self.entry(self.root(fact)).fact))
+    }
+
+    fn is_fault(&self, fact: Link) -> bool {
+        fact.is_some_and(|it| matches!(self.entry(it).fact.what, What::FaultInjected { .. } | What::FaultEnded { .. }))
+    }
+
+    fn fault(&self, number: Option<usize>) -> Link {
+        self.faults.get(number?).copied()
+    }
+
+    fn object(&self, key: &Key) -> Option<&'r Object> {
+        let all = || self.record.objects.iter().map(|object| (object.0.key(), &*object.0)).collect();
+        self.objects.get_or_init(all).get(key).copied()
+    }
+
+    /// Faults, steps and chosen removals of nodes always begin a chain. So does the trouble of a
+    /// pod that nothing else explains.
+    fn first_of_chain(&mut self, at: usize, entry: &'r Entry, cause: Link) -> usize {
+        let what = &entry.fact.what;
+        let begins = match what {
+            What::FaultInjected { .. } | What::StepBegan { .. } | What::StepDone { .. } | What::StepFailed { .. } => {
+                true
+            }
+            What::ProbeFailed { .. } | What::Hindered { .. } | What::Nominated { .. } | What::Decided { .. } => {
+                self.source(cause) == Source::Unknown && Source::of(&entry.fact) != Source::Unknown
+            }
+            _ => is_chosen_removal(what),
+        };
+        match cause.filter(|_| !begins) {
+            Some(cause) => self.root(cause),
+            None => self.overloaded(entry).map_or(at, |name| *self.overloads.entry(name).or_insert(at)),
+        }
+    }
+
+    /// The recorded cause if it has the same origin as one of the candidates, or if there is none.
+    /// Otherwise the latest candidate.
+    fn settle(&self, recorded: Link, candidates: &[Link]) -> Link {
+        let mut all = candidates.iter().flatten();
+        let latest = all.clone().max().copied();
+        recorded.filter(|it| all.any(|candidate| self.root(*candidate) == self.root(*it))).or(latest).or(recorded)
+    }
+
+    /// Whether a step or a client has asked for it after `since`, and no pod came in between.
+    fn is_requested(&self, fact: Link, since: Link) -> bool {
+        let is_pod =
+            |it: usize| matches!(&self.entry(it).fact.subject, Subject::Object(key) if key.kind() == Kind::Pod);
+        let mut chain = std::iter::successors(fact, |it| self.links[*it].0.map(|cause| cause as usize));
+        matches!(self.source(fact), Source::Step | Source::Client)
+            && fact.map(|it| self.root(it)) > since
+            && !chain.any(is_pod)
+    }
+
+    /// Returns the cause of a fact, and notes the state that the fact begins.
+    fn follow(&mut self, at: usize, entry: &'r Entry, recorded: Link) -> Link {
+        match (&entry.fact.subject, &entry.fact.what) {
+            (_, What::FaultInjected { .. }) => self.faults.push(at),
+            (_, What::Silent { of, since }) => return self.of_silence(entry, of, *since, recorded),
+            (_, What::Traffic { .. }) => return self.of_requests(at, entry, recorded),
+            (Subject::Actor(Address::Manager(_)), What::Leading) => self.takeover = Some(at),
+            (Subject::Actor(Address::Kubelet(node)), What::Started) => {
+                if let Some(node) = self.record.scenario.nodes.get(node.0 as usize) {
+                    self.nodes.entry(&node.name).or_default().started = Some(at);
+                }
+            }
+            (Subject::Object(key), _) if key.kind() == Kind::Pod => return self.of_pod(at, key, entry, recorded),
+            (Subject::Object(key), _) if key.kind() == Kind::Node => return self.of_node(at, key, entry, recorded),
+            (Subject::Object(key), _) => return self.of_object(at, key, entry, recorded),
+            _ => {}
+        }
+        recorded
+    }
+
+    fn of_silence(&self, entry: &Entry, of: &Subject, since: Duration, recorded: Link) -> Link {
+        let is_known = |it: &usize| matches!(self.entry(*it).fact.what, What::Scaling(_) | What::StoppedLeading);
+        if self.is_fault(recorded) || recorded.as_ref().is_some_and(is_known) {
+            return recorded;
+        }
+        let time = entry.at - since..=entry.at;
+        let (namespace, fault) = match of {
+            Subject::Object(node) => ("kube-node-lease", faults::of_heartbeats(self.record, time, node.name())),
+            Subject::Actor(Address::Etcd(_)) => return recorded,
+            Subject::Actor(_) | Subject::Place(_) | Subject::Run => {
+                ("kube-system", faults::of_control_plane(self.record, time))
+            }
+        };
+        let refusal = self.webhooks.values().find(|(_, blocked)| blocked.iter().any(|it| **it == *namespace));
+        refusal.map(|(fact, _)| *fact).or(self.fault(fault)).or(recorded)
+    }
+
+    fn of_node(&mut self, at: usize, key: &'r Key, entry: &Entry, recorded: Link) -> Link {
+        let node = self.nodes.entry(key.name()).or_default();
+        let (was_ready, lost, started) = (node.is_ready, node.lost, node.started);
+        match &entry.fact.what {
+            What::Created { .. } => node.evicts = None,
+            What::Removed { .. } => node.evicts = Some(at),
+            What::NodeReady { status, .. } => {
+                node.is_ready = *status == "True";
+                node.lost = if was_ready || *status == "Unknown" { Some(at) } else { lost };
+                if was_ready && *status == "False" && self.source(recorded) == Source::Unknown {
+                    let fault = faults::of_machines(self.record, entry.at..=entry.at, FaultKind::ALL, &[key.name()]);
+                    return self.fault(fault).max(started).or(recorded);
+                }
+            }
+            What::Tainted { taint, .. } => {
+                node.evicts = if taint.ends_with(":NoExecute") { Some(at) } else { node.evicts };
+                if ["node.kubernetes.io/unreachable:", "node.kubernetes.io/not-ready:"]
+                    .iter()
+                    .any(|it| taint.starts_with(it))
+                {
+                    return self.settle(recorded, &[lost]);
+                }
+            }
+            What::Untainted { taint, .. } => {
+                let is_it = |it: &usize| matches!(&self.record.facts[*it].fact.what, What::Tainted { taint: old, .. } if old == taint);
+                node.evicts = node.evicts.filter(|it| !is_it(it));
+            }
+            _ => {}
+        }
+        recorded
+    }
+
+    fn of_object(&mut self, at: usize, key: &'r Key, entry: &'r Entry, recorded: Link) -> Link {
+        match (&entry.fact.what, entry.fact.detail.as_deref()) {
+            (_, Some(Detail::LostEndpoints { service, pods })) => {
+                return self.of_endpoints(at, service, pods, recorded);
+            }
+            (_, Some(Detail::Decision(Decision::Webhook { name, blocks_leases_in, .. }))) => {
+                self.webhooks.insert(name, (at, blocks_leases_in));
+            }
+            (_, Some(Detail::Change(Change::Template))) => self.workloads.entry(key).or_default().template = Some(at),
+            (What::LoadChanged { .. }, _) => self.services.entry(key).or_default().load = Some(at),
+            (What::Autoscaled { replicas, wanted, .. }, _) if replicas != wanted => {
+                return self.of_size(at, key, wanted > replicas, recorded);
+            }
+            (&What::Replicas { wanted, current, ready, available, .. }, _) => {
+                let workload = self.workloads.entry(key).or_default();
+                let (before, lost) =
+                    (std::mem::replace(&mut workload.counts, (wanted, ready, available)), workload.lost);
+                workload.resized = if wanted != before.0 { Some(at) } else { workload.resized };
+                workload.shrunk =
+                    if wanted < before.0 { Some(at) } else { workload.shrunk.filter(|_| current > wanted) };
+                if wanted == 0 && before.0 > 0 {
+                    self.wants_no_pods(at, key);
+                } else if available < before.2 && ready >= before.1 && wanted == before.0 {
+                    // With minReadySeconds, the count follows the status, which follows the pod.
+                    return self.settle(recorded, &[lost]);
+                }
+            }
+            (What::Created { .. }, _) if key.kind().is_workload() => {
+                let workload = self.workloads.entry(key).or_default();
+                (workload.created, workload.template, workload.gone) = (at, Some(at), None);
+            }
+            (What::Created { .. }, _) if key.kind() == Kind::Namespace => _ = self.namespaces.remove(key.name()),
+            (What::Created { .. }, _) if key.kind() == Kind::Service => {
+                self.services.entry(key).or_default().gone = None
+            }
+            (What::DeletionMarked { .. } | What::Removed { .. }, _) => {
+                if key.kind() == Kind::Namespace {
+                    self.namespaces.entry(key.name()).or_insert(at);
+                } else if key.kind().is_workload() {
+                    self.workloads.entry(key).or_default().gone.get_or_insert(at);
+                } else if key.kind() == Kind::Service && matches!(entry.fact.what, What::Removed { .. }) {
+                    self.services.entry(key).or_default().remove(at);
+                }
+                let namespace = self.namespaces.get(key.namespace()).copied();
+                if namespace.is_some() && !self.is_requested(recorded, namespace) {
+                    return self.settle(recorded, &[namespace]);
+                }
+            }
+            _ => {}
+        }
+        recorded
+    }
+
+    /// Why an autoscaler sets another size. Without a cause, its metrics have changed by themselves.
+    fn of_size(&mut self, at: usize, key: &'r Key, grows: bool, recorded: Link) -> Link {
+        let last = self.autoscalers.insert(key, at);
+        let target =
+            self.object(key).and_then(Object::as_horizontal_pod_autoscaler).map(|it| &it.spec.scale_target_ref);
+        let target =
+            target.and_then(|it| Some(Key::new(Kind::find(&it.api_version, &it.kind)?, key.namespace(), &it.name)));
+        let workload = target.as_ref().and_then(|target| self.workloads.get(target));
+        let lost = workload
+            .filter(|it| grows && it.counts.1 < it.counts.0)
+            .and_then(|it| it.lost)
+            .filter(|it| Some(*it) > last);
+        let requests =
+            [recorded, workload.and_then(|it| it.resized)].into_iter().filter(|it| self.is_requested(*it, last));
+        requests.chain([lost, target.and_then(|target| self.load_of(&target))]).max().flatten()
+    }
+
+    fn of_pod(&mut self, at: usize, key: &'r Key, entry: &'r Entry, recorded: Link) -> Link {
+        if let What::Created { uid, owner, .. } = &entry.fact.what {
+            return self.of_new_pod(at, (key, uid), owner.as_ref(), recorded);
+        }
+        let Some(&number) = self.pod_of_key.get(key) else { return recorded };
+        let pod = &self.pods[number];
+        let cause = match &entry.fact.what {
+            What::DeletionMarked { .. } | What::Removed { .. } if pod.deleted.is_none() => {
+                self.of_deletion(key, pod, recorded)
+            }
+            What::PodReady { ready: false, .. } => self.of_unready(pod, recorded),
+            What::PodPhase { phase, .. } if phase.is_terminal() && pod.serves => self.of_unready(pod, recorded),
+            What::ContainerExited { .. } | What::ProbeFailed { .. } => self.of_container(number, entry, recorded),
+            What::Hindered { by: Hindrance::ProbeTimedOut { .. } | Hindrance::ProbeRefused, .. } => {
+                self.of_full_queue(pod.owner.unwrap_or(key), pod.created, recorded)
+            }
+            What::PullFailed { image, .. } if let Some(PullError::Runtime(error)) = entry.fact.pull_error() => {
+                let pull = last_pull(self.record, key, image, entry.at).filter(|pull| pull.error == Some(error));
+                pull.and_then(|pull| self.position(pull.fault?)).or(recorded)
+            }
+            _ => recorded,
+        };
+        self.note(at, number, entry);
+        cause
+    }
+
+    fn of_new_pod(
+        &mut self,
+        at: usize,
+        (key, uid): (&'r Key, &'r Name),
+        owner: Option<&'r Key>,
+        recorded: Link,
+    ) -> Link {
+        let earlier = self.pod_of_key.insert(key, self.pods.len());
+        if !self.record.scenario.traffic.is_empty() {
+            self.pod_of_uid.insert(uid, self.pods.len());
+        }
+        let workload = owner.and_then(|owner| self.workloads.get(owner));
+        let (template, lost) = (workload.map_or(Some(at), |it| it.template), earlier.and_then(|it| self.pods[it].lost));
+        self.pods.push(Pod { owner, created: at, template, lost, ..Pod::default() });
+        // A new leader knows only the last write to each object.
+        let is_stale = recorded < self.takeover || self.source(recorded) == Source::Unknown;
+        let reasons = workload.filter(|_| is_stale && owner.is_some_and(|owner| !owner.kind().is_finite()));
+        let is_newer = |it: &usize| Some(*it) > recorded && self.source(Some(*it)) != Source::Unknown;
+        reasons.map_or(recorded, |it| {
+            self.settle(recorded, &[it.lost, it.template, it.resized].map(|it| it.filter(is_newer)))
+        })
+    }
+
+    fn note(&mut self, at: usize, number: usize, entry: &'r Entry) {
+        let pod = &mut self.pods[number];
+        let is_lost = match &entry.fact.what {
+            What::PodReady { ready, .. } => {
+                if *ready {
+                    (pod.ready, pod.trouble, pod.serves) = (Some(at), None, pod.deleted.is_none());
+                }
+                !ready && pod.serves
+            }
+            What::PodPhase { phase, .. } => phase.is_terminal() && pod.serves,
+            What::DeletionMarked { .. } | What::Removed { .. } => *pod.deleted.get_or_insert(at) == at && pod.serves,
+            what => {
+                match what {
+                    What::PodBound { node, .. } => pod.node = node,
+                    What::ContainerStarted { container, .. } => {
+                        pod.starts.retain(|(name, _)| *name != container);
+                        pod.starts.push((container, at));
+                    }
+                    What::ContainerExited { .. } => (pod.trouble, pod.exit) = (Some(at), pod.ready.and(Some(at))),
+                    What::ProbeFailed { .. } => pod.trouble = Some(at),
+                    _ if matches!(entry.fact.decision(), Decision::Evicted(_) | Decision::Ended) => {
+                        pod.trouble = Some(at)
+                    }
+                    _ => {}
+                }
+                false
+            }
+        };
+        if is_lost {
+            (pod.serves, pod.lost) = (false, Some(at));
+        }
+        if let Some(owner) = pod.owner.filter(|_| is_lost || pod.deleted == Some(at)) {
+            self.workloads.entry(owner).or_default().lost = Some(at);
+        }
+    }
+
+    fn of_unready(&self, pod: &Pod, recorded: Link) -> Link {
+        let node = self.nodes.get(pod.node);
+        let lost = node.and_then(|node| node.lost.filter(|it| !node.is_ready || Some(*it) > pod.ready));
+        let started = node.and_then(|node| node.started).filter(|it| Some(*it) > pod.ready);
+        let is_direct = self.is_fault(recorded) && recorded > pod.ready;
+        if is_direct { recorded } else { self.settle(recorded, &[pod.trouble, lost, started, pod.deleted]) }
+    }
+
+    fn of_deletion(&self, key: &Key, pod: &Pod, recorded: Link) -> Link {
+        let workload = pod.owner.and_then(|owner| self.workloads.get(owner));
+        let of_workload =
+            workload.map_or([None; 3], |it| [it.gone, it.shrunk, it.template.filter(|it| *it > pod.created)]);
+        let (namespace, node) = (self.namespaces.get(key.namespace()), self.nodes.get(pod.node));
+        let candidates = [&of_workload[..], &[namespace.copied(), node.and_then(|node| node.evicts)]].concat();
+        let is_direct = recorded.map(|it| &self.entry(it).fact).is_some_and(|fact| {
+            matches!(fact.what, What::Nominated { .. } | What::Scaling(_)) || fact.step_role() == StepRole::Drain
+        });
+        let is_own = recorded.is_some() && !pod.serves && recorded >= pod.lost.max(pod.trouble).max(Some(pod.created));
+        if is_direct || is_own || self.is_requested(recorded, candidates.iter().max().copied().flatten()) {
+            return recorded;
+        }
+        self.settle(recorded, &candidates)
+    }
+
+    /// Why a container has ended, or has failed a probe.
+    fn of_container(&mut self, number: usize, entry: &Entry, recorded: Link) -> Link {
+        let (What::ContainerExited { container, .. } | What::ProbeFailed { container, .. }) = &entry.fact.what else {
+            return recorded;
+        };
+        let (pod, is_exit) = (&self.pods[number], matches!(entry.fact.what, What::ContainerExited { .. }));
+        let start = pod.starts.iter().find(|(name, _)| *name == container).map(|(_, start)| *start);
+        if self.is_fault(recorded) && (pod.deleted.is_none() || recorded > pod.deleted) && recorded > start {
+            return recorded;
+        } else if pod.deleted.is_some() {
+            return self.settle(recorded, &[pod.deleted]);
+        }
+        // The fact that stops a container, or hinders its probe, is newer than its start.
+        let is_own = match start {
+            Some(start) if is_exit => self.entry(start).cause == entry.cause,
+            Some(start) => recorded <= Some(start) || recorded.is_some_and(|it| self.is_readiness(it)),
+            None => pod.ready.is_some() && recorded <= pod.ready,
+        };
+        if !is_own {
+            return recorded;
+        }
+        let since = self.entry(start.unwrap_or(pod.created)).at.max(entry.at - Duration::from_secs(120));
+        let slows = [FaultKind::SlowMachine, FaultKind::RuntimePause, FaultKind::Freeze];
+        let fault = (!is_exit).then(|| faults::of_machines(self.record, since..=entry.at, &slows, &[pod.node]));
+        self.fault(fault.flatten()).or_else(|| self.of_template(number, entry))
+    }
+
+    fn is_readiness(&self, fact: usize) -> bool {
+        matches!(self.entry(fact).fact.what, What::PodReady { .. } | What::PodPhase { .. })
+    }
+
+    /// The change of the template, if it has brought a container's own trouble. That is certain for
+    /// a bad image or command. It is likely for a limit or a probe, if the workload had run for
+    /// longer without any trouble.
+    fn of_template(&mut self, number: usize, entry: &Entry) -> Link {
+        let pod = &self.pods[number];
+        let template = pod.template.filter(|it| self.source(Some(*it)) != Source::Unknown);
+        if entry.fact.detail.as_deref() == Some(&Detail::EndedByProgram) {
+            return template.filter(|_| pod.owner.is_none_or(|owner| !owner.kind().is_finite()));
+        }
+        let is_of_setting = match &entry.fact.what {
+            What::ContainerExited { out_of_memory, .. } => {
+                out_of_memory.as_ref().is_some_and(|limit| !limit.is_empty())
+            }
+            _ => true,
+        };
+        let time = |fact: usize| self.record.facts[fact].at;
+        let workload = self.workloads.get_mut(pod.owner.filter(|_| is_of_setting)?)?;
+        let is_new = |it: usize| entry.at.since(time(pod.created)) < time(it).since(time(workload.created));
+        let is_new = template.is_some_and(is_new);
+        let is_sensitive = *workload.is_sensitive.get_or_insert(is_new);
+        template.filter(|_| is_sensitive)
+    }
+}

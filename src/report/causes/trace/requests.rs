@@ -1,0 +1,151 @@
+//! Follows a failed request to the state that made it fail.
+
+use clustersim_base::{Duration, SortedSet, Time};
+use clustersim_objects::service::selects;
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::Setback;
+use clustersim_simulator::engine::record::{Entry, FaultKind};
+
+use super::{Link, Tracer, faults};
+use crate::model::service_of;
+use crate::origin::Source;
+
+/// An overload that returns within this time is still the same one.
+const PAUSE: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+pub(super) struct Service<'r> {
+    /// The facts after which it had fewer endpoints, or no reason to get new ones.
+    losses: Vec<usize>,
+    /// The workloads whose pods it has lost.
+    workloads: SortedSet<&'r Key>,
+    has_answered: bool,
+    /// The latest overload, and its cause.
+    overload: Option<(Time, Link)>,
+    pub gone: Link,
+    /// The latest change of its load.
+    pub load: Link,
+}
+
+impl Service<'_> {
+    pub fn remove(&mut self, at: usize) {
+        self.gone = Some(at);
+        self.losses.push(at);
+    }
+}
+
+impl<'r> Tracer<'r> {
+    fn is_of_slice(&self, fact: usize) -> bool {
+        matches!(&self.entry(fact).fact.subject, Subject::Object(key) if key.kind() == Kind::EndpointSlice)
+    }
+
+    pub(super) fn of_endpoints(&mut self, at: usize, key: &'r Key, pods: &[Key], recorded: Link) -> Link {
+        let pods = || pods.iter().filter_map(|pod| Some(&self.pods[*self.pod_of_key.get(pod)?]));
+        let service = self.services.entry(key).or_default();
+        service.workloads.extend(pods().filter_map(|pod| pod.owner));
+        service.losses.push(at);
+        let last = service.gone.or(pods().filter(|pod| !pod.serves).filter_map(|pod| pod.lost).max());
+        self.settle(recorded, &[last])
+    }
+
+    /// From now on, this is why a Service of the workload stays without endpoints.
+    pub(super) fn wants_no_pods(&mut self, at: usize, workload: &Key) {
+        let is_empty = |key: &&Key| self.workloads.get(*key).is_none_or(|it| it.counts.0 == 0);
+        for service in self.services.values_mut().filter(|it| it.gone.is_none() && it.workloads.contains(workload)) {
+            service.losses.extend(service.workloads.iter().all(is_empty).then_some(at));
+        }
+    }
+
+    pub(super) fn of_requests(&mut self, at: usize, entry: &'r Entry, recorded: Link) -> Link {
+        let (What::Traffic { until, sent, ok, .. }, Some(key)) = (&entry.fact.what, service_of(self.record, entry))
+        else {
+            return recorded;
+        };
+        self.services.entry(key).or_default().has_answered |= *ok > 0;
+        let is_empty = |it: usize| matches!(self.entry(it).fact.what, What::Endpoints { ready: 0, .. });
+        match entry.fact.setback() {
+            _ if sent == ok => recorded,
+            Some(Setback::NoEndpoint) => self.of_outage(key, *until, recorded),
+            // Real runs and old records have no setbacks.
+            None if recorded.is_some_and(is_empty) => self.of_outage(key, *until, recorded),
+            None => recorded,
+            Some(_) if self.is_fault(recorded) => recorded,
+            Some(Setback::NotListening { pod }) => {
+                let Some(pod) = self.pod_of_uid.get(pod).map(|pod| &self.pods[*pod]) else { return recorded };
+                // After a reboot, the containers start again without an exit.
+                let started = pod.starts.iter().map(|(_, start)| *start).max();
+                let boot = self.nodes.get(pod.node).and_then(|node| node.started);
+                let boot = boot.filter(|it| *it > pod.created && Some(*it) < started);
+                let created = Some(pod.created).filter(|it| self.source(Some(*it)) != Source::Unknown);
+                pod.exit.max(boot).or(pod.deleted).or(created)
+            }
+            Some(Setback::QueueFull | Setback::TimedOut { is_busy: true, .. }) => self.of_overload(key, at, recorded),
+            Some(Setback::TimedOut { pod, from, .. }) => {
+                let node = self.pod_of_uid.get(pod).map_or("", |pod| self.pods[*pod].node);
+                let time = *until - Duration::from_secs(1)..=entry.at;
+                let kinds = [FaultKind::SlowLink, FaultKind::SlowMachine, FaultKind::Freeze];
+                let fault = faults::of_machines(self.record, time, &kinds, &[node, from]);
+                recorded.filter(|it| !self.is_of_slice(*it)).or(self.fault(fault))
+            }
+        }
+    }
+
+    /// Why the client's proxy had no endpoint. It may not have seen the latest changes.
+    fn of_outage(&self, key: &Key, until: Time, recorded: Link) -> Link {
+        let (service, seen) = (&self.services[key], recorded.filter(|it| self.is_of_slice(*it)));
+        let is_seen =
+            |it: &usize| self.entry(*it).at <= until && !(self.is_of_slice(*it) && seen.is_some_and(|seen| seen < *it));
+        service.losses.iter().copied().rfind(is_seen).or(recorded.filter(|_| service.has_answered))
+    }
+
+    /// The last change that gave each pod more requests before the overload began. The host names
+    /// a cause only if the Service has fewer pods than it had.
+    fn of_overload(&mut self, key: &'r Key, at: usize, recorded: Link) -> Link {
+        let (now, service) = (self.entry(at).at, &self.services[key]);
+        let lost = recorded.and_then(|it| if self.is_of_slice(it) { service.losses.last().copied() } else { Some(it) });
+        let rise = service.load.filter(|it| is_rise(self.entry(*it)));
+        let cause = match service.overload {
+            Some((last, cause)) if now <= last + PAUSE => cause.max(rise),
+            _ => lost.max(rise),
+        };
+        self.services.entry(key).or_default().overload = Some((now, cause));
+        cause
+    }
+
+    /// Why a probe has found the queue of a pod full, which was created with the fact `created`.
+    pub(super) fn of_full_queue(&self, workload: &Key, created: usize, recorded: Link) -> Link {
+        if self.is_fault(recorded) && recorded > Some(created) {
+            return recorded;
+        }
+        let rise = self.load_of(workload).filter(|it| is_rise(self.entry(*it)));
+        recorded.filter(|it| self.is_of_slice(*it)).max(rise)
+    }
+
+    /// The latest change of the load on a Service that selects the pods of this workload.
+    pub(super) fn load_of(&self, workload: &Key) -> Link {
+        let is_behind = |key: &Key| {
+            let (service, labels) =
+                (self.object(key).and_then(Object::as_service), self.object(workload)?.pod_labels());
+            Some(key.namespace() == workload.namespace() && selects(&service?.spec.selector, labels?))
+        };
+        self.services.iter().filter_map(|(key, it)| it.load.filter(|_| is_behind(key) == Some(true))).max()
+    }
+
+    /// The namespace and name of the Service or workload, if the fact reports its overload.
+    pub(super) fn overloaded(&self, entry: &'r Entry) -> Option<(&'r str, &'r str)> {
+        let key = match (&entry.fact.subject, &entry.fact.what) {
+            (_, What::Traffic { .. } | What::Hindered { .. }) if Source::of(&entry.fact) != Source::Load => {
+                return None;
+            }
+            (_, What::Traffic { .. }) => service_of(self.record, entry)?,
+            (Subject::Object(pod), What::Hindered { .. }) => self.pods[*self.pod_of_key.get(pod)?].owner.unwrap_or(pod),
+            _ => return None,
+        };
+        Some((key.namespace(), key.name()))
+    }
+}
+
+fn is_rise(entry: &Entry) -> bool {
+    matches!(entry.fact.what, What::LoadChanged { before_milli, rate_milli } if rate_milli > before_milli)
+}

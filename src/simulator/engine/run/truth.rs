@@ -1,0 +1,82 @@
+//! Adds to the record what no component can know: the changes of load, and the state behind a
+//! failed request, the end of a container or a drain that gives up.
+
+use clustersim_base::{Cause, Name, Order, SortedMap, Time};
+use clustersim_controllers::autoscaler::metrics::NamedSource;
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::Address;
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::reasons::Detail;
+use clustersim_protocol::wire::usage::Level;
+
+use super::host::Host;
+use super::{Actors, Engine};
+use crate::engine::plan::Plan;
+use crate::engine::record::steps;
+use crate::models::container_engine::ends::EndedBy;
+
+impl<A: Actors, H: Host> Engine<A, H> {
+    /// Completes a fact of an actor. Nothing that the digest covers changes.
+    pub(super) fn add_truth(&mut self, from: Address, cause: Cause, fact: &mut Fact) {
+        match (&fact.subject, &mut fact.what) {
+            (_, What::Traffic { refused, reset, timeout, .. }) if *refused + *reset + *timeout > 0 => {
+                let setback = self.host.setback(from, cause, *timeout > *refused + *reset);
+                fact.detail = setback.map(|setback| Box::new(Detail::Setback(setback)));
+            }
+            (Subject::Object(pod), What::ContainerExited { out_of_memory, .. }) => {
+                let stored = self.actors.cluster().and_then(|cluster| cluster.observer().get(pod));
+                match stored.and_then(|stored| self.host.ended_by(from, &stored.object.meta().uid)) {
+                    Some(EndedBy::Machine) => out_of_memory.iter_mut().for_each(|limit| *limit = Name::default()),
+                    Some(EndedBy::Program) => fact.detail = Some(Box::new(Detail::EndedByProgram)),
+                    None => {}
+                }
+            }
+            (_, What::StepFailed { step, .. }) => {
+                if let Some(Detail::StepFailure { reason, .. }) = fact.detail.as_deref_mut()
+                    && let Some(cluster) = self.actors.cluster()
+                    && let Some(why) = steps::held_up(cluster.plan(), *step, cluster.observer(), self.recorder.facts())
+                {
+                    *reason = format!("{reason}; {why}").into();
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Makes a fact of each change of the rate of requests to a Service, at the next whole second.
+    /// The start and the end of all its requests count only if an autoscaler may follow them.
+    pub fn plan_loads(&mut self, plan: &Plan) {
+        let mut times: SortedMap<&Key, Vec<Time>> = SortedMap::new();
+        plan.traffic.iter().for_each(|it| times.entry(&it.service).or_default().extend([it.start, it.end]));
+        let is_followed = !times.is_empty() && follows_requests(plan);
+        for (service, mut times) in times {
+            times.order();
+            let (first, last, mut rate) = (times[0], times[times.len() - 1], 0);
+            for at in times {
+                let active =
+                    plan.traffic.iter().filter(|it| it.service == *service && (it.start..it.end).contains(&at));
+                let before_milli = std::mem::replace(&mut rate, active.map(|it| it.rate_milli).sum());
+                if rate != before_milli && at > plan.start && (is_followed || (first < at && at < last)) {
+                    let what = What::LoadChanged { before_milli, rate_milli: rate };
+                    self.loads.push((at, Fact::new(Subject::Object(service.clone()), what)));
+                }
+            }
+        }
+        self.loads.order_by_key(|(at, _)| std::cmp::Reverse(*at));
+    }
+
+    pub(super) fn record_loads(&mut self) {
+        while let Some((_, fact)) = self.loads.pop_if(|(at, _)| *at <= self.now) {
+            self.record_fact(Cause::NONE, fact.subject, fact.what);
+        }
+    }
+}
+
+/// Whether the plan has an autoscaler, and a metric that depends on requests.
+fn follows_requests(plan: &Plan) -> bool {
+    let behaviours = plan.behaviours.values().flat_map(|it| it.containers.values().chain([it]));
+    let mut levels = behaviours.flat_map(|it| [&it.usage.cpu, &it.usage.memory]);
+    (levels.any(|level| matches!(level, Some(Level::PerRequest { .. })))
+        || plan.metrics.values().any(|metric| matches!(metric, NamedSource::Requests(_))))
+        && plan.manifests().any(|object| object.kind() == Kind::HorizontalPodAutoscaler)
+}

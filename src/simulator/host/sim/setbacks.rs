@@ -1,0 +1,52 @@
+//! Notes the state that makes each request fail. A client sees only that it failed.
+
+use clustersim_base::{Cause, Map, Name, Time};
+use clustersim_objects::Uid;
+use clustersim_objects::pod::PodIp;
+use clustersim_protocol::wire::reasons::Setback;
+use clustersim_protocol::wire::{Address, Conn, MachineId};
+
+use super::SimHost;
+
+#[derive(Default)]
+pub(super) struct Setbacks {
+    /// The latest one of each client with each cause. Those of timeouts are kept apart.
+    latest: Map<(Address, Cause, bool), Setback>,
+    /// The pod whose container has ended last at each address.
+    pub last_pods: Map<PodIp, Uid>,
+}
+
+impl Setbacks {
+    pub fn note(&mut self, client: Address, cause: Cause, setback: Setback) {
+        if let Address::Traffic(_) = client {
+            self.latest.insert((client, cause, matches!(setback, Setback::TimedOut { .. })), setback);
+        }
+    }
+
+    /// A repeated request may end in another way than the attempt whose cause it keeps.
+    pub fn of(&self, client: Address, cause: Cause, is_timeout: bool) -> Option<Setback> {
+        [is_timeout, !is_timeout].into_iter().find_map(|kind| self.latest.get(&(client, cause, kind))).cloned()
+    }
+}
+
+impl SimHost {
+    fn pod_at(&self, machine: MachineId, address: Address) -> Name {
+        let Address::Pod(ip) = address else { return Name::default() };
+        let pod = self.runtimes.get(&machine).and_then(|runtime| runtime.pod_at(ip));
+        pod.or_else(|| self.setbacks.last_pods.get(&ip)).cloned().unwrap_or_default()
+    }
+
+    /// Nothing listens at `pod`, an address on `machine`.
+    pub(super) fn note_silent_pod(&mut self, client: Address, cause: Cause, machine: MachineId, pod: Address) {
+        self.setbacks.note(client, cause, Setback::NotListening { pod: self.pod_at(machine, pod) });
+    }
+
+    /// A client gives up the request on this connection.
+    pub(super) fn note_timeout(&mut self, now: Time, client: Address, request: Conn, cause: Cause) {
+        let peer = self.connections.get(request).map(|it| (it.ends[1].machine, it.ends[1].address));
+        let pod = peer.map(|(machine, address)| self.pod_at(machine, address)).unwrap_or_default();
+        let from = self.plan.machines[self.processes[&client].machine.0 as usize].name.clone();
+        let is_busy = self.due_if_idle.get(&request).is_some_and(|due| *due < now);
+        self.setbacks.note(client, cause, Setback::TimedOut { pod, from, is_busy });
+    }
+}

@@ -1,0 +1,33 @@
+//! What only the container runtime's model knows about the end of a container.
+
+use clustersim_objects::Uid;
+use clustersim_objects::pod::PodIp;
+
+use super::ContainerEngine;
+
+/// Why a container has ended, beyond its exit code.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum EndedBy {
+    /// The machine has run out of memory. The container was within its own limit.
+    Machine,
+    /// Its image is defective, or its command ends.
+    Program,
+}
+
+impl ContainerEngine {
+    /// Why the latest of a pod's containers has ended.
+    pub fn ended_by(&self, pod: &Uid) -> Option<EndedBy> {
+        let ended = self.of(pod).filter_map(|(_, container)| Some((container.exit?, container)));
+        let (exit, container) = ended.max_by_key(|(exit, _)| exit.at)?;
+        if exit.oom_killed {
+            return container.is_victim.then_some(EndedBy::Machine);
+        }
+        let ends = container.defect.is_some() || container.script.as_ref().is_some_and(|script| script.end.is_some());
+        ends.then_some(EndedBy::Program)
+    }
+
+    /// The pod that has this address.
+    pub fn pod_at(&self, ip: PodIp) -> Option<&Uid> {
+        self.by_ip.get(&ip)
+    }
+}
