@@ -5,7 +5,7 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Setback, StepRole};
 use clustersim_protocol::wire::{Address, Hindrance};
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
-use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
+use clustersim_simulator::engine::record::{Entry, FaultInfo, FaultKind, Record};
 
 use super::model::{Model, is_chosen_removal, path_name, service_of};
 
@@ -110,10 +110,12 @@ impl Model<'_> {
     }
 
     /// What is held responsible for a fact. If the chain of causes names nothing, that is the last
-    /// fault before the fact, unless it was over by then.
+    /// fault before the fact, unless it was over by then or only delays messages.
     pub fn responsible(&self, fact: usize) -> Origin {
         let at = self.record.facts[fact].at;
-        let lasts = |fault: &usize| at <= self.faults()[*fault].end(Time::NEVER);
+        let delays = [FaultKind::ClockDrift, FaultKind::SlowDisk, FaultKind::SlowLink, FaultKind::UnreliableLink];
+        let lasts =
+            |it: &usize| at <= self.faults()[*it].end(Time::NEVER) && !delays.contains(&self.faults()[*it].variant);
         match self.origin(fact) {
             Origin::Unknown => self.last_fault_by(at).filter(lasts).map_or(Origin::Unknown, Origin::Fault),
             known => known,

@@ -1,13 +1,310 @@
+//! Each harm has its cause, and the reports name the setting that decided. `tests/incidents` has
+//! single cases; here, each kind of harm meets each trouble of the control plane.
+
+use clustersim_base::{Duration, SortedSet};
+use clustersim_protocol::wire::fact::What;
+use clustersim_report::origin::Origin;
+use clustersim_report::page::{Interest, Page};
+use clustersim_report::{Report, deciding, text, unexplained};
+use clustersim_scenario::Source;
+use clustersim_scenario::loss::Loss;
+use clustersim_simulator::engine::record::Record;
+use clustersim_whatif::change::Change;
+use clustersim_whatif::change::experiment::{Experiment, Question};
+use serde_json::{Value, json};
+
+use crate::runs::{for_each, load_source, shipped, simulate_plan};
+use crate::serve::Server;
+
+const POD: &str = "workload[0].manifest.spec.template.spec";
+const CONTAINER: &str = "workload[0].manifest.spec.template.spec.containers[0]";
+
+/// Two pods behind a Service with traffic. A restart at 30 s and a second workload do no harm.
+fn shop() -> Source {
+    let deployment = |name: &str| {
+        let container = json!({
+            "name": "main", "image": "app:1",
+            "readinessProbe": { "tcpSocket": { "port": 80 }, "periodSeconds": 2 },
+            "lifecycle": { "preStop": { "sleep": { "seconds": 5 } } },
+        });
+        let template = json!({ "metadata": { "labels": { "app": name } }, "spec": { "containers": [container] } });
+        let spec = json!({ "replicas": 2, "selector": { "matchLabels": { "app": name } }, "template": template });
+        json!({ "manifest": { "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": name }, "spec": spec } })
+    };
+    let spec = json!({ "selector": { "app": "web" }, "ports": [{ "port": 80 }] });
+    let service = json!({ "apiVersion": "v1", "kind": "Service", "metadata": { "name": "web" }, "spec": spec });
+    let scenario = json!({
+        "version": 1, "name": "shop", "duration": "4m", "workloadAt": "5s",
+        "cluster": {
+            "nodes": [{ "name": "worker", "count": 2 }],
+            "controlPlane": { "etcd": 1, "apiServers": 2, "controllerManagers": 1, "schedulers": 1 },
+        },
+        "workload": [deployment("web"), { "manifest": service }, deployment("other")],
+        "behaviours": { "web": { "readyAfter": "2s", "images": { "app:bad": { "exitsAfter": "20s", "exitCode": 1 } } } },
+        "traffic": [{ "service": "web", "rate": "4/s", "start": "20s" }],
+        "steps": [
+            { "at": "30s", "setImage": { "workload": "web", "image": "app:2" } },
+            { "at": "95s", "scale": { "workload": "other", "replicas": 3 } },
+        ],
+        "faults": [],
+    });
+    Source { file: "shop.json".to_owned(), text: scenario.to_string().into(), folder: None }
+}
+
+fn run(sets: &[String]) -> Record {
+    simulate_plan(load_source(&shop(), &Vec::from_iter(sets.iter().map(String::as_str))).plan)
+}
+
+/// A third step, at 90 s.
+fn step(mut step: Value) -> String {
+    step["at"] = "90s".into();
+    format!("steps[2]={step}")
+}
+
+/// The first fault, at 90 s.
+fn fault(mut fault: Value) -> String {
+    fault["at"] = "90s".into();
+    format!("faults[0]={fault}")
+}
+
+fn set_image(image: &str) -> String {
+    step(json!({ "setImage": { "workload": "web", "image": image } }))
+}
+
+/// The descriptions of the origins of the failed requests, and of the lost pods of `web`.
+fn origins(report: &Report) -> SortedSet<String> {
+    let model = &report.model;
+    let web = model.workloads.iter().position(|it| it.key.name() == "web").unwrap();
+    let losses = model.shortages(web).iter().flat_map(|it| &it.spans).filter(|span| span.is_loss);
+    let losses = losses.map(|span| model.origin(model.workloads[web].steps[span.index].fact));
+    let requests = report.losses().into_iter().filter(|row| row.requests.is_some()).map(|row| row.origin);
+    losses.chain(requests).map(|origin| model.description(origin).to_owned()).collect()
+}
+
+#[test]
+fn the_only_harmful_change_is_the_cause_whatever_the_control_plane_suffers() {
+    let both = json!({ "nodes": ["worker-1", "worker-2"] });
+    let recreate = "workload[0].manifest.spec.strategy={\"type\": \"Recreate\"}".to_owned();
+    let selector = json!({ "kind": "Service", "name": "web", "fields": { "spec": { "selector": { "app": "none" } } } });
+    let slow = json!({ "from": { "nodes": ["worker-1"] }, "latency": { "constant": "400ms" } });
+    let slow_pods = "behaviours.web={\"serviceTime\": \"200ms\", \"serving\": {\"concurrency\": 1, \"queue\": 2}}";
+    let peak = json!({ "service": "web", "rate": "30/s", "start": "90s", "end": "100s" });
+    let harms = [
+        ("delete Deployment", vec![step(json!({ "delete": { "kind": "Deployment", "name": "web" } }))]),
+        ("delete Service", vec![step(json!({ "delete": { "kind": "Service", "name": "web" } }))]),
+        ("web to 0", vec![step(json!({ "scale": { "workload": "web", "replicas": 0 } }))]),
+        ("patch Service", vec![step(json!({ "patch": selector }))]),
+        ("app:bad", vec![set_image("app:bad")]),
+        ("app:3", vec![set_image("app:3"), recreate, "steps[0].setImage.workload=other".to_owned()]),
+        ("drain", vec![step(json!({ "drain": "worker-1" }))]),
+        ("delete Node", vec![step(json!({ "delete": { "kind": "Node", "name": "worker-1" } }))]),
+        ("power loss", vec![fault(json!({ "powerLoss": { "nodes": ["worker-1"] } }))]),
+        ("reboot", vec![fault(json!({ "for": "20s", "reboot": both }))]),
+        ("slow link", vec![fault(json!({ "for": "20s", "slowLink": slow }))]),
+        ("crash", vec![fault(json!({ "containerCrash": { "workload": "web" } }))]),
+        (
+            "rose from 4 to 34",
+            vec![format!("traffic[1]={peak}"), slow_pods.to_owned(), "behaviours.web.serving.queue=8".to_owned()],
+        ),
+    ];
+    let troubles = [
+        None,
+        Some(json!({ "at": "85s", "for": "30s", "kill": ["controller-manager-1"] })),
+        Some(json!({ "at": "85s", "for": "30s", "pause": ["apiserver-1"] })),
+        Some(json!({ "at": "85s", "for": "25s", "diskStall": { "components": ["etcd-1"] } })),
+    ];
+    let cases = Vec::from_iter(harms.iter().flat_map(|harm| troubles.iter().map(move |trouble| (harm, trouble))));
+    let wrong = for_each(&cases, |((words, sets), trouble)| {
+        let number = usize::from(sets[0].starts_with("faults"));
+        let record =
+            run(&[sets.clone(), Vec::from_iter(trouble.iter().map(|it| format!("faults[{number}]={it}")))].concat());
+        let found = origins(&Report::new(&record));
+        let is_right = found.len() == 1 && found.iter().all(|it| it.contains(words)) && unexplained(&record).is_empty();
+        if is_right { String::new() } else { format!("{words}, {trouble:?}: {found:?}\n") }
+    });
+    assert_eq!(wrong.concat(), "");
+}
+
+#[test]
+fn a_pod_that_crashes_by_itself_is_not_blamed_on_the_step_that_created_it() {
+    let record = run(&["behaviours.web={\"exitsAfter\": \"70s\", \"exitCode\": 3}".to_owned()]);
+    let report = Report::new(&record);
+    assert_eq!(Vec::from_iter(origins(&report)), ["the behaviour of the pods"]);
+    let summary = text::summary(&report, false);
+    assert!(summary.contains("failed because container main exits with code 3"), "{summary}");
+}
+
+#[test]
+fn a_harm_whose_cause_is_not_in_the_record_is_unexplained() {
+    let mut record = run(&[step(json!({ "drain": "worker-1" })), format!("{CONTAINER}.lifecycle=null")]).clone();
+    record.facts.retain(|entry| !matches!(entry.fact.what, What::StepBegan { .. } | What::StepDone { .. }));
+    let objects = Vec::from_iter(unexplained(&record).iter().map(|it| it.object.to_string()));
+    assert!(objects.contains(&"Deployment default/web".to_owned()), "{objects:?}");
+    assert!(objects.contains(&"Service default/web".to_owned()), "{objects:?}");
+}
+
+#[test]
+fn the_setting_that_decided_is_named_and_no_other() {
+    let pinned = |preferred: &str| format!("{POD}.nodeSelector={{\"kubernetes.io/hostname\": \"{preferred}\"}}");
+    let loss = fault(json!({ "powerLoss": { "nodes": ["worker-1"] } }));
+    let toleration = json!([{ "key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 20 }]);
+    let liveness = json!({ "tcpSocket": { "port": 80 }, "periodSeconds": 5 });
+    let strategy = "workload[0].manifest.spec.strategy";
+    let cases = [
+        ("", vec![]),
+        (
+            "preStop None",
+            vec![
+                format!("{CONTAINER}.lifecycle=null"),
+                "traffic[0].rate=50/s".to_owned(),
+                "duration=1m".to_owned(),
+                "steps[1].at=50s".to_owned(),
+            ],
+        ),
+        ("readinessProbe None", vec![format!("{CONTAINER}.readinessProbe=null")]),
+        ("strategy Some(\"Recreate\")", vec![format!("{strategy}={{\"type\": \"Recreate\"}}")]),
+        ("maxUnavailable Some(\"2\")", vec![format!("{strategy}={{\"rollingUpdate\": {{\"maxUnavailable\": 2}}}}")]),
+        ("tolerationSeconds Some(\"20\")", vec![loss.clone(), format!("{POD}.tolerations={toleration}")]),
+        ("topologySpreadConstraints None", vec![loss, pinned("worker-1")]),
+        ("PodDisruptionBudget None", vec![step(json!({ "drain": "worker-1" })), pinned("worker-1")]),
+        (
+            "livenessProbe Some(\"{periodSeconds: 5, failureThreshold: 3}\")",
+            vec![format!("{CONTAINER}.livenessProbe={liveness}"), "behaviours.web.readyAfter=40s".to_owned()],
+        ),
+    ];
+    for_each(&cases, |(wanted, sets)| {
+        let record = run(sets);
+        let settings = deciding::all(&Report::new(&record).model);
+        let found = Vec::from_iter(settings.iter().map(|it| format!("{} {:?}", it.effect.field(), it.value)));
+        assert_eq!(found.join(", "), *wanted);
+    });
+}
+
+#[test]
+fn the_same_seed_gives_the_same_causes() {
+    let sets = [set_image("app:bad"), format!("{CONTAINER}.readinessProbe=null")];
+    let [first, second] = [(); 2].map(|()| Page::new(&Report::new(&run(&sets)), Interest::default()).html());
+    assert!(first == second);
+}
+
+#[test]
+fn the_page_of_a_peak_begins_with_the_traffic() {
+    let record = shipped("traffic-triples", 1);
+    let report = Report::new(&record);
+    let answer = Page::new(&report, Interest::default()).answer;
+    assert_eq!(
+        answer.lines[0],
+        "This happened because the traffic to Service web rose from 10 to 30 requests/s at 120.0 s"
+    );
+    assert!(answer.lines[1].starts_with("Halfway through, default/web lacks "), "{:?}", answer.lines);
+    assert!(answer.lines[1].ends_with("pods are Pending, because 2 nodes lack CPU"), "{:?}", answer.lines);
+    assert!(report.losses().iter().all(|row| matches!(row.origin, Origin::Load(_))));
+}
+
+#[test]
+fn an_expectation_that_holds_after_the_boot_has_no_warning() {
+    let expectation =
+        "expectations=[{\"eventually\": true, \"nodeReady\": {\"node\": \"worker-1\", \"ready\": false}}]";
+    let loss = fault(json!({ "powerLoss": { "nodes": ["worker-1"] } }));
+    assert_eq!(run(&[expectation.to_owned()]).ending.held_at_boot, [0]);
+    assert!(run(&[expectation.to_owned(), loss]).ending.held_at_boot.is_empty());
+}
+
+#[test]
+fn containers_that_share_an_empty_dir_fill_it_together() {
+    let container = |name: &str| json!({ "name": name, "image": "app:1", "volumeMounts": [{ "name": "tmp", "mountPath": "/tmp" }] });
+    let evicts = |volume: Value| {
+        let record = run(&[
+            format!("{POD}.containers={}", json!([container("main"), container("second")])),
+            format!("{POD}.volumes={}", json!([{ "name": "tmp", "emptyDir": volume }])),
+            "behaviours.web={\"storage\": {\"constant\": \"600Mi\"}}".to_owned(),
+        ]);
+        record.events.iter().any(|event| *event.reason == "Evicted")
+    };
+    assert!(evicts(json!({ "sizeLimit": "1Gi" })));
+    assert!(!evicts(json!({ "sizeLimit": "2Gi" })) && !evicts(json!({ "sizeLimit": "1Gi", "medium": "Memory" })));
+}
+
+#[test]
+fn a_step_is_not_idle_because_a_later_one_applies_its_result() {
+    let mut later: Value = serde_json::from_slice(&shop().text).unwrap();
+    let later = &mut later["workload"][0];
+    later["manifest"]["spec"]["template"]["spec"]["containers"][0]["image"] = "app:2".into();
+    let warns =
+        |sets: &[&str]| load_source(&shop(), sets).warnings.iter().any(|it| it.message.contains("changes nothing"));
+    let apply = step(json!({ "apply": [later] }));
+    assert!(!warns(&[&apply]) && warns(&[&apply, "steps[0].setImage.image=app:1"]));
+}
+
+#[test]
+fn the_request_of_a_client_is_a_cause() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("shop.json");
+    std::fs::write(&file, shop().text).unwrap();
+    let server = Server::start(&[file.to_str().unwrap(), "--paused"]);
+    server.ctl(&["advance", "1m"]);
+    server.send("DELETE /apis/apps/v1/namespaces/default/deployments/web", &json!({}));
+    server.ctl(&["advance", "1m"]);
+    let stopped = server.stop();
+    let record = clustersim_report::read(&stopped.file("record.bin.zst")).unwrap();
+    let report = Report::new(&record);
+    let rows = Vec::from_iter(report.losses().into_iter().map(|row| report.model.kind_and_targets(row.origin)));
+    assert!(
+        matches!(&rows[..], [("client", text)] if text[0].ends_with("asked to delete Deployment default/web")),
+        "{rows:?}"
+    );
+}
+
+#[test]
+fn whatif_names_the_healthy_nodes_that_the_control_plane_did_not_hear() {
+    let sets = [
+        r#"cluster={"nodes": [{"name": "worker", "count": 6, "zones": ["a", "b", "c"]}]}"#,
+        "workload[0].manifest.spec.replicas=6",
+        "steps=[]",
+    ];
+    let changes = vec![Change::Lose(Loss::parse("zone/a").unwrap())];
+    let (sets, limit) = (sets.map(str::to_owned).into(), Duration::from_secs(120));
+    let question = Question { changes, sets, limit, ..Question::default() };
+    let experiment = Experiment::new(&shop(), question).unwrap();
+    let told = Vec::from_iter((1..=8).map(|seed| {
+        let record = clustersim_whatif::record(&experiment, seed).unwrap();
+        let is_of_zone_a = |name: &str| ["worker-1", "worker-4"].contains(&name);
+        let model = Report::new(&record).model;
+        let is_unheard =
+            |node: &clustersim_report::model::Node| node.ready.iter().any(|(_, status)| *status == "Unknown");
+        let has_bystanders = model.nodes.iter().any(|node| !is_of_zone_a(node.name) && is_unheard(node));
+        let answer = clustersim_whatif::answer(&experiment, &[seed], 1).unwrap();
+        assert_eq!(
+            answer.findings.iter().any(|it| it.cause.contains("did not hear the healthy node")),
+            has_bystanders,
+            "{seed}"
+        );
+        has_bystanders
+    }));
+    assert!(told.contains(&true) && told.contains(&false), "{told:?}");
+}
 #[test]
 #[ignore]
 fn scan() {
     let dir = std::env::var("SCAN").unwrap();
-    let mut files: Vec<_> = std::fs::read_dir(&dir).unwrap().map(|it| it.unwrap().path()).filter(|it| it.extension().is_some_and(|it| it == "json")).collect();
+    let mut files: Vec<_> = std::fs::read_dir(&dir)
+        .unwrap()
+        .map(|it| it.unwrap().path())
+        .filter(|it| it.extension().is_some_and(|it| it == "json"))
+        .collect();
     files.sort();
     for file in files {
-        let cache = std::path::PathBuf::from(format!("/tmp/causes-rec/{}.zst", file.file_stem().unwrap().to_str().unwrap()));
-        let record = if cache.exists() { clustersim_report::read(&cache).unwrap() } else {
-            let Ok(loaded) = clustersim_scenario::load(&clustersim_scenario::find(file.to_str().unwrap()).unwrap(), &[]) else { println!("INVALID {file:?}"); continue };
+        let cache =
+            std::path::PathBuf::from(format!("/tmp/causes-rec/{}.zst", file.file_stem().unwrap().to_str().unwrap()));
+        let record = if cache.exists() {
+            clustersim_report::read(&cache).unwrap()
+        } else {
+            let Ok(loaded) =
+                clustersim_scenario::load(&clustersim_scenario::find(file.to_str().unwrap()).unwrap(), &[])
+            else {
+                println!("INVALID {file:?}");
+                continue;
+            };
             let mut record = clustersim_simulator::host::sim::run(loaded.plan, Default::default(), &mut |_| {});
             record.checkpoints.clear();
             record.samples.clear();
@@ -20,7 +317,23 @@ fn scan() {
         let report = clustersim_report::Report::new(&record);
         for row in report.losses().into_iter().filter(|row| row.requests.is_some() || row.unavailable > 0) {
             let m = &report.model;
-            println!("ROW {} | {} | {} | {} | {} | {} | {}", file.display(), m.kind_and_targets(row.origin).0, m.description(row.origin), row.workload.map(|it| m.workload_name(it)).unwrap_or_default(), row.requests.map(|it| format!("{} {}..{}", m.service_name(it.service), it.first.since(m.start).as_secs(), it.last.since(m.start).as_secs())).unwrap_or_default(), row.failed_requests(), row.at.since(m.start).as_secs());
+            println!(
+                "ROW {} | {} | {} | {} | {} | {} | {}",
+                file.display(),
+                m.kind_and_targets(row.origin).0,
+                m.description(row.origin),
+                row.workload.map(|it| m.workload_name(it)).unwrap_or_default(),
+                row.requests
+                    .map(|it| format!(
+                        "{} {}..{}",
+                        m.service_name(it.service),
+                        it.first.since(m.start).as_secs(),
+                        it.last.since(m.start).as_secs()
+                    ))
+                    .unwrap_or_default(),
+                row.failed_requests(),
+                row.at.since(m.start).as_secs()
+            );
         }
     }
 }

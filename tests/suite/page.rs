@@ -52,10 +52,10 @@ fn sim_with_status(folder: &Path, line: &str, status: i32) -> Output {
 fn the_answer_names_the_harm_and_its_cause_although_all_expectations_held() {
     for (name, words) in [
         ("node-failure", "Assumed: default/web"),
-        ("zone-outage", "Because of a fault: power loss of zone c"),
+        ("zone-outage", "This happened because of a fault: power loss of zone c"),
         ("bad-rollout", "nginx:1.29-typo can't be pulled"),
-        ("registry-outage", "Because of a fault: registry down"),
-        ("zone-without-capacity", "During a fault: no capacity"),
+        ("registry-outage", "This happened because of a fault: registry down"),
+        ("zone-without-capacity", "A fault was under way: no capacity"),
         ("retry-storm", "requests to default/eager failed"),
         ("quota-rollout", "exceeded quota"),
         ("missed-cronjob", "missed 1 run"),

@@ -3,6 +3,7 @@
 
 use clustersim_base::Name;
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::Detail;
 use clustersim_report::page::{Interest, Page};
 use clustersim_report::{Report, story};
 use clustersim_simulator::engine::Options;
@@ -22,7 +23,14 @@ fn records() -> Vec<Record> {
 fn a_record_with_texts_only_gets_the_same_data_as_a_new_one() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("record.bin.zst");
-    for record in records() {
+    for mut record in records() {
+        // No text has what only the host or the observer knows.
+        for entry in &mut record.facts {
+            let is_new = |it: &mut Box<Detail>| {
+                matches!(**it, Detail::Setback(_) | Detail::LostEndpoints { .. } | Detail::EndedByProgram)
+            };
+            entry.fact.detail.take_if(is_new);
+        }
         let mut old = Record { has_reasons: false, ..record.clone() };
         // The reasons of failed steps are not restored: the record lists these steps with them.
         let is_restored = |entry: &&mut Entry| !matches!(entry.fact.what, What::StepFailed { .. });

@@ -16,6 +16,7 @@ mod requests;
 
 use std::cell::OnceCell;
 
+use clustersim_apiserver::{CallFailure, Refusal};
 use clustersim_base::{Duration, FactId, Map, Name, SortedMap};
 use clustersim_objects::{Change, Key, Kind, Object};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -75,8 +76,10 @@ struct Node {
     lost: Link,
     /// The latest restart of its kubelet.
     started: Link,
-    /// The latest taint that evicts pods, or its removal from the API.
+    /// The latest taint that evicts pods.
     evicts: Link,
+    /// Its latest removal from the API.
+    removed: Link,
 }
 
 struct Tracer<'r> {
@@ -240,7 +243,7 @@ impl<'r> Tracer<'r> {
         let (was_ready, lost, started) = (node.is_ready, node.lost, node.started);
         match &entry.fact.what {
             What::Created { .. } => node.evicts = None,
-            What::Removed { .. } => node.evicts = Some(at),
+            What::Removed { .. } => node.removed = Some(at),
             What::NodeReady { status, .. } => {
                 node.is_ready = *status == "True";
                 node.lost = if was_ready || *status == "Unknown" { Some(at) } else { lost };
@@ -272,8 +275,16 @@ impl<'r> Tracer<'r> {
             (_, Some(Detail::LostEndpoints { service, pods })) => {
                 return self.of_endpoints(at, service, pods, recorded);
             }
-            (_, Some(Detail::Decision(Decision::Webhook { name, blocks_leases_in, .. }))) => {
+            (_, Some(Detail::Decision(Decision::Webhook { name, blocks_leases_in, refusal }))) => {
                 self.webhooks.insert(name, (at, blocks_leases_in));
+                if let Some(
+                    refusal @ Refusal::WebhookFailed {
+                        failure: CallFailure::NoEndpoints | CallFailure::NoService, ..
+                    },
+                ) = Refusal::parse(refusal)
+                {
+                    return self.settle(recorded, &[refusal.service().and_then(|it| self.loss_behind(&it))]);
+                }
             }
             (_, Some(Detail::Change(Change::Template))) => self.workloads.entry(key).or_default().template = Some(at),
             (What::LoadChanged { .. }, _) => self.services.entry(key).or_default().load = Some(at),
@@ -300,7 +311,7 @@ impl<'r> Tracer<'r> {
             }
             (What::Created { .. }, _) if key.kind() == Kind::Namespace => _ = self.namespaces.remove(key.name()),
             (What::Created { .. }, _) if key.kind() == Kind::Service => {
-                self.services.entry(key).or_default().gone = None
+                self.services.entry(key).or_default().is_gone = false
             }
             (What::DeletionMarked { .. } | What::Removed { .. }, _) => {
                 if key.kind() == Kind::Namespace {
@@ -426,8 +437,9 @@ impl<'r> Tracer<'r> {
         let node = self.nodes.get(pod.node);
         let lost = node.and_then(|node| node.lost.filter(|it| !node.is_ready || Some(*it) > pod.ready));
         let started = node.and_then(|node| node.started).filter(|it| Some(*it) > pod.ready);
+        let removed = node.and_then(|node| node.removed).filter(|it| Some(*it) > pod.ready);
         let is_direct = self.is_fault(recorded) && recorded > pod.ready;
-        if is_direct { recorded } else { self.settle(recorded, &[pod.trouble, lost, started, pod.deleted]) }
+        if is_direct { recorded } else { self.settle(recorded, &[pod.trouble, lost, started, removed, pod.deleted]) }
     }
 
     fn of_deletion(&self, key: &Key, pod: &Pod, recorded: Link) -> Link {
@@ -435,7 +447,8 @@ impl<'r> Tracer<'r> {
         let of_workload =
             workload.map_or([None; 3], |it| [it.gone, it.shrunk, it.template.filter(|it| *it > pod.created)]);
         let (namespace, node) = (self.namespaces.get(key.namespace()), self.nodes.get(pod.node));
-        let candidates = [&of_workload[..], &[namespace.copied(), node.and_then(|node| node.evicts)]].concat();
+        let of_node = node.map_or([None; 2], |it| [it.evicts, it.removed.filter(|it| *it > pod.created)]);
+        let candidates = [&of_workload[..], &of_node, &[namespace.copied()]].concat();
         let is_direct = recorded.map(|it| &self.entry(it).fact).is_some_and(|fact| {
             matches!(fact.what, What::Nominated { .. } | What::Scaling(_)) || fact.step_role() == StepRole::Drain
         });

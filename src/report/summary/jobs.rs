@@ -98,7 +98,7 @@ fn add_missed(report: &Report, missed: &MissedRuns, lines: &mut Vec<Line>) {
             let some = if missed.runs > 1 { "at least once, " } else { "" };
             text.push_str(&format!(" ({some}{FORBIDDEN})"));
         }
-        text.extend(missed_because(report.model.record, &missed.first).map(|why| format!(", because {why}")));
+        text.extend(missed_because(report.model.record, &missed.first).map(|why| format!(": {why}")));
         lines.push(Line::about_the_end(text));
     }
 }

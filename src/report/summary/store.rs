@@ -46,11 +46,18 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
         };
         lines.push(Line::about_the_end(format!("etcd had no leader {times}{}", lost_members(longest.samples))));
     }
+    // The scheduler matters only while a controller manager creates pods.
+    let mut told = Time::ZERO..Time::ZERO;
     for led in [Led::ControllerManager, Led::Scheduler] {
-        let lasted = |it: &(Time, Option<Time>, String)| it.1.unwrap_or(model.end).since(it.0);
-        let times = story::leaderless(model.record, led).into_iter().map(|it| (it.from, it.until, it.words));
-        let worst = times.filter(|it| lasted(it) >= LONG_FOR_LEASE).max_by_key(|it| (it.1.is_none(), lasted(it)));
-        lines.extend(worst.map(|(_, until, text)| Line { at: None, text, grave: until.is_none() }));
+        let mut times = story::leaderless(model.record, led);
+        times.retain(|it| !told.contains(&(it.from + LONG_FOR_LEASE)));
+        let times = times.into_iter().map(|it| (it.until.unwrap_or(model.end).since(it.from), it));
+        let worst = times
+            .filter(|(lasted, _)| *lasted >= LONG_FOR_LEASE)
+            .max_by_key(|(lasted, it)| (it.until.is_none(), *lasted));
+        let Some((_, worst)) = worst else { continue };
+        told = worst.from..worst.until.unwrap_or(Time::NEVER);
+        lines.push(Line { at: None, text: worst.words, grave: worst.until.is_none() });
     }
     let has_space = |sample: &Sample| !sample.etcd.iter().any(|member| member.no_space);
     if let Some(full) = spans(samples, has_space).first() {

@@ -118,6 +118,8 @@ struct Container {
     oom_killed: bool,
     /// Whether it was killed because the machine ran out of memory.
     is_victim: bool,
+    /// Whether its image has a behaviour of its own.
+    is_of_image: bool,
     /// Its CPU limit in thousandths of a core.
     cpu_milli: Option<u64>,
     cpu_request_milli: u64,
@@ -734,6 +736,7 @@ impl Container {
         let commands = from.commands.as_deref().filter(|_| defect.is_none());
         let script = commands.map(|commands| workloads.script(pod, &name, init, commands.clone()));
         Container {
+            is_of_image: name != from.name,
             name,
             init,
             cause,

@@ -23,14 +23,16 @@ pub(super) struct Service<'r> {
     has_answered: bool,
     /// The latest overload, and its cause.
     overload: Option<(Time, Link)>,
-    pub gone: Link,
+    /// Its latest removal, and whether it has not been created again since.
+    removed: Link,
+    pub is_gone: bool,
     /// The latest change of its load.
     pub load: Link,
 }
 
 impl Service<'_> {
     pub fn remove(&mut self, at: usize) {
-        self.gone = Some(at);
+        (self.removed, self.is_gone) = (Some(at), true);
         self.losses.push(at);
     }
 }
@@ -45,16 +47,30 @@ impl<'r> Tracer<'r> {
         let service = self.services.entry(key).or_default();
         service.workloads.extend(pods().filter_map(|pod| pod.owner));
         service.losses.push(at);
-        let last = service.gone.or(pods().filter(|pod| !pod.serves).filter_map(|pod| pod.lost).max());
+        // The slices of a Service go with it, even if another one has its name by now.
+        let is_removed = service.is_gone || matches!(self.record.facts[at].fact.what, What::Removed { .. });
+        let lost = pods().filter(|pod| !pod.serves).filter_map(|pod| pod.lost).max();
+        let last = service.removed.filter(|_| is_removed).max(lost.filter(|_| !service.is_gone));
         self.settle(recorded, &[last])
     }
 
     /// From now on, this is why a Service of the workload stays without endpoints.
     pub(super) fn wants_no_pods(&mut self, at: usize, workload: &Key) {
         let is_empty = |key: &&Key| self.workloads.get(*key).is_none_or(|it| it.counts.0 == 0);
-        for service in self.services.values_mut().filter(|it| it.gone.is_none() && it.workloads.contains(workload)) {
-            service.losses.extend(service.workloads.iter().all(is_empty).then_some(at));
+        for (key, service) in self.services.iter_mut().filter(|(_, it)| !it.is_gone) {
+            // Until a Service has lost a pod, only its name tells its workload.
+            let is_named = key.namespace() == workload.namespace() && key.name() == workload.name();
+            if service.workloads.contains(workload) || (service.workloads.is_empty() && is_named) {
+                service.losses.extend(service.workloads.iter().all(is_empty).then_some(at));
+            }
         }
+    }
+
+    /// The latest loss of a pod or an endpoint of a Service.
+    pub(super) fn loss_behind(&self, service: &Key) -> Link {
+        let of_pods =
+            self.workloads.iter().filter_map(|(key, it)| it.lost.filter(|_| self.selects(service, key))).max();
+        of_pods.max(self.services.get(service).and_then(|it| it.losses.last().copied()))
     }
 
     pub(super) fn of_requests(&mut self, at: usize, entry: &'r Entry, recorded: Link) -> Link {
@@ -124,12 +140,14 @@ impl<'r> Tracer<'r> {
 
     /// The latest change of the load on a Service that selects the pods of this workload.
     pub(super) fn load_of(&self, workload: &Key) -> Link {
-        let is_behind = |key: &Key| {
-            let (service, labels) =
-                (self.object(key).and_then(Object::as_service), self.object(workload)?.pod_labels());
-            Some(key.namespace() == workload.namespace() && selects(&service?.spec.selector, labels?))
-        };
-        self.services.iter().filter_map(|(key, it)| it.load.filter(|_| is_behind(key) == Some(true))).max()
+        self.services.iter().filter_map(|(key, it)| it.load.filter(|_| self.selects(key, workload))).max()
+    }
+
+    fn selects(&self, key: &Key, workload: &Key) -> bool {
+        let (service, labels) =
+            (self.object(key).and_then(Object::as_service), self.object(workload).and_then(Object::pod_labels));
+        key.namespace() == workload.namespace()
+            && service.zip(labels).is_some_and(|(it, labels)| selects(&it.spec.selector, labels))
     }
 
     /// The namespace and name of the Service or workload, if the fact reports its overload.

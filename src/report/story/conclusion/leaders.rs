@@ -128,7 +128,7 @@ pub fn leaderless(record: &Record, led: Led) -> Vec<Leaderless> {
     found.into_iter().map(describe).collect()
 }
 
-/// Why nothing started the runs of a CronJob that were due at these times, to follow "because".
+/// Why nothing started the runs of a CronJob that were due at these times, as a clause.
 /// `None` unless the control plane was out of order at the first of them.
 pub fn missed_because(record: &Record, due: &[Time]) -> Option<String> {
     // A run is missed after a minute.
@@ -137,7 +137,11 @@ pub fn missed_because(record: &Record, due: &[Time]) -> Option<String> {
     times.find(|it| it.from <= late && it.until.is_none_or(|until| until > late)).map(|it| it.words).or_else(|| {
         let fault = &record.scenario.faults[of_control_plane(record, due..=due)?];
         let is_idle = |entry: &Entry| entry.fact.what.revision().is_none() || !(due..late).contains(&entry.at);
-        record.facts.iter().all(is_idle).then(|| format!("of a fault: {}", fault.description))
+        record
+            .facts
+            .iter()
+            .all(is_idle)
+            .then(|| format!("the cluster changed nothing, because of a fault: {}", fault.description))
     })
 }
 

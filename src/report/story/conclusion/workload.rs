@@ -95,7 +95,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let missed = world.record.ending.missed_runs.iter().find(|it| it.cron_job == *key && world.is_end());
     lines.extend(missed.and_then(|it| {
         let (runs, why) = (plain_count(it.runs as usize, "run"), leaders::missed_because(world.record, &it.first)?);
-        Some(format!("{runs} did not start in time, because {why}"))
+        Some(format!("{runs} did not start in time: {why}"))
     }));
     lines.extend(others::autoscaler_of(world, key));
     lines

@@ -609,7 +609,7 @@ impl Host for SimHost {
     }
 
     fn left_unanswered_by(&mut self, now: Time, client: Address, request: Conn) -> Cause {
-        let silence = self.silence_before(client, request);
+        let silence = self.silence_before(client, request).or(self.setbacks.silence_of(request));
         let cause = if silence.is_none() { self.overload_before(request) } else { silence };
         self.note_timeout(now, client, request, cause);
         cause

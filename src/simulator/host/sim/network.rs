@@ -5,7 +5,6 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Time};
 use clustersim_clients::proxy::{Choice, NodeTable};
 use clustersim_objects::pod::PodIp;
-use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{
     Address, CloseReason, Conn, HttpResponse, Input, KeepAlive, MachineId, Message, NetOp, Server, raft,
 };
@@ -22,7 +21,7 @@ use crate::models::network::{Link, SYN_RETRANSMISSION};
 /// A dial without an answer so far.
 #[derive(Clone, Copy)]
 pub struct Dialling {
-    from: Address,
+    pub(super) from: Address,
     to: Address,
     keep_alive: KeepAlive,
     began: Time,
@@ -30,7 +29,7 @@ pub struct Dialling {
     /// [`Cause::HEARTBEAT`] if the connection is for the heartbeats of a node.
     cause: Cause,
     /// The fault because of which the last try had no answer.
-    silence: Cause,
+    pub(super) silence: Cause,
 }
 
 impl Dialling {
@@ -89,7 +88,7 @@ impl SimHost {
         let Some((target, there)) = target else {
             let link = self.links.between(here, here);
             let at = now + self.delay(light, link, here, here);
-            self.setbacks.note(dial.from, cause, Setback::NoEndpoint);
+            self.note_refusal(now..at, (conn, &dial), cause, None);
             self.push_input(queue, at, dial.from, Input::Refused(conn), cause);
             return;
         };
@@ -120,7 +119,7 @@ impl SimHost {
                 Address::Pod(ip) => self.ended_pods.get(&ip).copied().unwrap_or_default(),
                 process => self.processes.get(&process).map_or(Cause::NONE, |process| process.holds.cause(now)),
             };
-            self.note_silent_pod(dial.from, behind.or(cause), there, target);
+            self.note_refusal(now..back, (conn, &dial), behind.or(cause), Some((target, there)));
             self.push_input(queue, back, dial.from, Input::Refused(conn), behind.or(cause));
             return;
         }
@@ -564,7 +563,7 @@ impl SimHost {
             if self.runtimes[&machine].serving(ip, now, &self.workloads).is_none() {
                 for (conn, _) in self.connections.owned_by(address, machine) {
                     let client = self.connections.get(conn).expect("the connection is open").ends[0].address;
-                    self.note_silent_pod(client, cause, machine, address);
+                    self.note_reset(client, cause, machine, address);
                 }
                 self.end_connections_of(now, address, machine, true, cause, queue);
             }

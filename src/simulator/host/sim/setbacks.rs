@@ -1,5 +1,8 @@
 //! Notes the state that makes each request fail. A client sees only that it failed.
 
+use std::collections::VecDeque;
+use std::ops::Range;
+
 use clustersim_base::{Cause, Map, Name, Time};
 use clustersim_objects::Uid;
 use clustersim_objects::pod::PodIp;
@@ -7,6 +10,7 @@ use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, Conn, MachineId};
 
 use super::SimHost;
+use super::network::Dialling;
 
 #[derive(Default)]
 pub(super) struct Setbacks {
@@ -14,6 +18,9 @@ pub(super) struct Setbacks {
     latest: Map<(Address, Cause, bool), Setback>,
     /// The pod whose container has ended last at each address.
     pub last_pods: Map<PodIp, Uid>,
+    /// The refusals on their way to clients, which may give up before: when each arrives, its
+    /// connection, the fault that had held up the dial, and the pod.
+    refusals: VecDeque<(Time, Conn, Cause, Name)>,
 }
 
 impl Setbacks {
@@ -21,6 +28,11 @@ impl Setbacks {
         if let Address::Traffic(_) = client {
             self.latest.insert((client, cause, matches!(setback, Setback::TimedOut { .. })), setback);
         }
+    }
+
+    /// The fault that held up a dial until it was refused.
+    pub fn silence_of(&self, request: Conn) -> Cause {
+        self.refusals.iter().rfind(|it| it.1 == request).map_or(Cause::NONE, |it| it.2)
     }
 
     /// A repeated request may end in another way than the attempt whose cause it keeps.
@@ -36,15 +48,34 @@ impl SimHost {
         pod.or_else(|| self.setbacks.last_pods.get(&ip)).cloned().unwrap_or_default()
     }
 
-    /// Nothing listens at `pod`, an address on `machine`.
-    pub(super) fn note_silent_pod(&mut self, client: Address, cause: Cause, machine: MachineId, pod: Address) {
+    /// The program at `pod`, an address on `machine`, has ended with a connection of the client.
+    pub(super) fn note_reset(&mut self, client: Address, cause: Cause, machine: MachineId, pod: Address) {
         self.setbacks.note(client, cause, Setback::NotListening { pod: self.pod_at(machine, pod) });
+    }
+
+    /// A dial is refused by a pod on a machine, or else by the proxy. The client learns of it at the
+    /// end of `way`.
+    pub(super) fn note_refusal(
+        &mut self,
+        way: Range<Time>,
+        (conn, dial): (Conn, &Dialling),
+        cause: Cause,
+        by: Option<(Address, MachineId)>,
+    ) {
+        let Address::Traffic(_) = dial.from else { return };
+        let pod = by.map(|(address, machine)| self.pod_at(machine, address));
+        let refusals = &mut self.setbacks.refusals;
+        refusals.drain(..refusals.iter().take_while(|it| it.0 < way.start).count());
+        refusals.push_back((way.end, conn, dial.silence, pod.clone().unwrap_or_default()));
+        self.setbacks.note(dial.from, cause, pod.map_or(Setback::NoEndpoint, |pod| Setback::NotListening { pod }));
     }
 
     /// A client gives up the request on this connection.
     pub(super) fn note_timeout(&mut self, now: Time, client: Address, request: Conn, cause: Cause) {
         let peer = self.connections.get(request).map(|it| (it.ends[1].machine, it.ends[1].address));
-        let pod = peer.map(|(machine, address)| self.pod_at(machine, address)).unwrap_or_default();
+        let pod = peer.map(|(machine, address)| self.pod_at(machine, address));
+        let refused_by = || self.setbacks.refusals.iter().rfind(|it| it.1 == request).map(|it| it.3.clone());
+        let pod = pod.or_else(refused_by).unwrap_or_default();
         let from = self.plan.machines[self.processes[&client].machine.0 as usize].name.clone();
         let is_busy = self.due_if_idle.get(&request).is_some_and(|due| *due < now);
         self.setbacks.note(client, cause, Setback::TimedOut { pod, from, is_busy });

@@ -10,7 +10,7 @@ use super::ContainerEngine;
 pub enum EndedBy {
     /// The machine has run out of memory. The container was within its own limit.
     Machine,
-    /// Its image is defective, or its command ends.
+    /// Its image is defective or has a behaviour of its own, or its command ends.
     Program,
 }
 
@@ -19,11 +19,11 @@ impl ContainerEngine {
     pub fn ended_by(&self, pod: &Uid) -> Option<EndedBy> {
         let ended = self.of(pod).filter_map(|(_, container)| Some((container.exit?, container)));
         let (exit, container) = ended.max_by_key(|(exit, _)| exit.at)?;
-        if exit.oom_killed {
-            return container.is_victim.then_some(EndedBy::Machine);
+        if exit.oom_killed && container.is_victim {
+            return Some(EndedBy::Machine);
         }
         let ends = container.defect.is_some() || container.script.as_ref().is_some_and(|script| script.end.is_some());
-        ends.then_some(EndedBy::Program)
+        (container.is_of_image || (ends && !exit.oom_killed)).then_some(EndedBy::Program)
     }
 
     /// The pod that has this address.
