@@ -5,6 +5,7 @@
 mod admission;
 mod build;
 mod cel;
+mod causes;
 mod cli;
 mod cloud;
 mod commands;

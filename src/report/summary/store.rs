@@ -1,5 +1,5 @@
-//! The lines of the summary about times in which etcd took no writes: it had no leader, or its
-//! database was full.
+//! The lines of the summary about times in which the control plane did not act: a component had no
+//! leader, or the database of etcd was full.
 
 use clustersim_base::words::tenths;
 use clustersim_base::{Duration, Time};
@@ -7,9 +7,12 @@ use clustersim_simulator::engine::record::{Role, Sample};
 
 use super::line::Line;
 use crate::Report;
+use crate::story::{self, Led};
 
 /// An election takes a second or two. Only longer times without a leader get a line.
 const LONG: Duration = Duration::from_secs(5);
+/// A successor takes a Lease over within 20 s.
+const LONG_FOR_LEASE: Duration = Duration::from_secs(30);
 
 /// A time without a leader or without space, by samples. `end` is `None` if it lasted to the end of
 /// the run.
@@ -42,6 +45,19 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
             times => format!("{times} times, the longest {}", when(longest)),
         };
         lines.push(Line::about_the_end(format!("etcd had no leader {times}{}", lost_members(longest.samples))));
+    }
+    // The scheduler matters only while a controller manager creates pods.
+    let mut told = Time::ZERO..Time::ZERO;
+    for led in [Led::ControllerManager, Led::Scheduler] {
+        let mut times = story::leaderless(model.record, led);
+        times.retain(|it| !told.contains(&(it.from + LONG_FOR_LEASE)));
+        let times = times.into_iter().map(|it| (it.until.unwrap_or(model.end).since(it.from), it));
+        let worst = times
+            .filter(|(lasted, _)| *lasted >= LONG_FOR_LEASE)
+            .max_by_key(|(lasted, it)| (it.until.is_none(), *lasted));
+        let Some((_, worst)) = worst else { continue };
+        told = worst.from..worst.until.unwrap_or(Time::NEVER);
+        lines.push(Line { at: None, text: worst.words, grave: worst.until.is_none() });
     }
     let has_space = |sample: &Sample| !sample.etcd.iter().any(|member| member.no_space);
     if let Some(full) = spans(samples, has_space).first() {

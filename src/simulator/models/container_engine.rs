@@ -19,6 +19,7 @@
 mod addresses;
 mod changes;
 mod disk;
+pub mod ends;
 mod images;
 mod past;
 mod pause;
@@ -116,6 +117,10 @@ struct Container {
     exit: Option<Exit>,
     /// Whether the process was killed because it ran out of memory.
     oom_killed: bool,
+    /// Whether it was killed because the machine ran out of memory.
+    is_victim: bool,
+    /// Whether its image has a behaviour of its own.
+    is_of_image: bool,
     /// Its CPU limit in thousandths of a core.
     cpu_milli: Option<u64>,
     cpu_request_milli: u64,
@@ -297,9 +302,12 @@ impl ContainerEngine {
     /// evict pods.
     fn resource_short(&mut self, now: Time, answers: &mut Vec<Answer>) {
         for shortage in self.usage.wake(now) {
+            let is_victim = matches!(shortage, Shortage::Victim(_));
             match shortage {
-                Shortage::Killed(id) => {
-                    let cause = self.containers.get(&id).map_or(Cause::NONE, |container| container.cause);
+                Shortage::Killed(id) | Shortage::Victim(id) => {
+                    let Some(container) = self.containers.get_mut(&id) else { continue };
+                    let cause = container.cause;
+                    container.is_victim = is_victim;
                     self.crash(now, cause, &id, KILLED, true);
                 }
                 Shortage::Alarm => {
@@ -741,12 +749,14 @@ impl Container {
         let commands = from.commands.as_deref().filter(|_| defect.is_none());
         let script = commands.map(|commands| workloads.script(pod, &name, init, commands.clone()));
         Container {
+            is_of_image: name != from.name,
             name,
             init,
             cause,
             process: None,
             exit: None,
             oom_killed: false,
+            is_victim: false,
             cpu_milli,
             cpu_request_milli,
             memory: from.memory,

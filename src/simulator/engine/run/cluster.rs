@@ -10,6 +10,7 @@ mod samples;
 mod scaling;
 mod served;
 mod stalls;
+mod throttles;
 mod whereabouts;
 
 use std::ops::Range;
@@ -286,6 +287,10 @@ impl Cluster {
     /// The observer, which holds the newest committed version of every object.
     pub fn observer(&self) -> &Observer {
         &self.observer
+    }
+
+    pub(super) fn plan(&self) -> &Plan {
+        &self.plan
     }
 
     pub fn revision(&self) -> Revision {

@@ -21,7 +21,7 @@ use crate::models::network::{Link, SYN_RETRANSMISSION};
 /// A dial without an answer so far.
 #[derive(Clone, Copy)]
 pub struct Dialling {
-    from: Address,
+    pub(super) from: Address,
     to: Address,
     keep_alive: KeepAlive,
     began: Time,
@@ -29,7 +29,7 @@ pub struct Dialling {
     /// [`Cause::HEARTBEAT`] if the connection is for the heartbeats of a node.
     cause: Cause,
     /// The fault because of which the last try had no answer.
-    silence: Cause,
+    pub(super) silence: Cause,
 }
 
 impl Dialling {
@@ -88,6 +88,7 @@ impl SimHost {
         let Some((target, there)) = target else {
             let link = self.links.between(here, here);
             let at = now + self.delay(light, link, here, here);
+            self.note_refusal(now..at, (conn, &dial), cause, None);
             self.push_input(queue, at, dial.from, Input::Refused(conn), cause);
             return;
         };
@@ -118,6 +119,7 @@ impl SimHost {
                 Address::Pod(ip) => self.ended_pods.get(&ip).copied().unwrap_or_default(),
                 process => self.processes.get(&process).map_or(Cause::NONE, |process| process.holds.cause(now)),
             };
+            self.note_refusal(now..back, (conn, &dial), behind.or(cause), Some((target, there)));
             self.push_input(queue, back, dial.from, Input::Refused(conn), behind.or(cause));
             return;
         }
@@ -559,6 +561,10 @@ impl SimHost {
         for address in self.connections.pods_on(machine) {
             let Address::Pod(ip) = address else { continue };
             if self.runtimes[&machine].serving(ip, now, &self.workloads).is_none() {
+                for (conn, _) in self.connections.owned_by(address, machine) {
+                    let client = self.connections.get(conn).expect("the connection is open").ends[0].address;
+                    self.note_reset(client, cause, machine, address);
+                }
                 self.end_connections_of(now, address, machine, true, cause, queue);
             }
         }
