@@ -8,7 +8,9 @@ use clustersim_scenario::manifest_files::{self, ManifestFile, Skip, Skipped};
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source, warnings};
 use clustersim_simulator::engine::plan::Action;
+use clustersim_whatif::change::assumed::{self, Assumed, Demands};
 use clustersim_whatif::change::experiment::{Gap, Manifests};
+use clustersim_whatif::change::input::{Faults, Input, warning_without_value};
 use clustersim_whatif::change::nodes::sizes_and_zones;
 use serde_json::{Value, json};
 
@@ -23,6 +25,8 @@ pub struct Wanted<'a> {
     pub namespace: Option<&'a str>,
     pub nodes: Option<u64>,
     pub node_size: Option<&'a Value>,
+    /// Set if the cluster also gets what its manifests need.
+    pub demands: Option<Demands<'a>>,
 }
 
 pub struct Cluster {
@@ -68,11 +72,34 @@ impl Wanted<'_> {
     }
 
     fn around_manifests(&self) -> Result<Cluster, Vec<InputError>> {
-        let target =
-            Target::Nodes { count: self.nodes.unwrap_or(3), size: self.node_size.cloned().unwrap_or(json!({})) };
-        let plain =
-            Plain { named: self.named, recursive: self.recursive, namespace: self.namespace, target, losses: &[] };
-        let mut loaded = plain.load(&[])?;
+        let mut cluster = self.around(Input::read(self.named, self.recursive)?)?;
+        let (_, skipped) = manifest_files::read_and_skip(self.named, self.recursive)?;
+        let (skipped, unused): (Skipped, Skipped) = skipped.into_iter().partition(|(_, why)| why.may_hide_objects());
+        cluster.unused_files = unused.into_iter().map(|(file, why)| (file, why.to_string())).collect();
+        cluster.warnings.extend(clustersim_import::unused_lines(&cluster.unused_files, self.verbose));
+        cluster.manifests.iter_mut().for_each(|it| drop(it.gaps.splice(..0, self.unread(&skipped))));
+        Ok(cluster)
+    }
+
+    /// The cluster on which these manifests run.
+    pub fn around(&self, input: Input) -> Result<Cluster, Vec<InputError>> {
+        let plain = |target| Plain {
+            named: self.named,
+            recursive: self.recursive,
+            namespace: self.namespace,
+            target,
+            losses: &[],
+        };
+        let (mut loaded, assumed, faults) = match self.demands {
+            Some(demands) => {
+                let Assumed { files, nodes, assumptions, faults } = assumed::around(input, demands);
+                (plain(Target::Groups(nodes)).load_files(files, &[])?, assumptions, faults)
+            }
+            None => {
+                let (count, size) = (self.nodes.unwrap_or(3), self.node_size.cloned().unwrap_or(json!({})));
+                (plain(Target::Nodes { count, size }).load(&[])?, Vec::new(), Faults::default())
+            }
+        };
         let nodes: Vec<_> = loaded.plan.first_nodes().collect();
         let mut assumptions = vec![format!(
             "the manifests start on an empty cluster of {} with {} (--nodes, --node-size)",
@@ -80,34 +107,41 @@ impl Wanted<'_> {
             sizes_and_zones(&loaded.plan, &nodes)
         )];
         assumptions.extend(loaded.assumptions.drain(..).map(|assumption| assumption.message));
-        let (_, skipped) = manifest_files::read_and_skip(self.named, self.recursive)?;
-        let (skipped, unused): (Skipped, Skipped) = skipped.into_iter().partition(|(_, why)| why.may_hide_objects());
-        let unused_files: Vec<_> = unused.into_iter().map(|(file, why)| (file, why.to_string())).collect();
-        let manifests = Manifests { assumptions, gaps: self.gaps(&loaded, skipped) };
+        assumptions.extend(assumed);
+        let grows = self.demands.is_some_and(|it| it.grows) && self.nodes.is_none() && self.node_size.is_none();
+        let manifests = Manifests { assumptions, gaps: self.gaps(&loaded), grows, faults };
         loaded.warnings.retain(|warning| warning.concern.rank() <= Concern::Other.rank());
-        let mut warnings = warnings::lines(&loaded, self.verbose);
-        warnings.extend(clustersim_import::unused_lines(&unused_files, self.verbose));
+        loaded.warnings = loaded.warnings.into_iter().map(warning_without_value).collect();
+        let warnings = warnings::lines(&loaded, self.verbose);
         // The extension lets the parser choose JSON.
         let file = format!("{}.json", loaded.plan.name);
         let source = Source { file, text: loaded.resolved.into_bytes(), folder: Some(".".into()) };
-        Ok(Cluster { source, warnings, unused_files, manifests: Some(manifests) })
+        Ok(Cluster { source, warnings, unused_files: Vec::new(), manifests: Some(manifests) })
     }
 
-    /// The pods that the manifests may stand for, and the simulation lacks.
-    fn gaps(&self, loaded: &Loaded, skipped: Skipped) -> Vec<Gap> {
+    /// The files that may have further manifests.
+    fn unread(&self, skipped: &Skipped) -> Vec<Gap> {
         let mut gaps = Vec::new();
         if skipped.iter().any(|(_, why)| *why == Skip::Subfolder) {
             let summary = format!("the subfolders of {} are not read", self.named);
             gaps.push(Gap { name: self.named.to_owned(), summary, instead: Some("add -R".to_owned()) });
         }
-        for (file, why) in skipped.into_iter().filter(|(_, why)| *why != Skip::Subfolder) {
-            gaps.push(Gap { summary: format!("{file} was skipped ({why})"), name: file, instead: None });
+        for (file, why) in skipped.iter().filter(|(_, why)| *why != Skip::Subfolder) {
+            gaps.push(Gap { summary: format!("{file} was skipped ({why})"), name: file.clone(), instead: None });
         }
+        gaps
+    }
+
+    /// The pods that the manifests may stand for, and the simulation lacks.
+    fn gaps(&self, loaded: &Loaded) -> Vec<Gap> {
+        let mut gaps = Vec::new();
         for step in loaded.plan.steps.iter().filter(|step| matches!(step.action, Action::Refused(_))) {
             let summary = format!("kubectl refuses to {}", step.description);
             gaps.push(Gap { name: self.named.to_owned(), summary, instead: None });
         }
-        for warning in &loaded.warnings {
+        // Other manifests neither end these pods nor take their room.
+        let is_exposed = self.demands.is_none_or(|it| !it.grows || it.applied.is_empty());
+        for warning in loaded.warnings.iter().filter(|_| is_exposed) {
             if let Concern::Workload(kind) = &warning.concern {
                 let summary = format!("the pods of the kind {kind} are not simulated");
                 gaps.push(Gap { name: kind.clone(), summary, instead: None });

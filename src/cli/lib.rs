@@ -39,6 +39,7 @@ mod run;
 mod run_progress;
 mod schema;
 mod serve;
+mod since;
 mod sweep;
 mod view;
 mod whatif;

@@ -183,6 +183,7 @@ impl Plan {
             namespace: None,
             nodes: self.nodes,
             node_size,
+            demands: None,
         };
         wanted.read().or_else(|errors| {
             // The loader has the better words for a scenario that is too wrong to be recognised.

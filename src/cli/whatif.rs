@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgMatches, Args, ValueEnum};
 use clustersim_base::text::{printable, quoted};
-use clustersim_base::{Duration, Order};
+use clustersim_base::{Duration, Order, SortedMap};
 use clustersim_report::files::{make_folder, remove, write_whole};
 use clustersim_report::page::{self, Page};
 use clustersim_scenario::InputError;
@@ -15,15 +15,18 @@ use clustersim_scenario::units::{parse_duration, parse_probability};
 use clustersim_simulator::engine;
 use clustersim_tools::sweep::plan::Seeds;
 use clustersim_whatif::answer::{Answer, Verdict};
-use clustersim_whatif::change::Change;
+use clustersim_whatif::change::assumed::Demands;
 use clustersim_whatif::change::experiment::{Experiment, Question};
+use clustersim_whatif::change::input::{Input, without_value};
+use clustersim_whatif::change::{Change, inputs};
 use clustersim_whatif::each::{self, Survey};
 use clustersim_whatif::output::{markdown, picture, table, text};
 use clustersim_whatif::{NoAnswer, advice};
 use indicatif::{ProgressBar, ProgressStyle};
 
-use super::cluster::Wanted;
+use super::cluster::{Cluster, Wanted};
 use super::plain::node_size;
+use super::since::{Failure, RenderOptions};
 use super::{Outcome, memory, print_errors, print_out, saved, whole};
 
 pub const JSON_FILE: &str = "whatif.json";
@@ -34,18 +37,20 @@ OBJECT is [NAMESPACE/]KIND/NAME. Changes can be repeated. They run in their orde
 With --each, they come first in each question.
 
 Verdicts, the gravest first:
-  BLOCKED   a change misses its own goal: a drain, a roll-out or a scale-up does not finish
+  BLOCKED   the API server refuses a change, or a drain, a roll-out or a scale-up does not finish
   HARM      a pod is lost for good, replicas are missing at the end, a Service or workload has no
             ready pod, a budget is broken, requests fail, or the next drain or pod would fail
   UNSURE    the result depends on something that is not in the dump, was skipped, or is not modelled
 
 Exit status: 0 no harm found; 1 harm or blocked; 2 the input or the command line is wrong; 3 a file can't be written, \
-or the machine lacks memory; 4 unsure.
+or the machine lacks memory or a program; 4 unsure.
 
 Examples:
   sim whatif dump.yaml --each node
   sim whatif dump.yaml --drain worker-1
   sim whatif dump.yaml --scale shop/deployment/search=2 --replace-nodes pool=general
+  sim whatif --since origin/main overlays/prod --markdown report.md
+  sim whatif dump.yaml --since origin/main charts/shop --values prod.yaml -n shop
   sim whatif cluster.yaml --base old/ --apply new/ --markdown report.md
   sim whatif dump.yaml --add-nodes pool=general=2 --taint worker-1=repair:NoExecute
   sim whatif dump.yaml --consolidate
@@ -64,6 +69,8 @@ const LIMIT: Duration = Duration::from_secs(1800);
 pub const AUTOSCALED_LIMIT: Duration = Duration::from_secs(7200);
 /// The longest `--until`: a week.
 const LONGEST: Duration = Duration::from_secs(7 * 86_400);
+/// The warnings about the base that are printed without `--verbose`.
+const FEW_WARNINGS: usize = 5;
 const PICTURE: &str = "whatif.png";
 
 /// Find out what a change does to a cluster, before you make it.
@@ -71,10 +78,15 @@ const PICTURE: &str = "whatif.png";
 /// Simulates the same seeds with and without the change. Prints a verdict, the gravest harm with
 /// its cause, what to do instead, and what was assumed.
 #[derive(Args)]
-#[command(after_help = HELP, override_usage = "sim whatif <CLUSTER> <CHANGE>... [OPTIONS]\n       sim whatif <CLUSTER> --each <WHAT> [CHANGE]... [OPTIONS]")]
+#[command(after_help = HELP, override_usage = "sim whatif <CLUSTER> <CHANGE>... [OPTIONS]\n       sim whatif <CLUSTER> --each <WHAT> [CHANGE]... [OPTIONS]\n       sim whatif [CLUSTER] --since <REV> <PATH> [OPTIONS]")]
 pub struct Whatif {
-    /// A dump (see `sim import`), a scenario, or plain manifests: a file, a folder or -.
-    cluster: String,
+    /// A dump (see `sim import`), a scenario, or plain manifests: a file, a folder or -. With
+    /// --since or --base, it may be left out: what the old manifests need is then assumed to exist.
+    #[arg(required_unless_present_any = ["base", "since"])]
+    cluster: Option<String>,
+    /// With --since: a kustomization, a Helm chart, a folder with its subfolders, or a file.
+    #[arg(requires = "since")]
+    path: Option<String>,
     /// Apply these manifests in both runs first, so that the change is not blamed for drift.
     #[arg(long, value_name = "DIR")]
     base: Option<String>,
@@ -153,6 +165,8 @@ pub struct Whatif {
     no_output: bool,
     #[command(flatten)]
     changes: Changes,
+    #[command(flatten)]
+    rendering: RenderOptions,
 }
 
 #[derive(Args)]
@@ -162,6 +176,9 @@ struct Changes {
     /// Drain each node, lose each zone or restart each workload, and rank the weak points.
     #[arg(long, value_name = "WHAT")]
     each: Option<Each>,
+    /// Render PATH at this Git commit and in the working tree, and apply the difference.
+    #[arg(long, value_name = "REV", conflicts_with = "base")]
+    since: Option<String>,
     /// Apply manifests, as `kubectl apply -f` does, or as Helm, Argo CD or Flux for their objects.
     #[arg(long, value_name = "FILE|DIR|-")]
     apply: Vec<String>,
@@ -228,11 +245,12 @@ enum By {
 }
 
 impl Changes {
-    /// In the order of the command line.
-    fn in_order(&self, matches: &ArgMatches) -> Vec<Change> {
+    /// In the order of the command line. `rendered` is the path of `--since`.
+    fn in_order(&self, matches: &ArgMatches, rendered: Option<&String>) -> Vec<Change> {
         let each = |texts: &[String], change: fn(String) -> Change| texts.iter().cloned().map(change).collect();
         let by_flag: [(&str, Vec<Change>); _] = [
             ("apply", each(&self.apply, Change::Apply)),
+            ("since", Vec::from_iter(rendered.cloned().map(Change::Apply))),
             ("delete", each(&self.delete, Change::Delete)),
             ("scale", self.scale.clone()),
             ("set_image", self.set_image.clone()),
@@ -273,8 +291,17 @@ fn share(text: &str) -> Result<f64, String> {
 impl Whatif {
     /// `matches` are those of the whole command line, and `words` is its text.
     pub fn run(self, matches: &ArgMatches, words: &[OsString]) -> Outcome {
-        let changes = self.changes.in_order(matches.subcommand_matches("whatif").expect("this is the verb"));
-        let prepared = self.prepare(changes).map_err(|errors| print_errors(&errors));
+        let matches = matches.subcommand_matches("whatif").expect("this is the verb");
+        let prepared = self.prepare(self.changes.in_order(matches, self.places().1)).map_err(|failure| {
+            let (outcome, errors) = match failure {
+                Failure::Lacking(error) => (Outcome::Lacking, vec![error]),
+                Failure::Input(all) => {
+                    (Outcome::BadInput, all.into_iter().map(|it| without_value(it).to_string()).collect())
+                }
+            };
+            errors.iter().for_each(|error| eprintln!("error: {error}"));
+            self.append_report(&|| markdown::errors(&errors, &command(words))).err().unwrap_or(outcome)
+        });
         let verdict = prepared.and_then(|prepared| match self.changes.each {
             Some(each) => self.ask_each(each, prepared, words),
             None => self.ask_one(prepared, words),
@@ -340,34 +367,72 @@ impl Whatif {
         written.map(|()| ranking.verdict)
     }
 
-    fn prepare(&self, changes: Vec<Change>) -> Result<(Experiment, Seeds), Vec<InputError>> {
-        let inputs = self.changes.apply.iter().chain(&self.base).chain([&self.cluster]);
-        if inputs.filter(|name| *name == "-").count() > 1 {
-            return Err(vec![InputError::new("-", None, "", "standard input can be read only once".to_owned())]);
+    /// The cluster, and the path of `--since`.
+    fn places(&self) -> (Option<&String>, Option<&String>) {
+        match (&self.changes.since, &self.path) {
+            (Some(_), None) => (None, self.cluster.as_ref()),
+            (_, path) => (self.cluster.as_ref(), path.as_ref()),
         }
+    }
+
+    /// The name of the base, and the manifests of the base and of the changes by their names.
+    fn read_inputs(&self) -> Result<(Option<String>, SortedMap<String, Input>), Failure> {
+        let paths = self.changes.apply.iter().chain(&self.base).chain(&self.cluster);
+        if paths.filter(|name| *name == "-").count() > 1 {
+            return Err(InputError::new("-", None, "", "standard input can be read only once".to_owned()).into());
+        }
+        let mut all = SortedMap::new();
+        let applied = self.changes.apply.iter().map(|path| ("--apply", path));
+        for (flag, path) in self.base.iter().map(|path| ("--base", path)).chain(applied) {
+            all.insert(path.clone(), inputs::read(flag, path, self.recursive)?);
+        }
+        let Some(revision) = &self.changes.since else { return Ok((self.base.clone(), all)) };
+        let no_path = InputError::new("--since", None, "", "the PATH of the manifests is missing".to_owned());
+        let path = self.places().1.ok_or_else(|| no_path.expecting("sim whatif [CLUSTER] --since REV PATH"))?;
+        let [old, new] = self.rendering.render(revision, path, self.namespace.as_deref())?;
+        let base = format!("{revision}:{path}");
+        all.extend([(base.clone(), old), (path.clone(), new)]);
+        Ok((Some(base), all))
+    }
+
+    fn prepare(&self, changes: Vec<Change>) -> Result<(Experiment, Seeds), Failure> {
         let seeds = self.seeds.as_deref().map(Seeds::of_question).transpose().map_err(|error| vec![error])?;
         let brings_nodes = !self.changes.add_nodes.is_empty() || !self.changes.replace_nodes.is_empty();
+        let ((base, inputs), (named, rendered)) = (self.read_inputs()?, self.places());
+        let applied: Vec<&Input> = self.changes.apply.iter().chain(rendered).map(|path| &inputs[path]).collect();
+        let (namespace, nodes) = (self.namespace.as_deref(), self.nodes);
+        let node_size = self.node_size.as_ref().filter(|_| !brings_nodes);
+        let grows =
+            !changes.iter().any(Change::is_about_nodes) && matches!(self.changes.each, None | Some(Each::Workload));
         let wanted = Wanted {
-            named: &self.cluster,
+            named: named.or(rendered).or(base.as_ref()).expect("a question without a cluster has a base"),
             verbose: self.verbose,
             complete: self.complete,
-            recursive: self.recursive,
-            namespace: self.namespace.as_deref(),
-            nodes: self.nodes,
-            node_size: self.node_size.as_ref().filter(|_| !brings_nodes),
+            // The subfolders of a rendered path are never left out.
+            recursive: self.recursive || named.is_none(),
+            namespace,
+            nodes,
+            node_size,
+            demands: Some(Demands { applied: &applied, namespace, nodes, node_size, grows }),
         };
-        let cluster = wanted.read()?;
+        let cluster = match base.as_ref().filter(|_| named.is_none()) {
+            // The base brings the same warnings again.
+            Some(base) => Cluster { warnings: Vec::new(), ..wanted.around(inputs[base].clone())? },
+            None => wanted.read()?,
+        };
         let idle = [
             ("--provisioning-delay", self.provisioning_delay.is_some()),
             ("--node-size", self.node_size.is_some() && cluster.manifests.is_none()),
         ];
         if let Some((flag, _)) = idle.into_iter().find(|(_, is_given)| *is_given && !brings_nodes) {
             let error = InputError::new(flag, None, "", "no change brings new nodes".to_owned());
-            return Err(vec![error.expecting("--add-nodes or --replace-nodes")]);
+            return Err(error.expecting("--add-nodes or --replace-nodes").into());
         }
         let question = Question {
             changes,
-            base: self.base.clone(),
+            base,
+            inputs,
+            warnings: cluster.warnings.clone(),
             recursive: self.recursive,
             namespace: self.namespace.clone(),
             accepted: self.accept.clone(),
@@ -386,7 +451,12 @@ impl Whatif {
         };
         let experiment = Experiment::new(&cluster.source, question)?;
         let unused = clustersim_import::unused_lines(experiment.unused_in_changes(), self.verbose);
-        let warnings = cluster.warnings.into_iter().chain(unused);
+        let earlier = &experiment.earlier_warnings;
+        let shown = if self.verbose { earlier.len() } else { earlier.len().min(FEW_WARNINGS) };
+        let more = (shown < earlier.len())
+            .then(|| format!("{} more about the old manifests: --verbose lists them", earlier.len() - shown));
+        let earlier = earlier[..shown].iter().map(ToString::to_string).chain(more);
+        let warnings = cluster.warnings.into_iter().chain(unused).chain(earlier);
         for warning in warnings.chain(experiment.warnings.iter().map(ToString::to_string)) {
             eprintln!("warning: {}", printable(&warning));
         }

@@ -29,6 +29,8 @@ const LOSE_AT: Duration = Duration::from_secs(180);
 pub enum Target {
     /// Empty nodes in three zones. `size` has the fields of a node group's `capacity`.
     Nodes { count: u64, size: Value },
+    /// Empty nodes, as the list `cluster.nodes` of a scenario.
+    Groups(Value),
     /// A scenario. The manifests are applied on top of its workload.
     Cluster(Source),
 }
@@ -70,7 +72,12 @@ pub fn names_manifests(named: &str) -> bool {
 impl Plain<'_> {
     /// Loads the scenario. `sets` change it as in [`super::load`].
     pub fn load(&self, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
-        let mut files = namespaces_first(manifest_files::read(self.named, self.recursive)?);
+        self.load_files(manifest_files::read(self.named, self.recursive)?, sets)
+    }
+
+    /// Like [`Plain::load`], for manifests that have been read.
+    pub fn load_files(&self, files: Vec<ManifestFile>, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
+        let mut files = namespaces_first(files);
         files.iter().try_for_each(refuse_dump).map_err(|error| vec![error])?;
         self.namespace.iter().for_each(|namespace| set_namespace(&mut files, namespace));
         let mut notes = Vec::new();
@@ -82,7 +89,7 @@ impl Plain<'_> {
             notes.push("its subfolders are not read, as with kubectl: --recursive reads them".to_owned());
         }
         let cluster = match &self.target {
-            Target::Nodes { .. } => None,
+            Target::Nodes { .. } | Target::Groups(_) => None,
             Target::Cluster(source) => Some(super::load(source, &[])?),
         };
         let mut entries = missing_namespaces(&files, cluster.as_ref().map(|it| &it.plan), &mut notes);
@@ -156,8 +163,13 @@ impl Plain<'_> {
     ) -> Result<Value, InputError> {
         let mut last = APPLY_AT;
         let mut scenario = json!({ "version": 1 });
-        if let Target::Nodes { count, size } = &self.target {
-            scenario["cluster"] = workers(*count, size);
+        let nodes = match &self.target {
+            Target::Nodes { count, size } => Some(workers(*count, size)),
+            Target::Groups(groups) => Some(json!({ "nodes": groups })),
+            Target::Cluster(_) => None,
+        };
+        if let Some(nodes) = nodes {
+            scenario["cluster"] = nodes;
             scenario["workloadAt"] = format_duration(APPLY_AT).into();
             scenario["workload"] = entries.into();
         } else if let Some(cluster) = cluster {
@@ -271,9 +283,8 @@ fn namespaces_first(mut files: Vec<ManifestFile>) -> Vec<ManifestFile> {
     for file in &mut files {
         for document in file.documents.extract_if(.., |document| is_namespace(document)) {
             let name = format!("\0\0{}", text(&document, "metadata.name"));
-            let (shown, documents) = (file.shown.clone(), vec![document]);
-            namespaces
-                .insert(name.clone(), ManifestFile { name, shown, documents, warnings: Vec::new(), is_strict: true });
+            let (shown, documents, is_strict) = (file.shown.clone(), vec![document], file.is_strict);
+            namespaces.insert(name.clone(), ManifestFile { name, shown, documents, warnings: Vec::new(), is_strict });
         }
     }
     namespaces.into_values().chain(files).collect()
@@ -355,7 +366,7 @@ fn class_of(object: &Node) -> Option<&str> {
 }
 
 /// Entries that create the StorageClasses which claims need and the manifests don't bring.
-fn missing_classes(files: &[ManifestFile], notes: &mut Vec<String>) -> Vec<Value> {
+pub fn missing_classes(files: &[ManifestFile], notes: &mut Vec<String>) -> Vec<Value> {
     const STANDARD: &str = "standard";
     let objects = || files.iter().flat_map(ManifestFile::objects);
     let of_kind = |kind: &'static str| objects().filter(move |it| text(it, "kind") == kind);

@@ -68,6 +68,10 @@ pub struct Answer {
     pub skipped: Vec<String>,
     /// The files without objects, such as logs and notes, each with the reason.
     pub unused_files: Vec<String>,
+    /// The warnings about the manifests of the changes.
+    pub warnings: Vec<String>,
+    /// The warnings about the cluster and the base.
+    pub earlier_warnings: Vec<String>,
     /// The gravest verdict of any seed.
     pub verdict: Verdict,
     /// The gravest comes first.
@@ -122,6 +126,7 @@ impl Answer {
         let shown = findings.first().and_then(|first| results.iter().position(|it| it.seed == first.seeds[0]));
         let shown = results.swap_remove(shown.unwrap_or(0));
         let unused = experiment.question.unused_files.iter().chain(experiment.unused_in_changes());
+        let earlier = experiment.earlier_warnings.iter().map(ToString::to_string);
         Answer {
             format: 1,
             cluster: experiment.plan.name.to_string(),
@@ -129,6 +134,8 @@ impl Answer {
             verdict: seeds.iter().map(|seed| seed.verdict).min().unwrap_or(Verdict::NoHarmFound),
             skipped: experiment.skipped().map(|(file, why)| format!("{file} ({why})")).collect(),
             unused_files: unused.map(|(file, why)| format!("{file} ({why})")).collect(),
+            warnings: experiment.warnings.iter().map(ToString::to_string).collect(),
+            earlier_warnings: experiment.question.warnings.iter().cloned().chain(earlier).collect(),
             findings,
             harmed,
             unhealthy_before: shown.unhealthy,

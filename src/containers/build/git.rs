@@ -61,7 +61,7 @@ fn command(folder: &Path) -> Command {
     let mut command = Command::new("git");
     // Hooks get these variables, which would override the folder.
     command.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
-    command.arg("-C").arg(folder);
+    command.args(["-c", "core.fsmonitor=false", "-C"]).arg(folder);
     command
 }
 
@@ -73,6 +73,11 @@ fn git(folder: &Path, arguments: &[&str]) -> Result<String, String> {
         true => Ok(String::from_utf8_lossy(&output.stdout).trim_end_matches('\n').to_owned()),
         false => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
     }
+}
+
+/// Runs a command of Git that prints entries with a zero byte after each.
+fn entries(folder: &Path, arguments: &[&str]) -> Result<Vec<String>, String> {
+    Ok(git(folder, arguments)?.split_terminator('\0').map(str::to_owned).collect())
 }
 
 fn top(folder: &Path) -> Result<PathBuf, String> {
@@ -120,18 +125,30 @@ impl Revision {
     pub fn listing(&self, folder: &Path) -> Result<Listing, String> {
         let mut listing = Listing::default();
         if let Some(revision) = self.of(folder) {
-            listing.add(folder, "", &revision.commit)?;
+            listing.add(folder, "", &revision.commit, true)?;
             listing.ignores_modes = git(folder, &["config", "--type=bool", "core.fileMode"]).as_deref() == Ok("false");
         }
         Ok(listing)
     }
+
+    /// All files of the revision. Git reads no file of the working tree, so it runs no filter.
+    pub fn tree(&self) -> Result<Listing, String> {
+        let mut listing = Listing::default();
+        listing.add(&self.top, "", &self.commit, false).map(|()| listing)
+    }
+
+    /// The paths of the working tree that Git tracks or would add, and those that it ignores. An
+    /// ignored folder is one entry, which ends in a slash.
+    pub fn working_tree(&self) -> Result<[Vec<String>; 2], String> {
+        let list =
+            |more: &[&str]| entries(&self.top, &[&["ls-files", "-z", "-o", "--exclude-standard"], more].concat());
+        Ok([list(&["--cached"])?, list(&["--ignored", "--directory"])?])
+    }
 }
 
 impl Listing {
-    fn add(&mut self, folder: &Path, prefix: &str, commit: &str) -> Result<(), String> {
-        let list = |arguments: &[&str]| -> Result<Vec<String>, String> {
-            Ok(git(folder, arguments)?.split_terminator('\0').map(str::to_owned).collect())
-        };
+    fn add_suspects(&mut self, folder: &Path, prefix: &str, commit: &str) -> Result<(), String> {
+        let list = |arguments: &[&str]| entries(folder, arguments);
         let changed = list(&["diff", "--name-only", "--no-renames", "--relative", "-z", commit, "--", "."])?;
         let new = list(&["ls-files", "--others", "--exclude-standard", "-z"])?;
         self.suspects.extend(changed.iter().chain(&new).map(|path| join(prefix, path.trim_end_matches('/'))));
@@ -144,9 +161,17 @@ impl Listing {
         if folder.join(".git").is_dir() {
             self.bookkeeping.extend(bookkeeping(folder, commit).iter().map(|path| join(prefix, path)));
         }
+        Ok(())
+    }
+
+    /// `compares`: also find the paths that may differ today.
+    fn add(&mut self, folder: &Path, prefix: &str, commit: &str, compares: bool) -> Result<(), String> {
+        if compares {
+            self.add_suspects(folder, prefix, commit)?;
+        }
         let repository = self.repositories.len();
         self.repositories.push(folder.to_owned());
-        for line in list(&["ls-tree", "-r", "-z", commit])? {
+        for line in entries(folder, &["ls-tree", "-r", "-z", commit])? {
             let Some((fields, name)) = line.split_once('\t') else { continue };
             let [mode, _, id] = fields.split(' ').collect::<Vec<_>>()[..] else { continue };
             let path = join(prefix, name);
@@ -156,7 +181,7 @@ impl Listing {
                     let inner = folder.join(name);
                     if inner.join(".git").exists() && Revision::find(&inner, id).is_ok() {
                         self.suspects.remove(&path);
-                        self.add(&inner, &path, id)?;
+                        self.add(&inner, &path, id, compares)?;
                     }
                     continue;
                 }

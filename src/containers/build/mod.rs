@@ -25,7 +25,7 @@ pub mod dockerfile;
 mod edits;
 pub(crate) mod evaluate;
 pub mod files;
-mod git;
+pub mod git;
 mod glob;
 pub mod ignore;
 mod image_blobs;

@@ -299,7 +299,8 @@ pub struct NodeGroup {
     #[serde(default)]
     pub reserved: SortedMap<String, Amount>,
     /// Labels of each node. The labels for hostname, zone, region and rack are added automatically,
-    /// and those for Linux on amd64 unless given here.
+    /// and those for Linux on amd64 unless given here. In a group of one node,
+    /// `kubernetes.io/hostname` sets its name.
     #[serde(default)]
     pub labels: SortedMap<String, String>,
     /// Taints of each node.

@@ -209,10 +209,16 @@ impl Lowering<'_> {
         let (capacity, allocatable) = size.unwrap_or_else(|| self.capacity(group, path));
         let mut all_labels: SortedMap<String, String> =
             of_offering.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
-        all_labels.extend(group.labels.clone());
         let taints = self.taints(&group.taints, &at(path, "taints"));
         let static_pods = self.static_pods(&group.static_pods, &at(path, "staticPods"));
-        self.node_labels(&group.labels, path);
+        let mut labels = group.labels.clone();
+        let own_name = (group.count == 1).then(|| labels.remove(labels::HOSTNAME)).flatten();
+        if let Some((name, why)) = own_name.as_ref().and_then(|name| Some((name, validation::dns_subdomain(name)?))) {
+            let message = format!("\"{}\" is not a valid name for a node: {why}", short(name));
+            self.error(&at(&at(path, "labels"), labels::HOSTNAME), message, |error| error);
+        }
+        self.node_labels(&labels, path);
+        all_labels.extend(labels);
         let mut node = Node::default();
         node.meta.labels =
             Shared::new(all_labels.iter().map(|(key, value)| (Name::new(key), Name::new(value))).collect());
@@ -222,7 +228,7 @@ impl Lowering<'_> {
         let zones = zones_of(group);
         let group_name = Name::new(&group.name);
         for index in 0..group.count as usize {
-            let name: Name = format!("{}-{}", group.name, index + 1).into();
+            let name: Name = own_name.clone().unwrap_or_else(|| format!("{}-{}", group.name, index + 1)).into();
             let zone = &zones[index % zones.len()];
             let rack = format!("{zone}-rack-{}", index / zones.len() % racks.max(1) as usize + 1);
             let place = Spot { region, zone, rack: &rack };

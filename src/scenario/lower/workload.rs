@@ -217,6 +217,12 @@ impl Lowering<'_> {
         let mut new = apply::merged(object, Some(first), &live);
         new.prepare_update(&live);
         new.set_all_defaults();
+        // Only the run shows whether a claim is bound by then, and so may grow.
+        if let (Object::PersistentVolumeClaim(new), Some(old)) = (&mut new, live.as_persistent_volume_claim())
+            && new.request() > old.request()
+        {
+            new.spec.resources.clone_from(&old.spec.resources);
+        }
         validation::validate_update(&live, &new)
     }
 

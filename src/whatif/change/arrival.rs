@@ -4,15 +4,15 @@
 use std::sync::Arc;
 
 use clustersim_base::{Name, SortedMap, SortedSet};
-use clustersim_manifest::{InputError, Node, Step, Value};
+use clustersim_manifest::{Node, Step, Value};
 use clustersim_objects::imported::LAST_APPLIED;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
-use clustersim_scenario::manifest_files::{self, ManifestFile, Refused};
-use clustersim_scenario::plain;
+use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_simulator::engine::plan::{Action, Plan};
 
 use super::experiment::{Experiment, PlannedChange, Question, add_step, targets};
+use super::input::Input;
 use super::managed::{self, Manager};
 
 /// An object as a file names it.
@@ -55,21 +55,12 @@ pub(crate) fn changes_manifests(action: &Action) -> bool {
 }
 
 impl Arrival {
-    /// Reads the manifests of `--apply` or `--base`. Also returns the objects that kubectl refuses.
-    pub fn read(
-        &mut self,
-        path: &str,
-        question: &Question,
-    ) -> Result<(Vec<ManifestFile>, Vec<Refused>), Vec<InputError>> {
-        let mut refused = Vec::new();
-        let (mut files, skipped) = manifest_files::read_and_skip(path, question.recursive)?;
-        for (file, why) in skipped {
-            if why.may_hide_objects() { &mut self.skipped } else { &mut self.unused }.push((file, why.to_string()));
-        }
+    /// Notes the manifests of `--apply` or `--base`, and returns their files as they arrive.
+    pub fn read(&mut self, input: &Input, mut files: Vec<ManifestFile>, question: &Question) -> Vec<ManifestFile> {
+        self.skipped.extend(input.skipped.iter().cloned());
+        self.unused.extend(input.unused.iter().cloned());
         self.reads += 1;
         for file in &mut files {
-            file.documents.retain(|document| !plain::is_idle_hook(document));
-            refused.extend(file.take_refused());
             let shown = file.shown.clone();
             for object in file.objects_mut() {
                 rename_hook(object, self.reads);
@@ -87,8 +78,7 @@ impl Arrival {
                 }
             }
         }
-        files.retain(|file| !file.documents.is_empty() || !file.warnings.is_empty());
-        Ok((files, refused))
+        files
     }
 
     /// Adapts a plan that has the steps of all changes.
@@ -169,17 +159,28 @@ impl Arrival {
     }
 }
 
-/// Helm creates the Job or pod of a hook anew for each upgrade, so it gets a name of its own.
+/// A Job that is deleted this soon after its end is gone by the next change.
+const SHORT_LIFE_SECONDS: u64 = 3600;
+
+/// Helm and Argo CD create the Job or pod of a hook anew for each upgrade, so it gets a name of its
+/// own. So does a Job that its tool is told to replace, or that deletes itself.
 fn rename_hook(object: &mut Node, number: usize) {
     let text = |path: &str| object.at(path).and_then(Node::as_str).unwrap_or_default();
-    let is_hook = object.at("metadata.annotations").is_some_and(|all| all.get("helm.sh/hook").is_some());
+    let marked = |key: &str| {
+        ["metadata.annotations", "metadata.labels"].iter().find_map(|all| object.at(all)?.get(key)?.as_str())
+    };
+    let life = object.at("spec.ttlSecondsAfterFinished").and_then(|seconds| seconds.to_json().as_u64());
+    let is_hook = marked("helm.sh/hook").or(marked("argocd.argoproj.io/hook")).is_some()
+        || marked("argocd.argoproj.io/sync-options").is_some_and(|options| options.contains("Force=true"))
+        || marked("kustomize.toolkit.fluxcd.io/force").is_some_and(|it| it.eq_ignore_ascii_case("enabled"))
+        || life.is_some_and(|seconds| seconds <= SHORT_LIFE_SECONDS);
     if is_hook && ["Job", "Pod"].contains(&text("kind")) && !text("metadata.name").is_empty() {
         let name: String = text("metadata.name").chars().take(54).collect();
         set_in_metadata(object, "name", &format!("{name}-hook{number}"));
     }
 }
 
-fn set_in_metadata(object: &mut Node, field: &str, value: &str) {
+pub(super) fn set_in_metadata(object: &mut Node, field: &str, value: &str) {
     let Some(place) = object.get("metadata").map(|meta| meta.place) else { return };
     let path = ["metadata", field].map(|key| Step::Key(key.to_owned()));
     // If `metadata` is no object, the check of the manifest reports that.

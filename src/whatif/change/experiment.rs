@@ -2,7 +2,7 @@
 //! the same plan serves the runs with and without them.
 
 use std::cell::LazyCell;
-use std::path::Path;
+use std::sync::Arc;
 
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_clients::operator::in_template;
@@ -10,7 +10,7 @@ use clustersim_manifest::{InputError, Syntax, Warning};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_scenario::loss::{Domain, Loss};
-use clustersim_scenario::manifest_files::{self, ManifestFile};
+use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_scenario::units::{format_duration, parse_duration};
 use clustersim_scenario::{Loaded, Source};
 use clustersim_simulator::engine::plan::imported::Knowledge;
@@ -19,6 +19,8 @@ use serde_json::{Value, json};
 
 use super::arrival::Arrival;
 use super::bad_image::BadImage;
+use super::input::{Faults, Input};
+use super::inputs::Inputs;
 use super::{Change, find, nodes, wrong};
 use crate::judge::About;
 use crate::run::alone::Alone;
@@ -31,6 +33,10 @@ pub struct Question {
     pub changes: Vec<Change>,
     /// Manifests that are applied in both runs.
     pub base: Option<String>,
+    /// The manifests of the base and of changes that have been read or rendered, by their paths.
+    pub inputs: SortedMap<String, Input>,
+    /// The warnings about the cluster.
+    pub warnings: Vec<String>,
     /// Whether folders of manifests are read with their subfolders.
     pub recursive: bool,
     /// The namespace of manifests and objects that name none.
@@ -67,6 +73,9 @@ pub struct Manifests {
     /// Its nodes, and the objects that were added or left out.
     pub assumptions: Vec<String>,
     pub gaps: Vec<Gap>,
+    /// Whether the size and the number of the nodes follow from the manifests.
+    pub grows: bool,
+    pub faults: Faults,
 }
 
 /// Manifests whose pods the simulation lacks.
@@ -103,6 +112,9 @@ pub struct Experiment {
     pub plan: Plan,
     /// Warnings about the manifests of the changes.
     pub warnings: Vec<Warning>,
+    /// Those that the base has, too.
+    pub earlier_warnings: Vec<Warning>,
+    pub(crate) inputs: Arc<Inputs>,
     /// The parts of imported NodePools that are not simulated as they are written.
     pub(crate) pool_doubts: Vec<String>,
     pub(crate) question: Question,
@@ -123,7 +135,13 @@ pub struct Experiment {
 
 impl Experiment {
     pub fn new(source: &Source, mut question: Question) -> Result<Experiment, Vec<InputError>> {
-        let (loaded, added) = load(source, &question)?;
+        let mut inputs = Inputs::read(&mut question)?;
+        let (loaded, added) = loop {
+            match load(source, &question, &inputs) {
+                Ok(loaded) => break loaded,
+                Err(errors) => inputs.refuse(errors)?,
+            }
+        };
         let Loaded { mut plan, mut warnings, assumptions, .. } = loaded;
         question.limit = question.autoscaled_limit.filter(|_| plan.is_autoscaled()).unwrap_or(question.limit);
         warnings.retain(|warning| warning.concern.rank() <= clustersim_manifest::Concern::Other.rank());
@@ -131,7 +149,7 @@ impl Experiment {
         let of_pools = warnings.iter().filter(|it| it.file == source.file && it.path.starts_with("spec."));
         let pool_doubts = of_pools.map(|warning| warning.message.clone()).collect();
         warnings.extend(assumptions);
-        warnings.retain(|warning| added.files.iter().any(|file| file.shown == warning.file));
+        let [mut warnings, earlier_warnings] = inputs.warnings(warnings);
         // The added steps and faults are at the scenario's end, so they are the last ones.
         let mut steps = plan.steps.split_off(plan.steps.len() - added.steps.len()).into_iter();
         let mut faults = plan.faults.split_off(plan.faults.len() - added.faults.len()).into_iter();
@@ -140,16 +158,27 @@ impl Experiment {
         let ready_at = workload.iter().map(|step| step.at).chain(first_request).fold(plan.start, Time::max);
         let own_end = (!own.is_empty() || !plan.faults.is_empty()).then_some(plan.start + plan.duration);
         let mut lowered = || steps.next().expect("each added step is lowered");
-        let base = question.base.as_ref().map(|_| add_step(&mut plan, "apply the base", lowered().action));
+        // A scenario has no step that applies nothing.
+        let mut are_empty = added.are_empty.iter();
+        let mut applied = |lowered: &mut dyn FnMut() -> Step| match are_empty.next() {
+            Some(true) => Action::Apply(Vec::new()),
+            Some(false) | None => lowered().action,
+        };
+        let base = question.base.as_ref().map(|_| add_step(&mut plan, "apply the base", applied(&mut lowered)));
+        warnings.extend(base.zip(question.base.as_ref()).and_then(|(step, path)| foreign_base(&plan, step, path)));
+        let mut refusals = (usize::from(base.is_some())..).map(|input| inputs.refusal(input));
         let has_test_traffic = plan.traffic.is_empty() && requests::add_test_traffic(&mut plan);
         let (mut changes, mut bad_images) = (Vec::new(), Vec::new());
         for change in &question.changes {
             let change = &change.in_namespace(question.namespace.as_deref());
-            let (description, mut actions) = actions(&plan, change, question.force, &mut lowered)
-                .map_err(|error| vec![InputError { file: change.flag().to_owned(), ..error }])?;
-            if let Change::Apply(path) = change {
-                actions.extend(added.refusals.get(path).cloned().map(Action::Refused));
-            }
+            let (description, actions) = match change {
+                Change::Apply(path) => {
+                    let refused = refusals.next().flatten().map(Action::Refused);
+                    (format!("apply {path}"), [applied(&mut lowered)].into_iter().chain(refused).collect())
+                }
+                _ => actions(&plan, change, question.force, &mut lowered)
+                    .map_err(|error| vec![InputError { file: change.flag().to_owned(), ..error }])?,
+            };
             if let Change::BadImage { flaw, .. } = change {
                 bad_images.extend(actions.iter().filter_map(|action| BadImage::register(action, *flaw, &mut plan)));
             }
@@ -172,6 +201,8 @@ impl Experiment {
         Ok(Experiment {
             plan,
             warnings,
+            earlier_warnings,
+            inputs: Arc::new(inputs),
             pool_doubts,
             question,
             changes,
@@ -241,6 +272,17 @@ impl Experiment {
     }
 }
 
+/// A warning if a dump has none of the workloads that the base applies in this step.
+fn foreign_base(plan: &Plan, step: u32, path: &str) -> Option<Warning> {
+    let mut workloads = targets(&plan.steps[step as usize].action);
+    workloads.retain(|key| key.kind().has_rollouts());
+    let is_known = plan.imported.as_ref()?.objects.iter().any(|object| workloads.contains(&object.key()));
+    let first = workloads.first().filter(|_| !is_known)?;
+    let message = format!("the dump has none of its workloads, such as {first}: check -n and --release");
+    let (concern, file) = (clustersim_manifest::Concern::Mistake, path.to_owned());
+    Some(Warning { concern, file, place: None, path: String::new(), message })
+}
+
 /// The objects that an action writes.
 pub(crate) fn targets(action: &Action) -> Vec<Key> {
     match action {
@@ -279,12 +321,12 @@ struct Added {
     faults: Vec<(&'static str, Value)>,
     files: Vec<ManifestFile>,
     arrival: Arrival,
-    /// For each path of `--apply`, why kubectl refuses some of its objects.
-    refusals: SortedMap<String, Name>,
+    /// For the base and each `--apply`: whether it has no objects, and so no step.
+    are_empty: Vec<bool>,
 }
 
 impl Added {
-    fn read(question: &Question) -> Result<Added, Vec<InputError>> {
+    fn read(question: &Question, inputs: &Inputs) -> Result<Added, Vec<InputError>> {
         let mut added = Added::default();
         let base = question.base.clone().map(Change::Apply);
         let changes = question.changes.iter().map(|change| (change.flag(), change));
@@ -296,23 +338,14 @@ impl Added {
         let mut lost_zones = Vec::new();
         for (flag, change) in base.iter().map(|base| ("--base", base)).chain(changes) {
             match change {
-                Change::Apply(path) => {
-                    manifest_files::check_rendered(Path::new(path), &format!("sim whatif CLUSTER {flag} -"))
-                        .map_err(|error| vec![error])?;
-                    let (files, refused) = added.arrival.read(path, question)?;
-                    let reasons: Vec<String> =
-                        refused.iter().map(|it| format!("{}: {}", it.object, it.reason)).collect();
-                    if flag == "--base" {
-                        added.arrival.skipped.extend(reasons.into_iter().map(|reason| (path.clone(), reason)));
-                    } else if !reasons.is_empty() {
-                        added.refusals.insert(path.clone(), reasons.join("; ").into());
-                    }
+                Change::Apply(_) => {
+                    let number = added.are_empty.len();
+                    let files = added.arrival.read(&inputs.all[number], inputs.files(number), question);
                     let entries: Vec<Value> = files.iter().map(|file| json!({ "file": file.name })).collect();
-                    added.steps.push((flag, json!({ "apply": entries })));
-                    // A change may repair an invalid manifest of the base.
-                    added
-                        .files
-                        .extend(files.into_iter().map(|file| ManifestFile { is_strict: flag != "--base", ..file }));
+                    added.are_empty.push(entries.is_empty());
+                    added.steps.extend((!entries.is_empty()).then(|| (flag, json!({ "apply": entries }))));
+                    // `Inputs` finds the object of an error or warning by this name.
+                    added.files.extend(files.into_iter().map(|file| ManifestFile { shown: file.name.clone(), ..file }));
                 }
                 Change::ReplaceNodes(selector) => {
                     let mut step = json!({ "selector": selector, "force": question.force });
@@ -350,8 +383,8 @@ impl Added {
 }
 
 /// Loads the scenario with further steps and faults at its end.
-fn load(source: &Source, question: &Question) -> Result<(Loaded, Added), Vec<InputError>> {
-    let added = Added::read(question)?;
+fn load(source: &Source, question: &Question, inputs: &Inputs) -> Result<(Loaded, Added), Vec<InputError>> {
+    let added = Added::read(question, inputs)?;
     let parsed = |file: &str, text: &[u8]| clustersim_manifest::parse(file, text, Syntax::of(file, text)).ok()?.pop();
     let root = match question.sets.is_empty() {
         true => parsed(&source.file, &source.text),
@@ -401,8 +434,7 @@ fn actions(
         Ok(nodes::select(plan, selector)?.iter().map(|node| node.shape.name.clone()).collect())
     };
     Ok(match change {
-        Change::Apply(path) => (format!("apply {path}"), vec![lowered().action]),
-        Change::ReplaceNodes(_) | Change::AddNodes { .. } => {
+        Change::Apply(_) | Change::ReplaceNodes(_) | Change::AddNodes { .. } => {
             let step = lowered();
             (step.description.to_string(), vec![step.action])
         }

@@ -2,9 +2,12 @@
 //! turns them into a plan.
 
 pub(crate) mod arrival;
+pub mod assumed;
 pub(crate) mod bad_image;
 pub mod control_plane;
 pub mod experiment;
+pub mod input;
+pub mod inputs;
 pub(crate) mod managed;
 pub mod nodes;
 
@@ -114,6 +117,26 @@ impl Change {
             *object = format!("{namespace}/{object}");
         }
         change
+    }
+
+    /// Whether it adds, removes or closes nodes.
+    pub fn is_about_nodes(&self) -> bool {
+        match self {
+            Change::Delete(object) => object.starts_with("node/"),
+            Change::Apply(_)
+            | Change::Scale { .. }
+            | Change::SetImage { .. }
+            | Change::BadImage { .. }
+            | Change::Restart(_) => false,
+            Change::Drain(_)
+            | Change::ReplaceNodes(_)
+            | Change::AddNodes { .. }
+            | Change::Cordon(_)
+            | Change::Uncordon(_)
+            | Change::Taint(_)
+            | Change::Lose(_)
+            | Change::Consolidate => true,
+        }
     }
 
     pub fn flag(&self) -> &'static str {

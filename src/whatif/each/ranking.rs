@@ -61,6 +61,9 @@ pub struct Ranking {
     pub skipped: Vec<String>,
     /// The files without objects, such as logs and notes, each with the reason.
     pub unused_files: Vec<String>,
+    /// The warnings about the manifests of the changes, and those about the cluster and the base.
+    pub warnings: Vec<String>,
+    pub earlier_warnings: Vec<String>,
     /// The gravest verdict of any question.
     pub verdict: Verdict,
     /// The gravest comes first.
@@ -154,6 +157,8 @@ impl Ranking {
             assumptions,
             skipped,
             unused_files: gravest.unused_files.clone(),
+            warnings: gravest.warnings.clone(),
+            earlier_warnings: gravest.earlier_warnings.clone(),
             seeds: gravest.seeds.iter().map(|seed| seed.seed).collect(),
             gravest,
         }

@@ -20,6 +20,7 @@ use crate::run::{ObservedRun, state};
 fn about_nodes(run: &ObservedRun) -> Vec<String> {
     let (plan, question) = (&run.experiment.plan, &run.experiment.question);
     let mut all: Vec<String> = question.manifests.iter().flat_map(|it| it.assumptions.clone()).collect();
+    all.extend(run.experiment.inputs.all.iter().flat_map(|input| input.assumptions.clone()));
     let mut has_added = false;
     for action in run.actions() {
         let delay = span(action.provisioning());

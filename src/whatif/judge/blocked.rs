@@ -28,6 +28,7 @@ pub fn judge(run: &ObservedRun, without: &Measured) -> Vec<Finding> {
         }
     }
     found.extend(run.goals.iter().filter_map(|workload| missed_goal(run, without, workload)));
+    found.extend(run.written.iter().filter_map(|key| refused_growth(run, key)));
     let is_unsure = !found.is_empty() && found.iter().all(|finding| finding.class == Class::Unknown);
     let may_finish = found.iter().any(|finding| finding.remedy == Some(Remedy::MoreTime)) || found.is_empty();
     for change in &run.skipped {
@@ -99,6 +100,21 @@ fn held_by(run: &ObservedRun, key: &Key, budget: &PodDisruptionBudget, pods: usi
         }
         _ => why.instead(Remedy::RelaxBudget { budget: key.clone() }),
     }
+}
+
+/// A larger claim whose class does not allow that (the admission plugin
+/// PersistentVolumeClaimResize).
+fn refused_growth(run: &ObservedRun, key: &Key) -> Option<Finding> {
+    let (old, new) = (run.old(key)?.as_persistent_volume_claim()?, run.get(key)?.as_persistent_volume_claim()?);
+    let class = Key::new(Kind::StorageClass, "", &new.class());
+    let stored = run.get(&class).filter(|_| !run.experiment.knowledge.assumed.iter().any(|it| it.is(&class)));
+    if new.request() <= old.request() || stored.is_some_and(|class| class.to_json()["allowVolumeExpansion"] == true) {
+        return None;
+    }
+    let why = Explanation::new("only a claim whose StorageClass has allowVolumeExpansion can grow");
+    let why =
+        if stored.is_none() && !class.name().is_empty() { why.unsure(&format!("{class} is not known")) } else { why };
+    Some(Finding::new(Class::Blocked, key, format!("the growth of {key} is refused"), why))
 }
 
 /// A new size that an autoscaler or an owner has changed again.

@@ -14,6 +14,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 use super::Explanation;
 use super::autoscaled::no_node::without_new_node;
 use super::growth::helped_by_growth;
+use super::inputs::{NO_DUMP, lacks_dump, may_exist};
 use crate::run::{ObservedRun, state};
 
 const LACKS_VOLUMES: &str = "the dump lacks claims or StorageClasses";
@@ -121,6 +122,7 @@ fn why_pending(run: &ObservedRun, workload: &Key, pending: &[&Pod], obstacle: &O
     let lacks_volumes = ["PersistentVolumeClaim", "StorageClass"].iter().any(|kind| run.experiment.lacks(kind));
     let is_about_claim = |reason: &Unfit| matches!(reason, Unfit::UnboundClaim | Unfit::NoClaim(_));
     let reasons = match obstacle {
+        _ if may_exist(run, pod, obstacle) => return why.unsure(NO_DUMP),
         Obstacle::Gated(_) => return why.unsure("the controller that removes the gates is not modelled"),
         Obstacle::Untried { scheduler: Some(other) } => {
             return Explanation::new(subject).unsure(&format!("the scheduler {other} is not modelled"));
@@ -189,6 +191,11 @@ fn why_refused(run: &ObservedRun, workload: &Key, obstacle: &Obstacle) -> Explan
         }
         Refuser::PriorityClass(_) if run.experiment.lacks("PriorityClass") => {
             plain.unsure("the dump has no PriorityClasses")
+        }
+        Refuser::PriorityClass(name)
+            if lacks_dump(run) && run.old(&Key::new(Kind::PriorityClass, "", name)).is_none() =>
+        {
+            plain.unsure(NO_DUMP)
         }
         Refuser::Plugin(_) | Refuser::PriorityClass(_) | Refuser::Other => plain,
     }

@@ -11,6 +11,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
 use crate::answer::Verdict;
+use crate::change::inputs::Location;
 
 /// The kinds of findings. The gravest comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
@@ -96,6 +97,9 @@ pub struct Finding {
     /// The workloads that suffer, as `NAMESPACE/NAME`.
     pub workloads: Vec<String>,
     pub seeds: Vec<u64>,
+    /// The manifest that it is about, if the question has one.
+    #[serde(flatten)]
+    pub location: Option<Location>,
     /// The name that `--accept` takes, if the finding is an unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accept: Option<String>,
@@ -144,6 +148,7 @@ impl Finding {
             would_be,
             workloads: Vec::new(),
             seeds: Vec::new(),
+            location: None,
             gauges: Vec::new(),
             outage: Duration::ZERO,
         }

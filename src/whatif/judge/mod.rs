@@ -11,6 +11,7 @@
 //! | `unknown`, `arrival`, `fields`, `masked`, `references`, `services`, `webhooks` | what is not known |
 //! | [`autoscaled`] | all of these for node autoscalers |
 //! | `causes`, `growth` | why pods are missing, and what helps |
+//! | `inputs` | the file and line of a finding, and what an assumed cluster may lack |
 //! | `assumptions`, `effects` | the lists below the verdict |
 
 mod arrival;
@@ -27,6 +28,7 @@ mod fields;
 mod finding;
 mod growth;
 mod harm;
+mod inputs;
 mod later;
 mod later_pods;
 mod masked;
@@ -59,5 +61,6 @@ pub(crate) fn findings(run: &ObservedRun, without: &Measured, alone: Option<&Alo
         found.extend(later::without_next_pod(run));
         found.extend(later::hidden_roll_outs(run));
     }
+    inputs::locate(run, &mut found);
     found
 }

@@ -85,7 +85,7 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
         (format!("{key} is not in the dump"), "its replicas, template and strategy are derived from its pods")
     } else if creates && !run.experiment.lacks("PersistentVolume") && uses_assumed_volume(run, key) {
         (format!("a volume of {name} is not in the dump"), "it could tie a pod to a zone or node")
-    } else if let Some(platform) = new_platform(run, key).filter(|_| creates) {
+    } else if let Some(platform) = new_platform(run, key).filter(|_| creates && !super::inputs::lacks_dump(run)) {
         (format!("{name} moves to a node with {platform}"), "its images may not exist for that platform")
     } else if has("readinessGates") {
         (format!("new pods of {name} have readiness gates"), "the controller that sets them is not modelled")

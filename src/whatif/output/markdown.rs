@@ -10,6 +10,7 @@ use crate::judge::Finding;
 const MOST_WORKLOADS: usize = 10;
 /// The entries of a folded list. A comment on GitHub has at most 65,536 characters.
 const MOST_FOLDED: usize = 60;
+pub(crate) const EARLIER_WARNINGS: &str = "Warnings about the cluster and the old manifests";
 
 /// `command` repeats the question. The report begins and ends with an empty line, so that it can be
 /// appended to any file.
@@ -22,6 +23,7 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
     field("Change", &answer.changes.join(", then "));
     if let Some(first) = judged.first() {
         field("Cause", &first.cause);
+        field("At", &first.location.as_ref().map(ToString::to_string).unwrap_or_default());
         field("Instead", &advice(first).unwrap_or_default());
     }
     field("Time", &duration(answer));
@@ -36,6 +38,7 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
         blocks.push(format!("| harmed workload | gravest harm | cause |\n| --- | --- | --- |{rows}"));
     }
     blocks.extend((!further.is_empty()).then(|| format!("And {} more: see the details.", further.len())));
+    blocks.extend(list("Warnings", &answer.warnings));
     blocks.extend(node_lists(answer, MOST_WORKLOADS).iter().filter_map(|(title, entries)| list(title, entries)));
     blocks.extend(list("Assumed", &answer.assumptions));
     // The command is one line that begins with a word, so it can't end the block.
@@ -48,8 +51,18 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
     blocks.extend(list("Effects", &answer.effects));
     blocks.extend(list("Smaller dips", &words(dips, summary)));
     blocks.extend(list("Unhealthy before the change", &answer.unhealthy_before));
+    blocks.extend(list(EARLIER_WARNINGS, &answer.earlier_warnings));
     blocks.extend(list("Files that are not used", &answer.unused_files));
     format!("\n{}\n\n</details>\n\n", blocks.join("\n\n"))
+}
+
+/// The report of a question that has no answer, because of these errors.
+pub fn errors(errors: &[String], command: &str) -> String {
+    format!(
+        "\n### NO VERDICT\n\n{}\n\n```sh\n{}\n```\n\n",
+        list("Errors", errors).unwrap_or_default(),
+        printable(command)
+    )
 }
 
 pub(crate) fn list(title: &str, entries: &[String]) -> Option<String> {
@@ -57,16 +70,28 @@ pub(crate) fn list(title: &str, entries: &[String]) -> Option<String> {
     (!items.is_empty()).then(|| format!("**{title}:**\n\n{}", items.join("\n")))
 }
 
-/// One line of text in which nothing is markup.
+/// One line of text in which nothing is markup, a mention, a reference or a link. GitHub finds the
+/// last three after it has read the escapes, so only a code span prevents them.
 pub(crate) fn escaped(text: &str) -> String {
+    let is_in_name = |letter: char| letter.is_alphanumeric() || "@#/._:-+=%".contains(letter);
     let mut escaped = String::new();
-    for letter in printable(text).chars() {
-        match letter {
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '&' => escaped.push_str("&amp;"),
-            '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '#' | '~' | '$' => escaped.extend(['\\', letter]),
-            _ => escaped.push(letter),
+    for part in printable(text).split_inclusive(|letter| !is_in_name(letter)) {
+        let name = part.trim_end_matches(|letter| !is_in_name(letter) || ".:".contains(letter));
+        let lower = name.to_lowercase();
+        let is_issue = lower.split("gh-").skip(1).any(|rest| rest.starts_with(char::is_numeric));
+        let is_active = is_issue || ["@", "#", "://", "www."].iter().any(|it| lower.contains(it));
+        if is_active {
+            escaped.extend(["`", name, "`"]);
+        }
+        for letter in part[if is_active { name.len() } else { 0 }..].chars() {
+            match letter {
+                '<' => escaped.push_str("&lt;"),
+                '>' => escaped.push_str("&gt;"),
+                '&' => escaped.push_str("&amp;"),
+                '`' => escaped.push_str("&#96;"),
+                '\\' | '*' | '_' | '[' | ']' | '|' | '~' | '$' => escaped.extend(['\\', letter]),
+                _ => escaped.push(letter),
+            }
         }
     }
     escaped

@@ -90,6 +90,7 @@ fn sections(answer: &Answer) -> Vec<Section> {
         text::node_lists(answer, MOST_LISTED).into_iter().map(|(title, lines)| list(title, Tone::Plain, &lines));
     let others = [
         list("Skipped", Tone::Warn, &answer.skipped),
+        list("Warnings", Tone::Warn, &answer.warnings),
         list("Assumed", Tone::Warn, &answer.assumptions),
         list("Unhealthy before the change", Tone::Warn, &answer.unhealthy_before),
         list("Effects", Tone::Plain, &answer.effects),

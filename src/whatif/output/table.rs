@@ -4,7 +4,7 @@ use clustersim_base::SortedSet;
 use clustersim_base::text::{printable, quoted};
 use clustersim_base::words::{count, some_of};
 
-use super::markdown::{escaped, list};
+use super::markdown::{EARLIER_WARNINGS, escaped, list};
 use super::text::{some, summary_among, word};
 use crate::answer::Verdict;
 use crate::each::{By, Each, Ranking, WeakPoint};
@@ -209,6 +209,7 @@ pub fn markdown(ranking: &Ranking, command: &str) -> String {
     let more = ranking.weak_points.len().saturating_sub(MOST_ROWS);
     blocks.extend((more > 0).then(|| format!("And {more} more: `--json` has all.")));
     blocks.push(format!("**{}.**", escaped(&ranking.tally())));
+    blocks.extend(list("Warnings", &ranking.warnings));
     blocks.extend(list("Nodes", &ranking.nodes()));
     blocks.extend(ranking.left_alone.as_ref().and_then(|alone| list("Left alone", &alone.in_brief(FEW_NAMES))));
     blocks.extend(list("Assumed", &ranking.assumptions));
@@ -216,6 +217,7 @@ pub fn markdown(ranking: &Ranking, command: &str) -> String {
     let details = [
         list("Safe", &ranking.safe),
         list("Unhealthy before", &ranking.unhealthy_before),
+        list(EARLIER_WARNINGS, &ranking.earlier_warnings),
         list("Files that are not used", &ranking.unused_files),
     ];
     let details: Vec<String> = details.into_iter().flatten().collect();

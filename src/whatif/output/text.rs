@@ -62,7 +62,8 @@ pub(crate) fn summary_among(finding: &Finding, seeds: usize) -> String {
 pub(crate) fn sentence(answer: &Answer, finding: &Finding) -> String {
     let cause = if finding.cause.is_empty() { String::new() } else { format!(": {}", finding.cause) };
     let accept = finding.accept.as_ref().map(|name| format!(" (--accept {})", quoted(name))).unwrap_or_default();
-    format!("{}: {}{cause}{accept}", word(finding.class.verdict()), summary(answer, finding))
+    let place = finding.location.as_ref().map(|location| format!(" (at {location})")).unwrap_or_default();
+    format!("{}: {}{cause}{place}{accept}", word(finding.class.verdict()), summary(answer, finding))
 }
 
 /// The advice of a finding, with the result of its simulation.
@@ -80,7 +81,8 @@ pub(crate) fn explanation(finding: &Finding) -> Vec<String> {
     let cause = (!finding.cause.is_empty()).then(|| format!("  {}", finding.cause));
     let instead = advice(finding).map(|instead| format!("Instead: {instead}"));
     let accept = finding.accept.as_ref().map(|name| format!("If you know that it is safe: --accept {}", quoted(name)));
-    [cause, instead, accept].into_iter().flatten().collect()
+    let place = finding.location.as_ref().map(|location| format!("  at {location}"));
+    [cause, place, instead, accept].into_iter().flatten().collect()
 }
 
 /// How long the change takes, and how long the runs lasted.

@@ -1,0 +1,213 @@
+//! The nodes on which the old manifests run and can roll out.
+
+use std::sync::Arc;
+
+use clustersim_base::words::some_of;
+use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_objects::node::labels::{HOSTNAME, PLATFORM, RACK, REGION, ZONE};
+use clustersim_objects::scheduling::{NodeAffinity, NodeSelector};
+use clustersim_objects::selector::Operator;
+use clustersim_objects::{Affinity, Kind, Labels, Object, Pod, PodSpec, Quantity};
+use serde_json::{Value, json};
+
+use super::Demands;
+
+/// The most nodes in a group.
+const MOST_NODES: u64 = 200;
+/// The default size of a node: each resource with its field in a scenario, in thousandths.
+const SIZE: [(&str, &str, i64); 3] = [
+    ("cpu", "cpu", 4000),
+    ("memory", "memory", 16_000 << 30),
+    ("ephemeral-storage", "ephemeralStorage", 100_000 << 30),
+];
+/// Half of the 110 pods of a node are left for roll-outs and DaemonSets.
+const PODS_PER_NODE: u64 = 50;
+
+/// Nodes with the same labels, and the specs that rely on them.
+#[derive(Default)]
+struct Group {
+    labels: Labels,
+    specs: Vec<PodSpec>,
+}
+
+impl Group {
+    /// Adds the labels for a spec, unless that would exclude it or an earlier one.
+    fn admit(&mut self, spec: &PodSpec, wanted: &Labels) -> bool {
+        let is_place = |key: &str| key == ZONE || key == HOSTNAME;
+        let fits = |(key, value): (&Name, &Name)| self.labels.get(key).map_or(!is_place(key), |own| own == value);
+        let mut labels = self.labels.clone();
+        labels.extend(wanted.clone());
+        let placed = [ZONE, HOSTNAME, REGION].map(|key| (key, "any"));
+        let mut all: Labels = PLATFORM.into_iter().chain(placed).map(|(key, it)| (key.into(), it.into())).collect();
+        all.extend(labels.clone());
+        let is_admitted = wanted.iter().all(fits)
+            && self.specs.iter().chain([spec]).all(|spec| spec.selects_node(&all[HOSTNAME], &all));
+        if is_admitted {
+            self.labels = labels;
+            self.specs.push(spec.clone());
+        }
+        is_admitted
+    }
+}
+
+/// What an object demands of nodes, as the spec of a pod.
+fn placement(object: &Object) -> Option<PodSpec> {
+    let requiring = |required: NodeSelector| {
+        let node_affinity = Some(NodeAffinity { required: Some(required), preferred: Vec::new() });
+        PodSpec { affinity: Some(Affinity { node_affinity, ..Affinity::default() }), ..PodSpec::default() }
+    };
+    if let Some(volume) = object.as_persistent_volume() {
+        return Some(requiring(volume.spec.node_affinity.as_ref()?.required.clone()?));
+    }
+    if let Some(class) = object.as_storage_class() {
+        let wanted = class.allowed_topologies.first()?.match_label_expressions.iter();
+        let node_selector = wanted.filter_map(|it| Some((it.key.clone(), it.values.first()?.clone()))).collect();
+        return Some(PodSpec { node_selector, ..PodSpec::default() });
+    }
+    let mut spec = PodSpec::clone(object.pod_spec()?);
+    let node = object.workload().and_then(|it| it.template.node()).map(Name::new);
+    spec.node_selector.extend(node.or_else(|| object.as_pod()?.node.clone()).map(|node| (HOSTNAME.into(), node)));
+    Some(spec)
+}
+
+/// Sets of labels that satisfy a spec: one for each zone or host that it allows.
+fn wanted_labels(spec: &PodSpec) -> Vec<Labels> {
+    let mut all = vec![spec.node_selector.clone()];
+    let required = spec.affinity.as_ref().and_then(|it| it.node_affinity.as_ref()?.required.as_ref());
+    let term = required.and_then(|required| required.node_selector_terms.first());
+    let expressions = term.iter().flat_map(|term| &term.match_expressions).map(|it| (it.key.clone(), it));
+    for (key, wanted) in expressions.chain(term.iter().flat_map(|it| &it.match_fields).map(|it| (HOSTNAME.into(), it)))
+    {
+        let number = wanted.values.first().and_then(|it| it.parse::<i64>().ok()).unwrap_or(0);
+        let is_given = [ZONE, HOSTNAME, REGION].contains(&&*key) || PLATFORM.iter().any(|it| *it.0 == *key);
+        let values: Vec<Name> = match wanted.operator {
+            Operator::In if key == *ZONE || key == *HOSTNAME => wanted.values.iter().take(9).cloned().collect(),
+            Operator::In if PLATFORM.iter().any(|it| *it.0 == *key && wanted.values.contains(&it.1.into())) => continue,
+            Operator::In => wanted.values.iter().take(1).cloned().collect(),
+            Operator::Exists if !is_given => vec!["true".into()],
+            Operator::Gt => vec![number.saturating_add(1).to_string().into()],
+            Operator::Lt => vec![number.saturating_sub(1).to_string().into()],
+            Operator::Exists | Operator::NotIn | Operator::DoesNotExist => continue,
+        };
+        let with = |labels: &Labels, value: &Name| {
+            let mut labels = labels.clone();
+            labels.entry(key.clone()).or_insert_with(|| value.clone());
+            labels
+        };
+        all = all.iter().flat_map(|labels| values.iter().map(|value| with(labels, value))).take(27).collect();
+    }
+    all
+}
+
+/// The pods of a workload. An autoscaler keeps its minimum.
+fn pods(object: &Object, all: &[Arc<Object>]) -> u64 {
+    let autoscalers = all.iter().filter_map(|it| it.as_horizontal_pod_autoscaler());
+    let own = autoscalers.filter(|it| it.spec.scale_target_ref.name == object.meta().name);
+    own.filter_map(|it| it.spec.min_replicas).fold(object.pods().max(1), u64::max)
+}
+
+/// How many hosts or zones the pods need that exclude each other, with one more for a roll-out.
+fn domains(all: &[Arc<Object>], key: &str) -> u64 {
+    let workloads = || all.iter().filter(|it| it.pod_spec().is_some() && it.kind() != Kind::DaemonSet);
+    let has_host_port = |object: &Object| {
+        let mut ports = object.pod_spec().into_iter().flat_map(|spec| &spec.containers).flat_map(|it| &it.ports);
+        ports.any(|port| port.host_port.is_some() || object.pod_spec().is_some_and(|spec| spec.host_network))
+    };
+    let needed = |object: &Arc<Object>| {
+        let spec = object.pod_spec()?;
+        let terms = || spec.affinity.iter().flat_map(|it| &it.pod_anti_affinity).flat_map(|it| &it.required);
+        let excludes = |other: &&Arc<Object>| {
+            let selectors = terms().filter(|it| it.topology_key == *key).flat_map(|it| &it.label_selector);
+            (key == HOSTNAME && has_host_port(object) && has_host_port(other))
+                || selectors.into_iter().any(|it| other.pod_labels().is_some_and(|labels| it.matches(labels)))
+        };
+        let apart = workloads().filter(excludes).map(|it| pods(it, all)).fold(1, u64::saturating_add);
+        let spread = spec.topology_spread_constraints.iter().filter(|it| it.topology_key == *key);
+        Some(spread.filter_map(|it| u64::try_from(it.min_domains?).ok()).fold(apart, u64::max))
+    };
+    workloads().filter_map(needed).fold(3, u64::max).min(MOST_NODES)
+}
+
+/// The default size, doubled until `nodes` nodes hold all pods twice, and each the largest one.
+fn capacity(all: &[Arc<Object>], nodes: u64, grows: bool) -> Value {
+    // For each resource, the requests of: all pods, the largest one, and the DaemonSets.
+    let mut sums: SortedMap<Name, [i64; 3]> = SortedMap::new();
+    for (object, spec) in all.iter().filter_map(|object| Some((object, object.pod_spec()?))) {
+        let mut pod = Object::Pod(Pod { spec: spec.clone(), ..Pod::default() });
+        pod.set_all_defaults();
+        for (resource, amount) in pod.pod_spec().map(|spec| spec.requests()).unwrap_or_default() {
+            let ([total, largest, daemons], amount) = (sums.entry(resource).or_default(), amount.milli_value());
+            if object.kind() == Kind::DaemonSet {
+                *daemons = daemons.saturating_add(amount);
+            } else {
+                *total = total.saturating_add(amount.saturating_mul(pods(object, all) as i64));
+                *largest = amount.max(*largest);
+            }
+        }
+    }
+    let mut capacity = json!({});
+    for (resource, [total, largest, daemons]) in sums {
+        let needed = (total / nodes as i64).saturating_add(daemons).saturating_mul(2).saturating_add(largest);
+        let doubled = |size: i64| std::iter::successors(Some(size), |it| it.checked_mul(2)).find(|it| *it >= needed);
+        let quantity = |milli: i64| match resource.as_str() {
+            "memory" | "ephemeral-storage" => json!(Quantity::from_bytes(milli / 1000)),
+            _ => json!(Quantity::from_milli(milli)),
+        };
+        match SIZE.iter().find(|(name, ..)| *resource == **name) {
+            Some((_, field, size)) if grows => capacity[field] = doubled(*size).map(quantity).into(),
+            None if resource.contains('/') => capacity["extended"][&*resource] = quantity(doubled(1000).unwrap_or(0)),
+            Some(_) | None => {}
+        }
+    }
+    capacity
+}
+
+/// The field `cluster.nodes` of a scenario. The first group has the name and zones of `sim run`.
+pub fn groups(all: &[Arc<Object>], demands: Demands, assumptions: &mut Vec<String>) -> Value {
+    let (mut groups, mut topologies) = (vec![Group::default()], SortedSet::new());
+    for spec in all.iter().filter_map(|object| placement(object)) {
+        topologies.extend(spec.topology_spread_constraints.iter().map(|it| it.topology_key.clone()));
+        let near = spec.affinity.iter().flat_map(|it| &it.pod_affinity).flat_map(|it| &it.required);
+        topologies.extend(near.map(|term| term.topology_key.clone()));
+        for wanted in wanted_labels(&spec).into_iter().filter(|wanted| !wanted.contains_key(RACK)) {
+            // There is only one node of a name.
+            let is_taken =
+                wanted.get(HOSTNAME).is_some_and(|it| groups.iter().any(|g| g.labels.get(HOSTNAME) == Some(it)));
+            if !groups.iter_mut().any(|group| group.admit(&spec, &wanted)) && !is_taken {
+                groups.push(Group { labels: wanted, specs: vec![spec.clone()] });
+            }
+        }
+    }
+    let labels = groups.iter().flat_map(|group| &group.labels);
+    let labels = labels.filter(|(key, value)| !PLATFORM.contains(&(key.as_str(), value.as_str())));
+    let labels: SortedSet<String> = labels.map(|(key, value)| format!("{key}={value}")).collect();
+    if !labels.is_empty() {
+        assumptions.push(format!("nodes have the labels that the manifests select: {}", some_of(labels.into_iter())));
+    }
+    let zones = if demands.grows { domains(all, ZONE) } else { 3 };
+    let all_pods = all.iter().filter(|it| it.pod_spec().is_some()).map(|it| pods(it, all)).fold(0, u64::saturating_add);
+    let grown = domains(all, HOSTNAME).max(zones).max(all_pods.div_ceil(PODS_PER_NODE).min(MOST_NODES));
+    let count = demands.nodes.unwrap_or(if demands.grows { grown } else { 3 });
+    let has_single = groups.iter().any(|group| group.labels.contains_key(HOSTNAME));
+    let mut size = capacity(all, if has_single { 1 } else { count }, demands.grows);
+    for (field, value) in demands.node_size.and_then(Value::as_object).into_iter().flatten() {
+        size[field] = value.clone();
+    }
+    let zone =
+        |number: u64| if number < 26 { char::from(b'a' + number as u8).to_string() } else { format!("z{number}") };
+    let group = |(number, Group { mut labels, .. }): (usize, Group)| {
+        let zones: Vec<String> =
+            labels.remove(ZONE).map_or_else(|| (0..zones).map(zone).collect(), |it| vec![it.to_string()]);
+        let region = labels.remove(REGION);
+        for key in topologies.iter().filter(|key| ![ZONE, HOSTNAME, REGION, RACK].contains(&key.as_str())) {
+            labels.entry(key.clone()).or_insert_with(|| "any".into());
+        }
+        let name = if number == 0 { "worker".to_owned() } else { format!("pool{number}") };
+        let count = if labels.contains_key(HOSTNAME) { 1 } else { count };
+        let mut group = json!({ "name": name, "count": count, "zones": zones, "capacity": size });
+        region.into_iter().for_each(|region| group["region"] = json!(region));
+        group["labels"] = json!(labels);
+        group
+    };
+    groups.into_iter().enumerate().map(group).collect()
+}

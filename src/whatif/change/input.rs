@@ -1,0 +1,274 @@
+//! The manifests of one path or one rendering, object by object, and the faults that they may keep.
+//!
+//! A fault that the old manifests have does not stop their tool, so it must not stop a question: an
+//! API server drops an unknown field unless the client asks for strict validation, and Flux
+//! replaces variables. The new manifests may have the same faults.
+
+use clustersim_base::digest::key_hash;
+use clustersim_base::{Order, SortedSet};
+use clustersim_manifest::{
+    Concern, Destination, Errors, InputError, Node, Path, Place, Pruned, Step, Strictness, UsedKinds, Value, Warning,
+    Written, parse_path,
+};
+use clustersim_objects::Kind;
+use clustersim_scenario::manifest_files::{self, ManifestFile};
+
+/// The manifest of one object.
+#[derive(Clone, Debug)]
+pub struct Document {
+    pub file: String,
+    pub node: Node,
+    /// Set if a program has rendered it, so that the places in `node` are not those of `file`.
+    /// It has the place of the object in that file, if that is known.
+    pub origin: Option<Option<Place>>,
+    /// Whether all its faults are those of the old manifests.
+    is_lenient: bool,
+}
+
+impl Document {
+    pub fn new(file: &str, node: Node) -> Document {
+        Document { file: file.to_owned(), node, origin: None, is_lenient: false }
+    }
+
+    pub fn text(&self, path: &str) -> &str {
+        self.node.at(path).and_then(Node::as_str).unwrap_or_default()
+    }
+
+    /// Its group, kind, namespace and name.
+    pub fn id(&self) -> [&str; 4] {
+        let group = self.text("apiVersion").rsplit_once('/').map_or("", |(group, _)| group);
+        [group, self.text("kind"), self.text("metadata.namespace"), self.text("metadata.name")]
+    }
+
+    /// `deployment/web`
+    pub fn title(&self) -> String {
+        format!("{}/{}", self.text("kind").to_lowercase(), self.text("metadata.name"))
+    }
+
+    /// Whether it is meant as the manifest of an object.
+    pub fn is_object(&self) -> bool {
+        self.node.get("kind").or(self.node.get("apiVersion")).is_some()
+    }
+
+    /// The place in `file` of a place in `node`.
+    pub fn place(&self, place: Option<Place>) -> Option<Place> {
+        self.origin.unwrap_or(place)
+    }
+
+    /// A warning that quotes an error in this document.
+    pub(crate) fn warning(&self, what: &str, error: &InputError) -> Warning {
+        let message = format!("{} {what}: {}", self.title(), without_value(error.clone()).description());
+        let (file, place, path) = (self.file.clone(), self.place(error.place), error.path.clone());
+        Warning { concern: Concern::Mistake, file, place, path, message }
+    }
+
+    /// `name` is the one by which a scenario refers to the file.
+    pub(crate) fn to_file(&self, name: String) -> ManifestFile {
+        let (shown, documents) = (self.file.clone(), vec![self.node.clone()]);
+        ManifestFile { name, shown, documents, warnings: Vec::new(), is_strict: !self.is_lenient }
+    }
+
+    /// Whether Argo CD runs it only after a failure or a deletion, or never.
+    fn is_idle_hook(&self) -> bool {
+        let mut phases = self.text("metadata.annotations[\"argocd.argoproj.io/hook\"]").split(',').map(str::trim);
+        phases.all(|phase| ["Skip", "SyncFail", "PreDelete", "PostDelete"].contains(&phase))
+    }
+
+    /// Replaces the values that SOPS has encrypted by valid ones, which differ if these do.
+    fn decrypt(&mut self) {
+        let is_encrypted = self.text("kind") == "Secret" && self.node.get("sops").is_some();
+        let (true, Value::Map(fields)) = (is_encrypted, &mut self.node.value) else { return };
+        // The type would demand a format of the values.
+        fields.retain(|field| !["sops", "type"].contains(&field.key.as_str()));
+        for field in fields.iter_mut().filter(|field| field.key == "data") {
+            let Value::Map(values) = &mut field.node.value else { continue };
+            for value in values {
+                let hash = key_hash(value.node.as_str().unwrap_or_default());
+                value.node.value = Value::String(format!("{hash:016x}"));
+            }
+        }
+    }
+
+    /// Why an API server would refuse to create the object. With `Warn`, only the errors that
+    /// prevent its simulation.
+    fn errors(&self, kinds: &mut UsedKinds, strictness: Strictness) -> Vec<InputError> {
+        let (file, node, path) = (self.file.as_str(), &self.node, &Path::default());
+        if let Some(error) = clustersim_manifest::refusal(file, node, path) {
+            return vec![error];
+        }
+        let (destination, mut errors) = (Destination { strictness, update: &|_| None }, Errors::default());
+        let read = clustersim_manifest::objects_of(kinds, destination, Written { file, node, path }, &mut errors);
+        if read.objects.is_empty() && errors.is_empty() {
+            errors.push(InputError::new(file, node.place, "metadata", "the object can't be stored".to_owned()));
+        }
+        errors.found().to_vec()
+    }
+
+    /// Identifies a fault in all objects of a kind, wherever it is in a list.
+    fn fault(&self, error: &InputError) -> String {
+        match error.message.contains("${") {
+            true => "${".to_owned(),
+            false => format!("{} {} {}", self.text("kind"), keys(&error.path).join("."), error.message),
+        }
+    }
+
+    /// Removes the unknown fields and single values that have these errors, or replaces a removed
+    /// API version. Returns whether anything has changed.
+    fn remove(&mut self, errors: &[InputError]) -> bool {
+        if errors.iter().any(|error| error.path == "apiVersion") {
+            let current = Kind::from_name(self.text("kind")).map(Kind::api_version);
+            // The fields of the old Ingress are others.
+            let current = current.filter(|it| *it != self.text("apiVersion") && self.text("kind") != "Ingress");
+            let Some(current) = current else { return false };
+            let version = Node::from_json(&current.into());
+            return clustersim_manifest::set(&mut self.node, &[Step::Key("apiVersion".to_owned())], version).is_ok();
+        }
+        let removable = |error: &InputError| {
+            let steps = parse_path(&error.path).ok()?;
+            let (Step::Key(key), outer) = steps.split_last()? else { return None };
+            let entry = self.node.follow(outer)?.entry(key)?;
+            let is_unknown = entry.key_place == error.place;
+            (is_unknown || !matches!(entry.node.value, Value::Map(_) | Value::List(_))).then_some(steps)
+        };
+        let paths: Vec<Vec<Step>> = errors.iter().filter_map(removable).collect();
+        let mut tree = Pruned::new(self.node.clone());
+        let has_changed = tree.remove(&paths);
+        self.node = tree.root;
+        has_changed
+    }
+}
+
+/// The manifests of `--apply`, `--base`, or one side of `--since`.
+#[derive(Clone, Debug, Default)]
+pub struct Input {
+    pub documents: Vec<Document>,
+    /// The files that may have objects and were not read, each with the reason.
+    pub skipped: Vec<(String, String)>,
+    /// The files without manifests, each with the reason.
+    pub unused: Vec<(String, String)>,
+    pub warnings: Vec<Warning>,
+    pub assumptions: Vec<String>,
+}
+
+/// The faults of the old manifests.
+#[derive(Clone, Debug, Default)]
+pub struct Faults {
+    known: SortedSet<String>,
+    /// The objects that can't be simulated.
+    pub(crate) unusable: Vec<Document>,
+}
+
+impl Input {
+    /// Reads a file, a folder or standard input.
+    pub fn read(path: &str, recursive: bool) -> Result<Input, Vec<InputError>> {
+        let (files, skipped) = manifest_files::read_and_skip(path, recursive)?;
+        let mut input = Input::default();
+        for (file, why) in skipped {
+            if why.may_hide_objects() { &mut input.skipped } else { &mut input.unused }.push((file, why.to_string()));
+        }
+        for file in files {
+            input.warnings.extend(file.warnings);
+            file.documents.into_iter().for_each(|node| input.add(Document::new(&file.shown, node)));
+        }
+        Ok(input)
+    }
+
+    /// Adds an object, or the items of a List.
+    pub fn add(&mut self, mut document: Document) {
+        if document.text("kind") == "List"
+            && let Some(Node { value: Value::List(items), .. }) = document.node.get("items")
+        {
+            let Document { file, origin, .. } = &document;
+            items.iter().for_each(|item| self.add(Document { origin: *origin, ..Document::new(file, item.clone()) }));
+        } else if !document.is_idle_hook() {
+            document.decrypt();
+            self.documents.push(document);
+        }
+    }
+
+    /// Prepares manifests that are in use, and adds their faults to `faults`.
+    pub(crate) fn tolerate(&mut self, faults: &mut Faults) {
+        // These objects exist already, so their order must not matter.
+        self.documents.order_by_key(|document| match document.text("kind") {
+            "ServiceAccount" | "PriorityClass" | "RuntimeClass" => 0,
+            "MutatingWebhookConfiguration" | "ValidatingWebhookConfiguration" => 2,
+            _ => 1,
+        });
+        let unusable = self.repair(&mut |fault| {
+            faults.known.insert(fault);
+            true
+        });
+        faults.unusable.extend(unusable);
+    }
+
+    /// Prepares the manifests of a change. They may have the faults of the old ones.
+    pub(crate) fn inherit(&mut self, faults: &Faults) {
+        for document in self.repair(&mut |fault| faults.known.contains(&fault)) {
+            if faults.unusable.iter().all(|old| old.node.to_json() != document.node.to_json()) {
+                self.skipped.push((document.file.clone(), format!("its {} can't be simulated", document.title())));
+            }
+        }
+    }
+
+    /// Removes the values with tolerated faults that the simulator can't hold. Takes out and
+    /// returns the objects for which that is not enough.
+    fn repair(&mut self, is_tolerated: &mut dyn FnMut(String) -> bool) -> Vec<Document> {
+        // Helm, Kustomize, Argo CD and Flux all apply these first.
+        self.documents.order_by_key(|it| !["Namespace", "CustomResourceDefinition"].contains(&it.text("kind")));
+        let (mut kinds, mut unusable) = (UsedKinds::default(), Vec::new());
+        for mut document in std::mem::take(&mut self.documents) {
+            kinds.define(&document.node);
+            let (written, mut warnings) = (document.clone(), Vec::new());
+            let is_usable = loop {
+                let all = document.errors(&mut kinds, Strictness::Refuse);
+                if all.is_empty() || !document.is_object() {
+                    break true;
+                }
+                let mut fatal = document.errors(&mut kinds, Strictness::Warn);
+                let new: Vec<&InputError> = all.iter().filter(|it| !is_tolerated(document.fault(it))).collect();
+                fatal.retain(|error| !new.contains(&error));
+                document.is_lenient = new.is_empty();
+                if fatal.is_empty() {
+                    break true;
+                } else if document.remove(&fatal) {
+                    warnings.extend(fatal.iter().map(|error| document.warning("is simulated without this", error)));
+                } else if new.is_empty() {
+                    warnings = vec![document.warning("is left out", &fatal[0])];
+                    break false;
+                } else {
+                    break true;
+                }
+            };
+            self.warnings.extend(warnings);
+            if is_usable { self.documents.push(document) } else { unusable.push(written) }
+        }
+        unusable
+    }
+}
+
+/// The keys in the path of an error, without the positions in lists.
+fn keys(path: &str) -> Vec<String> {
+    let key = |step| if let Step::Key(key) = step { Some(key) } else { None };
+    parse_path(path).unwrap_or_default().into_iter().filter_map(key).collect()
+}
+
+/// Whether a message about this field may quote a value of `env`, `args` or `command`.
+pub fn is_confidential(path: &str) -> bool {
+    keys(path).iter().rev().take(2).any(|key| ["env", "args", "command"].contains(&key.as_str()))
+}
+
+/// The error, but without a confidential value. The logs of CI jobs are often public.
+pub fn without_value(error: InputError) -> InputError {
+    match is_confidential(&error.path) {
+        true => InputError { message: "the value is not valid".to_owned(), ..error },
+        false => error,
+    }
+}
+
+/// The same for a warning.
+pub fn warning_without_value(warning: Warning) -> Warning {
+    match warning.concern == Concern::Mistake && is_confidential(&warning.path) {
+        true => Warning { message: "the value is not valid, or has no effect".to_owned(), ..warning },
+        false => warning,
+    }
+}
