@@ -14,6 +14,7 @@ use clustersim_scenario::loss::Loss;
 use clustersim_scenario::units::{parse_duration, parse_probability};
 use clustersim_simulator::engine;
 use clustersim_tools::sweep::plan::Seeds;
+use clustersim_whatif::accept::Acceptance;
 use clustersim_whatif::answer::{Answer, Verdict};
 use clustersim_whatif::change::Change;
 use clustersim_whatif::change::experiment::{Experiment, Question};
@@ -130,9 +131,21 @@ pub struct Whatif {
     /// Exit with status 0 if the verdict is unsure.
     #[arg(long)]
     allow_unsure: bool,
-    /// Accept one unknown, such as a webhook or a field. The output has its name. Can be repeated.
-    #[arg(long, value_name = "NAME")]
-    accept: Vec<String>,
+    /// Accept a finding by its name, RISK:KIND/NAMESPACE/NAME, or all about a kind with RISK:KIND.
+    /// After the risk, * matches anything. The output has the names. Can be repeated.
+    #[arg(long, value_name = "NAME", value_parser = Acceptance::parse)]
+    accept: Vec<Acceptance>,
+    /// Accept the findings in this YAML file: a list `accepted`, each with a `name` and a `reason`.
+    /// Entries that match nothing are reported. Can be repeated.
+    #[arg(long, value_name = "FILE")]
+    accept_file: Vec<String>,
+    /// The deploying tool deletes the objects that only the old manifests have. Without this or
+    /// --no-prune, each such object makes the verdict unsure, unless Helm manages it.
+    #[arg(long)]
+    prune: bool,
+    /// The deploying tool leaves these objects in the cluster.
+    #[arg(long, conflicts_with = "prune")]
+    no_prune: bool,
     /// Print JSON instead of text.
     #[arg(long)]
     json: bool,
@@ -370,7 +383,8 @@ impl Whatif {
             base: self.base.clone(),
             recursive: self.recursive,
             namespace: self.namespace.clone(),
-            accepted: self.accept.clone(),
+            accepted: self.accepted()?,
+            prunes: (self.prune || self.no_prune).then_some(self.prune),
             exact: self.exact,
             sets: self.set.clone(),
             force: self.drain_force,
@@ -393,6 +407,12 @@ impl Whatif {
         let first = self.seed.unwrap_or(experiment.plan.seed);
         let count = if self.seed.is_some() { 1 } else { SEEDS.min((u64::MAX - first).saturating_add(1)) };
         Ok((experiment, seeds.unwrap_or(Seeds { first, count })))
+    }
+
+    /// The entries of files come first, so that their reasons are shown.
+    fn accepted(&self) -> Result<Vec<Acceptance>, Vec<InputError>> {
+        let files = self.accept_file.iter().map(|file| Acceptance::read_file(file));
+        Ok([files.collect::<Result<Vec<_>, _>>()?.concat(), self.accept.clone()].concat())
     }
 
     fn append_report(&self, report: &dyn Fn() -> String) -> Result<(), Outcome> {

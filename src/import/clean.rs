@@ -35,7 +35,10 @@ pub fn object(kind: Kind, api_version: &str, object: &mut Value) {
     } else if kind == Kind::Service && object["spec"]["clusterIP"] != "None" && !is_ipv4(&object["spec"]["clusterIP"]) {
         remove(object, "/spec", &["clusterIP", "clusterIPs", "ipFamilies", "externalIPs"]);
     } else if kind == Kind::HorizontalPodAutoscaler {
-        keep(object, "/status", &["currentReplicas", "desiredReplicas", "lastScaleTime"]);
+        keep(object, "/status", &["currentReplicas", "desiredReplicas", "lastScaleTime", "currentMetrics"]);
+        if !["autoscaling/v2", "autoscaling/v2beta2"].contains(&api_version) {
+            remove(object, "/status", &["currentMetrics"]);
+        }
         if api_version == "autoscaling/v2beta1" {
             items(object, "/spec/metrics").for_each(old_metric);
         }

@@ -428,6 +428,7 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
                     redact::data(&mut value);
                 }
                 if !context.keeps_values || kind.name() == "Secret" {
+                    clean::remove(&mut value, "/status", &["currentMetrics"]);
                     redact::object(&mut value);
                 }
                 (kind, serde_json::to_string(&value).expect("a tree of JSON can be written"))

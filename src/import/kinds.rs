@@ -72,7 +72,7 @@ pub fn is_kept(kind: Kind) -> bool {
 
 /// Whether manifests often have this kind, so that `whatif` must know if they change an object.
 pub fn is_in_charts(kind: Kind) -> bool {
-    kind.group() == "rbac.authorization.k8s.io" || ["Ingress", "NetworkPolicy"].contains(&kind.name())
+    kind.group() == "rbac.authorization.k8s.io" || ["Ingress", "IngressClass", "NetworkPolicy"].contains(&kind.name())
 }
 
 /// Whether the API server reads the objects of this built-in kind, although no controller does.

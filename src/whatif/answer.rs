@@ -1,9 +1,11 @@
 //! The verdict over all seeds. [`Answer`] is also the format of `--json`.
 
 use clustersim_base::{Duration, Map, Order, SortedSet};
+use clustersim_simulator::engine::plan::Action;
 use serde::Serialize;
 
 use crate::Assumption;
+use crate::accept::{Acceptance, Accepted};
 use crate::change::experiment::Experiment;
 use crate::judge::{About, Class, Finding};
 use crate::run::Measured;
@@ -83,6 +85,10 @@ pub struct Answer {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_alone: Option<FleetChange>,
     pub assumptions: Vec<String>,
+    /// The findings that don't count for the verdict.
+    pub accepted: Vec<Accepted>,
+    /// The entries of `--accept-file` that match no finding.
+    pub unmatched: Vec<String>,
     pub test_traffic: bool,
     pub limit_seconds: u64,
     pub seeds: Vec<SeedVerdict>,
@@ -97,12 +103,24 @@ pub struct Answer {
 
 impl Answer {
     pub(crate) fn new(experiment: &Experiment, mut results: Vec<SeedResult>) -> Answer {
+        let (given, mut accepted) = (&experiment.question.accepted, Vec::<Accepted>::new());
+        let is_matched = |entry: &Acceptance| results.iter().flat_map(|it| &it.findings).any(|it| entry.covers(it));
+        let unmatched = given.iter().filter(|entry| !is_matched(entry)).filter_map(Acceptance::as_entry).collect();
+        let is_gate = experiment.actions().any(|action| matches!(action, Action::Apply(_)));
         for result in &mut results {
-            let is_accepted =
-                |finding: &Finding| experiment.question.accepted.iter().any(|name| finding.answers_to(name));
-            let accepted = result.findings.extract_if(.., |finding| is_accepted(finding));
-            let names = accepted.filter_map(|finding| finding.accept);
-            result.assumptions.extend(Assumption::naming("no harm comes from {} (--accept)", names));
+            result.findings.retain_mut(|finding| {
+                let verdict = finding.class.verdict();
+                let is_offered = verdict == Verdict::Unsure || (verdict == Verdict::Harm && is_gate);
+                finding.accept = is_offered.then(|| finding.name.to_string());
+                let Some(by) = given.iter().find(|it| it.covers(finding)) else { return true };
+                let (record, assumption) = by.record(finding);
+                result.assumptions.extend(assumption);
+                let is_known = |it: &Accepted| it.name == record.name;
+                if !accepted.iter().any(is_known) {
+                    accepted.push(record);
+                }
+                false
+            });
         }
         let findings = joined(&results);
         let mut seen = SortedSet::new();
@@ -136,6 +154,8 @@ impl Answer {
             nodes: shown.nodes,
             left_alone: shown.left_alone,
             assumptions,
+            accepted,
+            unmatched,
             assumed,
             test_traffic: experiment.has_test_traffic,
             limit_seconds: experiment.question.limit.as_secs(),
@@ -159,7 +179,9 @@ fn joined(results: &[SeedResult]) -> Vec<Finding> {
     for result in results {
         for finding in &result.findings {
             let places = places.entry(&finding.subject).or_default();
-            let is_same = |known: &Finding| known.class == finding.class && !known.seeds.contains(&result.seed);
+            let is_same = |known: &Finding| {
+                (known.class, &known.name) == (finding.class, &finding.name) && !known.seeds.contains(&result.seed)
+            };
             if let Some(place) = places.iter().find(|place| is_same(&all[**place])) {
                 all[*place].seeds.push(result.seed);
             } else {

@@ -18,12 +18,14 @@
 //! - Both runs of a seed are equal until the first change begins.
 //! - The run without the changes can only excuse harm. If it is cut short, no harm is missed.
 //! - "No harm found" requires that each changed field is simulated or can't affect a pod. Anything
-//!   else is an unknown or a named [`Assumption`].
+//!   else is an unknown or a named [`Assumption`], which the inputs must not contradict.
+//! - A finding that is [accepted](accept) hides no other finding.
 //! - The judges of a trial begin no further trials.
 //! - An answer does not depend on the number of threads.
 //!
 //! Left out: what programs, custom controllers and webhooks decide. They are reported as unknown.
 
+pub mod accept;
 pub mod advice;
 pub mod answer;
 mod assumption;

@@ -14,6 +14,7 @@ use clustersim_simulator::engine::plan::{Action, Plan};
 
 use super::experiment::{Experiment, PlannedChange, Question, add_step, targets};
 use super::managed::{self, Manager};
+use super::removal::{self, Fate, Removal};
 
 /// An object as a file names it.
 #[derive(Clone)]
@@ -40,8 +41,8 @@ pub(crate) struct Arrival {
     pub given: Vec<Given>,
     /// The objects whose old manifests are derived from them.
     pub derived: SortedMap<Manager, SortedSet<Key>>,
-    /// The objects that only the base has, and that their manager may delete.
-    pub prunable: Vec<(Key, Manager)>,
+    /// The objects that only the old manifests have.
+    pub removals: Vec<Removal>,
     /// The objects of an upgraded Helm release that the manifests lack, if there is no base. Each
     /// has the number of objects of its release that they have.
     pub left_out: Vec<(Key, usize)>,
@@ -92,7 +93,13 @@ impl Arrival {
     }
 
     /// Adapts a plan that has the steps of all changes.
-    pub fn complete(mut self, plan: &mut Plan, base: Option<u32>, changes: &mut [PlannedChange]) -> Arrival {
+    pub fn complete(
+        mut self,
+        plan: &mut Plan,
+        base: Option<u32>,
+        changes: &mut [PlannedChange],
+        question: &Question,
+    ) -> Arrival {
         let objects = |step: &u32| match &plan.steps[*step as usize].action {
             Action::Apply(objects) => objects.clone(),
             _ => Vec::new(),
@@ -100,7 +107,7 @@ impl Arrival {
         let by_key = |all: Vec<Arc<Object>>| all.into_iter().map(|it| (it.key(), it)).collect::<SortedMap<_, _>>();
         let old = by_key(base.iter().flat_map(objects).collect());
         let new = by_key(changes.iter().flat_map(|change| &change.steps).flat_map(objects).collect());
-        let last = changes.iter().rposition(|change| change.steps.iter().any(|step| !objects(step).is_empty()));
+        let last = changes.iter().rposition(|change| matches!(change.asked, Some(super::Change::Apply(_))));
         let read: SortedSet<(&str, &str)> =
             old.keys().chain(new.keys()).map(|key| (key.kind().name(), key.name())).collect();
         for Given { file, kind, name, .. } in self.given.iter().filter(|it| !read.contains(&(&*it.kind, &*it.name))) {
@@ -115,27 +122,20 @@ impl Arrival {
             || plan.imported.iter().flat_map(|it| &it.objects).filter_map(|it| Some((it, managed::release(it)?)));
         let upgraded: Vec<_> =
             installed().filter(|(it, _)| base.is_none() && new.contains_key(&it.key())).map(|it| it.1).collect();
-        for (object, release) in installed().filter(|(it, _)| !managed::is_kept(it) && !deleted.contains(&it.key())) {
+        for (object, release) in
+            installed().filter(|(it, _)| !managed::is_kept(it, None) && !deleted.contains(&it.key()))
+        {
             let given = upgraded.iter().filter(|other| **other == release).count();
             self.left_out.extend((given > 0).then(|| (object.key(), given)));
         }
-        for (key, manifest) in old.iter().filter(|(key, _)| !new.contains_key(*key) && !deleted.contains(key)) {
-            let live = plan.manifests().find(|object| object.key() == *key).and_then(Manager::of);
-            let is_kept = managed::is_kept(manifest);
-            // A manifest of another release shows nothing about this one.
-            let release =
-                |it: &Object| (it.meta().namespace.clone(), it.meta().label("app.kubernetes.io/instance").cloned());
-            let is_upgraded = new.values().any(|other| release(other) == release(manifest));
-            match live.or(Manager::of(manifest)).filter(|_| !is_kept && is_upgraded) {
-                Some(Manager::Helm) => {
-                    let action =
-                        Action::Delete { key: key.clone(), grace_seconds: None, propagation: Propagation::Background };
-                    let step = add_step(plan, &changes[last].description, action);
-                    changes[last].steps.push(step);
-                }
-                Some(manager) => self.prunable.push((key.clone(), manager)),
-                None => {}
-            }
+        let old = if base.is_some() { old } else { removal::implied_base(plan, &new, question) };
+        let is_given = |key: &Key| base.is_none() || self.given.iter().any(|it| it.is(key));
+        let is_meant = |key: &Key| is_given(key) && !deleted.contains(key);
+        self.removals = removal::find(plan, [&old, &new], question.prunes, &is_meant);
+        for Removal { key, .. } in self.removals.iter().filter(|it| it.fate == Fate::Deleted) {
+            let action = Action::Delete { key: key.clone(), grace_seconds: None, propagation: Propagation::Background };
+            let step = add_step(plan, &changes[last].description, action);
+            changes[last].steps.push(step);
         }
         self
     }

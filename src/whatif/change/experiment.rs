@@ -20,6 +20,7 @@ use serde_json::{Value, json};
 use super::arrival::Arrival;
 use super::bad_image::BadImage;
 use super::{Change, find, nodes, wrong};
+use crate::accept::Acceptance;
 use crate::judge::About;
 use crate::run::alone::Alone;
 use crate::run::requests;
@@ -35,8 +36,10 @@ pub struct Question {
     pub recursive: bool,
     /// The namespace of manifests and objects that name none.
     pub namespace: Option<String>,
-    /// The names of the unknowns that don't make the verdict unsure.
-    pub accepted: Vec<String>,
+    /// The findings that don't count for the verdict.
+    pub accepted: Vec<Acceptance>,
+    /// Whether the deploying tool deletes the objects that only the old manifests have.
+    pub prunes: Option<bool>,
     /// Whether every heartbeat and every run without the changes is simulated.
     pub exact: bool,
     /// Changes of the scenario, as `PATH=VALUE`.
@@ -123,6 +126,7 @@ pub struct Experiment {
 
 impl Experiment {
     pub fn new(source: &Source, mut question: Question) -> Result<Experiment, Vec<InputError>> {
+        super::removal::check(&question)?;
         let (loaded, added) = load(source, &question)?;
         let Loaded { mut plan, mut warnings, assumptions, .. } = loaded;
         question.limit = question.autoscaled_limit.filter(|_| plan.is_autoscaled()).unwrap_or(question.limit);
@@ -163,7 +167,7 @@ impl Experiment {
                 loss,
             });
         }
-        let arrival = added.arrival.complete(&mut plan, base, &mut changes);
+        let arrival = added.arrival.complete(&mut plan, base, &mut changes, &question);
         plan.expectations.clear();
         // Readiness gates without a behaviour are reported as unknown.
         plan.timings.kubelet.gates.otherwise = Some(Duration::ZERO);

@@ -56,9 +56,20 @@ pub fn release(live: &Object) -> Option<[&Name; 2]> {
     Some([meta.annotation("meta.helm.sh/release-namespace")?, meta.annotation("meta.helm.sh/release-name")?])
 }
 
-/// Whether Helm keeps an object that its chart no longer has.
-pub fn is_kept(object: &Object) -> bool {
-    object.meta().annotation("helm.sh/resource-policy").is_some_and(|it| it == "keep")
+/// Whether an annotation keeps an object that the manifests no longer have. Each tool reads only
+/// its own.
+pub fn is_kept(object: &Object, manager: Option<Manager>) -> bool {
+    let all = [
+        (Manager::Helm, "helm.sh/resource-policy", "keep"),
+        (Manager::ArgoCd, "argocd.argoproj.io/sync-options", "Prune=false"),
+        (Manager::Flux, "kustomize.toolkit.fluxcd.io/prune", "disabled"),
+    ];
+    // Argo CD and Flux also deploy charts, whose objects have Helm's labels.
+    let may_read = |tool: Manager| manager.is_none_or(|manager| manager == tool || manager == Manager::Helm);
+    all.into_iter().any(|(tool, key, word)| {
+        let value = object.meta().annotation(key).or(object.meta().label(key));
+        may_read(tool) && value.is_some_and(|value| value.split(',').any(|it| it.trim() == word))
+    })
 }
 
 /// Fields that the cluster or kubectl set, whatever the manifest has.

@@ -7,6 +7,7 @@ pub mod control_plane;
 pub mod experiment;
 pub(crate) mod managed;
 pub mod nodes;
+pub(crate) mod removal;
 
 use bad_image::Flaw;
 use clustersim_base::{SortedMap, SortedSet};

@@ -73,6 +73,8 @@ pub struct Ranking {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_alone: Option<FleetChange>,
     pub assumptions: Vec<String>,
+    /// The entries of `--accept-file` that match no finding of any question.
+    pub unmatched: Vec<String>,
     pub seeds: Vec<u64>,
     /// The answer with the gravest weak point, for the picture.
     #[serde(skip)]
@@ -109,7 +111,7 @@ fn objects(finding: &Finding) -> impl Iterator<Item = &Key> {
 
 /// The names of what a finding is about: workloads, the budgets that block a drain, or an unknown.
 fn about(finding: &Finding) -> Vec<String> {
-    match &finding.accept {
+    match &finding.released_name {
         _ if !finding.workloads.is_empty() => finding.workloads.clone(),
         Some(name) if finding.gauges.is_empty() => vec![name.clone()],
         _ => objects(finding).map(path_name).collect(),
@@ -138,6 +140,8 @@ impl Ranking {
         let questions: Vec<Case> = answers.iter().enumerate().map(case).collect();
         let skipped = answers.first().map(|answer| answer.skipped.clone()).unwrap_or_default();
         let assumptions = Assumption::sentences(answers.iter().flat_map(|answer| &answer.assumed));
+        let mut unmatched = answers.first().map(|answer| answer.unmatched.clone()).unwrap_or_default();
+        unmatched.retain(|entry| answers.iter().all(|answer| answer.unmatched.contains(entry)));
         let gravest = answers.swap_remove(weak_points.first().map_or(0, |first| first.question));
         Ranking {
             format: 1,
@@ -152,6 +156,7 @@ impl Ranking {
             unhealthy_before: gravest.unhealthy_before.clone(),
             left_alone: gravest.left_alone.clone(),
             assumptions,
+            unmatched,
             skipped,
             unused_files: gravest.unused_files.clone(),
             seeds: gravest.seeds.iter().map(|seed| seed.seed).collect(),

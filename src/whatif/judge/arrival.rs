@@ -4,31 +4,19 @@ use clustersim_base::words::some_of;
 use clustersim_objects::{Key, Kind};
 use clustersim_report::model::path_name;
 
-use super::{Explanation, Finding};
+use super::{Explanation, Finding, Risk};
 use crate::Assumption;
 use crate::change::experiment::Experiment;
-use crate::change::object_name;
 use crate::run::ObservedRun;
 
 pub fn judge(run: &ObservedRun) -> Vec<Finding> {
-    let arrival = &run.experiment.arrival;
     let mut found = Vec::new();
     for (file, why) in run.experiment.skipped() {
         let why = Explanation::new(format!("{why}, so a part of the cluster or of the change may be missing"));
-        found.push(Finding::unknown(file.as_str(), format!("{file} was skipped"), why));
+        found.push(Finding::unknown(Risk::Skipped, file.as_str(), format!("{file} was skipped"), why));
     }
     for key in run.written.iter().filter(|key| run.old(key).is_none()) {
         found.extend(twin_in_default(run, key).or_else(|| assumed_namespace(run.experiment, key)));
-    }
-    for (key, _) in arrival.left_out.iter().filter(|(_, given)| *given > 1) {
-        let why = Explanation::new("the manifests have other objects of its Helm release, but not this one")
-            .instead(format!("add --delete {} if the chart drops it, or --base", object_name(key)));
-        found.push(Finding::unknown(key, format!("Helm may delete {key}"), why));
-    }
-    for (key, manager) in &arrival.prunable {
-        let why = Explanation::new(format!("only the base has it, and {} deletes it if pruning is on", manager.name()));
-        let instead = format!("add --delete {}", object_name(key));
-        found.push(Finding::unknown(key, format!("{key} may be deleted"), why.instead(instead)));
     }
     found
 }
@@ -42,7 +30,7 @@ fn twin_in_default(run: &ObservedRun, key: &Key) -> Option<Finding> {
     let (namespace, names) = (twins.first()?.namespace(), some_of(twins.iter().map(|it| path_name(it))));
     let why = Explanation::new(format!("its manifest has no namespace, so {names} stays as it is"))
         .instead(format!("add -n {namespace}; or -n default, if a second one is meant"));
-    Some(Finding::unknown(key, format!("the change creates {key}, a twin of {names}"), why))
+    Some(Finding::unknown(Risk::Namespace, key, format!("the change creates {key}, a twin of {names}"), why))
 }
 
 /// A namespace that manifests use, and that neither they nor the cluster have.
@@ -51,12 +39,11 @@ fn assumed_namespace(experiment: &Experiment, key: &Key) -> Option<Finding> {
     let why = Explanation::new("the API server refuses objects in a namespace that does not exist")
         .instead("correct its name, or add the Namespace to the manifests");
     (key.kind() == Kind::Namespace && !is_given)
-        .then(|| Finding::unknown(key, format!("the cluster has no namespace {}", key.name()), why))
+        .then(|| Finding::unknown(Risk::Namespace, key, format!("the cluster has no namespace {}", key.name()), why))
 }
 
 pub fn assumptions(run: &ObservedRun) -> Vec<Assumption> {
-    let alone = run.experiment.arrival.left_out.iter().filter(|(_, given)| *given == 1);
-    let mut all = Vec::from_iter(Assumption::naming("the Helm chart still has {}", alone.map(|(key, _)| key)));
+    let mut all = Vec::new();
     for (manager, keys) in &run.experiment.arrival.derived {
         let names = keys.iter().filter(|key| run.written.contains(*key)).map(path_name);
         let removes = "has set all fields of {}, and removes those that the manifests lack (--base tells)";

@@ -1,16 +1,19 @@
-//! Finds the conditions that the verdict about these changes takes for granted.
+//! Lists the conditions that the verdict about these changes takes for granted. Those that the
+//! inputs can contradict come from `premises`, with their rules.
 
 use clustersim_base::words::span_rounded_up as span;
-use clustersim_base::{Duration, Name, SortedSet};
+use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::imported::{REDACTED, UNHEALTHY};
-use clustersim_objects::{Key, Kind, Object, Pod};
+use clustersim_objects::{Key, Object, Pod};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::{Action, NodePlan};
 
 use super::autoscaled::unknown::about_autoscalers;
 use super::masked::{masked_annotations, masked_objects};
-use super::{arrival, control_plane, fields, webhooks};
+use super::premises::{access, load, next_runs, routes, selections, settings, storage};
+use super::{arrival, control_plane, fields, removals, webhooks};
 use crate::Assumption;
+use crate::assumption::Premise;
 use crate::change::nodes::{node, size, sizes_and_zones};
 use crate::run::alone::Alone;
 use crate::run::simulation::WARM_UP;
@@ -47,20 +50,20 @@ fn about_nodes(run: &ObservedRun) -> Vec<String> {
     all
 }
 
-pub fn all(run: &ObservedRun, alone: Option<&Alone>) -> Vec<Assumption> {
-    let general = about_the_run(run, alone).into_iter().map(Assumption::from);
-    let named = about_objects(run).into_iter().flatten();
-    [general.chain(named).collect(), arrival::assumptions(run), fields::assumptions(run), webhooks::assumptions(run)]
-        .concat()
+pub fn all(run: &ObservedRun, alone: Option<&Alone>) -> Vec<Premise> {
+    let plain = |all: Vec<String>| all.into_iter().map(|sentence| Premise::given(Assumption::from(sentence)));
+    let mut all: Vec<Premise> = plain([about_nodes(run), about_autoscalers(run, alone)].concat()).collect();
+    all.push(load::remaining_pods(run));
+    all.extend(plain(about_the_run(run)));
+    all.extend(about_objects(run));
+    let judged = [removals::assumptions, arrival::assumptions, fields::assumptions, webhooks::assumptions];
+    all.extend(judged.iter().flat_map(|judge| judge(run)).map(Premise::given));
+    all
 }
 
-fn about_the_run(run: &ObservedRun, alone: Option<&Alone>) -> Vec<String> {
-    let (experiment, mut all) = (run.experiment, about_nodes(run));
-    all.extend(about_autoscalers(run, alone));
+fn about_the_run(run: &ObservedRun) -> Vec<String> {
+    let (experiment, mut all) = (run.experiment, Vec::new());
     let (traffic, ends) = (&experiment.plan.traffic, run.touched.values().any(|it| !it.ended.is_empty()));
-    if ends && (traffic.is_empty() || traffic.iter().any(|source| !source.has_capacity)) {
-        all.push("the remaining pods can carry the load".to_owned());
-    }
     if ends && experiment.lacks("PodDisruptionBudget") {
         all.push("no workload has a disruption budget that the dump lacks".to_owned());
     }
@@ -84,34 +87,20 @@ fn about_the_run(run: &ObservedRun, alone: Option<&Alone>) -> Vec<String> {
     all
 }
 
-fn about_objects(run: &ObservedRun) -> [Option<Assumption>; 13] {
+fn about_objects(run: &ObservedRun) -> Vec<Premise> {
     let plan = &run.experiment.plan;
-
-    let known = run.before.values().flat_map(|stored| state::containers(&stored.object));
-    let known: SortedSet<&Name> = known.map(|container| &container.image).collect();
-    let used = run.written.iter().filter_map(|key| run.get(key)).flat_map(state::containers).map(|it| &it.image);
-    let new_images = used.filter(|image| !known.contains(*image) && !plan.images.is_missing(image));
-    let new_images = new_images.filter(|image| !run.experiment.bad_images.iter().any(|bad| bad.image == **image));
     let is_timed = |key: &Key| {
         let own = run.behaviour(key);
         // An import writes an entry for each workload, with or without a time.
         own.is_some_and(|own| plan.imported.is_none() || own.ready_after.mean() > Duration::ZERO)
     };
-    let applied: SortedSet<Key> = run.applied().map(Object::key).collect();
-    let base = run.experiment.base_objects();
-    let stored = run.written.iter().filter(|key| matches!(run.object(key), Some(Object::Data(_))));
-    let stored = stored.filter(|key| ["ConfigMap", "Secret", "ServiceAccount", "Ingress"].contains(&key.kind().name()));
-    let scaled =
-        run.touched.keys().filter(|key| plan.imported.is_some() && state::autoscaler(run.observer(), key).is_some());
-    let ended = |is_meant: &dyn Fn(&Pod) -> bool| -> SortedSet<String> {
+    let ended = |is_meant: &dyn Fn(&Pod) -> bool| -> Vec<String> {
         let hit = |key: &&Key| run.ended_pods(key).any(is_meant);
         run.starting().filter(hit).map(path_name).collect()
     };
     let has_local_data = |pod: &Pod| pod.spec.volumes.iter().any(|it| it.rest.get("emptyDir").is_some());
-    let left = base.iter().filter(|key| !applied.is_empty() && !applied.contains(*key) && run.get(key).is_some());
     let is_gone = |key: &&Key| run.get(key).is_none();
     let had_finalizers = |key: &&Key| run.experiment.knowledge.finalizers_removed.iter().any(|it| it.is(key));
-    let claims = run.before.keys().filter(|key| key.kind() == Kind::PersistentVolumeClaim);
     let changed = || run.written.iter().filter(|key| !is_gone(key));
     let is_untried = |key: &&Key| {
         let is_updated = |new: &Object| run.old(key).is_none_or(|old| !state::same_template(old, new));
@@ -119,7 +108,7 @@ fn about_objects(run: &ObservedRun) -> [Option<Assumption>; 13] {
             && !run.goals.contains(*key)
             && run.touched.get(*key).is_none_or(|touched| touched.created == 0)
     };
-    let (untried, cron_jobs) = (changed().filter(is_untried), changed().filter(|key| key.kind() == Kind::CronJob));
+    let untried = changed().filter(is_untried).map(path_name);
     let finalized = run.before.keys().filter(is_gone).filter(had_finalizers);
     let untimed = run.starting().filter(|key| !is_timed(key));
     let masked = masked_objects(run).into_iter().chain(masked_annotations(run).into_iter().map(|(key, _)| key));
@@ -130,22 +119,26 @@ fn about_objects(run: &ObservedRun) -> [Option<Assumption>; 13] {
     });
     let (masked, unhealthy) =
         (masked.map(|key| path_name(&key)), ended(&|pod| pod.meta.annotation(UNHEALTHY).is_some()));
-    [
-        Assumption::naming("the new template of {} works: the change creates no pod of it", untried.map(path_name)),
-        Assumption::naming("the data of the deleted claims {} is not needed", claims.filter(is_gone).map(path_name)),
-        Assumption::naming("the finalizers of {} don't delay the deletion", finalized),
-        Assumption::naming("later Jobs of {} succeed: only their start is simulated", cron_jobs.map(path_name)),
-        Assumption::naming("each new image exists, and starts as fast as the old one: {}", new_images),
-        Assumption::naming("containers of {} need no time to start", untimed.map(path_name)),
-        Assumption::naming("masked values in {} equal those of the manifests (--base shows changes)", masked),
-        Assumption::naming("the masked commands of {} work in new pods", masked_commands),
-        Assumption::naming("no program fails because of the change of {}", stored),
-        Assumption::naming("the load of {} makes no autoscaler act", scaled.map(path_name)),
-        Assumption::naming("{} can lose the data in emptyDir volumes", ended(&has_local_data)),
-        Assumption::naming(
-            "the successors of unhealthy pods of {} start normally, if their image can be pulled",
-            unhealthy,
-        ),
-        Assumption::naming("nothing prunes {}, which only the base has (--delete does)", left),
+    let given = |template: &str, names: Vec<String>| Premise::given(Assumption::naming(template, names));
+    vec![
+        given("the new template of {} works: the change creates no pod of it", untried.collect()),
+        storage::deleted_claims(run),
+        storage::policies(run),
+        given("the finalizers of {} don't delay the deletion", finalized.map(Key::to_string).collect()),
+        next_runs::jobs(run),
+        next_runs::roll_outs(run),
+        settings::images(run),
+        given("containers of {} need no time to start", untimed.map(path_name).collect()),
+        given("masked values in {} equal those of the manifests (--base shows changes)", masked.collect()),
+        given("the masked commands of {} work in new pods", masked_commands),
+        settings::of_files(run),
+        settings::of_workloads(run),
+        routes::served(run),
+        access::accounts(run),
+        access::only_wider(run),
+        selections::relabelled(run),
+        load::autoscalers(run),
+        given("{} can lose the data in emptyDir volumes", ended(&has_local_data)),
+        given("the successors of unhealthy pods of {} start normally, if their image can be pulled", unhealthy),
     ]
 }

@@ -7,7 +7,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 
 use super::harm::missing_anyway;
 use super::unknown::STILL_CHANGING;
-use super::{Class, Explanation, FOR_GOOD, Finding};
+use super::{Class, Explanation, FOR_GOOD, Finding, Risk};
 use crate::answer::Verdict;
 use crate::change::bad_image::{BadImage, Flaw};
 use crate::run::{Measured, ObservedRun, state};
@@ -23,7 +23,7 @@ pub fn replace_findings(run: &ObservedRun, without: &Measured, findings: &mut Ve
         // Otherwise something else has stopped the roll-out, and its finding stands.
         let Some(container) = pods().filter(|pod| pod.node.is_some()).find_map(|pod| bad.in_pod(pod)) else {
             let why = Explanation::new("no pod with the bad image gets a node, or none is created");
-            findings.push(Finding::unknown(key, format!("the bad image of {name} is not tested"), why));
+            findings.push(Finding::unknown(Risk::Untested, key, format!("the bad image of {name} is not tested"), why));
             continue;
         };
         let old = pods().filter(|pod| pod.is_ready() && bad.in_pod(pod).is_none()).count() as u64;

@@ -5,7 +5,7 @@ use clustersim_objects::{Key, Object};
 use clustersim_report::model::path_name;
 use clustersim_simulator::models::script::{Duty, Script, duties};
 
-use super::{About, Class, Explanation, Finding};
+use super::{About, Class, Explanation, Finding, Risk, is_open_harm};
 use crate::run::ObservedRun;
 
 const REMEDY: &str = "correct the command";
@@ -24,7 +24,10 @@ pub fn add_findings(run: &ObservedRun, found: &mut Vec<Finding>) {
                 (harm.cause, harm.instead, harm.remedy) = (cause.clone(), Some(REMEDY.to_owned()), None);
             }
         }
-        if let Some(harm) = found.iter_mut().find(|it| it.class < Class::Unknown && it.subject == subject) {
+        if let Some(harm) = found
+            .iter_mut()
+            .find(|it| it.subject == subject && (is_open_harm(run, it) || it.name.risk == Risk::FailingCommand))
+        {
             if harm.cause.is_empty() {
                 harm.cause = cause;
             }
@@ -32,7 +35,7 @@ pub fn add_findings(run: &ObservedRun, found: &mut Vec<Finding>) {
             let is_idle = run.pods(&key).next().is_none();
             let summary = format!("the pods of {name} fail{}", if is_idle { " once it runs any" } else { "" });
             let why = Explanation::new(cause).instead(REMEDY);
-            found.push(Finding::of_workload(Class::Latent, &key, summary, why));
+            found.push(Finding::of_workload(Class::Latent, &key, summary, why).called(Risk::FailingCommand));
         }
     }
 }

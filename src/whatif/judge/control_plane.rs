@@ -4,7 +4,7 @@ use clustersim_base::SortedSet;
 use clustersim_protocol::wire::MachineId;
 use clustersim_simulator::engine::plan::Action;
 
-use super::{Class, Explanation, Finding};
+use super::{Class, Explanation, Finding, Risk};
 use crate::change::control_plane::{self, lacks_majority, share};
 use crate::run::ObservedRun;
 
@@ -49,5 +49,6 @@ pub fn replaced(run: &ObservedRun) -> Option<Finding> {
     let (gone, all) = ((lost + replaced).min(nodes.len()), nodes.len());
     let why = "it stops unless etcd and the API server move to the new nodes first, which is not modelled";
     let summary = format!("the control plane loses {}", share(gone, all, "node"));
-    lacks_majority(gone, all).then(|| Finding::unknown("control-plane", summary, why))
+    lacks_majority(gone, all)
+        .then(|| Finding::unknown(Risk::Untested, "control-plane", summary, why).detailed("control-plane"))
 }

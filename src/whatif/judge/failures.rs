@@ -14,6 +14,8 @@ use crate::run::gauges::is_worse;
 use crate::run::requests::{self, Requests};
 use crate::run::{Measured, ObservedRun};
 
+const RETRIES: &str = "let clients repeat failed requests, as test traffic does not; if they do, add --max-failed 100%";
+
 /// Why requests fail.
 enum Cause {
     /// Pods end before clients stop sending to them. They have no `preStop` sleep.
@@ -66,6 +68,9 @@ fn of_one_service(run: &ObservedRun, failing: &Failing, why: Explanation) -> Fin
     let is_excused = is_dns && run.experiment.has_test_traffic && run.lost_nodes.is_empty();
     let summary = if is_excused { format!("{summary}, but DNS clients repeat them") } else { summary };
     let class = if failing.is_harm && !is_excused { Class::FailedRequests } else { Class::Dip };
+    // Whatever the cluster is like, requests to a lost node fail until the loss is noticed.
+    let is_inevitable = run.experiment.has_test_traffic && !run.lost_nodes.is_empty() && why.instead.is_none();
+    let why = if is_inevitable { why.instead(RETRIES) } else { why };
     Finding::new(class, key, summary, why).affecting(key, &failing.workloads)
 }
 

@@ -10,6 +10,7 @@ use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
+use super::{FindingName, Risk};
 use crate::answer::Verdict;
 
 /// The kinds of findings. The gravest comes first.
@@ -88,6 +89,7 @@ impl Serialize for About {
 #[derive(Clone, Debug, Serialize)]
 pub struct Finding {
     pub class: Class,
+    pub name: FindingName,
     pub subject: About,
     pub summary: String,
     /// Empty if it is not known.
@@ -96,12 +98,15 @@ pub struct Finding {
     /// The workloads that suffer, as `NAMESPACE/NAME`.
     pub workloads: Vec<String>,
     pub seeds: Vec<u64>,
-    /// The name that `--accept` takes, if the finding is an unknown.
+    /// The name, if the output offers `--accept`: for an unknown, and for harm from manifests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accept: Option<String>,
     /// The verdict of a run that follows the advice, if the advice was simulated by itself.
     #[serde(rename = "verdictWithAdvice", skip_serializing_if = "Option::is_none")]
     pub verdict_with_advice: Option<Verdict>,
+    /// The name of an unknown before 0.4.0, which `--accept` still takes.
+    #[serde(skip)]
+    pub(crate) released_name: Option<String>,
     #[serde(skip)]
     pub(crate) remedy: Option<Remedy>,
     /// The class that the finding has if the simulated cause is certain.
@@ -134,7 +139,9 @@ impl Finding {
         };
         Finding {
             class,
-            accept: (class == Class::Unknown).then_some(name),
+            name: FindingName { is_maybe: class != would_be, ..FindingName::new(Risk::of_class(would_be), &subject) },
+            accept: None,
+            released_name: (class == Class::Unknown).then_some(name),
             subject,
             summary,
             cause: why.cause,
@@ -149,8 +156,40 @@ impl Finding {
         }
     }
 
-    pub(crate) fn unknown(subject: impl Into<About>, summary: String, why: impl Into<Explanation>) -> Finding {
-        Finding::new(Class::Unknown, subject, summary, why)
+    pub(crate) fn unknown(
+        risk: Risk,
+        subject: impl Into<About>,
+        summary: String,
+        why: impl Into<Explanation>,
+    ) -> Finding {
+        let finding = Finding::new(Class::Unknown, subject, summary, why);
+        Finding { name: FindingName::new(risk, &finding.subject), ..finding }
+    }
+
+    /// A removal, or a fact that contradicts an assumption. No released name accepts it.
+    pub(crate) fn contradiction(
+        class: Class,
+        risk: Risk,
+        key: &Key,
+        summary: String,
+        why: impl Into<Explanation>,
+    ) -> Finding {
+        Finding { released_name: None, ..Finding::new(class, key, summary, why).called(risk) }
+    }
+
+    /// Sets the risk in the name.
+    pub(crate) fn called(self, risk: Risk) -> Finding {
+        Finding { name: FindingName { risk, detail: String::new(), ..self.name }, ..self }
+    }
+
+    /// Sets the field, resource or key in the name.
+    pub(crate) fn detailed(self, detail: impl Display) -> Finding {
+        Finding { name: FindingName { detail: detail.to_string().replace(':', "-"), ..self.name }, ..self }
+    }
+
+    /// Sets the object in the name, if that is not the subject.
+    pub(crate) fn about(self, key: &Key) -> Finding {
+        Finding { name: FindingName { kind: key.kind().name(), object: path_name(key), ..self.name }, ..self }
     }
 
     /// A finding about a workload that suffers itself.
@@ -169,9 +208,9 @@ impl Finding {
         Finding { gauges: vec![key.clone()], workloads: workloads.map(path_name).collect(), ..self }
     }
 
-    /// Sets the name by which an unknown is accepted.
+    /// Sets the released name of an unknown.
     pub(crate) fn named(self, name: impl Display) -> Finding {
-        Finding { accept: self.accept.as_ref().map(|_| name.to_string()), ..self }
+        Finding { released_name: self.released_name.as_ref().map(|_| name.to_string()), ..self }
     }
 
     /// Whether the finding is that this workload lacks pods at the end.
@@ -179,9 +218,9 @@ impl Finding {
         [Class::Blocked, Class::MissingReplicas].contains(&self.would_be) && self.subject == workload.into()
     }
 
-    /// Whether `--accept NAME` means this finding. The namespace of an object may be left out.
+    /// Whether a released name means this finding. The namespace of an object may be left out.
     pub(crate) fn answers_to(&self, name: &str) -> bool {
-        let rest = self.accept.as_ref().and_then(|own| own.strip_suffix(name));
+        let rest = self.released_name.as_ref().and_then(|own| own.strip_suffix(name));
         rest.is_some_and(|namespace| namespace.is_empty() || namespace.ends_with('/'))
     }
 

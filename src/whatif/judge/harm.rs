@@ -38,9 +38,10 @@ pub fn judge(run: &ObservedRun, without: &Measured) -> Vec<Finding> {
     gauges.order_by_key(|(key, it)| (it.last().ready * 100 / it.last().wanted.max(1), key.kind() != Kind::StatefulSet));
     for (key, gauge) in gauges {
         if key.kind() == Kind::Service {
-            let finding = without_endpoints(run, without, key, gauge).or_else(|| without_port(run, key));
-            failing.extend(finding.is_none().then_some(key));
-            found.extend(finding);
+            let outage = without_endpoints(run, without, key, gauge);
+            let port = without_port(run, key).filter(|_| outage.as_ref().is_none_or(|it| it.outage != FOR_GOOD));
+            failing.extend((outage.is_none() && port.is_none()).then_some(key));
+            found.extend(outage.into_iter().chain(port));
         } else if key.kind() == Kind::PodDisruptionBudget {
             found.extend(below_budget(run, without, key, gauge));
         } else if key.kind() != Kind::Node {

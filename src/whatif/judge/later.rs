@@ -15,9 +15,8 @@ use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::json;
 
 use super::masked::{UNMASK, masked_objects};
-use super::{Class, Explanation, Finding};
+use super::{Class, Explanation, Finding, Risk, is_open_harm};
 use crate::NoAnswer;
-use crate::answer::Verdict;
 use crate::run::{ObservedRun, state};
 
 /// The kinds that decide whether the pods of their namespace are admitted.
@@ -30,7 +29,7 @@ fn forbids_evictions(budget: &Object) -> bool {
     })
 }
 
-/// The budgets that block every drain from now on.
+/// The budgets that block every drain from now on, or none any more.
 pub fn blocking_budgets(run: &ObservedRun) -> Vec<Finding> {
     let mut found = Vec::new();
     for (key, budget) in run.all(Kind::PodDisruptionBudget) {
@@ -51,16 +50,26 @@ pub fn blocking_budgets(run: &ObservedRun) -> Vec<Finding> {
             Explanation::new(format!("{both} select the same pods, and the API server evicts no such pod"))
                 .instead("give each pod only one budget")
         } else {
+            found.extend(useless_budget(run, key, budget));
             continue;
         };
         let workloads = run.behind(key);
         let summary =
             format!("no node with {} can be drained from now on", some_of(workloads.iter().map(|it| path_name(it))));
-        // A scale-down to the budget's minimum is what the budget permits.
-        let class = if is_written { Class::Latent } else { Class::Dip };
-        found.push(Finding::new(class, key, summary, why).affecting(key, &workloads));
+        // `--scale` to the budget's minimum is what the budget permits. A manifest keeps it there.
+        let class = if is_written || run.applied().next().is_some() { Class::Latent } else { Class::Dip };
+        found.push(Finding::new(class, key, summary, why).called(Risk::BlockedDrains).affecting(key, &workloads));
     }
     found
+}
+
+/// A budget that kept some of several pods running, and whose new version keeps none.
+fn useless_budget(run: &ObservedRun, key: &Key, budget: &Object) -> Option<Finding> {
+    let (old, new) = (&run.old(key)?.as_pod_disruption_budget()?.status, &budget.as_pod_disruption_budget()?.status);
+    let is_useless = old.desired_healthy > 0 && new.desired_healthy == 0 && new.expected_pods > 1;
+    let (summary, cause) = (format!("{key} protects no pod any more"), "a drain may evict all its pods at once");
+    (is_useless && run.written.contains(key))
+        .then(|| Finding::contradiction(Class::Unknown, Risk::Unprotected, key, summary, cause))
 }
 
 /// The workloads whose next pod faces something that no simulated pod has faced.
@@ -131,6 +140,7 @@ pub fn follow_up(
     }
     let mut trial = run.experiment.trial();
     trial.changes.retain(|_| has_changes);
+    trial.question.accepted.clear();
     let test = trial.insert(trial.changes.len(), what, actions.to_vec());
     let cause = match trial.in_one_seed(run.seed()) {
         Ok(answer) => match answer.findings.iter().find(|finding| finding.subject == test) {
@@ -140,7 +150,7 @@ pub fn follow_up(
         Err(NoAnswer::Base(error) | NoAnswer::Violation(error)) => error,
     };
     let summary = format!("whether the workloads can {what} after the change is not known");
-    Err(Box::new(Finding::unknown("next-pod", summary, cause)))
+    Err(Box::new(Finding::unknown(Risk::Untested, "next-pod", summary, cause).detailed("next-pod")))
 }
 
 /// The workloads that run now, but can't create another pod. A roll-out needs more of a quota
@@ -148,15 +158,22 @@ pub fn follow_up(
 pub fn without_next_pod(run: &ObservedRun) -> Vec<Finding> {
     let tests =
         untested_workloads(run).into_iter().filter_map(|(key, object)| Some((key, next_pod(run, key, object)?)));
-    let found = failed_tests(run, "replace a pod", tests.collect());
-    if !found.is_empty() {
+    let mut found = failed_tests(run, "replace a pod", tests.collect());
+    if found.iter().any(|finding| !run.experiment.question.accepted.iter().any(|it| it.covers(finding))) {
         return found;
     }
     let quotas = run.written.iter().filter(|it| it.kind() == Kind::ResourceQuota && run.get(it).is_some());
     let namespaces: SortedSet<&str> = quotas.map(Key::namespace).collect();
-    let limited = run.all(Kind::Deployment).filter(|(key, _)| namespaces.contains(key.namespace()));
+    let has_untried_strategy = |key: &Key, new: &Object| {
+        let is_untried = |old: &Object| state::same_template(old, new) && state::has_other_strategy(old, new);
+        run.written.contains(key) && run.old(key).is_some_and(is_untried)
+    };
+    let is_limited =
+        |(key, new): &(&Key, &Object)| namespaces.contains(key.namespace()) || has_untried_strategy(key, new);
+    let limited = run.all(Kind::Deployment).filter(is_limited);
     let restarts = limited.map(|(key, _)| (key, (Action::Restart { key: key.clone() }, key.clone())));
-    failed_tests(run, "roll out", restarts.collect())
+    found.extend(failed_tests(run, "roll out", restarts.collect()).into_iter().map(|it| it.called(Risk::NextRollOut)));
+    found
 }
 
 /// Like [`failed_tests`], for workloads that run at different times and must not compete. One
@@ -171,7 +188,7 @@ pub fn failed_separate_tests(run: &ObservedRun, what: &str, mut tests: Vec<(&Key
     let untried = tests.get(MOST_RUNS).map(|(key, _)| {
         let why = Explanation::new(format!("they don't all fit at once, and only {MOST_RUNS} were tried alone"));
         let summary = format!("whether idle workloads such as {} can {what} is not known", path_name(key));
-        Finding::unknown("next-pod", summary, why)
+        Finding::unknown(Risk::Untested, "next-pod", summary, why).detailed("next-pod")
     });
     tests.into_iter().take(MOST_RUNS).flat_map(|test| failed_tests(run, what, vec![test])).chain(untried).collect()
 }
@@ -200,7 +217,8 @@ fn failed_tests(run: &ObservedRun, what: &str, tests: Vec<(&Key, (Action, Key))>
         };
         let class = finding.class.max(Class::Latent);
         let remedy = finding.remedy.as_ref().map(|it| Remedy::Other(it.to_string()));
-        Some(Finding { class, summary, remedy, subject: key.into(), ..finding.clone() }.affecting(key, &[key]))
+        let finding = Finding { class, summary, remedy, subject: key.into(), ..finding.clone() };
+        Some(finding.called(Risk::NextPod).about(key).affecting(key, &[key]))
     });
     found.collect()
 }
@@ -215,11 +233,11 @@ pub fn hidden_roll_outs(run: &ObservedRun) -> Option<Finding> {
         Ok(later) => later,
         Err(unknown) => return Some(*unknown),
     };
-    let harm = later.iter().find(|finding| finding.class.verdict() <= Verdict::Harm)?;
+    let harm = later.iter().find(|finding| is_open_harm(run, finding))?;
     let summary =
         format!("whether {} rolls out is not known, since values are masked", some_of(hidden.iter().map(path_name)));
     let why = Explanation::new(format!("if one of them differs, {}", harm.summary)).instead(UNMASK);
-    Some(Finding::unknown("masked-values", summary, why))
+    Some(Finding::unknown(Risk::Masked, "masked-values", summary, why).detailed("values"))
 }
 
 /// The action that deletes a pod without a grace period.

@@ -10,7 +10,7 @@ use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
 
 use super::later::{follow_up, kill, next_pod};
-use super::{Class, Explanation, Finding};
+use super::{Class, Explanation, Finding, Risk};
 use crate::room::Room;
 use crate::run::ObservedRun;
 
@@ -56,8 +56,8 @@ fn despite_autoscaler(run: &ObservedRun, found: Vec<(&Key, Finding)>, closed: &S
         let Some((later, (_, shown_by))) = later.as_ref().zip(test(key)) else { return Some(finding) };
         let lacking = later.iter().find(|it| it.lacks_pods_of(&shown_by))?.clone();
         let (class, remedy) = (lacking.class.max(Class::Latent), lacking.instead.clone().map(Into::into));
-        let Finding { cause, instead, accept, .. } = lacking;
-        Some(Finding { class, remedy, cause, instead, accept, ..finding })
+        let Finding { cause, instead, name, released_name, .. } = lacking;
+        Some(Finding { class, remedy, cause, instead, name, released_name, ..finding }.called(Risk::NextPod).about(key))
     };
     found.into_iter().filter_map(judged).collect()
 }

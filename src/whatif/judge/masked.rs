@@ -8,7 +8,7 @@ use clustersim_report::model::path_name;
 use serde_json::Value;
 
 use super::fields::is_unknown_annotation;
-use super::{Explanation, Finding};
+use super::{Explanation, Finding, Risk};
 use crate::run::{ObservedRun, state};
 
 pub const UNMASK: &str = "give the old manifests with --base, or use the dump itself";
@@ -57,7 +57,8 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     let all = [("masked-commands", "the command of", commands), ("masked-annotations", "the annotation", annotations)];
     let finding = |(name, what, names): (&str, &str, SortedSet<String>)| {
         let summary = format!("whether {what} {} changes is not known", some_of(names.into_iter()));
-        Finding::unknown(name, summary, Explanation::new("the import has masked it").instead(UNMASK))
+        let why = Explanation::new("the import has masked it").instead(UNMASK);
+        Finding::unknown(Risk::Masked, name, summary, why).detailed(name.trim_start_matches("masked-"))
     };
     all.into_iter().filter(|(.., names)| !names.is_empty()).map(finding).collect()
 }

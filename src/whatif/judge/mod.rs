@@ -8,13 +8,15 @@
 //! | `blocked`, `bad_image` | changes that miss their goal |
 //! | `harm`, `failures`, `control_plane`, `system` | missing pods, failed requests, lost components |
 //! | `later`, `later_pods` | harm to the next drain or pod |
+//! | `removals`, `premises` | what is removed, and what contradicts an assumption |
 //! | `unknown`, `arrival`, `fields`, `masked`, `references`, `services`, `webhooks` | what is not known |
 //! | [`autoscaled`] | all of these for node autoscalers |
 //! | `causes`, `growth` | why pods are missing, and what helps |
+//! | `names`, `own_outage` | the names by which findings are accepted |
 //! | `assumptions`, `effects` | the lists below the verdict |
 
 mod arrival;
-pub(crate) mod assumptions;
+mod assumptions;
 pub mod autoscaled;
 mod bad_image;
 mod blocked;
@@ -30,22 +32,29 @@ mod harm;
 mod later;
 mod later_pods;
 mod masked;
+mod names;
+mod own_outage;
+mod premises;
 mod references;
+mod removals;
 mod reviewers;
 mod services;
 mod system;
 mod unknown;
 mod webhooks;
 
+use crate::Assumption;
 use crate::answer::Verdict;
 use crate::run::alone::Alone;
 use crate::run::{Measured, ObservedRun};
 
 pub use finding::{About, Class, Finding};
 pub(crate) use finding::{Explanation, FOR_GOOD};
+pub(crate) use names::MAYBE;
+pub use names::{FindingName, Risk};
 
-/// The findings of all judges.
-pub(crate) fn findings(run: &ObservedRun, without: &Measured, alone: Option<&Alone>) -> Vec<Finding> {
+/// The findings of all judges, and the assumptions that the inputs don't contradict.
+pub(crate) fn judge(run: &ObservedRun, without: &Measured, alone: Option<&Alone>) -> (Vec<Finding>, Vec<Assumption>) {
     let mut found = blocked::judge(run, without);
     found.extend(harm::judge(run, without));
     found.extend(later::blocking_budgets(run));
@@ -53,11 +62,23 @@ pub(crate) fn findings(run: &ObservedRun, without: &Measured, alone: Option<&Alo
     found.extend(unknown::judge(run, alone));
     found.extend(autoscaled::pools::judge(run, alone));
     bad_image::replace_findings(run, without, &mut found);
+    own_outage::name(run, &mut found);
     commands::add_findings(run, &mut found);
+    let mut assumed = Vec::new();
+    for premise in assumptions::all(run, alone) {
+        assumed.extend(premise.assumption);
+        found.extend(premise.against);
+    }
+    removals::add_findings(run, &mut found);
     // These judges simulate trials, which are not worth their cost if there is harm already.
-    if !run.experiment.is_trial && found.iter().all(|finding| finding.class.verdict() > Verdict::Harm) {
+    if !run.experiment.is_trial && !found.iter().any(|finding| is_open_harm(run, finding)) {
         found.extend(later::without_next_pod(run));
         found.extend(later::hidden_roll_outs(run));
     }
-    found
+    (found, assumed)
+}
+
+/// Whether a finding is harm that the user has not accepted. Only such harm may stand for others.
+fn is_open_harm(run: &ObservedRun, finding: &Finding) -> bool {
+    finding.class.verdict() <= Verdict::Harm && !run.experiment.question.accepted.iter().any(|it| it.covers(finding))
 }

@@ -1,5 +1,5 @@
-//! Finds the objects and keys that pods or Ingresses name, and that the changes leave missing.
-//! Simulated pods start without them.
+//! Finds the objects and keys that pods, Ingresses or bindings name, and that the changes leave
+//! missing. Simulated pods start without them.
 
 use clustersim_base::SortedSet;
 use clustersim_objects::pod::pull_secrets;
@@ -8,7 +8,8 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_report::model::path_name;
 use serde_json::Value;
 
-use super::{Class, Explanation, Finding};
+use super::removals::may_be_pruned;
+use super::{Class, Explanation, Finding, Risk};
 use crate::change::arrival::changes_manifests;
 use crate::run::{ObservedRun, state};
 
@@ -17,6 +18,13 @@ use crate::run::{ObservedRun, state};
 struct Need {
     object: Key,
     entry: Option<String>,
+    /// Whether the user works without it, in some way. Such a need counts only if it was met.
+    is_optional: bool,
+}
+
+/// Whether an object names another one.
+pub fn names(user: &Object, key: &Key) -> bool {
+    needs(user).iter().any(|need| need.object == *key)
 }
 
 /// What the pods of an object need, apart from what each namespace has.
@@ -25,17 +33,31 @@ fn needs(object: &Object) -> Vec<Need> {
     let need = |kind: &str, name: &str, entry: Option<&str>| {
         let kind = Kind::from_name(kind).expect("the kind is built in");
         let object = Key::new(kind, if kind.namespaced() { namespace } else { "" }, name);
-        Need { object, entry: entry.map(str::to_owned) }
+        Need { object, entry: entry.map(str::to_owned), is_optional: false }
     };
+    let optional = |need: Need| Need { is_optional: true, ..need };
+    if object.kind().name() == "RoleBinding" {
+        let json = object.to_json();
+        // The API server creates roles of its own in kube-system.
+        let is_own = json.text("roleRef.kind") == "Role" && namespace != "kube-system";
+        return Vec::from_iter(is_own.then(|| need("Role", json.text("roleRef.name"), None)));
+    }
     if object.kind().name() == "Ingress" {
         let json = object.to_json();
         let paths = json.list("spec.rules").iter().flat_map(|rule| rule.list("http.paths"));
         let backends = paths.map(|path| &path["backend"]).chain([json.at("spec.defaultBackend")]);
         let port = |service: &Value| service["port"].get("number").map_or_else(|| service.plain("port.name"), plain);
         let services = backends.filter_map(|it| Some((it["service"]["name"].as_str()?, port(&it["service"]))));
-        return services
-            .flat_map(|(name, port)| [None, Some(&*port)].map(|port| need("Service", name, port)))
-            .collect();
+        let services = services.flat_map(|(name, port)| [None, Some(&*port)].map(|port| need("Service", name, port)));
+        // cert-manager creates the Secrets of an Ingress that names an issuer.
+        let is_issued = object
+            .meta()
+            .annotations
+            .keys()
+            .any(|key| key.starts_with("cert-manager.io/") || key.ends_with("/tls-acme"));
+        let secrets = json.list("spec.tls").iter().filter(|_| !is_issued).filter_map(|tls| tls["secretName"].as_str());
+        let class = json["spec"]["ingressClassName"].as_str().map(|name| need("IngressClass", name, None));
+        return services.chain(secrets.map(|name| need("Secret", name, None)).chain(class).map(optional)).collect();
     }
     let Some(spec) = object.pod_spec() else { return Vec::new() };
     let mut all: Vec<Need> = spec.references().iter().map(|it| need(it.kind.name(), &it.name, None)).collect();
@@ -46,9 +68,11 @@ fn needs(object: &Object) -> Vec<Need> {
     all.extend(named("runtimeClassName").map(|name| need("RuntimeClass", name, None)));
     let lists = state::containers(object).filter_map(|it| it.rest.get("env")?.as_array());
     let variables: Vec<&Value> = lists.flatten().map(|variable| &variable["valueFrom"]).collect();
-    for (kind, variable, volume) in
-        [("ConfigMap", "configMapKeyRef", "configMap"), ("Secret", "secretKeyRef", "secret")]
-    {
+    let imports = || state::containers(object).filter_map(|it| it.rest.get("envFrom")).flat_map(|it| it.list(""));
+    for (kind, variable, import, volume) in [
+        ("ConfigMap", "configMapKeyRef", "configMapRef", "configMap"),
+        ("Secret", "secretKeyRef", "secretRef", "secret"),
+    ] {
         let mounts = state::containers(object).filter_map(|it| it.rest.get("volumeMounts"));
         for mount in mounts.flat_map(|it| it.list("")).filter(|it| !it.text("subPath").is_empty()) {
             let source =
@@ -59,10 +83,12 @@ fn needs(object: &Object) -> Vec<Need> {
         }
         let projected = spec.volumes.iter().filter_map(|it| it.rest.get("projected")).flat_map(|it| it.list("sources"));
         let volumes = spec.volumes.iter().filter_map(|it| it.rest.get(volume)).chain(projected.map(|it| &it[volume]));
-        for source in variables.iter().map(|it| &it[variable]).chain(volumes).filter(|it| !it.flag("optional")) {
+        for source in variables.iter().map(|it| &it[variable]).chain(imports().map(|it| &it[import])).chain(volumes) {
             let Some(name) = source["name"].as_str().or(source["secretName"].as_str()) else { continue };
             let entries = source.list("items").iter().chain([source]).filter_map(|it| it["key"].as_str());
-            all.extend(entries.map(|entry| need(kind, name, Some(entry))));
+            let is_optional = source.flag("optional");
+            let entries = entries.map(Some).chain(is_optional.then_some(None));
+            all.extend(entries.map(|entry| Need { is_optional, ..need(kind, name, entry) }));
         }
     }
     all.retain(|need| need.object.name() != "kube-root-ca.crt");
@@ -75,42 +101,81 @@ fn has_entry(object: &Object, entry: &str) -> bool {
         || json.list("spec.ports").iter().any(|port| port.plain("port") == entry || port.text("name") == entry)
 }
 
+/// Whether a custom resource makes its controller create this Secret.
+fn is_generated(run: &ObservedRun, secret: &Key) -> bool {
+    let near = run
+        .observer()
+        .objects()
+        .iter()
+        .filter(|(key, _)| key.kind().is_custom() && key.namespace() == secret.namespace());
+    let mut names = near.filter(|(key, _)| !may_be_pruned(run, key)).filter_map(|(key, stored)| {
+        let field = match key.kind().name() {
+            "Certificate" => "spec.secretName",
+            "ExternalSecret" => "spec.target.name",
+            "SealedSecret" => "spec.template.metadata.name",
+            _ => return None,
+        };
+        Some(stored.object.to_json().at(field).as_str().unwrap_or(key.name()).to_owned())
+    });
+    secret.kind().name() == "Secret" && names.any(|name| name == secret.name())
+}
+
 pub fn judge(run: &ObservedRun) -> Vec<Finding> {
-    let namespaces: SortedSet<&str> = run.written.iter().map(Key::namespace).collect();
-    let is_near = |key: &Key| namespaces.contains("") || namespaces.contains(key.namespace());
     if !run.actions().any(changes_manifests) {
         return Vec::new();
     }
+    let removed = run.experiment.arrival.removals.iter().map(|it| &it.key);
+    let namespaces: SortedSet<&str> = run.written.iter().chain(removed).map(Key::namespace).collect();
+    let is_near = |key: &Key| namespaces.contains("") || namespaces.contains(key.namespace());
     // What was in use before exists, even if the cluster's description lacks it.
     let used: SortedSet<Need> = run.before.values().flat_map(|stored| needs(&stored.object)).collect();
-    let others = run.written.iter().filter(|key| !key.kind().is_workload() || key.kind() == Kind::Job);
-    let others = others.filter_map(|key| Some((key, run.get(key)?)));
-    let users = run.workloads().chain(run.all(Kind::CronJob)).chain(others);
+    let is_user = |key: &Key, object: &Object| match key.kind() {
+        Kind::Job | Kind::Pod => run.written.contains(key),
+        kind => !kind.is_workload() || kind == Kind::CronJob || state::keeps_pods_running(object),
+    };
+    let users = run.observer().objects().iter().map(|(key, stored)| (key, &*stored.object));
     let mut found = Vec::new();
-    for (key, object) in users.filter(|(key, _)| is_near(key)) {
-        let mut seen = SortedSet::new();
-        let missing = needs(object).into_iter().filter_map(|need| {
-            let finding = missing_reference(run, key, &need, used.contains(&need))?;
-            seen.insert(need.object).then_some(finding)
+    for (key, object) in users.filter(|(key, it)| is_near(key) && is_user(key, it) && !may_be_pruned(run, key)) {
+        let (mut seen, needed) = (SortedSet::new(), needs(object));
+        let mut dropped = run.old(key).filter(|_| run.written.contains(key)).map(needs).unwrap_or_default();
+        dropped.retain(|old| !needed.iter().any(|new| (&new.object, &new.entry) == (&old.object, &old.entry)));
+        let missing = needed.iter().filter_map(|need| {
+            let kind = need.object.kind();
+            // A cluster has few classes, so one that nothing knows is probably misspelt.
+            let has_rivals = || run.all(kind).next().is_some() || used.iter().any(|it| it.object.kind() == kind);
+            let replaces =
+                dropped.iter().any(|old| old.object.kind() == kind) || (kind.name() == "IngressClass" && has_rivals());
+            let finding = missing_reference(run, key, need, used.contains(need), replaces)?;
+            seen.insert(&need.object).then(|| finding.about(&need.object))
         });
         found.extend(missing);
     }
     found
 }
 
-fn missing_reference(run: &ObservedRun, user: &Key, need: &Need, was_used: bool) -> Option<Finding> {
-    let (Need { object: needed, entry }, name) = (need, path_name(user));
+/// `replaces`: the reference takes the place of one that resolved.
+fn missing_reference(run: &ObservedRun, user: &Key, need: &Need, was_used: bool, replaces: bool) -> Option<Finding> {
+    let (Need { object: needed, entry, is_optional }, name) = (need, path_name(user));
+    let was_met = || run.old(needed).is_some_and(|old| entry.as_ref().is_none_or(|entry| has_entry(old, entry)));
+    if *is_optional && !replaces && !was_met() {
+        return None;
+    }
     let is_written = run.written.contains(needed);
     let part = if needed.kind() == Kind::Service { "port" } else { "key" };
     let what = entry.as_ref().map_or_else(|| needed.to_string(), |entry| format!("the {part} {entry} of {needed}"));
-    let effect = if needed.kind() == Kind::Service { "its requests fail" } else { "real pods can't start" };
+    let effect = match (user.kind().name(), needed.kind().name()) {
+        ("Ingress", "Secret") => "its clients get no valid certificate",
+        ("Ingress", _) => "its requests fail",
+        ("RoleBinding", _) => "it grants nothing",
+        _ if *is_optional => "it is optional, so real pods start",
+        _ => "real pods can't start",
+    };
     let why = Explanation::new(format!("{effect} without it"));
-    if let Some(object) = run.get(needed) {
+    if let Some(object) = run.get(needed).filter(|_| !may_be_pruned(run, needed)) {
         let entry = entry.as_ref().filter(|_| is_written || !was_used)?;
-        // Someone else may have added the key, if only the manifests show this object.
-        let is_hidden = was_used && run.old(needed).is_none_or(|old| !has_entry(old, entry));
         let starts = run.touched.get(user).is_some_and(|touched| touched.created > 0);
-        let class = if is_hidden {
+        // Someone else may have added the key, if only the manifests show this object.
+        let class = if *is_optional || (was_used && !was_met()) {
             Class::Unknown
         } else if starts {
             Class::Blocked
@@ -119,14 +184,23 @@ fn missing_reference(run: &ObservedRun, user: &Key, need: &Need, was_used: bool)
         };
         let summary = format!("{name} needs {what}, which does not have it");
         let finding = Finding::new(class, user, summary, why.instead(format!("add the {part} to {needed} first")));
-        return (!has_entry(object, entry)).then(|| finding.affecting(user, &[user]).named(path_name(needed)));
+        let finding = finding.called(Risk::MissingEntry).detailed(entry).affecting(user, &[user]);
+        return (!has_entry(object, entry)).then(|| finding.named(path_name(needed)));
     }
-    let (fate, instead) = match (is_written, run.experiment.plan.imported.is_some()) {
-        (true, _) => ("is deleted", "remove the reference first"),
-        (false, _) if was_used => return None,
-        (false, true) => ("is not in the dump", "add it to the manifests, or to the dump"),
-        (false, false) => ("no manifest creates", "add it to the manifests"),
+    if is_written || run.get(needed).is_some() {
+        let summary = format!("{name} needs {what}, which {} deleted", if is_written { "is" } else { "may be" });
+        let why = why.instead("remove the reference first");
+        return (!is_generated(run, needed))
+            .then(|| Finding::contradiction(Class::Unknown, Risk::StillNeeded, user, summary, why));
+    }
+    if was_used || is_generated(run, needed) {
+        return None;
+    }
+    let (fate, instead) = match run.experiment.plan.imported.is_some() {
+        true => ("is not in the dump", "add it to the manifests, or to the dump"),
+        false => ("no manifest creates", "add it to the manifests"),
     };
+    let risk = if replaces { Risk::BrokenReference } else { Risk::UnseenObject };
     let summary = format!("{name} needs {what}, which {fate}");
-    Some(Finding::unknown(user, summary, why.instead(instead)).named(path_name(needed)))
+    Some(Finding::unknown(risk, user, summary, why.instead(instead)).named(path_name(needed)))
 }

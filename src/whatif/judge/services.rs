@@ -6,7 +6,7 @@ use clustersim_manifest::selection::missing_port;
 use clustersim_objects::{Key, Kind, Object, image_reference};
 use clustersim_report::model::path_name;
 
-use super::{Class, Explanation, Finding};
+use super::{Class, Explanation, Finding, Risk};
 use crate::run::{ObservedRun, state};
 
 const STRANGERS: &str = "whether these pods serve its clients is not known";
@@ -36,12 +36,12 @@ fn redirected_service(run: &ObservedRun, key: &Key, old: &Object, new: &Object) 
     if new.as_service()?.spec.selector.is_empty() {
         let why = Explanation::new("its endpoints no longer follow its pods").instead("keep the selector");
         let summary = format!("the Service {} loses its selector", path_name(key));
-        return Some(Finding::new(Class::Latent, key, summary, why).affecting(key, &before));
+        return Some(Finding::new(Class::Latent, key, summary, why).called(Risk::NoEndpoint).affecting(key, &before));
     }
     let gained: Vec<String> = after.iter().filter(|it| !before.contains(it)).map(|it| path_name(it)).collect();
     gained.first()?;
     let summary = format!("the Service {} now leads to {}", path_name(key), some_of(gained.into_iter()));
-    Some(Finding::unknown(key, summary, STRANGERS))
+    Some(Finding::unknown(Risk::Selection, key, summary, STRANGERS))
 }
 
 /// A workload that a Service of other workloads begins to select. Another version of the same
@@ -58,6 +58,6 @@ fn joined_service(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding>
         let port = missing_port(service.as_service()?, std::iter::once(new)).map(|port| port.to_string());
         let cause = port.or(is_stranger.then(|| STRANGERS.to_owned()))?;
         let summary = format!("the Service {} now also leads to {}", path_name(name), path_name(key));
-        Some(Finding::unknown(name, summary, cause))
+        Some(Finding::unknown(Risk::Selection, name, summary, cause))
     })
 }

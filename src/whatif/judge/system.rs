@@ -6,7 +6,7 @@ use clustersim_objects::{Key, Kind, Object, image_reference};
 use clustersim_report::model::path_name;
 
 use super::masked::masked_objects;
-use super::{Class, Explanation, Finding};
+use super::{Class, Explanation, Finding, Risk};
 use crate::change::arrival::changes_manifests;
 use crate::run::{ObservedRun, state};
 
@@ -122,7 +122,7 @@ fn removed_component(run: &ObservedRun, key: &Key, old: &Object) -> Option<Findi
         let why = Explanation::new("it is a part of the system, and what depends on it is not known");
         // A workload without any pod is harm anyway.
         return (is_changed && is_of_system(key) && run.tally(key).ready > 0)
-            .then(|| Finding::unknown(key, format!("{name} {fate}"), why));
+            .then(|| Finding::unknown(Risk::SystemSettings, key, format!("{name} {fate}"), why));
     };
     let (what, effect) = part.words();
     let is_new = |other: &&Key| run.old(other).is_none() && run.get(other).and_then(Part::of_workload) == Some(part);
@@ -142,5 +142,10 @@ fn reconfigured_component(run: &ObservedRun, key: &Key, old: &Object) -> Option<
     let mut needed = old.pod_spec()?.references().into_iter().map(|it| Key::new(it.kind, key.namespace(), &it.name));
     let needed = needed.find(|it| run.written.contains(it) || masked_objects(run).contains(it))?;
     let summary = format!("{needed} configures {what}, {}", path_name(key));
-    Some(Finding::unknown(&needed, summary, format!("a mistake in it is not found, and {effect}")))
+    Some(Finding::unknown(
+        Risk::SystemSettings,
+        &needed,
+        summary,
+        format!("a mistake in it is not found, and {effect}"),
+    ))
 }

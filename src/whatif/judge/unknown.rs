@@ -8,7 +8,7 @@ use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::plan::imported::ObjectName;
 
-use super::{Explanation, Finding, arrival, control_plane, fields, masked, references, services, webhooks};
+use super::{Explanation, Finding, Risk, arrival, control_plane, fields, masked, references, services, webhooks};
 use crate::change::experiment::{Experiment, Gap};
 use crate::run::ObservedRun;
 use crate::run::alone::Alone;
@@ -22,7 +22,7 @@ fn gaps_in_manifests(experiment: &Experiment) -> Vec<Finding> {
     let finding = |gap: &Gap| {
         let why = Explanation::new("the change may hit these pods, and they may need room");
         let why = Explanation { instead: gap.instead.clone().map(Into::into), ..why };
-        Finding::unknown(gap.name.as_str(), gap.summary.clone(), why)
+        Finding::unknown(Risk::Skipped, gap.name.as_str(), gap.summary.clone(), why)
     };
     experiment.question.manifests.iter().flat_map(|it| &it.gaps).map(finding).collect()
 }
@@ -45,7 +45,7 @@ pub fn judge(run: &ObservedRun, alone: Option<&Alone>) -> Vec<Finding> {
     if is_moving && control_plane::stopped(run).is_none() {
         let summary = format!("the cluster is still changing after {}", span(run.experiment.question.limit));
         let why = Explanation::new("later harm is not known").instead("give it more time with --until");
-        found.push(Finding::unknown(STILL_CHANGING, summary, why));
+        found.push(Finding::unknown(Risk::StillChanging, STILL_CHANGING, summary, why));
     }
     found.extend(gaps_in_manifests(run.experiment));
     found
@@ -68,33 +68,54 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
     let has = |field: &str| creates && object.pod_spec().is_some_and(|spec| spec.rest.get(field).is_some());
     let is_simulated = key.kind() == Kind::node_pool() && run.experiment.plan.has_karpenter();
     let name = path_name(own_pod.unwrap_or(key));
-    let (summary, cause) = if key.kind().is_custom() && !is_simulated {
+    let (risk, summary, cause) = if key.kind().is_custom() && !is_simulated {
+        (!fields::is_only_described(run, key)).then_some(())?;
         let summary = format!("what the controller of {key} does with the change is not known");
-        (summary, "custom controllers are not modelled")
+        (Risk::CustomResource, summary, "custom controllers are not modelled")
     } else if let Some(custom) = custom {
         let cause = match own_pod {
             Some(_) => "only that controller knows whether, when and with which data the pod returns",
             None if is_written => "that controller may undo the change",
             None => "that controller may react when pods end",
         };
-        (format!("{name} belongs to the {}, whose controller is not modelled", custom.owner), cause)
+        (
+            Risk::CustomController,
+            format!("{name} belongs to the {}, whose controller is not modelled", custom.owner),
+            cause,
+        )
     } else if knowledge.assumed.iter().any(is_it)
         && key.kind().is_workload()
         && (is_written || key.kind() != Kind::DaemonSet)
     {
-        (format!("{key} is not in the dump"), "its replicas, template and strategy are derived from its pods")
+        (
+            Risk::UnseenObject,
+            format!("{key} is not in the dump"),
+            "its replicas, template and strategy are derived from its pods",
+        )
     } else if creates && !run.experiment.lacks("PersistentVolume") && uses_assumed_volume(run, key) {
-        (format!("a volume of {name} is not in the dump"), "it could tie a pod to a zone or node")
+        (Risk::UnseenObject, format!("a volume of {name} is not in the dump"), "it could tie a pod to a zone or node")
     } else if let Some(platform) = new_platform(run, key).filter(|_| creates) {
-        (format!("{name} moves to a node with {platform}"), "its images may not exist for that platform")
+        (
+            Risk::Platform,
+            format!("{name} moves to a node with {platform}"),
+            "its images may not exist for that platform",
+        )
     } else if has("readinessGates") {
-        (format!("new pods of {name} have readiness gates"), "the controller that sets them is not modelled")
+        (
+            Risk::CustomController,
+            format!("new pods of {name} have readiness gates"),
+            "the controller that sets them is not modelled",
+        )
     } else if has("resourceClaims") {
-        (format!("new pods of {name} claim devices"), "dynamic resource allocation is not modelled")
+        (
+            Risk::CustomController,
+            format!("new pods of {name} claim devices"),
+            "dynamic resource allocation is not modelled",
+        )
     } else {
         return None;
     };
-    Some(Finding::unknown(key, summary, cause))
+    Some(Finding::unknown(risk, key, summary, cause))
 }
 
 /// The operating system and architecture of a node on which a workload runs now, if none of its
@@ -160,5 +181,5 @@ fn absent_kinds(run: &ObservedRun) -> Option<Finding> {
         false => ("has no", format!("{EXPORT}; if you did, add --complete")),
     };
     let (summary, why) = (format!("the dump {has} {}", names.join(", ")), Explanation::new(risks.join("; ")));
-    (!absent.is_empty()).then(|| Finding::unknown("absent-kinds", summary, why.instead(instead)))
+    (!absent.is_empty()).then(|| Finding::unknown(Risk::AbsentKinds, "absent-kinds", summary, why.instead(instead)))
 }

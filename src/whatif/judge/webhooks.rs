@@ -14,7 +14,7 @@ use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::reviewers::{self, Reviewer};
-use super::{About, Class, Explanation, FOR_GOOD, Finding};
+use super::{About, Class, Explanation, FOR_GOOD, Finding, Risk, fields};
 use crate::Assumption;
 use crate::change::experiment::{Experiment, targets};
 use crate::run::{ObservedRun, state};
@@ -140,11 +140,12 @@ fn unreachable_webhooks(run: &ObservedRun) -> Vec<Finding> {
 /// Why the answer of a webhook or policy is not known, if it matters.
 fn unknown_answer(run: &ObservedRun, reviewer: &Reviewer, before: &[Reviewer], writes: &[Write]) -> Option<Finding> {
     let (name, can) = (reviewer.title(), if reviewer.is_mutating { "change or refuse" } else { "refuse" });
-    let unknown = |summary: String, cause: String| Some(Finding::unknown(&reviewer.key, summary, cause));
+    let unknown =
+        |summary: String, cause: String| Some(Finding::unknown(Risk::Admission, &reviewer.key, summary, cause));
     if reviewer.parts.iter().any(|key| run.written.contains(key)) && !before.contains(reviewer) {
         let verb = if before.iter().any(|old| old.key == reviewer.key) { "alters" } else { "adds" };
         let cause = format!("its answers are not known: it can {can} requests from now on");
-        return unknown(format!("the change {verb} {name}"), cause);
+        return unknown(format!("the change {verb} {name}"), cause).map(|it| it.called(Risk::ChangedAdmission));
     }
     if reviewer.webhook.as_ref().is_some_and(|webhook| premises(run.experiment).describes(webhook)) {
         return None;
@@ -229,7 +230,7 @@ fn lost_mutation(run: &ObservedRun, reviewer: &Reviewer, after: &[Reviewer]) -> 
     let mut pods = templates(run.observer().objects()).filter_map(|(key, object)| new_pod(key, object, false));
     let write = pods.find(|write| sees(run, reviewer, write, &run.before) != Match::No)?;
     let summary = format!("{} no longer changes {}", reviewer.title(), write.words);
-    Some(Finding::unknown(&reviewer.key, summary, "they may need its changes"))
+    Some(Finding::unknown(Risk::ChangedAdmission, &reviewer.key, summary, "they may need its changes"))
 }
 
 /// A template that asks for more privileges than before, in a namespace with unknown labels.
@@ -245,7 +246,7 @@ fn unknown_standard(run: &ObservedRun, key: &Key) -> Option<Finding> {
     let added = violations(run.get(key)?)?.into_iter().find(|it| !old.contains(it))?;
     let why = Explanation::new(format!("the dump lacks the labels of its Namespace, which may forbid {added}"));
     let summary = format!("Pod Security may refuse new pods of {}", path_name(key));
-    Some(Finding::unknown(key, summary, why.instead("add the Namespaces to the dump")))
+    Some(Finding::unknown(Risk::Admission, key, summary, why.instead("add the Namespaces to the dump")))
 }
 
 /// Whether a webhook or policy is asked about a write, with the Namespaces in `objects`.
@@ -298,7 +299,7 @@ fn writes_to<'r>(run: &'r ObservedRun, key: &Key) -> Vec<Write<'r>> {
         Action::Scale { .. } | Action::Restart { .. } => true,
         _ => false,
     };
-    let is_new = !actions.iter().all(is_routine);
+    let is_new = !actions.iter().all(is_routine) && !fields::has_only_chart_labels(run, key);
     let operation = match (old, new) {
         (None, _) => Operation::Create,
         (_, None) => Operation::Delete,

@@ -45,6 +45,7 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
         |all: &[Finding], of: fn(&Answer, &Finding) -> String| all.iter().map(|it| of(answer, it)).collect::<Vec<_>>();
     blocks.extend(list("Further harmed workloads", further));
     blocks.extend(list("All findings", &words(judged, sentence)));
+    blocks.extend(list("Accepted, but not found", &answer.unmatched));
     blocks.extend(list("Effects", &answer.effects));
     blocks.extend(list("Smaller dips", &words(dips, summary)));
     blocks.extend(list("Unhealthy before the change", &answer.unhealthy_before));

@@ -136,6 +136,7 @@ pub fn text(ranking: &Ranking, verbose: bool) -> String {
         ("Left alone:", ranking.left_alone.iter().flat_map(|alone| alone.in_brief(names)).collect()),
         ("Unhealthy before:", joined(&ranking.unhealthy_before)),
         ("Assumed:", ranking.assumptions.clone()),
+        ("Accepted, but not found:", joined(&ranking.unmatched)),
         ("Safe:", joined(safe)),
     ] {
         for (number, entry) in entries.iter().enumerate() {
@@ -215,6 +216,7 @@ pub fn markdown(ranking: &Ranking, command: &str) -> String {
     blocks.push(format!("```sh\n{}\n```", printable(command)));
     let details = [
         list("Safe", &ranking.safe),
+        list("Accepted, but not found", &ranking.unmatched),
         list("Unhealthy before", &ranking.unhealthy_before),
         list("Files that are not used", &ranking.unused_files),
     ];

@@ -124,6 +124,7 @@ pub fn text(answer: &Answer, verbose: bool) -> String {
         ("Smaller dips", some(&dips, most)),
         ("Time", vec![duration(answer)]),
         ("Assumed", answer.assumptions.clone()),
+        ("Accepted, but not found", some(&answer.unmatched, most)),
     ];
     for (title, entries) in [("Also", some(&others, most))].into_iter().chain(node_lists(answer, most)).chain(last) {
         let margin = |number: usize| if number == 0 { format!("{title}:") } else { " ".repeat(title.len() + 1) };

@@ -99,14 +99,15 @@ fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<See
     })?;
     alone.iter().for_each(|alone| alone.excuse(&mut with));
     let without = start.measure(experiment, plan, &with.measured, shared)?;
+    let (findings, assumptions) = judge::judge(&with, &without, alone);
     Ok(SeedResult {
         seed,
-        findings: judge::findings(&with, &without, alone),
+        findings,
         effects: judge::effects::describe(&with),
         nodes: fleet::due_to_changes(&with, alone),
         left_alone: alone.and_then(|alone| alone.change.clone()),
         unhealthy: with.unhealthy.clone(),
-        assumptions: judge::assumptions::all(&with, alone),
+        assumptions,
         took: with.last_effect.since(with.measured.begin),
         is_steady: with.is_steady,
         runs: [without, with.measured],

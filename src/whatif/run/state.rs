@@ -78,6 +78,12 @@ pub fn same_template(old: &Object, new: &Object) -> bool {
     old.workload().map(|it| it.template) == new.workload().map(|it| it.template)
 }
 
+/// Whether two versions of a workload differ in how they roll out.
+pub fn has_other_strategy(old: &Object, new: &Object) -> bool {
+    let [old, new] = [old, new].map(Object::to_json);
+    ["strategy", "updateStrategy"].iter().any(|field| old["spec"][field] != new["spec"][field])
+}
+
 /// Whether a workload ends all its old pods before it starts new ones.
 pub fn recreates(workload: &Object) -> bool {
     workload.as_deployment().is_some_and(|it| it.spec.strategy.kind == StrategyKind::Recreate)

@@ -13,7 +13,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 use super::unknown::{FEW_TYPES, troubled_pool};
 use crate::change::experiment::Experiment;
 use crate::judge::later::{failed_separate_tests, next_pod};
-use crate::judge::{Class, Explanation, Finding};
+use crate::judge::{Class, Explanation, Finding, Risk};
 use crate::run::ObservedRun;
 use crate::run::alone::Alone;
 use crate::run::watch::{next_look, pool_of};
@@ -54,7 +54,9 @@ pub fn judge(run: &ObservedRun, alone: Option<&Alone>) -> Vec<Finding> {
                 all => format!("another node like its {} would exceed limits.{resource}", count(all, "node")),
             };
             let why = Explanation::new(cause).instead("leave room for one more node");
-            found.push(Finding::new(Class::Latent, key, format!("{key} can't grow from now on"), why));
+            found.push(
+                Finding::new(Class::Latent, key, format!("{key} can't grow from now on"), why).called(Risk::NoGrowth),
+            );
         }
     }
     found.extend(deferred_removals(run));
@@ -106,13 +108,17 @@ fn unmet_requirement(experiment: &Experiment, key: &Key, old: Option<&NodePool>,
     {
         let why = Explanation::new(format!("no instance type meets its requirements for {label}"));
         let why = if is_of_provider(&label) { why.unsure(FEW_TYPES) } else { why };
-        return Some(Finding::new(Class::Latent, key, format!("{key} can order no node"), why));
+        return Some(Finding::new(Class::Latent, key, format!("{key} can order no node"), why).called(Risk::NoGrowth));
     }
     let mut added = new.requirements.iter().filter(|it| old.is_none_or(|old| !old.requirements.contains(it)));
     let label = &added.find(|it| is_of_provider(&it.key) && offers.own_labels.contains(&it.key))?.key;
     let why = Explanation::new(format!("the simulated instance types have no label {label}"))
         .instead("ask with a list of types or families in its place");
-    Some(Finding::unknown(key, format!("which nodes {key} allows is not known"), why).named("requirements"))
+    Some(
+        Finding::unknown(Risk::Field, key, format!("which nodes {key} allows is not known"), why)
+            .detailed("requirements")
+            .named("requirements"),
+    )
 }
 
 /// The workloads that have no pod now, and whose next one needs a NodePool as it was.
@@ -146,7 +152,7 @@ fn deferred_removals(run: &ObservedRun) -> Option<Finding> {
     let (node, (_, why)) = run.watch.stays.iter().find(is_deferred).filter(|_| run.is_steady)?;
     let summary = format!("the autoscaler may remove nodes after the limit of {}", span(run.experiment.question.limit));
     let why = Explanation::new(format!("{node} stays: {why}")).instead("give it more time with --until");
-    Some(Finding::unknown("later-removals", summary, why))
+    Some(Finding::unknown(Risk::NodeAutoscaler, "later-removals", summary, why).detailed("later-removals"))
 }
 
 /// The real Karpenter knows the prices, and may replace nodes that stay here.
@@ -172,7 +178,7 @@ fn unknown_prices(run: &ObservedRun) -> Option<Finding> {
     let summary = format!("whether Karpenter replaces {} is not known", count(nodes, "node"));
     let why = Explanation::new("some instance types of their NodePools have no price")
         .instead("give it with --set cloud.prices=FILE");
-    (nodes > 0).then(|| Finding::unknown("prices", summary, why))
+    (nodes > 0).then(|| Finding::unknown(Risk::NodeAutoscaler, "prices", summary, why).detailed("prices"))
 }
 
 /// The simulated autoscalers have the settings of the scenario, whatever their objects become.
@@ -184,7 +190,10 @@ fn changed_settings(run: &ObservedRun, key: &Key) -> Option<Finding> {
     let (old, new) = (run.old(key), run.get(key));
     if runs_one && new.is_none_or(|it| it.pods() == 0) && old.is_some_and(|it| it.pods() > 0) {
         let why = Explanation::new(format!("{key} runs the autoscaler, and has no pod any more"));
-        return Some(Finding::of_workload(Class::Latent, key, "no node is added from now on".to_owned(), why));
+        return Some(
+            Finding::of_workload(Class::Latent, key, "no node is added from now on".to_owned(), why)
+                .called(Risk::NoGrowth),
+        );
     }
     let variables = |object: Option<&Object>| {
         let containers = object.and_then(Object::pod_spec).into_iter().flat_map(|spec| &spec.containers);
@@ -192,8 +201,9 @@ fn changed_settings(run: &ObservedRun, key: &Key) -> Option<Finding> {
     };
     let why = Explanation::new("the simulated autoscaler keeps its settings")
         .instead("try them with --set autoscaling.PATH=VALUE");
-    (key.name() == PRIORITIES || (runs_one && variables(old) != variables(new)))
-        .then(|| Finding::unknown(key, format!("what the change of {key} does is not known"), why))
+    (key.name() == PRIORITIES || (runs_one && variables(old) != variables(new))).then(|| {
+        Finding::unknown(Risk::NodeAutoscaler, key, format!("what the change of {key} does is not known"), why)
+    })
 }
 
 /// A part of a NodePool whose effect is not simulated.
@@ -209,5 +219,5 @@ fn unknown_template(key: &Key, old: Option<&NodePool>, new: &NodePool) -> Option
         return None;
     };
     let summary = format!("the effect of {field} in {key} is not known");
-    Some(Finding::unknown(key, summary, cause).named(field))
+    Some(Finding::unknown(Risk::Field, key, summary, cause).detailed(field).named(field))
 }

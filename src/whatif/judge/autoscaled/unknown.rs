@@ -12,7 +12,7 @@ use clustersim_simulator::engine::plan::imported::{KARPENTER, PoolTrouble};
 use clustersim_simulator::engine::plan::{Assumed, NodePlan, Plan};
 
 use crate::change::experiment::Experiment;
-use crate::judge::{Explanation, Finding};
+use crate::judge::{Explanation, Finding, Risk};
 use crate::run::alone::Alone;
 use crate::run::{ObservedRun, fleet};
 
@@ -130,7 +130,10 @@ pub fn troubled_pool(run: &ObservedRun, alone: Option<&Alone>) -> Option<Finding
     })?;
     let why = Explanation::new(format!("in the dump {}", words(*trouble)))
         .instead("repair that first, or --set 'imported.knowledge.troubledPools={}'");
-    Some(Finding::unknown("troubled-pool", format!("whether {pool} scales is not known"), why))
+    Some(
+        Finding::unknown(Risk::NodeAutoscaler, "troubled-pool", format!("whether {pool} scales is not known"), why)
+            .detailed("troubled-pool"),
+    )
 }
 
 /// The assumptions about the autoscalers, if the answer depends on these.

@@ -82,7 +82,7 @@ const HARMLESS: [&str; 18] = [
 
 /// The domains of programs that act on annotations: kubelets, runtimes, network plugins, cloud
 /// controllers and injectors of sidecars.
-const ACTIVE: [&str; 14] = [
+const ACTIVE: [&str; 18] = [
     "kubernetes.io",
     "k8s.io",
     "cncf.io",
@@ -97,7 +97,15 @@ const ACTIVE: [&str; 14] = [
     "linkerd.io",
     "hashicorp.com",
     "dapr.io",
+    "cert-manager.io",
+    "k8s.aws",
+    "konghq.com",
+    "haproxy.org",
 ];
+
+/// Words in the annotations of ingress controllers that tune a route, and don't decide where it
+/// leads or who may use it.
+const TUNING: [&str; 4] = ["timeout", "body-size", "buffer", "keepalive"];
 
 pub fn of_annotation(key: &str) -> FieldClass {
     let domain = key.split_once('/').map_or("", |(domain, _)| domain);
@@ -105,7 +113,7 @@ pub fn of_annotation(key: &str) -> FieldClass {
         |known: &&str| key == *known || domain.strip_suffix(known).is_some_and(|it| it.is_empty() || it.ends_with('.'));
     if key.starts_with("checksum") || HARMLESS.iter().any(is_in) {
         FieldClass::Inert
-    } else if ACTIVE.iter().any(is_in) {
+    } else if ACTIVE.iter().any(is_in) && !(domain.contains("ingress") && TUNING.iter().any(|it| key.contains(it))) {
         FieldClass::Unknown
     } else {
         FieldClass::Assumed

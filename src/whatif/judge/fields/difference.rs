@@ -1,7 +1,10 @@
 //! The fields in which two versions of an object differ, each with its class.
 
+use std::path::Path;
+
 use clustersim_base::SortedSet;
 use clustersim_manifest::upstream::Type;
+use clustersim_objects::print::look::Look;
 use clustersim_objects::{Kind, Object};
 use serde_json::Value;
 
@@ -19,12 +22,24 @@ pub struct Changed {
     pub is_annotation: bool,
 }
 
+/// Kinds without behaviour whose annotations configure controllers.
+const ANNOTATED: [&str; 3] = ["Ingress", "IngressClass", "ServiceAccount"];
+
 /// `old` is `None` for a new object. Returns `None` if the kind is not modelled.
 pub fn between(old: Option<&Object>, new: &Object) -> Option<Vec<Changed>> {
-    let kind = Kind::MODELLED.into_iter().find(|kind| *kind == new.kind())?;
-    let of = Type::find(kind.api_version(), kind.name())?;
+    let kind = new.kind();
     let mut walk = Walk { is_new: old.is_none(), runs_programs: new.pod_spec().is_some(), found: Vec::new() };
-    walk.fields(of, "", &old.map(Object::to_json).unwrap_or_default(), &new.to_json());
+    let (old, new) = (old.map(Object::to_json).unwrap_or_default(), new.to_json());
+    if ANNOTATED.contains(&kind.name()) {
+        walk.annotations("metadata.annotations", old.at("metadata.annotations"), new.at("metadata.annotations"));
+    } else {
+        walk.fields(
+            Type::find(kind.api_version(), kind.name()).filter(|_| Kind::MODELLED.contains(&kind))?,
+            "",
+            &old,
+            &new,
+        );
+    }
     Some(walk.found)
 }
 
@@ -37,7 +52,7 @@ struct Walk {
 impl Walk {
     fn fields(&mut self, of: Type, at: &str, old: &Value, new: &Value) {
         for (field, inner) in of.fields() {
-            let (old, new) = (&old[field], &new[field]);
+            let (old, new) = (known_probe(old, field, new).unwrap_or(&old[field]), &new[field]);
             if is_same(field, old, new) {
                 continue;
             }
@@ -45,19 +60,21 @@ impl Walk {
             // Pods with a finalizer never end, unless a controller removes it.
             let holds_pods = path.ends_with("template.metadata.finalizers") && !new.is_null();
             let class = classes::of_field(of.name(), field).filter(|_| !holds_pods);
+            let class =
+                if of.name() == "Container" && is_setting(field, old, new) { Some(FieldClass::Assumed) } else { class };
             match (class.unwrap_or(FieldClass::Unknown), inner) {
                 (FieldClass::Optional, _) if new.is_null() => {}
                 (FieldClass::Within | FieldClass::Optional, Some(inner)) => self.values(inner, &path, old, new),
-                (FieldClass::Annotations, _) => {
-                    let keys = [old, new].into_iter().filter_map(Value::as_object).flat_map(|all| all.keys());
-                    for key in
-                        keys.collect::<SortedSet<_>>().into_iter().filter(|key| !is_same("", &old[*key], &new[*key]))
-                    {
-                        self.note(classes::of_annotation(key), format!("{path}[{key}]"), key.clone(), &old[key]);
-                    }
-                }
+                (FieldClass::Annotations, _) => self.annotations(&path, old, new),
                 (class, _) => self.note(class, path.clone(), name(&path), old),
             }
+        }
+    }
+
+    fn annotations(&mut self, at: &str, old: &Value, new: &Value) {
+        let keys = [old, new].into_iter().filter_map(Value::as_object).flat_map(|all| all.keys());
+        for key in keys.collect::<SortedSet<_>>().into_iter().filter(|key| !is_same("", &old[*key], &new[*key])) {
+            self.note(classes::of_annotation(key), format!("{at}[{key}]"), key.clone(), &old[key]);
         }
     }
 
@@ -75,10 +92,16 @@ impl Walk {
             let before = same.map_or(&Value::Null, |at| old.remove(at).1);
             let path = format!("{at}[{id}]");
             // Whether its program ever ends is not known.
-            if at.ends_with("initContainers") && before.is_null() && element["restartPolicy"] != "Always" {
+            let must_end = at.ends_with("initContainers") && element["restartPolicy"] != "Always";
+            if must_end && before.is_null() {
                 self.note(FieldClass::Program, path.clone(), name(&path), before);
             }
+            let first = self.found.len();
             self.fields(of, &path, before, element);
+            // A new sidecar is assumed to fit its own manifest, as its image is assumed to work.
+            if before.is_null() && !self.is_new && !must_end && (of.name() == "Container" || element.has("emptyDir")) {
+                self.found[first..].iter_mut().for_each(|it| it.is_assumed = true);
+            }
         }
         for (id, element) in old {
             let path = format!("{at}[{id}]");
@@ -106,6 +129,39 @@ impl Walk {
             | FieldClass::Unknown => false,
         };
         self.found.push(Changed { path, name, is_assumed, is_annotation });
+    }
+}
+
+/// The probe of the old container that asks the same as this probe of the new one.
+fn known_probe<'v>(old: &'v Value, field: &str, new: &Value) -> Option<&'v Value> {
+    let asks_same =
+        |probe: &&Value| ["exec", "grpc", "httpGet", "tcpSocket"].iter().all(|it| probe[it] == new[field][it]);
+    let probes = ["readinessProbe", "livenessProbe", "startupProbe"];
+    let known = probes.iter().filter(|_| probes.contains(&field) && new[field].is_object());
+    known.map(|probe| &old[probe]).find(asks_same)
+}
+
+/// Whether a change of a container is like that of a variable: its flags get other plain values, or
+/// it gets further mounts beside the old ones.
+fn is_setting(field: &str, old: &Value, new: &Value) -> bool {
+    let (old, new) = (old.list(""), new.list(""));
+    let is_plain = |value: &str| !value.is_empty() && !value.starts_with('-') && !value.contains(['/', ' ']);
+    let is_value = |at: usize| match [old, new].map(|words| words[at].text("").split_once('=')) {
+        [Some((one, _)), Some((other, value))] => one == other && one.starts_with('-') && is_plain(value),
+        _ => {
+            at > 0
+                && old[at - 1].text("").strip_prefix("--").is_some_and(|it| is_plain(it) && !it.contains('='))
+                && [old, new].iter().all(|it| is_plain(it[at].text("")))
+        }
+    };
+    let overlaps = |one: &Value, other: &Value| Path::new(one.text("mountPath")).starts_with(other.text("mountPath"));
+    let is_apart = |added: &Value| !old.iter().any(|it| overlaps(it, added) || overlaps(added, it));
+    match field {
+        "args" => old.len() == new.len() && (0..old.len()).all(|at| old[at] == new[at] || is_value(at)),
+        "volumeMounts" => {
+            old.iter().all(|it| new.contains(it)) && new.iter().all(|it| old.contains(it) || is_apart(it))
+        }
+        _ => false,
     }
 }
 

@@ -5,7 +5,7 @@ use clustersim_objects::{Key, Object, Quantity};
 use clustersim_report::model::path_name;
 
 use super::containers;
-use crate::judge::Finding;
+use crate::judge::{Finding, Risk};
 use crate::run::ObservedRun;
 
 /// A limit that is lower than before, or new.
@@ -57,12 +57,15 @@ pub fn has_untested_limit(run: &ObservedRun, key: &Key, old: Option<&Object>, ne
 }
 
 /// Without measurements, only a first limit that covers the old request is assumed to suffice.
-pub fn doubtful_limit(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+pub fn doubtful_limits(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> Vec<Finding> {
     let is_doubtful = |it: &Lowered| {
         let covers_request = matches!(it.old, [None, Some(request)] if request <= it.limit);
         !(covers_request || (it.resource == "memory" && knows_usage(run, key)))
     };
-    let Lowered { of, resource, limit, old } = lowered(old, new).into_iter().find(is_doubtful)?;
+    lowered(old, new).into_iter().filter(is_doubtful).map(|lowered| too_low(key, lowered)).collect()
+}
+
+fn too_low(key: &Key, Lowered { of, resource, limit, old }: Lowered) -> Finding {
     let before = match old {
         [Some(limit), _] => format!("could use {limit}"),
         [None, Some(request)] => format!("requested {request}"),
@@ -70,7 +73,7 @@ pub fn doubtful_limit(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &
     };
     let summary = format!("the {resource} limit of {} may be too low", path_name(key));
     let cause = format!("{of} {before}, and now gets at most {limit}; its need is not known");
-    Some(Finding::unknown(key, summary, cause).named("limits"))
+    Finding::unknown(Risk::Limit, key, summary, cause).detailed(resource).named("limits")
 }
 
 /// A LimitRange that gives a new or lower default to containers without a limit of their own.
@@ -86,6 +89,6 @@ pub fn doubtful_default(run: &ObservedRun, key: &Key, old: Option<&Object>, new:
         let (workload, _) = run.workloads().find(|(it, object)| it.namespace() == key.namespace() && lacks(object))?;
         let summary = format!("the default {resource} limit of {key} may be too low");
         let cause = format!("new pods of {} get at most {limit}; their need is not known", path_name(workload));
-        Some(Finding::unknown(key, summary, cause))
+        Some(Finding::unknown(Risk::Limit, key, summary, cause).detailed(resource))
     })
 }

@@ -5,17 +5,17 @@ mod classes;
 mod difference;
 mod limits;
 
-use clustersim_base::words::some_of;
-use clustersim_base::{SortedMap, SortedSet};
+use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::intake::Intake;
 use clustersim_objects::print::look::Look;
-use clustersim_objects::{Key, Kind, Object};
+use clustersim_objects::{Key, Kind, Labels, Object};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
 use difference::Changed;
-use limits::{doubtful_default, doubtful_limit, has_untested_limit};
+use limits::{doubtful_default, doubtful_limits, has_untested_limit};
 
-use super::{Class, Explanation, Finding, system};
+use super::premises::{access, altered};
+use super::{Class, Explanation, Finding, Risk, system};
 use crate::Assumption;
 use crate::run::ObservedRun;
 use crate::run::state::{self, containers};
@@ -25,93 +25,135 @@ const ONLY_NAMED: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "Runtime
 /// Kinds without behaviour that no pod depends on.
 const INERT: [&str; 4] = ["Event", "PodTemplate", "CertificateSigningRequest", "Ingress"];
 
-/// The objects that the changes have created or altered, with their versions before.
-fn altered_objects<'r>(run: &'r ObservedRun) -> impl Iterator<Item = (&'r Key, Option<&'r Object>, &'r Object)> {
-    run.written.iter().filter_map(|key| Some((key, run.old(key), run.get(key)?)))
-}
+/// Kinds without behaviour of which a new object affects nothing until another one names it.
+const ONLY_OFFERED: [&str; 2] = ["CustomResourceDefinition", "IngressClass"];
+/// The labels that charts and kustomizations give to all their objects, and change with a release.
+const CHART_LABELS: [&str; 7] = [
+    "helm.sh/chart",
+    "chart",
+    "heritage",
+    "version",
+    "app.kubernetes.io/version",
+    "app.kubernetes.io/managed-by",
+    "app.kubernetes.io/part-of",
+];
 
 pub fn judge(run: &ObservedRun) -> Vec<Finding> {
-    let mut found: Vec<Finding> = run.written.iter().filter_map(unknown_kind).collect();
-    let mut by_name: SortedMap<String, Vec<(&Key, String)>> = SortedMap::new();
-    for (key, old, new) in altered_objects(run) {
+    let mut found: Vec<Finding> = run.written.iter().filter_map(|key| unknown_kind(run, key)).collect();
+    let mut fields = Vec::new();
+    for (key, old, new) in altered(run) {
         let is_unknown = |it: &Changed| !it.is_assumed || (!it.is_annotation && system::is_essential(new));
-        for Changed { path, name, .. } in changed(old, new).filter(is_unknown) {
-            by_name.entry(name).or_default().push((key, path));
-        }
+        let mut seen = SortedSet::new();
+        let unknown = changed(old, new).filter(|it| is_unknown(it) && seen.insert(it.name.clone()));
+        fields.extend(unknown.filter(|_| !is_unused(run, old, new)).map(|field| unknown_field(key, new, field)));
         found.extend(unlisted_probe_port(key, old, new));
-        found.extend(doubtful_limit(run, key, old, new));
-        found.extend(unknown_scaling(run, key, old, new));
-        found.extend(stopped_autoscaler(run, key, old, new));
+        found.extend(doubtful_limits(run, key, old, new));
         found.extend(doubtful_default(run, key, old, new));
         found.extend(shared_port(key, old, new));
         found.extend(changed_immutable(key, old, new));
     }
-    for (name, mut places) in by_name {
-        let (first, path) = places[0].clone();
-        places.dedup_by_key(|(key, _)| *key);
-        let objects = some_of(places.iter().map(|(key, _)| key.to_string()));
-        let effect = match run.object(first).and_then(Object::pod_spec) {
-            Some(_) => "it can keep pods from starting or from getting ready",
-            None => "it can affect pods or their clients",
-        };
-        let why = match run.object(first).is_some_and(|object| super::commands::is_plain(object, &path)) {
-            true => format!("{path} is simulated, but it starts no server, and clients may need one"),
-            false => format!("{path} is not simulated, and {effect}"),
-        };
-        found.push(Finding::unknown(name.as_str(), format!("the effect of {name} in {objects} is not known"), why));
-    }
+    found.extend(fields);
     found
 }
 
+fn unknown_field(key: &Key, object: &Object, Changed { path, name, is_annotation, .. }: Changed) -> Finding {
+    let why = if super::commands::is_plain(object, &path) {
+        format!("{path} is simulated, but it starts no server, and clients may need one")
+    } else if object.pod_spec().is_some() {
+        format!("{path} is not simulated, and it can keep pods from starting or from getting ready")
+    } else {
+        format!("{path} is not simulated, and it can affect pods or their clients")
+    };
+    let risk = if is_annotation { Risk::Annotation } else { Risk::Field };
+    Finding::unknown(risk, key, format!("the effect of {name} in {key} is not known"), why).detailed(&name).named(name)
+}
+
+/// Whether an object is a new workload that nothing depends on yet.
+fn is_unused(run: &ObservedRun, old: Option<&Object>, new: &Object) -> bool {
+    let is_awaited = || run.all(Kind::Service).any(|(key, it)| run.old(key).is_some() && state::covers(it, new));
+    // The release waits for its hooks.
+    let is_hook = || new.meta().annotations.keys().any(|key| key.ends_with("/hook"));
+    old.is_none() && new.pod_spec().is_some() && !system::is_essential(new) && !is_hook() && !is_awaited()
+}
+
 pub fn assumptions(run: &ObservedRun) -> Vec<Assumption> {
-    let (mut settings, mut annotations, mut limits) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
-    for (key, old, new) in altered_objects(run) {
-        for field in changed(old, new).filter(|it| it.is_assumed) {
-            match field.is_annotation {
-                true => annotations.insert(field.name),
-                false => settings.insert(path_name(key)),
+    let [mut settings, mut annotations, mut limits, mut unused] = std::array::from_fn(|_| SortedSet::new());
+    for (key, old, new) in altered(run) {
+        for field in changed(old, new) {
+            // `premises::settings` names the variables and arguments.
+            let is_named = field.path.contains("].env") || ["args", "command"].contains(&field.name.as_str());
+            match (field.is_assumed, field.is_annotation) {
+                (true, true) => annotations.insert(field.name),
+                (true, false) => !is_named && settings.insert(path_name(key)),
+                (false, _) => is_unused(run, old, new) && unused.insert(path_name(key)),
             };
         }
         limits.extend(has_untested_limit(run, key, old, new).then(|| path_name(key)));
     }
     let all = [
         ("the programs of {} work with their changed settings", settings),
+        ("the new {} fits its own manifest, and nothing depends on it yet", unused),
         ("no program acts on the annotations {}", annotations),
         ("the containers of {} need no more than their new limits", limits),
     ];
     all.into_iter().filter_map(|(template, names)| Assumption::naming(template, names)).collect()
 }
 
-/// A workload that loses the requests from which its autoscaler computes the utilization.
-fn stopped_autoscaler(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
-    let autoscaler = state::autoscaler(run.observer(), key)?;
-    let json = run.get(autoscaler)?.to_json();
-    let metrics = json.list("spec.metrics").iter().filter(|it| it.has("resource.target.averageUtilization"));
-    let lacks = |object: &Object, resource: &str| {
-        let mut all = object.pod_spec().into_iter().flat_map(|spec| &spec.containers).map(|it| &it.resources);
-        all.any(|it| !it.requests.contains_key(resource) && !it.limits.contains_key(resource))
-    };
-    let old = old?;
-    let resource = metrics.map(|it| it.text("resource.name")).find(|it| lacks(new, it) && !lacks(old, it))?;
-    let why = Explanation::new(format!("a container has no {resource} request, so the utilization can't be computed"))
-        .instead(format!("give each container a {resource} request"));
-    Some(Finding::new(Class::Latent, autoscaler, format!("{autoscaler} stops scaling"), why).affecting(key, &[key]))
+pub fn is_chart_label(key: &str) -> bool {
+    CHART_LABELS.contains(&key)
 }
 
-/// An autoscaler whose decisions change. A dump has no load to simulate them with.
-fn unknown_scaling(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
-    let target = &new.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
-    let [old, new] = [old, Some(new)].map(|it| it.map(Object::to_json).unwrap_or_default());
-    let differs = |field: &&str| old["spec"][*field] != new["spec"][*field];
-    let scaled = Kind::from_name(&target.kind).map(|kind| Key::new(kind, key.namespace(), &target.name));
-    let cause = if differs(&"scaleTargetRef") && scaled.is_none_or(|it| run.get(&it).is_none()) {
-        format!("its target, the {} {}, is not in the cluster", target.kind, target.name)
-    } else {
-        let field = ["metrics", "behavior"].into_iter().find(differs);
-        let field = field.filter(|_| run.experiment.plan.imported.is_some() && old.has("spec"))?;
-        format!("spec.{field} is changed, and a dump has no load")
+/// The keys that are added, removed or changed.
+pub fn changed_keys<'l>(old: &'l Labels, new: &'l Labels) -> SortedSet<&'l Name> {
+    old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key)).collect()
+}
+
+/// Whether the changes alter only the metadata of an object, and there only these keys.
+fn alters_only(
+    run: &ObservedRun,
+    key: &Key,
+    label: &dyn Fn(&Name, &Labels) -> bool,
+    annotation: &dyn Fn(&Name) -> bool,
+) -> bool {
+    let Some((old, new)) = run.old(key).zip(run.get(key)) else { return false };
+    let content = |object: &Object| {
+        let mut json = object.to_json();
+        (json["metadata"], json["status"]) = Default::default();
+        json
     };
-    Some(Finding::unknown(key, format!("what {key} does is not known"), cause))
+    let (before, after) = (old.meta(), new.meta());
+    changed_keys(&before.labels, &after.labels).iter().all(|key| label(key, &before.labels))
+        && changed_keys(&before.annotations, &after.annotations).iter().all(|key| annotation(key))
+        && (&before.finalizers, before.is_deleting()) == (&after.finalizers, after.is_deleting())
+        && content(old) == content(new)
+}
+
+/// Whether the changes alter only what each release of a chart alters.
+pub fn has_only_chart_labels(run: &ObservedRun, key: &Key) -> bool {
+    let is_inert = |key: &Name| classes::of_annotation(key) == classes::FieldClass::Inert;
+    alters_only(run, key, &|key, _| is_chart_label(key), &is_inert)
+}
+
+/// Whether the changes only describe an object in another way. The controller of a custom resource
+/// may read any key with a domain, and may select the labels that it had.
+pub fn is_only_described(run: &ObservedRun, key: &Key) -> bool {
+    let is_free =
+        |name: &Name| !key.kind().is_custom() || !name.contains('/') || name.starts_with("app.kubernetes.io/");
+    let label = |name: &Name, old: &Labels| {
+        is_chart_label(name) || (is_free(name) && !(key.kind().is_custom() && old.contains_key(name)))
+    };
+    let annotation = |name: &Name| match classes::of_annotation(name) {
+        classes::FieldClass::Inert => true,
+        class => is_free(name) && class == classes::FieldClass::Assumed,
+    };
+    alters_only(run, key, &label, &annotation)
+}
+
+/// Whether the inputs would show an older version of an object. Dumps lack many stored kinds.
+pub fn is_surely_new(run: &ObservedRun, key: &Key) -> bool {
+    let experiment = run.experiment;
+    let has_kind = state::of_kind(&run.before, key.kind()).next().is_some();
+    run.old(key).is_none() && (experiment.base.is_some() || experiment.plan.imported.is_none() || has_kind)
 }
 
 /// Whether a program that can affect pods acts on this annotation.
@@ -146,7 +188,7 @@ fn shared_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding>
     let before = old.map(shared).unwrap_or_default();
     let port = shared(new).into_iter().find(|port| !before.contains(port))?;
     let summary = format!("two containers of {} list the port {port}", path_name(key));
-    Some(Finding::unknown(key, summary, "only one can listen on it").named("ports"))
+    Some(Finding::unknown(Risk::Port, key, summary, "only one can listen on it").named("ports"))
 }
 
 /// A change that a real API server refuses, in a field that no simulated component reads.
@@ -158,18 +200,16 @@ fn changed_immutable(key: &Key, old: Option<&Object>, new: &Object) -> Option<Fi
 }
 
 /// An object of a built-in kind that is only stored, although pods can depend on it.
-fn unknown_kind(key: &Key) -> Option<Finding> {
+fn unknown_kind(run: &ObservedRun, key: &Key) -> Option<Finding> {
     let kind = key.kind();
     let is_known = ONLY_NAMED.contains(&kind.name()) || INERT.contains(&kind.name()) || kind.group() == ADMISSION_GROUP;
     if is_known || Kind::MODELLED.contains(&kind) || !Kind::built_in().any(|other| other == kind) {
         return None;
     }
-    let (summary, cause) = match (kind.name(), kind.group()) {
-        ("NetworkPolicy", _) => ("requests", "network policies are not modelled".to_owned()),
-        (_, "rbac.authorization.k8s.io") => ("programs", "permissions are not modelled".to_owned()),
-        (name, _) => ("pods", format!("the kind {name} is only stored")),
-    };
-    Some(Finding::unknown(key, format!("what {key} does to {summary} is not known"), cause))
+    let is_offered = ONLY_OFFERED.contains(&kind.name()) && is_surely_new(run, key);
+    let (summary, cause) = (format!("what {key} does to pods is not known"), format!("the kind {kind} is only stored"));
+    (!access::has_rule(kind) && !is_offered && !is_only_described(run, key))
+        .then(|| Finding::unknown(Risk::StoredKind, key, summary, cause))
 }
 
 /// The probes that ask a port which no container lists, as container, probe and port.
@@ -201,5 +241,5 @@ fn unlisted_probe_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<
     let (container, probe, port) = unlisted_ports(new).into_iter().find(|it| !before.contains(it))?;
     let summary = format!("the {probe} of {} asks the port {port}, which no container lists", path_name(key));
     let why = Explanation::new(format!("unless {container} listens there, the probe never succeeds"));
-    Some(Finding::unknown(key, summary, why).named(format!("{probe}.port")))
+    Some(Finding::unknown(Risk::Port, key, summary, why).detailed(probe).named(format!("{probe}.port")))
 }

@@ -1,0 +1,153 @@
+//! The findings that the user accepts: with `--accept`, or with a reason in a file.
+
+use clustersim_manifest::{InputError, Node, Syntax, Value, short};
+use serde::Serialize;
+
+use crate::Assumption;
+use crate::judge::{Class, Finding, MAYBE, Risk};
+
+const FORM: &str = "RISK:KIND or RISK:KIND/NAMESPACE/NAME, as in own-outage:Deployment/data/cache";
+
+/// A name or a pattern of findings that don't count for the verdict.
+#[derive(Clone, Debug)]
+pub struct Acceptance {
+    text: String,
+    /// `None` for a name of the versions before 0.4.0, which has no risk and no kind.
+    pattern: Option<Pattern>,
+    /// `FILE:LINE` and the reason, for an entry of a file.
+    entry: Option<(String, String)>,
+}
+
+/// The parts of a name. All but the risk may have `*`.
+#[derive(Clone, Debug)]
+struct Pattern {
+    risk: String,
+    detail: String,
+    kind: String,
+    object: String,
+}
+
+/// A finding that was accepted, as the JSON lists it.
+#[derive(Clone, Debug, Serialize)]
+pub struct Accepted {
+    pub name: String,
+    pub summary: String,
+    /// The name or pattern that accepts it.
+    pub by: String,
+    pub reason: Option<String>,
+}
+
+impl Pattern {
+    /// The error has the first word, which is no risk.
+    fn parse(text: &str) -> Result<Pattern, &str> {
+        let (what, about) = text.split_once(':').unwrap_or((text, ""));
+        let (risk, detail) = what.split_once('.').unwrap_or((what, "*"));
+        let (kind, object) = about.split_once('/').unwrap_or((about, "*"));
+        if kind.is_empty() || !Risk::WORDS.contains(&risk.strip_prefix(MAYBE).unwrap_or(risk)) {
+            return Err(risk);
+        }
+        Ok(Pattern { risk: risk.into(), detail: detail.into(), kind: kind.to_lowercase(), object: object.into() })
+    }
+}
+
+/// Whether a text fits a pattern in which `*` stands for any characters.
+fn fits(pattern: &str, text: &str) -> bool {
+    let Some((first, rest)) = pattern.split_once('*') else { return pattern == text };
+    let (middle, last) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = text.strip_prefix(first).and_then(|text| text.strip_suffix(last));
+    inner.and_then(|inner| middle.split('*').try_fold(inner, |left, part| Some(left.split_once(part)?.1))).is_some()
+}
+
+impl Acceptance {
+    /// Parses the value of `--accept`. Any text may be a released name, unless it has a `*`.
+    pub fn parse(text: &str) -> Result<Acceptance, String> {
+        let pattern = Pattern::parse(text).ok();
+        if pattern.is_none() && text.contains('*') {
+            return Err(format!("a pattern begins with one risk: expected {FORM}"));
+        }
+        Ok(Acceptance { text: text.to_owned(), pattern, entry: None })
+    }
+
+    /// Reads a file of accepted findings, and reports all its errors.
+    pub fn read_file(file: &str) -> Result<Vec<Acceptance>, Vec<InputError>> {
+        let unreadable = |error| vec![InputError::new(file, None, "", format!("cannot be read: {error}"))];
+        let text = std::fs::read(file).map_err(unreadable)?;
+        let documents = clustersim_manifest::parse(file, &text, Syntax::of(file, &text)).map_err(|it| vec![it])?;
+        let (mut all, mut errors) = (Vec::new(), Vec::new());
+        for root in &documents {
+            errors.extend(unknown_fields(file, "", root, &["version", "accepted"]));
+            if let Some(version) = root.get("version").filter(|version| version.to_json() != 1) {
+                let error = InputError::new(file, version.place, "version", "is not known".to_owned());
+                errors.push(error.expecting("1"));
+            }
+            let Some(list) = root.get("accepted").filter(|list| list.value != Value::Null) else { continue };
+            let Value::List(entries) = &list.value else {
+                let error = InputError::new(file, list.place, "accepted", format!("is {}", list.type_name()));
+                errors.push(error.expecting("a list"));
+                continue;
+            };
+            for (index, node) in entries.iter().enumerate() {
+                match Acceptance::read_entry(file, &format!("accepted[{index}]"), node) {
+                    Ok(entry) => all.push(entry),
+                    Err(error) => errors.push(error),
+                }
+            }
+        }
+        if errors.is_empty() { Ok(all) } else { Err(errors) }
+    }
+
+    fn read_entry(file: &str, path: &str, node: &Node) -> Result<Acceptance, InputError> {
+        unknown_fields(file, path, node, &["name", "reason"]).into_iter().next().map_or(Ok(()), Err)?;
+        let text = |field: &str, expected: &str| {
+            let text = node.get(field).and_then(Node::as_str).map(str::trim).filter(|text| !text.is_empty());
+            text.ok_or_else(|| InputError::new(file, node.place, path, format!("has no {field}")).expecting(expected))
+        };
+        let (name, reason) = (text("name", FORM)?, text("reason", "a text that says why the finding is safe")?);
+        let pattern = Pattern::parse(name).map_err(|word| {
+            let (place, message) = (node.get("name").and_then(|it| it.place), "is not the name of a finding");
+            let error = InputError::new(file, place, &format!("{path}.name"), format!("\"{}\" {message}", short(name)));
+            let risks = Risk::WORDS.iter().copied().filter(|_| !Risk::WORDS.contains(&word));
+            error.suggesting(word, risks).expecting(FORM)
+        })?;
+        let place = node.place.map_or_else(|| file.to_owned(), |place| format!("{file}:{}", place.line));
+        let reason = reason.split_whitespace().collect::<Vec<_>>().join(" ");
+        Ok(Acceptance { text: name.to_owned(), pattern: Some(pattern), entry: Some((place, reason)) })
+    }
+
+    pub(crate) fn covers(&self, finding: &Finding) -> bool {
+        let Some(Pattern { risk, detail, kind, object }) = &self.pattern else { return finding.answers_to(&self.text) };
+        let name = &finding.name;
+        finding.class != Class::Dip
+            && *risk == name.word()
+            && fits(detail, &name.detail)
+            && fits(kind, &name.kind.to_lowercase())
+            && fits(object, &name.object)
+    }
+
+    /// What the answer says about a finding that this covers.
+    pub(crate) fn record(&self, finding: &Finding) -> (Accepted, Option<Assumption>) {
+        let (name, reason) = (finding.name.to_string(), self.entry.as_ref().map(|(_, reason)| reason.clone()));
+        let source = self.entry.as_ref().map_or("--accept".to_owned(), |(place, reason)| format!("{place}: {reason}"));
+        let shown = finding.released_name.as_ref().filter(|_| self.pattern.is_none()).unwrap_or(&name);
+        let assumption = Assumption::naming(&format!("no harm comes from {{}} ({source})"), [shown]);
+        (Accepted { name, summary: finding.summary.clone(), by: self.text.clone(), reason }, assumption)
+    }
+
+    /// `NAME (FILE:LINE)`, for an entry of a file.
+    pub(crate) fn as_entry(&self) -> Option<String> {
+        self.entry.as_ref().map(|(place, _)| format!("{} ({place})", self.text))
+    }
+}
+
+/// The errors of a node that is no map, or has other fields than these.
+fn unknown_fields(file: &str, path: &str, node: &Node, known: &[&str; 2]) -> Vec<InputError> {
+    let expected = format!("the fields {}", known.join(" and "));
+    let Value::Map(entries) = &node.value else {
+        return vec![InputError::new(file, node.place, path, format!("is {}", node.type_name())).expecting(expected)];
+    };
+    let unknown = entries.iter().filter(|entry| !known.contains(&entry.key.as_str())).map(|entry| {
+        let error = InputError::new(file, entry.key_place, path, format!("has no field \"{}\"", short(&entry.key)));
+        error.suggesting(&entry.key, *known).expecting(expected.as_str())
+    });
+    unknown.collect()
+}

@@ -1,0 +1,157 @@
+//! The names of findings: `RISK[.DETAIL]:KIND[/NAMESPACE][/NAME]`, as in
+//! `field.args:Deployment/shop/api`. Users keep them in files, so a released name must not change.
+
+use std::fmt;
+
+use clustersim_report::model::path_name;
+use serde::Serialize;
+
+use super::{About, Class};
+
+/// Begins the name of a harm whose cause the real cluster may not have.
+pub(crate) const MAYBE: &str = "maybe-";
+
+macro_rules! risks {
+    ($($risk:ident $word:literal,)*) => {
+        /// Which doubt or harm a finding is. `docs/reference/findings.md` describes each.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub enum Risk {
+            $($risk,)*
+        }
+
+        impl Risk {
+            /// The words of all risks, in the order of the variants.
+            pub const WORDS: &[&str] = &[$($word,)*];
+        }
+    };
+}
+
+risks! {
+    // What the runs show.
+    Blocked "blocked",
+    ControlPlane "control-plane",
+    SystemComponent "system-component",
+    LostPod "lost-pod",
+    MissingReplicas "missing-replicas",
+    NoEndpoint "no-endpoint",
+    NoReadyPod "no-ready-pod",
+    Outage "outage",
+    OwnOutage "own-outage",
+    BelowBudget "below-budget",
+    BelowStrategy "below-strategy",
+    FailedRequests "failed-requests",
+    Dip "dip",
+    // What comes later.
+    BlockedDrains "blocked-drains",
+    NextPod "next-pod",
+    NextRollOut "next-roll-out",
+    FailingCommand "failing-command",
+    NoGrowth "no-growth",
+    // What is removed.
+    Removed "removed",
+    StillNeeded "still-needed",
+    LostData "lost-data",
+    // What contradicts an assumption.
+    Overload "overload",
+    NoScaling "no-scaling",
+    Schedule "schedule",
+    Deadline "deadline",
+    Suspended "suspended",
+    Retention "retention",
+    Unprotected "unprotected",
+    BrokenReference "broken-reference",
+    MissingEntry "missing-entry",
+    Setting "setting",
+    OtherImage "other-image",
+    Route "route",
+    Selection "selection",
+    Permissions "permissions",
+    NetworkPolicy "network-policy",
+    // What is not known.
+    Field "field",
+    Annotation "annotation",
+    Label "label",
+    Limit "limit",
+    Port "port",
+    Scaling "scaling",
+    UnseenObject "unseen-object",
+    CustomResource "custom-resource",
+    CustomController "custom-controller",
+    StoredKind "stored-kind",
+    Admission "admission",
+    ChangedAdmission "changed-admission",
+    SystemSettings "system-settings",
+    Platform "platform",
+    Namespace "namespace",
+    NodeAutoscaler "node-autoscaler",
+    Masked "masked",
+    Skipped "skipped",
+    AbsentKinds "absent-kinds",
+    Untested "untested",
+    StillChanging "still-changing",
+}
+
+impl Risk {
+    /// The risk of a finding whose judge names no other.
+    pub(super) fn of_class(class: Class) -> Risk {
+        match class {
+            Class::ControlPlane => Risk::ControlPlane,
+            Class::Blocked => Risk::Blocked,
+            Class::SystemComponent => Risk::SystemComponent,
+            Class::LostPod => Risk::LostPod,
+            Class::MissingReplicas => Risk::MissingReplicas,
+            Class::NoEndpoint => Risk::NoEndpoint,
+            Class::NoReadyPod => Risk::NoReadyPod,
+            Class::BelowBudget => Risk::BelowBudget,
+            Class::BelowStrategy => Risk::BelowStrategy,
+            Class::FailedRequests => Risk::FailedRequests,
+            Class::Latent => Risk::NextPod,
+            Class::Unknown => Risk::Untested,
+            Class::Dip => Risk::Dip,
+        }
+    }
+}
+
+/// The name by which a finding is accepted.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FindingName {
+    pub risk: Risk,
+    pub(super) is_maybe: bool,
+    /// The field, resource or key. It may be empty.
+    pub(crate) detail: String,
+    /// The kind of the object, or `Change`, `Input` or `Cluster`.
+    pub(crate) kind: &'static str,
+    /// `NAMESPACE/NAME`, or `NAME`. Empty for the cluster.
+    pub(crate) object: String,
+}
+
+impl FindingName {
+    pub(super) fn new(risk: Risk, about: &About) -> FindingName {
+        let (kind, object) = match about {
+            About::Object(key) => (key.kind().name(), path_name(key)),
+            About::Change(_, description) => ("Change", description.replace(' ', "-")),
+            About::Topic(input) if risk == Risk::Skipped => ("Input", input.clone()),
+            About::Topic(_) => ("Cluster", String::new()),
+        };
+        FindingName { risk, is_maybe: false, detail: String::new(), kind, object }
+    }
+
+    /// The part before the detail.
+    pub(crate) fn word(&self) -> String {
+        format!("{}{}", if self.is_maybe { MAYBE } else { "" }, Risk::WORDS[self.risk as usize])
+    }
+}
+
+impl fmt::Display for FindingName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let FindingName { detail, kind, object, .. } = self;
+        let (dot, slash) = (if detail.is_empty() { "" } else { "." }, if object.is_empty() { "" } else { "/" });
+        write!(f, "{}{dot}{detail}:{kind}{slash}{object}", self.word())
+    }
+}
+
+impl Serialize for FindingName {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}

@@ -1,0 +1,207 @@
+//! The load of workloads. A dump shows it only in the status of HorizontalPodAutoscalers, and the
+//! simulated ones have no metrics.
+
+use clustersim_base::words::count;
+use clustersim_objects::kinds::horizontal_pod_autoscaler::{HorizontalPodAutoscaler as Autoscaler, SelectPolicy};
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_report::model::path_name;
+
+use super::{altered, doubt, harm};
+use crate::assumption::Premise;
+use crate::judge::{Explanation, Finding, Risk};
+use crate::run::{ObservedRun, state};
+
+/// An autoscaler acts if a metric is more than a tenth above its target (the default of
+/// `--horizontal-pod-autoscaler-tolerance`).
+const TOLERANCE: f64 = 1.1;
+/// Up to this utilization, pods use less than they request even within the tolerance.
+const SAFE_TARGET: u64 = 90;
+
+/// The autoscalers of a workload among these objects.
+fn scalers<'o>(objects: impl Iterator<Item = &'o Object>, workload: &Key) -> Vec<&'o Autoscaler> {
+    let all = objects.filter_map(Object::as_horizontal_pod_autoscaler);
+    all.filter(|scaler| scaler.target().as_ref() == Some(workload)).collect()
+}
+
+/// The autoscalers of a workload before the changes, and now.
+fn scalers_of<'r>(run: &'r ObservedRun, workload: &Key) -> [Vec<&'r Autoscaler>; 2] {
+    let all = [&run.before, run.observer().objects()].map(|it| state::of_kind(it, Kind::HorizontalPodAutoscaler));
+    all.map(|all| scalers(all.map(|(_, object)| object), workload))
+}
+
+fn dumped<'r>(run: &'r ObservedRun) -> impl Iterator<Item = &'r Object> {
+    run.experiment.plan.imported.iter().flat_map(|it| &it.objects).map(|object| &**object)
+}
+
+/// The resources whose utilization an autoscaler watches, each with its target in per cent.
+fn targets(scaler: &Autoscaler) -> impl Iterator<Item = (&str, u64)> {
+    let metrics = scaler.spec.metrics.iter().filter_map(|metric| metric.resource.as_ref());
+    metrics.filter_map(|it| Some((it.name.as_str(), it.target.as_ref()?.average_utilization?)))
+}
+
+/// The utilization that the status of an autoscaler shows, in per cent.
+fn measured(scaler: &Autoscaler, resource: &str) -> Option<u64> {
+    let mut metrics = scaler.status.current_metrics.iter().flatten().filter_map(|metric| metric.resource.as_ref());
+    metrics.find(|it| it.name == *resource)?.current.as_ref()?.average_utilization
+}
+
+/// What the containers of a pod request. `None` if one requests nothing.
+fn request(workload: &Object, resource: &str) -> Option<f64> {
+    let all = workload.pod_spec()?.containers.iter().map(|container| &container.resources);
+    let amounts = all.map(|it| Some(it.requests.get(resource).or(it.limits.get(resource))?.milli_value() as f64));
+    amounts.sum::<Option<f64>>().filter(|sum| *sum > 0.0)
+}
+
+/// The workloads that the changes alter, or whose autoscalers or budgets they may alter.
+fn concerned<'r>(run: &'r ObservedRun) -> impl Iterator<Item = (&'r Key, &'r Object)> {
+    let is_near = |key: &Key| {
+        let kinds = [Kind::HorizontalPodAutoscaler, Kind::PodDisruptionBudget];
+        run.written.iter().any(|it| it == key || (kinds.contains(&it.kind()) && it.namespace() == key.namespace()))
+    };
+    run.workloads().filter(move |(key, _)| is_near(key))
+}
+
+/// Contradicted by an autoscaler whose status needs more pods than the workload can have now.
+pub fn remaining_pods(run: &ObservedRun) -> Premise {
+    let against: Vec<Finding> = concerned(run).filter_map(|(key, new)| overload(run, key, new)).collect();
+    let (traffic, ends) = (&run.experiment.plan.traffic, run.touched.values().any(|it| !it.ended.is_empty()));
+    let is_assumed = ends && (traffic.is_empty() || traffic.iter().any(|source| !source.has_capacity));
+    let sentence = (is_assumed && against.is_empty()).then(|| "the remaining pods can carry the load".to_owned());
+    Premise { assumption: sentence.map(Into::into), against }
+}
+
+fn overload(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding> {
+    let (seen, old) = (*scalers(dumped(run), key).first()?, run.old(key)?);
+    let [before, after] = scalers_of(run, key).map(|all| all.first().copied());
+    let most = |scaler: Option<&Autoscaler>, object: &Object| scaler.map_or(object.pods(), |it| it.spec.max_replicas);
+    let (old_most, new_most) = (most(before, old), most(after, new));
+    let pods = if new.pods() < old.pods() { new.pods().min(new_most) } else { new_most };
+    let (name, had, status) =
+        (path_name(key), seen.status.current_replicas, format!("the status of {}", seen.meta.name));
+    let by_metric = targets(after.unwrap_or(seen)).find_map(|(resource, target)| {
+        let percent = measured(seen, resource)?;
+        let used = (had * percent) as f64 * request(dumped(run).find(|it| it.key() == *key)?, resource)?;
+        let load = |object: &Object, pods: u64| Some(used / request(object, resource)? / pods.max(1) as f64);
+        let old_target = before.into_iter().flat_map(targets).find(|it| it.0 == resource).map_or(target, |it| it.1);
+        let (was, is) = (load(old, old_most)? / old_target as f64, load(new, pods)?);
+        (is / target as f64 > was.max(TOLERANCE)).then_some((resource, percent, is, target))
+    });
+    let left = count(pods as usize, "pod");
+    if let Some((resource, percent, load, target)) = by_metric {
+        let summary = format!("{name} would run at {load:.0} % of its {resource} request, with a target of {target} %");
+        let cause =
+            format!("{status} shows {} at {percent} %, and the change leaves {left}", count(had as usize, "pod"));
+        // An autoscaler with room repairs a smaller size, and pods may use more than they request.
+        let is_certain = pods == new_most && pods < had && load > 100.0;
+        return Some(if is_certain { harm } else { doubt }(Risk::Overload, key, summary, cause));
+    }
+    let wanted = seen.status.desired_replicas;
+    let is_measured = targets(seen).filter(|it| measured(seen, it.0).is_some()).count() == seen.spec.metrics.len();
+    let is_needed = wanted > seen.spec.min_replicas.unwrap_or(1) && wanted as f64 > pods as f64 * TOLERANCE;
+    let cause = format!("{status} shows that the load needs {wanted} pods, and the change leaves {left}");
+    (!is_measured && is_needed && pods < old.pods())
+        .then(|| doubt(Risk::Overload, key, format!("{name} may be overloaded"), cause))
+}
+
+/// Contradicted by an autoscaler that can't act any more, or that would act in another way.
+pub fn autoscalers(run: &ObservedRun) -> Premise {
+    let is_scaled =
+        |key: &&Key| run.experiment.plan.imported.is_some() && state::autoscaler(run.observer(), key).is_some();
+    let mut cases: Vec<(String, Vec<Finding>)> = Vec::new();
+    for (key, new) in concerned(run) {
+        let found: Vec<Finding> = [stopped(run, key, new), meets_budget(run, key, new)].into_iter().flatten().collect();
+        cases.extend((!found.is_empty()).then(|| (path_name(key), found)));
+    }
+    for (key, old, new) in altered(run) {
+        let Some(new) = new.as_horizontal_pod_autoscaler() else { continue };
+        let found = other_rules(run, key, old.and_then(Object::as_horizontal_pod_autoscaler), new);
+        cases.extend(new.target().filter(|it| is_scaled(&it)).map(|it| (path_name(&it), Vec::new())));
+        cases.extend(found.map(|found| (new.target().map(|it| path_name(&it)).unwrap_or_default(), vec![found])));
+    }
+    cases.extend(run.touched.keys().filter(is_scaled).map(|key| (path_name(key), Vec::new())));
+    Premise::checked("the load of {} makes no autoscaler act", cases)
+}
+
+/// A workload that its autoscaler can no longer scale.
+fn stopped(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding> {
+    let obstacle = |scalers: &[&Autoscaler], workload: &Object| match scalers {
+        [] => None,
+        [only]
+            if only.spec.behavior.as_ref().and_then(|it| it.scale_up.as_ref()?.select_policy)
+                == Some(SelectPolicy::Disabled) =>
+        {
+            Some(Explanation::new("its selectPolicy for scaling up is Disabled"))
+        }
+        [only] => targets(only).find(|it| request(workload, it.0).is_none()).map(|(resource, _)| {
+            Explanation::new(format!("a container has no {resource} request, so the utilization can't be computed"))
+                .instead(format!("give each container a {resource} request"))
+        }),
+        [..] => Some(Explanation::new(format!("{} has several autoscalers", path_name(key))).instead("keep one")),
+    };
+    let [before, after] = scalers_of(run, key);
+    let key_of = |scaler: &Autoscaler| Key::new(Kind::HorizontalPodAutoscaler, key.namespace(), &scaler.meta.name);
+    let Some(first) = after.first() else {
+        let former = before.iter().map(|it| key_of(it)).find(|it| run.get(it).is_some())?;
+        let summary = format!("{} is no longer scaled", path_name(key));
+        return Some(doubt(Risk::NoScaling, &former, summary, format!("{former} has another target")));
+    };
+    let why = obstacle(&after, new).filter(|_| run.old(key).is_none_or(|old| obstacle(&before, old).is_none()))?;
+    // A LimitRange may give the pods the request that their template lacks.
+    let ranges = run.all(Kind::LimitRange).any(|(range, _)| range.namespace() == key.namespace());
+    let why = if ranges && before.is_empty() { why.unsure("a LimitRange may add it") } else { why };
+    let scaler = key_of(first);
+    Some(harm(Risk::NoScaling, &scaler, format!("{scaler} stops scaling"), why).affecting(key, &[key]))
+}
+
+/// A budget that allows no eviction once the autoscaler has scaled its workload down.
+fn meets_budget(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding> {
+    let [before, after] = scalers_of(run, key).map(|all| all.first().map(|it| it.spec.min_replicas.unwrap_or(1)));
+    let least = after.filter(|least| *least < new.pods())?;
+    let blocks = |budget: &Object, pods: u64| {
+        let needed = budget.as_pod_disruption_budget().and_then(|it| it.spec.min_available.as_ref()?.of(pods, true));
+        state::covers(budget, new) && needed.is_some_and(|needed| needed >= pods)
+    };
+    let old_least = before.or(run.old(key).map(Object::pods));
+    let was_blocking = |budget: &Key| run.old(budget).zip(old_least).is_some_and(|(old, pods)| blocks(old, pods));
+    let (budget, _) = run.all(Kind::PodDisruptionBudget).find(|(key, it)| blocks(it, least) && !was_blocking(key))?;
+    let summary = format!("no node with {} can be drained at times of low load", path_name(key));
+    let cause =
+        format!("its autoscaler goes down to {least}, and the budget {} then allows no eviction", path_name(budget));
+    Some(doubt(Risk::BlockedDrains, budget, summary, cause))
+}
+
+/// An autoscaler whose decisions change in a way that its status can't predict.
+fn other_rules(run: &ObservedRun, key: &Key, old: Option<&Autoscaler>, new: &Autoscaler) -> Option<Finding> {
+    let unknown =
+        |cause: String| Some(Finding::unknown(Risk::Scaling, key, format!("what {key} does is not known"), cause));
+    let named = &new.spec.scale_target_ref;
+    if old.is_none_or(|old| old.spec.scale_target_ref != *named)
+        && !new.target().is_some_and(|it| run.get(&it).is_some())
+    {
+        let cause =
+            format!("its target, the {} {} of {}, is not in the cluster", named.kind, named.name, named.api_version);
+        return unknown(cause).map(|finding| finding.called(Risk::BrokenReference));
+    }
+    let (old, is_dump) = (old?, run.experiment.plan.imported.is_some());
+    let is_raised = |(resource, new): &(&str, u64)| targets(old).any(|it| it.0 == *resource && it.1 < *new);
+    if let Some((resource, target)) = targets(new).filter(is_raised).find(|it| it.1 > SAFE_TARGET) {
+        return unknown(format!("it adds no pod until they use {target} % of their {resource} request"));
+    }
+    let seen = dumped(run).find(|it| it.key() == *key).and_then(Object::as_horizontal_pod_autoscaler);
+    let known = targets(new).filter(|it| seen.is_some_and(|seen| measured(seen, it.0).is_some())).count();
+    let is_predicted = known == new.spec.metrics.len() && known == old.spec.metrics.len();
+    let up = |scaler: &Autoscaler| scaler.spec.behavior.as_ref().and_then(|it| it.scale_up.clone());
+    // The API server fills in the rules for scaling up once there are any for scaling down.
+    let delays = up(new).is_some_and(|it| {
+        let is_default = it.stabilization_window_seconds == Some(0) && it.policies.is_some_and(|all| all.len() == 2);
+        up(old).is_some() || !is_default
+    });
+    let field = if old.spec.metrics != new.spec.metrics && !is_predicted {
+        "metrics"
+    } else if up(old) != up(new) && delays {
+        "behavior"
+    } else {
+        return None;
+    };
+    unknown(format!("spec.{field} is changed, and a dump has no load")).filter(|_| is_dump)
+}
