@@ -10,7 +10,7 @@ use clustersim_scenario::{InputError, Loaded, Source, warnings};
 use clustersim_simulator::engine::plan::Action;
 use clustersim_whatif::change::assumed::{self, Assumed, Demands};
 use clustersim_whatif::change::experiment::{Gap, Manifests};
-use clustersim_whatif::change::input::{Faults, Input, warning_without_value};
+use clustersim_whatif::change::input::{Input, warning_without_value};
 use clustersim_whatif::change::nodes::sizes_and_zones;
 use serde_json::{Value, json};
 
@@ -90,15 +90,12 @@ impl Wanted<'_> {
             target,
             losses: &[],
         };
-        let (mut loaded, assumed, faults) = match self.demands {
-            Some(demands) => {
-                let Assumed { files, nodes, assumptions, faults } = assumed::around(input, demands);
-                (plain(Target::Groups(nodes)).load_files(files, &[])?, assumptions, faults)
-            }
-            None => {
-                let (count, size) = (self.nodes.unwrap_or(3), self.node_size.cloned().unwrap_or(json!({})));
-                (plain(Target::Nodes { count, size }).load(&[])?, Vec::new(), Faults::default())
-            }
+        let Assumed { files, nodes, assumptions: assumed, faults, stand_ins } =
+            self.demands.map(|demands| assumed::around(input, demands)).unwrap_or_default();
+        let (count, size) = (self.nodes.unwrap_or(3), self.node_size.cloned().unwrap_or(json!({})));
+        let mut loaded = match self.demands {
+            Some(_) => plain(Target::Groups(nodes)).load_files(files, &[])?,
+            None => plain(Target::Nodes { count, size }).load(&[])?,
         };
         let nodes: Vec<_> = loaded.plan.first_nodes().collect();
         let mut assumptions = vec![format!(
@@ -109,7 +106,7 @@ impl Wanted<'_> {
         assumptions.extend(loaded.assumptions.drain(..).map(|assumption| assumption.message));
         assumptions.extend(assumed);
         let grows = self.demands.is_some_and(|it| it.grows) && self.nodes.is_none() && self.node_size.is_none();
-        let manifests = Manifests { assumptions, gaps: self.gaps(&loaded), grows, faults };
+        let manifests = Manifests { assumptions, gaps: self.gaps(&loaded), grows, faults, stand_ins };
         loaded.warnings.retain(|warning| warning.concern.rank() <= Concern::Other.rank());
         loaded.warnings = loaded.warnings.into_iter().map(warning_without_value).collect();
         let warnings = warnings::lines(&loaded, self.verbose);

@@ -22,6 +22,7 @@ use super::bad_image::BadImage;
 use super::input::{Faults, Input};
 use super::inputs::Inputs;
 use super::{Change, find, nodes, wrong};
+use crate::accept::Acceptance;
 use crate::judge::About;
 use crate::run::alone::Alone;
 use crate::run::requests;
@@ -41,8 +42,10 @@ pub struct Question {
     pub recursive: bool,
     /// The namespace of manifests and objects that name none.
     pub namespace: Option<String>,
-    /// The names of the unknowns that don't make the verdict unsure.
-    pub accepted: Vec<String>,
+    /// The findings that don't count for the verdict.
+    pub accepted: Vec<Acceptance>,
+    /// Whether the deploying tool deletes the objects that only the old manifests have.
+    pub prunes: Option<bool>,
     /// Whether every heartbeat and every run without the changes is simulated.
     pub exact: bool,
     /// Changes of the scenario, as `PATH=VALUE`.
@@ -76,6 +79,8 @@ pub struct Manifests {
     /// Whether the size and the number of the nodes follow from the manifests.
     pub grows: bool,
     pub faults: Faults,
+    /// The objects that the manifests need and lack, apart from namespaces.
+    pub stand_ins: Vec<Key>,
 }
 
 /// Manifests whose pods the simulation lacks.
@@ -135,6 +140,7 @@ pub struct Experiment {
 
 impl Experiment {
     pub fn new(source: &Source, mut question: Question) -> Result<Experiment, Vec<InputError>> {
+        super::removal::check(&question)?;
         let mut inputs = Inputs::read(&mut question)?;
         let (loaded, added) = loop {
             match load(source, &question, &inputs) {
@@ -192,7 +198,7 @@ impl Experiment {
                 loss,
             });
         }
-        let arrival = added.arrival.complete(&mut plan, base, &mut changes);
+        let arrival = added.arrival.complete(&mut plan, base, &mut changes, &question);
         plan.expectations.clear();
         // Readiness gates without a behaviour are reported as unknown.
         plan.timings.kubelet.gates.otherwise = Some(Duration::ZERO);

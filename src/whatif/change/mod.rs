@@ -10,6 +10,7 @@ pub mod input;
 pub mod inputs;
 pub(crate) mod managed;
 pub mod nodes;
+pub(crate) mod removal;
 
 use bad_image::Flaw;
 use clustersim_base::{SortedMap, SortedSet};

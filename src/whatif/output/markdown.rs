@@ -23,7 +23,6 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
     field("Change", &answer.changes.join(", then "));
     if let Some(first) = judged.first() {
         field("Cause", &first.cause);
-        field("At", &first.location.as_ref().map(ToString::to_string).unwrap_or_default());
         field("Instead", &advice(first).unwrap_or_default());
     }
     field("Time", &duration(answer));
@@ -38,16 +37,17 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
         blocks.push(format!("| harmed workload | gravest harm | cause |\n| --- | --- | --- |{rows}"));
     }
     blocks.extend((!further.is_empty()).then(|| format!("And {} more: see the details.", further.len())));
+    let words =
+        |all: &[Finding], of: fn(&Answer, &Finding) -> String| all.iter().map(|it| of(answer, it)).collect::<Vec<_>>();
+    blocks.extend(list("All findings", &words(judged, sentence)));
     blocks.extend(list("Warnings", &answer.warnings));
     blocks.extend(node_lists(answer, MOST_WORKLOADS).iter().filter_map(|(title, entries)| list(title, entries)));
     blocks.extend(list("Assumed", &answer.assumptions));
     // The command is one line that begins with a word, so it can't end the block.
     blocks.push(format!("```sh\n{}\n```", printable(command)));
     blocks.push("<details><summary>Details</summary>".to_owned());
-    let words =
-        |all: &[Finding], of: fn(&Answer, &Finding) -> String| all.iter().map(|it| of(answer, it)).collect::<Vec<_>>();
     blocks.extend(list("Further harmed workloads", further));
-    blocks.extend(list("All findings", &words(judged, sentence)));
+    blocks.extend(list("Accepted, but not found", &answer.unmatched));
     blocks.extend(list("Effects", &answer.effects));
     blocks.extend(list("Smaller dips", &words(dips, summary)));
     blocks.extend(list("Unhealthy before the change", &answer.unhealthy_before));

@@ -33,6 +33,7 @@ pub struct Demands<'a> {
     pub grows: bool,
 }
 
+#[derive(Default)]
 pub struct Assumed {
     /// The old manifests, and the objects that they need.
     pub files: Vec<ManifestFile>,
@@ -40,6 +41,8 @@ pub struct Assumed {
     pub nodes: Value,
     pub assumptions: Vec<String>,
     pub faults: Faults,
+    /// The objects in `files` that are assumed.
+    pub stand_ins: Vec<Key>,
 }
 
 fn files(documents: &[Document]) -> Vec<ManifestFile> {
@@ -90,10 +93,11 @@ pub fn around(mut old: Input, demands: Demands) -> Assumed {
         manifest["metadata"]["namespace"] = key.kind().namespaced().then_some(key.namespace()).into();
         Document::new("the assumed cluster", Node::from_json(&manifest))
     };
+    let stand_ins = needed.keys().cloned().collect();
     let documents: Vec<Document> = needed.into_iter().map(stand_in).chain(old.documents).collect();
     let mut files = files(&documents);
     files.iter_mut().take(1).for_each(|first| first.warnings.clone_from(&old.warnings));
-    Assumed { files, nodes: nodes::groups(&all, demands, &mut assumptions), assumptions, faults }
+    Assumed { files, nodes: nodes::groups(&all, demands, &mut assumptions), assumptions, faults, stand_ins }
 }
 
 /// The StorageClasses that the old manifests use, and a default one if only the new ones need it.
