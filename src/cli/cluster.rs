@@ -92,10 +92,10 @@ impl Wanted<'_> {
         };
         let Assumed { files, nodes, assumptions: assumed, faults, stand_ins } =
             self.demands.map(|demands| assumed::around(input, demands)).unwrap_or_default();
-        let (count, size) = (self.nodes.unwrap_or(3), self.node_size.cloned().unwrap_or(json!({})));
+        let size = self.node_size.cloned().unwrap_or(json!({}));
         let mut loaded = match self.demands {
             Some(_) => plain(Target::Groups(nodes)).load_files(files, &[])?,
-            None => plain(Target::Nodes { count, size }).load(&[])?,
+            None => plain(Target::Nodes { count: self.nodes.unwrap_or(3), size }).load(&[])?,
         };
         let nodes: Vec<_> = loaded.plan.first_nodes().collect();
         let mut assumptions = vec![format!(

@@ -550,13 +550,9 @@ fn simulate(experiment: &Experiment, seeds: Seeds) -> Result<Answer, Outcome> {
 }
 
 fn no_answer(error: NoAnswer) -> Outcome {
-    match error {
-        NoAnswer::Base(error) => print_errors(&[InputError::new("--base", None, "", error)]),
-        NoAnswer::Violation(violation) => {
-            eprintln!("error: a broken invariant: {violation}");
-            Outcome::Failed
-        }
-    }
+    let NoAnswer::Violation(violation) = error;
+    eprintln!("error: a broken invariant: {violation}");
+    Outcome::Failed
 }
 
 /// The command line without the options that only choose outputs.

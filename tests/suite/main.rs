@@ -57,6 +57,7 @@ mod scheduling;
 mod secrets;
 mod serve;
 mod shortages;
+mod since;
 mod sizing;
 mod stories;
 mod summaries;

@@ -41,8 +41,10 @@ pub fn output(command: &mut Command, hint: &str) -> Result<Output, Failure> {
 
 /// The start of a program's error message. Its rest may quote manifests or values.
 fn complaint(output: &Output) -> String {
-    const QUOTES: [&str; 8] = ["{", "`", "map[", "[]interface", "[patch", "contents:", "value:", "\\n"];
-    let text = String::from_utf8_lossy(&output.stderr);
+    const QUOTES: [&str; 10] =
+        ["{", "`", "map[", "[]interface", "[patch", "contents:", "value:", "\\n", "anchor '", "- at '"];
+    let text = String::from_utf8_lossy(&output.stderr).replace("map[string]interface {}(nil): ", "");
+    let text = text.replace(" interface {}", " interface");
     let all: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
     let first = all.iter().position(|line| line.trim_start().to_lowercase().starts_with("error"));
     let mut lines = all[first.unwrap_or(all.len().saturating_sub(1))..].iter().map(|line| line.trim());
@@ -56,7 +58,7 @@ fn complaint(output: &Output) -> String {
     let end = QUOTES.iter().filter_map(|quote| text.find(quote)).min();
     // Kustomize begins with all kustomizations on the way.
     let start = text[..end.unwrap_or(text.len())].rsplit("recursed accumulation of path ").next().unwrap_or_default();
-    format!("{start}{}", if end.is_some() { "... (the rest may be confidential)" } else { "" })
+    format!("{start}{}", if end.is_some() { "... (run it to see the rest, which may be confidential)" } else { "" })
 }
 
 fn read_yaml(file: &Path) -> Option<serde_json::Value> {
@@ -185,6 +187,14 @@ impl Renderer<'_> {
         if output.status.success() {
             return Ok(output.stdout);
         }
+        let needs_plugin =
+            ["--enable-helm", "plugins disabled"].map(|it| String::from_utf8_lossy(&output.stderr).contains(it));
+        if needs_plugin.contains(&true) {
+            let error = wrong(&self.shown(path), "has plugins or helmCharts, which can run any program");
+            return Err(error
+                .expecting("--render 'kustomize build --enable-helm' or the like, if you trust the change")
+                .into());
+        }
         let root = self.copies.root(self.side).display().to_string();
         let complaint = complaint(&output).replace(&format!("{root}/"), "").replace(&root, ".");
         let complaint = complaint.replace("../old/", "").replace("../new/", "");
@@ -272,7 +282,9 @@ impl Renderer<'_> {
         let hint = format!("{} is a Helm chart: install Helm, {OR_RENDER}", self.shown(path));
         let (full, is_named) = (self.full(path), path == self.copies.path);
         let chart = read_yaml(&full.join("Chart.yaml")).unwrap_or_default();
-        if !self.add_dependencies(path, &chart) {
+        if chart.text("type") == "library" && !is_named {
+            return Ok(());
+        } else if !self.add_dependencies(path, &chart) {
             let output = output(self.program("helm").args(["dependency", "build"]).arg(&full), &hint)?;
             self.printed("helm dependency build", path, output)?;
         }
@@ -282,7 +294,10 @@ impl Renderer<'_> {
         // Without a cluster, Helm knows no kinds, and charts fall back to removed API versions.
         helm.args(Kind::built_in().map(|kind| format!("--api-versions={}/{}", kind.api_version(), kind.name())));
         for file in self.options.values.iter().filter(|_| is_named) {
-            helm.args(self.values(file)?.iter().flat_map(|file| [Path::new("--values"), file]));
+            match self.values(file)? {
+                Some(file) => _ = helm.arg("--values").arg(file),
+                None => input.assumptions.push(format!("{} is rendered without {file}", self.shown(path))),
+            }
         }
         let own_name = clustersim_scenario::name_from(chart.text("name"), "release");
         helm.arg("--").arg(self.options.release.as_ref().unwrap_or(&own_name)).arg(&full);

@@ -13,6 +13,10 @@ use serde::Serialize;
 use super::Change;
 use super::experiment::Question;
 use super::input::{Document, Input, warning_without_value, without_value};
+use crate::output::text::some;
+
+/// The most refusals in the cause of a finding. The warnings have all.
+const MOST_REASONS: usize = 8;
 
 /// The file and line that a finding is about.
 #[derive(Clone, Debug, Serialize)]
@@ -146,7 +150,7 @@ impl Inputs {
             format!("{}{colon}{}: {}", document.title(), error.path, why.description())
         };
         let reasons: Vec<String> = self.refusals().filter(|it| it.0 == input).map(reason).collect();
-        (!reasons.is_empty()).then(|| reasons.join("; ").into())
+        (!reasons.is_empty()).then(|| some(&reasons, MOST_REASONS).join("; ").into())
     }
 
     pub fn first_refused(&self) -> Option<Location> {

@@ -24,6 +24,7 @@ fn about_nodes(run: &ObservedRun) -> Vec<String> {
     let (plan, question) = (&run.experiment.plan, &run.experiment.question);
     let mut all: Vec<String> = question.manifests.iter().flat_map(|it| it.assumptions.clone()).collect();
     all.extend(run.experiment.inputs.all.iter().flat_map(|input| input.assumptions.clone()));
+    all.extend(run.refused_base.iter().map(|it| format!("the refused part of the base is not in use: {}", it.reason)));
     let mut has_added = false;
     for action in run.actions() {
         let delay = span(action.provisioning());

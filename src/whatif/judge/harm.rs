@@ -186,7 +186,11 @@ fn without_endpoints(run: &ObservedRun, without: &Measured, key: &Key, gauge: &G
         None if is_new && gauge.last().peak < gauge.last().needed => ("at any time".to_owned(), FOR_GOOD),
         None => return None,
     };
-    let workloads = run.behind(key);
+    let mut workloads = run.behind(key);
+    if let Some(service) = run.get(key).filter(|_| workloads.is_empty()) {
+        // A new workload may never have had a pod.
+        workloads.extend(run.workloads().filter(|(_, it)| state::covers(service, it)).map(|(key, _)| key));
+    }
     let why = match run.get(key) {
         None => Explanation::new("the Service is deleted"),
         Some(service) => selects_nothing(run, service).unwrap_or_else(|| why_dip(run, &workloads)),

@@ -147,7 +147,7 @@ pub fn follow_up(
             None => return Ok(answer.findings),
             Some(unfinished) => unfinished.cause.clone(),
         },
-        Err(NoAnswer::Base(error) | NoAnswer::Violation(error)) => error,
+        Err(NoAnswer::Violation(error)) => error,
     };
     let summary = format!("whether the workloads can {what} after the change is not known");
     Err(Box::new(Finding::unknown(Risk::Untested, "next-pod", summary, cause).detailed("next-pod")))

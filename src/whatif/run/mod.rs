@@ -39,8 +39,6 @@ use crate::judge;
 /// Why there is no answer.
 #[derive(Clone, Debug)]
 pub enum NoAnswer {
-    /// The API server refused the manifests of the base.
-    Base(String),
     /// An invariant of the simulator broke.
     Violation(String),
 }
@@ -117,7 +115,6 @@ fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<See
 /// Why a step has failed: the fields of the fact `StepFailed`.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct StepFailure {
-    pub error: Name,
     pub reason: Name,
     pub needs_force: Vec<Key>,
 }

@@ -76,6 +76,8 @@ pub struct ObservedRun<'e> {
     pub unhealthy: Vec<String>,
     /// The steps that have begun, with their results once they have ended.
     pub steps: SortedMap<u32, Option<Result<(), StepFailure>>>,
+    /// Why the API server has refused an object of the base. A change may repair that.
+    pub refused_base: Option<StepFailure>,
     /// The changes that have begun, in that order, and those that never will.
     pub begun: Vec<&'e PlannedChange>,
     pub skipped: Vec<&'e PlannedChange>,
@@ -120,6 +122,7 @@ impl<'e> ObservedRun<'e> {
             owners: SortedMap::new(),
             unhealthy: Vec::new(),
             steps: SortedMap::new(),
+            refused_base: None,
             begun: Vec::new(),
             skipped: Vec::new(),
             written: SortedSet::new(),
@@ -349,9 +352,9 @@ impl<'e> ObservedRun<'e> {
         };
         let is_own = match what {
             What::StepDone { step, .. } => end_step(step, Ok(())),
-            What::StepFailed { step, error } => {
+            What::StepFailed { step, .. } => {
                 let (reason, needs_force) = entry.fact.step_failure();
-                end_step(step, Err(StepFailure { error: error.clone(), reason, needs_force: needs_force.to_vec() }))
+                end_step(step, Err(StepFailure { reason, needs_force: needs_force.to_vec() }))
             }
             What::StepBegan { step, .. } => self.steps.contains_key(step),
             What::FaultInjected { fault, .. } => *fault as usize >= self.experiment.plan.faults.len(),

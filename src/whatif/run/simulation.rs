@@ -14,7 +14,7 @@ use super::alone::Release;
 use super::gauges::Readings;
 use super::motion::{self, Motion, Restless};
 use super::observed::Touched;
-use super::{ObservedRun, StepFailure, state};
+use super::{ObservedRun, state};
 use crate::NoAnswer;
 use crate::change::control_plane;
 use crate::change::experiment::{Experiment, PlannedChange, targets};
@@ -87,9 +87,7 @@ impl<'e> Simulation<'e> {
             let limit = self.run.now() + WARM_UP;
             self.run_step(base, limit)?;
             self.run.was_steady = self.settle(CALM, limit)?;
-            if let Some(Some(Err(StepFailure { error, .. }))) = self.run.steps.remove(&base) {
-                return Err(NoAnswer::Base(error.to_string()));
-            }
+            self.run.refused_base = self.run.steps.remove(&base).flatten().and_then(Result::err);
         }
         self.run.begin_measuring();
         let (now, observer) = (self.run.now(), self.run.simulator.engine.actors.observer());

@@ -28,9 +28,10 @@ spec:
 fn a_bad_pool_gets_the_errors_of_the_schema_with_their_lines() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("pool.yaml"), BAD).unwrap();
-    for command in [&["run", "."][..], &["whatif", "spot-interruption", "--apply", "pool.yaml"]] {
+    let whatif = ["whatif", "spot-interruption", "--apply", "pool.yaml", "--seed=1", "--until=1m", "--no-output"];
+    for (command, wanted) in [(&["run", "."][..], 2), (&whatif, 1)] {
         let output = sim(folder.path(), command);
-        assert_eq!(status(&output), 2);
+        assert_eq!(status(&output), wanted);
         for (line, words) in [
             (5, "\"weight\""),
             (6, "should match"),

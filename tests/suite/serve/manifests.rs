@@ -103,7 +103,7 @@ fn every_verb_names_the_place_of_each_invalid_field() {
     for (arguments, wanted, words) in [
         ("check invalid.yaml", 2, ""),
         ("run invalid.yaml", 2, ""),
-        ("whatif cluster.yaml --apply invalid.yaml", 2, ""),
+        ("whatif cluster.yaml --apply invalid.yaml --seed 1", 1, ""),
         ("check scenario.yaml", 0, "a real API server would refuse this"),
         ("run scenario.yaml --no-plots", 0, "a real API server would refuse this"),
     ] {

@@ -1,0 +1,1 @@
+{{- define "common.strategy" }}RollingUpdate{{ end }}

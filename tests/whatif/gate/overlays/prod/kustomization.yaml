@@ -1,0 +1,4 @@
+resources: [../../base]
+namespace: shop
+namePrefix: prod-
+images: [{ name: web, newTag: "1.0" }]
