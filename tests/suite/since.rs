@@ -216,6 +216,9 @@ fn what_is_missing_or_unread_does_not_pass() {
     repository.expect(&["--since=HEAD", "neds"], 2, &["has no manifests"]);
     repository.expect(&["--since=other", "needs"], 2, &["is not a revision"]);
     repository.expect(&["--since=HEAD"], 2, &["PATH"]);
+    repository.edit(WEB, "web:1", "web:2");
+    let hides = "--render=cat web.yaml; echo ---; cat web.yaml | tr 2 1";
+    repository.expect(&["--since=HEAD", WEB, hides], 4, &["a later manifest replaces its deployment/web"]);
     repository.write(".gitignore", "rendered.yaml\n");
     fs::copy(repository.file(WEB), repository.file("rendered.yaml")).unwrap();
     repository.expect(&["--since=HEAD", "rendered.yaml"], 2, &["Git ignores it"]);
@@ -261,7 +264,7 @@ fn the_action_fetches_the_base_and_writes_the_summary() {
     let base = printed(&repository.command("git").args(["rev-parse", "HEAD"]).output().unwrap()).trim().to_owned();
     repository.edit(WEB, "replicas: 2", "replicas: 2\n  strategy: { type: Recreate }");
     repository.edit(WEB, "web:1", "web:2");
-    repository.write("the accepted.yaml", "accepted: [{ name: 'outage:Deployment', reason: It is night. }]");
+    repository.write("the accepted.yaml", "accepted: [{ name: 'outage:Service', reason: It is night. }]");
     repository.commit();
     repository.shell("git clone -q --depth=1 \"file://$PWD\" ../clone");
     let mut inputs =

@@ -13,7 +13,7 @@ use clap::Args;
 use clustersim_base::words::some_of;
 use clustersim_manifest::{InputError, Node, Step, Value};
 use clustersim_whatif::change::input::Input;
-use clustersim_whatif::change::inputs::first_difference;
+use clustersim_whatif::change::inputs::{self, first_difference};
 use copies::{Copies, Side};
 use render::Renderer;
 
@@ -86,7 +86,7 @@ impl RenderOptions {
 
 fn is_same(one: &Input, other: &Input) -> bool {
     let mut pairs = one.documents.iter().zip(&other.documents);
-    one.documents.len() == other.documents.len() && pairs.all(|(a, b)| first_difference(&a.node, &b.node).is_none())
+    one.documents.len() == other.documents.len() && pairs.all(|(a, b)| inputs::is_same(a, b))
 }
 
 /// Charts make passwords and certificates at random, and mostly keep those that the cluster has.

@@ -11,7 +11,7 @@ use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
 use clustersim_scenario::manifest_files::is_prose;
 use clustersim_whatif::change::input::{Document, Input};
-use clustersim_whatif::change::inputs::first_difference;
+use clustersim_whatif::change::inputs;
 
 use super::copies::{Copies, Side};
 use super::{Failure, RenderOptions, is_same, wrong};
@@ -138,7 +138,7 @@ impl Renderer<'_> {
         let mut seen = SortedMap::new();
         for document in input.documents.iter().filter(|document| !document.text("metadata.name").is_empty()) {
             if let Some(other) = seen.insert(document.id(), document)
-                && first_difference(&other.node, &document.node).is_some()
+                && !inputs::is_same(other, document)
             {
                 let message =
                     format!("has two versions of {}, from {} and {}", other.title(), other.file, document.file);

@@ -214,6 +214,11 @@ impl Lowering<'_> {
         let Some(first) = first else { return Vec::new() };
         let mut creator = Creator::new(clustersim_apiserver::Config::default(), self.start, Seed(0).stream("check"));
         let Ok(live) = creator.create(first) else { return Vec::new() };
+        // Only the run shows whether a Service has the address that its manifest now names.
+        let address = |object: &Object| object.as_service().map(|service| service.spec.cluster_ip.clone());
+        if address(first).is_some_and(|it| it.is_empty()) && address(object).is_some_and(|it| it.contains(['.', ':'])) {
+            return Vec::new();
+        }
         let mut new = apply::merged(object, Some(first), &live);
         new.prepare_update(&live);
         new.set_all_defaults();

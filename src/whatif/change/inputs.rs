@@ -65,16 +65,22 @@ impl Inputs {
         let mut faults = question.manifests.as_ref().map(|it| it.faults.clone()).unwrap_or_default();
         let namespace = question.namespace.clone().unwrap_or_else(|| "default".to_owned());
         let mut inputs = Inputs { has_base: question.base.is_some(), namespace, ..Inputs::default() };
-        let mut gone = Vec::new();
+        let (mut gone, mut hidden_before) = (Vec::new(), Vec::new());
         for (flag, path) in question.base.iter().map(|it| ("--base", it)).chain(applied.map(|it| ("--apply", it))) {
             let mut input = given.get(path).cloned().map_or_else(|| read(flag, path, question.recursive), Ok)?;
             input.documents.retain(|document| !plain::is_idle_hook(&document.node));
-            keep_last(&mut input.documents);
+            let hidden = take_hidden(&mut input.documents);
             if flag == "--base" {
+                hidden_before = hidden;
                 faults.unusable.clear();
                 input.tolerate(&mut faults);
                 gone.clone_from(&faults.unusable);
             } else {
+                // Two releases may have the same object in namespaces that their manifests lack.
+                let is_new = |new: &&Document| hidden_before.iter().all(|old| !is_same(old, new));
+                for new in hidden.iter().filter(is_new).filter(|_| inputs.has_base) {
+                    input.skipped.push((new.file.clone(), format!("a later manifest replaces its {}", new.title())));
+                }
                 gone.retain(|old| input.documents.iter().all(|new| new.id() != old.id()));
                 input.inherit(&faults);
                 for (number, Document { file, node, .. }) in input.documents.iter().enumerate() {
@@ -167,7 +173,7 @@ impl Inputs {
                 continue;
             };
             let document = self.document(at);
-            let is_old = self.old(document).is_some_and(|old| first_difference(&old.node, &document.node).is_none());
+            let is_old = self.old(document).is_some_and(|old| is_same(old, document));
             let (file, place) = (document.file.clone(), document.place(warning.place));
             all.push((is_old, warning_without_value(Warning { file, place, ..warning })));
         }
@@ -200,12 +206,21 @@ impl Inputs {
     }
 }
 
-/// Keeps the last manifest of each object, which is the one that `kubectl apply` leaves.
-fn keep_last(documents: &mut Vec<Document>) {
+/// Keeps the last manifest of each object, which is the one that `kubectl apply` leaves. Returns
+/// the others that differ from it.
+fn take_hidden(documents: &mut Vec<Document>) -> Vec<Document> {
     let mut seen = SortedSet::new();
+    let is_hidden =
+        |it: &mut Document| !it.text("metadata.name").is_empty() && !seen.insert(it.id().map(str::to_owned));
     documents.reverse();
-    documents.retain(|it| it.text("metadata.name").is_empty() || seen.insert(it.id().map(str::to_owned)));
+    let mut hidden: Vec<Document> = documents.extract_if(.., is_hidden).collect();
     documents.reverse();
+    hidden.retain(|hidden| documents.iter().all(|kept| !is_same(hidden, kept)));
+    hidden
+}
+
+pub fn is_same(one: &Document, other: &Document) -> bool {
+    first_difference(&one.node, &other.node).is_none()
 }
 
 /// `None` if the values are equal. Otherwise the place in `new`, in `metadata` only if all else is
