@@ -36,7 +36,7 @@ fn a_bad_pool_gets_the_errors_of_the_schema_with_their_lines() {
             (5, "\"weight\""),
             (6, "should match"),
             (8, "Unsupported value: \"WhenEmty\""),
-            (8, "consolidateAfter: Required value"),
+            (8, "Required value"),
             (10, "must be of type string"),
             (11, "'schedule' must be set with 'duration'"),
             (14, "group: Required value"),

@@ -7,6 +7,7 @@ use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::node::labels::{HOSTNAME, PLATFORM, RACK, REGION, ZONE};
 use clustersim_objects::scheduling::{NodeAffinity, NodeSelector};
 use clustersim_objects::selector::Operator;
+use clustersim_objects::validation::{dns_subdomain, label_value, qualified_name};
 use clustersim_objects::{Affinity, Kind, Labels, Object, Pod, PodSpec, Quantity};
 use serde_json::{Value, json};
 
@@ -99,6 +100,14 @@ fn wanted_labels(spec: &PodSpec) -> Vec<Labels> {
     all
 }
 
+/// Whether a scenario can give a node these labels.
+fn is_possible(labels: &Labels) -> bool {
+    labels.iter().all(|(key, value)| {
+        let flaw = if *key == *HOSTNAME { dns_subdomain(value) } else { label_value(value) };
+        *key != *RACK && flaw.or(qualified_name(key)).is_none()
+    })
+}
+
 /// The pods of a workload. An autoscaler keeps its minimum.
 fn pods(object: &Object, all: &[Arc<Object>]) -> u64 {
     let autoscalers = all.iter().filter_map(|it| it.as_horizontal_pod_autoscaler());
@@ -169,7 +178,7 @@ pub fn groups(all: &[Arc<Object>], demands: Demands, assumptions: &mut Vec<Strin
         topologies.extend(spec.topology_spread_constraints.iter().map(|it| it.topology_key.clone()));
         let near = spec.affinity.iter().flat_map(|it| &it.pod_affinity).flat_map(|it| &it.required);
         topologies.extend(near.map(|term| term.topology_key.clone()));
-        for wanted in wanted_labels(&spec).into_iter().filter(|wanted| !wanted.contains_key(RACK)) {
+        for wanted in wanted_labels(&spec).into_iter().filter(is_possible) {
             // There is only one node of a name.
             let is_taken =
                 wanted.get(HOSTNAME).is_some_and(|it| groups.iter().any(|g| g.labels.get(HOSTNAME) == Some(it)));
@@ -178,6 +187,10 @@ pub fn groups(all: &[Arc<Object>], demands: Demands, assumptions: &mut Vec<Strin
             }
         }
     }
+    // Further nodes would be further room.
+    groups.truncate(if demands.grows { usize::MAX } else { 1 });
+    let is_host = |group: &Group| group.labels.get(HOSTNAME).is_some_and(|host| host.starts_with("worker-"));
+    let first = if groups.iter().any(is_host) { "pool0" } else { "worker" };
     let labels = groups.iter().flat_map(|group| &group.labels);
     let labels = labels.filter(|(key, value)| !PLATFORM.contains(&(key.as_str(), value.as_str())));
     let labels: SortedSet<String> = labels.map(|(key, value)| format!("{key}={value}")).collect();
@@ -202,7 +215,7 @@ pub fn groups(all: &[Arc<Object>], demands: Demands, assumptions: &mut Vec<Strin
         for key in topologies.iter().filter(|key| ![ZONE, HOSTNAME, REGION, RACK].contains(&key.as_str())) {
             labels.entry(key.clone()).or_insert_with(|| "any".into());
         }
-        let name = if number == 0 { "worker".to_owned() } else { format!("pool{number}") };
+        let name = if number == 0 { first.to_owned() } else { format!("pool{number}") };
         let count = if labels.contains_key(HOSTNAME) { 1 } else { count };
         let mut group = json!({ "name": name, "count": count, "zones": zones, "capacity": size });
         region.into_iter().for_each(|region| group["region"] = json!(region));

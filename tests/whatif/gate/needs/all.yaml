@@ -51,7 +51,7 @@ spec:
   template:
     metadata: { labels: { app: media } }
     spec:
-      nodeSelector: { kubernetes.io/hostname: nas }
+      nodeSelector: { kubernetes.io/hostname: worker-2 }
       volumes:
         - { name: shared, persistentVolumeClaim: { claimName: shared } }
         - { name: own, persistentVolumeClaim: { claimName: own } }
