@@ -44,6 +44,7 @@ mod paper;
 mod plain;
 mod planted;
 mod planted_messages;
+mod pulls;
 mod questions;
 mod raft;
 mod reasons;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::InputError;
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_simulator::engine::plan::Plan;
+use clustersim_simulator::engine::plan::{Action, Plan};
 
 use super::experiment::Question;
 use super::managed::{self, Manager};
@@ -39,7 +39,11 @@ pub fn check(question: &Question) -> Result<(), Vec<InputError>> {
 /// The old manifests of a question without a base. Plain manifests count as such if the change
 /// repeats one of them, or `--prune` says so. A change with only altered objects is a patch.
 pub fn implied_base(plan: &Plan, new: &Manifests, question: &Question) -> Manifests {
-    let own = plan.workload.iter().filter(|_| question.manifests.is_some());
+    let applied = plan.steps.iter().filter(|step| step.is_workload).flat_map(|step| match &step.action {
+        Action::Apply(objects) => &objects[..],
+        _ => &[],
+    });
+    let own = plan.workload.iter().chain(applied).filter(|_| question.manifests.is_some());
     let is_whole = question.prunes.is_some() || own.clone().any(|it| new.get(&it.key()) == Some(it));
     // The cluster of plain manifests has assumed objects of these kinds.
     let is_written = |kind: Kind| kind.namespaced() && kind != Kind::PersistentVolumeClaim;

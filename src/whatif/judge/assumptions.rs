@@ -123,7 +123,7 @@ fn about_objects(run: &ObservedRun) -> Vec<Premise> {
     vec![
         given("the new template of {} works: the change creates no pod of it", untried.collect()),
         storage::deleted_claims(run),
-        storage::policies(run),
+        storage::uses(run),
         given("the finalizers of {} don't delay the deletion", finalized.map(Key::to_string).collect()),
         next_runs::jobs(run),
         next_runs::roll_outs(run),

@@ -33,7 +33,8 @@ fn rolled<'r>(run: &'r ObservedRun, finding: &'r Finding) -> Option<Vec<&'r Key>
     let About::Object(key) = &finding.subject else { return None };
     let mut all =
         if [Kind::Service, Kind::PodDisruptionBudget].contains(&key.kind()) { run.behind(key) } else { vec![key] };
-    all.retain(|key| run.touched.get(*key).is_some_and(|touched| !touched.ended.is_empty()));
+    // The pods of a hook often have the labels of its release.
+    all.retain(|key| !key.kind().is_finite() && run.touched.get(*key).is_some_and(|touched| !touched.ended.is_empty()));
     let only_rolls = |key: &&Key| {
         let touched = &run.touched[*key];
         let is_updated = run.old(key).zip(run.get(key)).is_some_and(|(old, new)| !state::same_template(old, new));

@@ -56,8 +56,10 @@ fn needs(object: &Object) -> Vec<Need> {
             .keys()
             .any(|key| key.starts_with("cert-manager.io/") || key.ends_with("/tls-acme"));
         let secrets = json.list("spec.tls").iter().filter(|_| !is_issued).filter_map(|tls| tls["secretName"].as_str());
+        let secrets =
+            secrets.flat_map(|name| [None, Some("tls.crt"), Some("tls.key")].map(|key| need("Secret", name, key)));
         let class = json["spec"]["ingressClassName"].as_str().map(|name| need("IngressClass", name, None));
-        return services.chain(secrets.map(|name| need("Secret", name, None)).chain(class).map(optional)).collect();
+        return services.chain(secrets.chain(class).map(optional)).collect();
     }
     let Some(spec) = object.pod_spec() else { return Vec::new() };
     let mut all: Vec<Need> = spec.references().iter().map(|it| need(it.kind.name(), &it.name, None)).collect();

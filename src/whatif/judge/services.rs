@@ -6,6 +6,7 @@ use clustersim_manifest::selection::missing_port;
 use clustersim_objects::{Key, Kind, Object, image_reference};
 use clustersim_report::model::path_name;
 
+use super::premises::altered;
 use super::{Class, Explanation, Finding, Risk};
 use crate::run::{ObservedRun, state};
 
@@ -18,12 +19,11 @@ fn repositories(workload: &Object) -> SortedSet<String> {
 
 pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     let mut found = Vec::new();
-    for key in &run.written {
-        let Some(new) = run.get(key) else { continue };
+    for (key, old, new) in altered(run) {
         if key.kind() == Kind::Service {
-            found.extend(run.old(key).and_then(|old| redirected_service(run, key, old, new)));
+            found.extend(old.and_then(|old| redirected_service(run, key, old, new)));
         } else if new.pod_spec().is_some() {
-            found.extend(joined_service(run, key, new));
+            found.extend(joined_service(run, key, old, new));
         }
     }
     found
@@ -46,10 +46,9 @@ fn redirected_service(run: &ObservedRun, key: &Key, old: &Object, new: &Object) 
 
 /// A workload that a Service of other workloads begins to select. Another version of the same
 /// image, as in a canary release, is assumed to serve the same clients.
-fn joined_service(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding> {
+fn joined_service(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
     let services = run.all(Kind::Service).filter(|(it, _)| !run.written.contains(*it));
-    let is_new =
-        |service: &Object| state::covers(service, new) && !run.old(key).is_some_and(|old| state::covers(service, old));
+    let is_new = |service: &Object| state::covers(service, new) && !old.is_some_and(|old| state::covers(service, old));
     let own = repositories(new);
     services.filter(|(_, service)| is_new(service)).find_map(|(name, service)| {
         let others = run.behind(name).into_iter().filter(|it| *it != key).filter_map(|it| run.old(it));

@@ -28,7 +28,9 @@ const ANNOTATED: [&str; 3] = ["Ingress", "IngressClass", "ServiceAccount"];
 /// `old` is `None` for a new object. Returns `None` if the kind is not modelled.
 pub fn between(old: Option<&Object>, new: &Object) -> Option<Vec<Changed>> {
     let kind = new.kind();
-    let mut walk = Walk { is_new: old.is_none(), runs_programs: new.pod_spec().is_some(), found: Vec::new() };
+    let is_lasting = ![Kind::Job, Kind::Pod].contains(&kind);
+    let mut walk =
+        Walk { is_lasting, is_new: old.is_none(), runs_programs: new.pod_spec().is_some(), found: Vec::new() };
     let (old, new) = (old.map(Object::to_json).unwrap_or_default(), new.to_json());
     if ANNOTATED.contains(&kind.name()) {
         walk.annotations("metadata.annotations", old.at("metadata.annotations"), new.at("metadata.annotations"));
@@ -46,12 +48,15 @@ pub fn between(old: Option<&Object>, new: &Object) -> Option<Vec<Changed>> {
 struct Walk {
     is_new: bool,
     runs_programs: bool,
+    /// Whether the object is meant to stay, unlike a Job.
+    is_lasting: bool,
     found: Vec<Changed>,
 }
 
 impl Walk {
     fn fields(&mut self, of: Type, at: &str, old: &Value, new: &Value) {
         for (field, inner) in of.fields() {
+            let is_kept_volume = of.name() == "Volume" && !new.is_null() && ["configMap", "secret"].contains(&field);
             let (old, new) = (known_probe(old, field, new).unwrap_or(&old[field]), &new[field]);
             if is_same(field, old, new) {
                 continue;
@@ -59,7 +64,8 @@ impl Walk {
             let path = if at.is_empty() { field.to_owned() } else { format!("{at}.{field}") };
             // Pods with a finalizer never end, unless a controller removes it.
             let holds_pods = path.ends_with("template.metadata.finalizers") && !new.is_null();
-            let class = classes::of_field(of.name(), field).filter(|_| !holds_pods);
+            let class = classes::of_field(of.name(), field)
+                .filter(|_| !(holds_pods || (is_kept_volume && loses_files(old, new))));
             let class =
                 if of.name() == "Container" && is_setting(field, old, new) { Some(FieldClass::Assumed) } else { class };
             match (class.unwrap_or(FieldClass::Unknown), inner) {
@@ -74,7 +80,10 @@ impl Walk {
     fn annotations(&mut self, at: &str, old: &Value, new: &Value) {
         let keys = [old, new].into_iter().filter_map(Value::as_object).flat_map(|all| all.keys());
         for key in keys.collect::<SortedSet<_>>().into_iter().filter(|key| !is_same("", &old[*key], &new[*key])) {
-            self.note(classes::of_annotation(key), format!("{at}[{key}]"), key.clone(), &old[key]);
+            let is_recreated =
+                self.is_lasting && !self.is_new && recreates(key, &new[key]) && !recreates(key, &old[key]);
+            let class = if is_recreated { FieldClass::Unknown } else { classes::of_annotation(key) };
+            self.note(class, format!("{at}[{key}]"), key.clone(), &old[key]);
         }
     }
 
@@ -132,13 +141,32 @@ impl Walk {
     }
 }
 
-/// The probe of the old container that asks the same as this probe of the new one.
-fn known_probe<'v>(old: &'v Value, field: &str, new: &Value) -> Option<&'v Value> {
-    let asks_same =
-        |probe: &&Value| ["exec", "grpc", "httpGet", "tcpSocket"].iter().all(|it| probe[it] == new[field][it]);
-    let probes = ["readinessProbe", "livenessProbe", "startupProbe"];
-    let known = probes.iter().filter(|_| probes.contains(&field) && new[field].is_object());
-    known.map(|probe| &old[probe]).find(asks_same)
+/// Whether an annotation makes Helm, Argo CD or Flux delete its object to create it anew.
+fn recreates(key: &str, value: &Value) -> bool {
+    let value = value.text("");
+    match key {
+        "helm.sh/hook" | "argocd.argoproj.io/hook" => !value.is_empty(),
+        "argocd.argoproj.io/sync-options" => value.contains("Force=true"),
+        _ => false,
+    }
+}
+
+/// A probe that is known to succeed in place of this probe of the new container: one of the old
+/// container that asks the same, or itself if it only connects to a port that one has asked.
+fn known_probe<'v>(old: &'v Value, field: &str, new: &'v Value) -> Option<&'v Value> {
+    let (probes, new) = (["readinessProbe", "livenessProbe", "startupProbe"], &new[field]);
+    let mut known = probes.iter().filter(|_| probes.contains(&field) && new.is_object()).map(|probe| &old[probe]);
+    known.find_map(|probe| {
+        let asks_same = ["exec", "grpc", "httpGet", "tcpSocket"].iter().all(|it| probe[it] == new[it]);
+        let connects = new.has("tcpSocket") && new.at("tcpSocket.port") == probe.at("httpGet.port");
+        if asks_same { Some(probe) } else { connects.then_some(new) }
+    })
+}
+
+/// Whether a volume loses files that it had: it has another source, or lists fewer keys.
+fn loses_files(old: &Value, new: &Value) -> bool {
+    let (had, has) = (old.list("items"), new.list("items"));
+    !old.is_null() && (new.is_null() || (!has.is_empty() && (had.is_empty() || had.iter().any(|it| !has.contains(it)))))
 }
 
 /// Whether a change of a container is like that of a variable: its flags get other plain values, or

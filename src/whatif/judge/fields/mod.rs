@@ -44,7 +44,8 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     for (key, old, new) in altered(run) {
         let is_unknown = |it: &Changed| !it.is_assumed || (!it.is_annotation && system::is_essential(new));
         let mut seen = SortedSet::new();
-        let unknown = changed(old, new).filter(|it| is_unknown(it) && seen.insert(it.name.clone()));
+        let unknown = changed(old, new)
+            .filter(|it| is_unknown(it) && !has_same_targets(run, key, it) && seen.insert(it.name.clone()));
         fields.extend(unknown.filter(|_| !is_unused(run, old, new)).map(|field| unknown_field(key, new, field)));
         found.extend(unlisted_probe_port(key, old, new));
         found.extend(doubtful_limits(run, key, old, new));
@@ -68,12 +69,31 @@ fn unknown_field(key: &Key, object: &Object, Changed { path, name, is_annotation
     Finding::unknown(risk, key, format!("the effect of {name} in {key} is not known"), why).detailed(&name).named(name)
 }
 
-/// Whether an object is a new workload that nothing depends on yet.
+/// Whether a changed field only gives the target ports of a Service by name or by number.
+fn has_same_targets(run: &ObservedRun, key: &Key, field: &Changed) -> bool {
+    let numbers = |service: Option<&Object>, workload: Option<&Object>| -> Vec<String> {
+        let number = |target: String| {
+            let named =
+                workload.into_iter().flat_map(containers).flat_map(|it| &it.ports).find(|it| it.name == *target);
+            named.map_or(target, |port| port.container_port.to_string())
+        };
+        let json = service.map(Object::to_json).unwrap_or_default();
+        json.list("spec.ports").iter().map(|port| number(port.plain("targetPort"))).collect()
+    };
+    let is_same = |it: &&Key| numbers(run.old(key), run.old(it)) == numbers(run.get(key), run.get(it));
+    field.name == "targetPort" && Some(run.behind(key)).is_some_and(|all| !all.is_empty() && all.iter().all(is_same))
+}
+
+/// Whether an object is a new workload or class that nothing depends on yet.
 fn is_unused(run: &ObservedRun, old: Option<&Object>, new: &Object) -> bool {
     let is_awaited = || run.all(Kind::Service).any(|(key, it)| run.old(key).is_some() && state::covers(it, new));
-    // The release waits for its hooks.
-    let is_hook = || new.meta().annotations.keys().any(|key| key.ends_with("/hook"));
-    old.is_none() && new.pod_spec().is_some() && !system::is_essential(new) && !is_hook() && !is_awaited()
+    // Without a base, the hook of each release looks new.
+    let is_hook = || run.experiment.base.is_none() && new.meta().annotations.keys().any(|key| key.ends_with("/hook"));
+    old.is_none()
+        && (new.pod_spec().is_some() || new.kind() == Kind::StorageClass)
+        && !system::is_essential(new)
+        && !is_hook()
+        && !is_awaited()
 }
 
 pub fn assumptions(run: &ObservedRun) -> Vec<Assumption> {

@@ -9,20 +9,21 @@ use serde_json::Value;
 use super::selections::isolates_old_pods;
 use super::{ONLY_READ, altered, doubt};
 use crate::assumption::Premise;
-use crate::judge::fields::{is_surely_new, is_unknown_annotation};
+use crate::judge::fields::{is_only_described, is_surely_new, is_unknown_annotation};
 use crate::judge::{Finding, Risk};
 use crate::run::ObservedRun;
 
 const RBAC: &str = "rbac.authorization.k8s.io";
+const TOKEN: &str = "automountServiceAccountToken";
 
 /// Whether the changes of this kind are judged here.
 pub fn has_rule(kind: Kind) -> bool {
-    kind.group() == RBAC || kind.name() == "NetworkPolicy"
+    !kind.is_custom() && (kind.group() == RBAC || kind.name() == "NetworkPolicy")
 }
 
 /// Contradicted by anything that was allowed before, and no longer is.
 pub fn only_wider(run: &ObservedRun) -> Premise {
-    let written = run.written.iter().filter(|key| has_rule(key.kind()) && !key.kind().is_custom());
+    let written = run.written.iter().filter(|key| has_rule(key.kind()) && !is_only_described(run, key));
     let cases = written.map(|key| {
         let is_policy = key.kind().group() != RBAC;
         let loss = match (run.old(key), run.get(key)) {
@@ -105,9 +106,7 @@ pub fn accounts(run: &ObservedRun) -> Premise {
             return Some((key, vec![other_account(run, key, old?, new)?]));
         }
         let (old, new) = (old.map(Object::to_json).unwrap_or_default(), new.to_json());
-        let loses_token = old.has("kind")
-            && new["automountServiceAccountToken"] == false
-            && old["automountServiceAccountToken"] != false;
+        let loses_token = old.has("kind") && new[TOKEN] == false && old[TOKEN] != false;
         let loses_secret = old.list("imagePullSecrets").iter().any(|it| !new.list("imagePullSecrets").contains(it));
         let lost =
             [(loses_token, "its token"), (loses_secret, "a secret for pulling images")].into_iter().filter(|it| it.0);
@@ -129,6 +128,11 @@ fn other_account(run: &ObservedRun, key: &Key, old: &Object, new: &Object) -> Op
         ))
     };
     let (before, after) = (account(old)?, account(new)?);
+    let has_token = |it: &Object| it.pod_spec().is_some_and(|it| it.rest.get(TOKEN).is_none_or(|it| it != false));
+    if has_token(old) && !has_token(new) && before.name() != "default" {
+        let (summary, cause) = (format!("{} loses its token", path_name(key)), format!("it may need that of {before}"));
+        return Some(doubt(Risk::Permissions, key, summary, cause));
+    }
     (before != after).then_some(())?;
     // The roles that are bound to an account, the identities in clouds, and its pull secrets.
     let rights = |account: &Key, objects: Vec<&Object>| {

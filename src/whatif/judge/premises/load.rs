@@ -16,6 +16,8 @@ use crate::run::{ObservedRun, state};
 const TOLERANCE: f64 = 1.1;
 /// Up to this utilization, pods use less than they request even within the tolerance.
 const SAFE_TARGET: u64 = 90;
+/// The seconds by which scaling up may be delayed without a doubt. Metrics are about this old.
+const SHORT_WINDOW: u64 = 60;
 
 /// The autoscalers of a workload among these objects.
 fn scalers<'o>(objects: impl Iterator<Item = &'o Object>, workload: &Key) -> Vec<&'o Autoscaler> {
@@ -105,8 +107,11 @@ fn overload(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding> {
 
 /// Contradicted by an autoscaler that can't act any more, or that would act in another way.
 pub fn autoscalers(run: &ObservedRun) -> Premise {
-    let is_scaled =
-        |key: &&Key| run.experiment.plan.imported.is_some() && state::autoscaler(run.observer(), key).is_some();
+    let is_scaled = |key: &&Key| {
+        run.experiment.plan.imported.is_some()
+            && state::autoscaler(run.observer(), key).is_some()
+            && run.get(key).is_none_or(|new| overload(run, key, new).is_none())
+    };
     let mut cases: Vec<(String, Vec<Finding>)> = Vec::new();
     for (key, new) in concerned(run) {
         let found: Vec<Finding> = [stopped(run, key, new), meets_budget(run, key, new)].into_iter().flatten().collect();
@@ -188,20 +193,18 @@ fn other_rules(run: &ObservedRun, key: &Key, old: Option<&Autoscaler>, new: &Aut
         return unknown(format!("it adds no pod until they use {target} % of their {resource} request"));
     }
     let seen = dumped(run).find(|it| it.key() == *key).and_then(Object::as_horizontal_pod_autoscaler);
-    let known = targets(new).filter(|it| seen.is_some_and(|seen| measured(seen, it.0).is_some())).count();
-    let is_predicted = known == new.spec.metrics.len() && known == old.spec.metrics.len();
-    let up = |scaler: &Autoscaler| scaler.spec.behavior.as_ref().and_then(|it| it.scale_up.clone());
-    // The API server fills in the rules for scaling up once there are any for scaling down.
-    let delays = up(new).is_some_and(|it| {
-        let is_default = it.stabilization_window_seconds == Some(0) && it.policies.is_some_and(|all| all.len() == 2);
-        up(old).is_some() || !is_default
+    // A further metric can only add pods.
+    let is_predicted = old.spec.metrics.iter().all(|metric| {
+        let resource = metric.resource.as_ref().map_or("", |it| it.name.as_str());
+        let is_measured = seen.is_some_and(|seen| measured(seen, resource).is_some());
+        new.spec.metrics.contains(metric) || (is_measured && targets(new).any(|it| it.0 == resource))
     });
-    let field = if old.spec.metrics != new.spec.metrics && !is_predicted {
-        "metrics"
-    } else if up(old) != up(new) && delays {
-        "behavior"
-    } else {
-        return None;
+    let up = |scaler: &Autoscaler| {
+        let mut behavior = scaler.spec.behavior.clone().unwrap_or_default();
+        behavior.set_defaults();
+        let up = behavior.scale_up.unwrap_or_default();
+        (up.stabilization_window_seconds.max(Some(SHORT_WINDOW)), up.select_policy, up.policies, up.tolerance)
     };
+    let field = [("metrics", !is_predicted), ("behavior", up(old) != up(new))].into_iter().find(|it| it.1)?.0;
     unknown(format!("spec.{field} is changed, and a dump has no load")).filter(|_| is_dump)
 }

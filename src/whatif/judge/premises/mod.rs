@@ -2,6 +2,7 @@
 //! the rule that checks it against the dump and the old manifests.
 
 pub mod access;
+mod addresses;
 pub mod load;
 pub mod next_runs;
 pub mod routes;

@@ -15,8 +15,9 @@ use crate::run::{ObservedRun, state};
 /// The controller looks at its CronJobs this often, so it may miss a shorter deadline
 /// (kubernetes.io, "CronJob").
 const SHORTEST_DEADLINE: i64 = 10;
-/// A schedule whose pauses grow or shrink by more than this factor probably has a wrong field.
-const MOST_FACTOR: u64 = 20;
+/// A schedule whose pauses grow or shrink by more than this factor probably has a wrong field. One
+/// from daily to hourly or to monthly stays within it.
+const MOST_FACTOR: u64 = 32;
 
 /// Contradicted by a schedule without a next time, and by the length of the last run.
 pub fn jobs(run: &ObservedRun) -> Premise {

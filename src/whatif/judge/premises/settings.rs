@@ -10,6 +10,7 @@ use clustersim_objects::{Key, Kind, Object, image_reference};
 use clustersim_report::model::path_name;
 use serde_json::Value;
 
+use super::addresses::{led_to_service, lost_service};
 use super::{ONLY_READ, altered, doubt};
 use crate::assumption::Premise;
 use crate::judge::{Finding, Risk, references};
@@ -45,6 +46,20 @@ fn settings(object: &Object) -> SortedMap<(String, Name), String> {
     all
 }
 
+/// The sources of `envFrom`, each with its prefix. A source that has a successor counts as that.
+fn imports(run: &ObservedRun, workload: &Object) -> SortedSet<String> {
+    let all = state::containers(workload).filter_map(|it| it.rest.get("envFrom")).flat_map(|it| it.list(""));
+    let named = all.filter_map(|import| {
+        let (kind, field) =
+            if import.has("secretRef") { ("Secret", "secretRef") } else { ("ConfigMap", "configMapRef") };
+        let key = Key::new(Kind::from_name(kind)?, &workload.meta().namespace, import[field].text("name"));
+        let removal = run.experiment.arrival.removals.iter().find(|it| it.key == key);
+        let key = removal.and_then(|it| it.successor.as_ref()).unwrap_or(&key);
+        Some(format!("the variables {}* of {key}", import.text("prefix")))
+    });
+    named.collect()
+}
+
 /// The variables and arguments of workloads.
 pub fn of_workloads(run: &ObservedRun) -> Premise {
     let workloads = altered(run).filter(|(_, old, new)| old.is_some() && new.pod_spec().is_some());
@@ -69,12 +84,27 @@ pub fn of_files(run: &ObservedRun) -> Premise {
 
 /// The changed keys in words, and what speaks against their new values.
 fn compare(run: &ObservedRun, key: &Key, old: &Object, new: &Object, readers: &[&Object]) -> (String, Vec<Finding>) {
+    let (imported, is_emptied) = (imports(run, old), new.pod_spec().is_none() && !readers.is_empty());
+    let imported = imported.difference(&imports(run, new)).next().cloned();
     let (old, new) = (settings(old), settings(new));
     let changed: SortedSet<_> = old.keys().chain(new.keys()).filter(|it| old.get(*it) != new.get(*it)).collect();
     let found = changed.iter().filter_map(|setting| {
         let (name, values) = (&setting.0, [&old, &new].map(|all| all.get(*setting).map(String::as_str)));
-        let cause = flaw(name, values, readers).or_else(|| lost_service(run, key.namespace(), name, values))?;
-        Some(doubt(Risk::Setting, key, format!("{name} in {key} may be wrong"), cause).detailed(name))
+        let moved = || new.iter().find(|(it, value)| !old.contains_key(*it) && Some(value.as_str()) == values[0]);
+        let moved = values[1].is_none().then(moved).flatten();
+        if moved.is_some_and(|((other, _), _)| other == name) {
+            return None;
+        }
+        if let Some(cause) = flaw(name, values, readers).or_else(|| lost_service(run, key.namespace(), name, values)) {
+            return Some(doubt(Risk::Setting, key, format!("{name} in {key} may be wrong"), cause).detailed(name));
+        }
+        let cause = match values {
+            _ if name == "envFrom" => format!("it no longer provides {}", imported.as_ref()?),
+            _ if is_emptied && new.is_empty() => "pods read it, and no key is left".to_owned(),
+            [Some(old), None] if moved.is_none() => dropped(run, key, name, old)?.to_owned(),
+            _ => return None,
+        };
+        Some(doubt(Risk::DroppedSetting, key, format!("{key} loses {name}"), cause).detailed(name))
     });
     let found = found.collect();
     let mut names: Vec<&str> = changed.iter().map(|it| it.0.as_str()).collect();
@@ -89,7 +119,8 @@ fn flaw(name: &str, [old, new]: [Option<&str>; 2], readers: &[&Object]) -> Optio
         true => clustersim_manifest::parse(name, text.as_bytes(), Syntax::Yaml).is_ok(),
         false => serde_json::from_str::<Value>(text).is_ok_and(|it| it.is_object() || it.is_array()),
     };
-    let is_file = is_yaml || name.ends_with(".json") || after.trim_start().starts_with(['{', '[']);
+    let is_file =
+        is_yaml || name.ends_with(".json") || (name != "envFrom" && after.trim_start().starts_with(['{', '[']));
     let is_used = |text: &String| {
         text.contains(&format!("$({name})")) || (name.contains('.') && text.contains(&format!("/{name}")))
     };
@@ -106,13 +137,7 @@ fn flaw(name: &str, [old, new]: [Option<&str>; 2], readers: &[&Object]) -> Optio
         Some("it is removed, and a variable or an argument still refers to it")
     } else if new.is_some() && after.trim().is_empty() && !before.trim().is_empty() {
         Some("it had a value, and is now empty")
-    } else if new.is_some()
-        && old.is_some()
-        && is_file
-        && !name.starts_with("envFrom")
-        && parses(before)
-        && !parses(after)
-    {
+    } else if old.and(new).is_some() && is_file && parses(before) && !parses(after) {
         Some(if is_yaml { "it was valid YAML, and no longer is" } else { "it was valid JSON, and no longer is" })
     } else if listens && has_port(before) && !has_port(after) && !before.contains("://") {
         Some("it had a port that the pods list, and no longer has one")
@@ -121,61 +146,13 @@ fn flaw(name: &str, [old, new]: [Option<&str>; 2], readers: &[&Object]) -> Optio
     }
 }
 
-/// A word of a value that may be the address of a Service.
-#[derive(PartialEq)]
-struct Address {
-    service: Key,
-    port: Option<u16>,
-    /// Whether it has the label `svc`, so that it can mean nothing else.
-    is_certain: bool,
-}
-
-fn addresses(run: &ObservedRun, namespace: &str, name: &str, value: &str) -> Vec<Address> {
-    let is_host = ["host", "addr", "server"].iter().any(|it| name.to_lowercase().contains(it));
-    let words = value.split(|it: char| !it.is_ascii_alphanumeric() && !".-:".contains(it));
-    let address = |word: &str| {
-        let (host, port) =
-            word.split_once(':').map_or(Some((word, None)), |it| Some((it.0, Some(it.1.parse().ok()?))))?;
-        let labels: Vec<&str> = host.split('.').collect();
-        let (service, namespace, is_certain) = match labels[..] {
-            [.., service, namespace, "svc"] => (service, namespace, true),
-            _ if host.contains(".svc.") => host
-                .split_once(".svc.")?
-                .0
-                .rsplit_once('.')
-                .map(|it| (it.0.rsplit('.').next().unwrap_or(it.0), it.1, true))?,
-            [service, other] if is_host || run.get(&Key::new(Kind::Namespace, "", other)).is_some() => {
-                (service, other, false)
-            }
-            [service] if port.is_some() || (is_host && word == value) || value.contains(&format!("//{word}")) => {
-                (service, namespace, false)
-            }
-            _ => return None,
-        };
-        let is_name =
-            service.starts_with(|it: char| it.is_ascii_lowercase()) && !namespace.is_empty() && host.len() < 256;
-        is_name.then(|| Address { service: Key::new(Kind::Service, namespace, service), port, is_certain })
-    };
-    words.filter_map(address).collect()
-}
-
-fn lost_service(run: &ObservedRun, namespace: &str, name: &str, values: [Option<&str>; 2]) -> Option<&'static str> {
-    let [old, new] = values.map(|value| addresses(run, namespace, name, value.unwrap_or_default()));
-    let leads = |address: &Address, service: Option<&Object>| {
-        let ports = service.and_then(Object::as_service).map(|service| &service.spec.ports);
-        let has = |port: u16| {
-            ports.is_some_and(|all| all.is_empty() || all.iter().any(|it| it.port.to_string() == port.to_string()))
-        };
-        ports.is_some() && address.port.is_none_or(has)
-    };
-    let replaces = old.iter().any(|it| !new.contains(it) && leads(it, run.old(&it.service)));
-    let knows_all = run.experiment.plan.imported.is_some() && !run.experiment.lacks("Service");
-    let mut added = new.iter().filter(|it| !old.contains(it) && (replaces || (it.is_certain && knows_all)));
-    Some(match run.get(&added.find(|it| !leads(it, run.get(&it.service)))?.service) {
-        Some(_) => "it names a port that its Service does not have",
-        None if replaces => "its old value named a Service, and the new one names none that the cluster has",
-        None => "it names a Service that the cluster does not have",
-    })
+/// Why a program may miss a setting that is removed without a successor.
+fn dropped(run: &ObservedRun, key: &Key, name: &str, old: &str) -> Option<&'static str> {
+    if serde_json::from_str::<Value>(old).is_ok_and(|source| source.has("secretKeyRef")) {
+        Some("it came from a Secret")
+    } else {
+        led_to_service(run, key.namespace(), name, old).then_some("it named a Service")
+    }
 }
 
 /// Contradicted by a manifest that gives a container the image of another program.

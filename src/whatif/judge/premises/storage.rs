@@ -32,32 +32,38 @@ fn lost_data(run: &ObservedRun, key: &Key, claim: &Object) -> Option<Finding> {
     (policy.text("spec.persistentVolumeReclaimPolicy") != "Retain").then(|| harm(Risk::LostData, key, summary, why))
 }
 
-/// Contradicted by a policy that begins to delete data, and by the loss of the default class.
-pub fn policies(run: &ObservedRun) -> Premise {
-    const DELETING: [(Kind, &str); 3] = [
+/// Contradicted by a policy that begins to delete data, and by pods that begin to share a claim
+/// which only one node can mount.
+pub fn uses(run: &ObservedRun) -> Premise {
+    let cases = altered(run).filter_map(|(key, old, new)| {
+        let found = [deleting_policy(key, old?, new), shared_claim(run, key, old?, new)];
+        Some((path_name(key), found.into_iter().flatten().collect::<Vec<_>>())).filter(|it| !it.1.is_empty())
+    });
+    Premise::checked("the volumes of {} keep their data", cases)
+}
+
+fn deleting_policy(key: &Key, old: &Object, new: &Object) -> Option<Finding> {
+    const POLICIES: [(Kind, &str); 3] = [
         (Kind::StatefulSet, "spec.persistentVolumeClaimRetentionPolicy.whenScaled"),
         (Kind::StatefulSet, "spec.persistentVolumeClaimRetentionPolicy.whenDeleted"),
         (Kind::PersistentVolume, "spec.persistentVolumeReclaimPolicy"),
     ];
-    let is_default = |it: &Object| {
-        it.meta().annotation("storageclass.kubernetes.io/is-default-class").is_some_and(|it| it == "true")
-    };
-    let cases = altered(run).filter_map(|(key, old, new)| {
-        let old = old?;
-        if key.kind() == Kind::StorageClass && is_default(old) && !is_default(new) {
-            let (summary, cause) =
-                (format!("{key} is no longer the default"), "new claims without a class stay Pending");
-            let has_default = run.all(Kind::StorageClass).any(|(_, class)| is_default(class));
-            return Some((
-                key,
-                Vec::from_iter((!has_default).then(|| doubt(Risk::BrokenReference, key, summary, cause))),
-            ));
-        }
-        let mut fields = DELETING.iter().filter(|(kind, _)| *kind == key.kind()).map(|(_, field)| *field);
-        let field =
-            fields.find(|field| old.to_json().text(field) != "Delete" && new.to_json().text(field) == "Delete")?;
-        let summary = format!("{key} no longer retains its data");
-        Some((key, vec![doubt(Risk::Retention, key, summary, format!("{field} is now Delete"))]))
-    });
-    Premise::checked("new claims can do without the class of {}", cases)
+    let deletes = |object: &Object, field: &str| object.to_json().text(field) == "Delete";
+    let (_, field) = POLICIES.iter().find(|it| it.0 == key.kind() && !deletes(old, it.1) && deletes(new, it.1))?;
+    Some(doubt(Risk::Retention, key, format!("{key} no longer retains its data"), format!("{field} is now Delete")))
+}
+
+fn shared_claim(run: &ObservedRun, key: &Key, old: &Object, new: &Object) -> Option<Finding> {
+    let has_several = |it: &Object| it.pods() > 1 || (!state::recreates(it) && state::max_unavailable(it, 1) == 0);
+    (key.kind() == Kind::Deployment && has_several(new) && !has_several(old)).then_some(())?;
+    let mut claims = run.pods(key).flat_map(|pod| pod.claims().map(|claim| pod.claim_key(&claim.name)));
+    let is_exclusive = |claim: &Object| claim.to_json().list("spec.accessModes").iter().all(|it| it == "ReadWriteOnce");
+    let claim = claims.find(|claim| run.get(claim).is_some_and(is_exclusive))?;
+    let summary = format!("several pods of {} now use the claim {}", path_name(key), path_name(&claim));
+    Some(doubt(
+        Risk::SharedClaim,
+        key,
+        summary,
+        "it is ReadWriteOnce, so they need the same node and write the same files",
+    ))
 }
