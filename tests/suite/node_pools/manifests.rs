@@ -32,11 +32,12 @@ fn a_bad_pool_gets_the_errors_of_the_schema_with_their_lines() {
     for (command, wanted) in [(&["run", "."][..], 2), (&whatif, 1)] {
         let output = sim(folder.path(), command);
         assert_eq!(status(&output), wanted);
+        let errors = complaints(&output).replace(" nodepool/main is not applied:", "");
         for (line, words) in [
             (5, "\"weight\""),
             (6, "should match"),
             (8, "Unsupported value: \"WhenEmty\""),
-            (8, "Required value"),
+            (8, "consolidateAfter: Required value"),
             (10, "must be of type string"),
             (11, "'schedule' must be set with 'duration'"),
             (14, "group: Required value"),
@@ -49,7 +50,7 @@ fn a_bad_pool_gets_the_errors_of_the_schema_with_their_lines() {
             (19, "at least that many values"),
         ] {
             let is_it = |text: &str| text.contains(&format!("pool.yaml:{line}:")) && text.contains(words);
-            assert!(complaints(&output).lines().any(is_it), "{line}: {words}\n{}", complaints(&output));
+            assert!(errors.lines().any(is_it), "{line}: {words}\n{errors}");
         }
     }
 }
