@@ -4,16 +4,17 @@
 use std::sync::Arc;
 
 use clustersim_base::{Name, SortedMap, SortedSet};
-use clustersim_manifest::{InputError, Node, Step, Value};
+use clustersim_manifest::{Node, Step, Value};
 use clustersim_objects::imported::LAST_APPLIED;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
-use clustersim_scenario::manifest_files::{self, ManifestFile, Refused};
-use clustersim_scenario::plain;
+use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_simulator::engine::plan::{Action, Plan};
 
 use super::experiment::{Experiment, PlannedChange, Question, add_step, targets};
+use super::input::Input;
 use super::managed::{self, Manager};
+use super::removal::{self, Fate, Removal};
 
 /// An object as a file names it.
 #[derive(Clone)]
@@ -40,8 +41,8 @@ pub(crate) struct Arrival {
     pub given: Vec<Given>,
     /// The objects whose old manifests are derived from them.
     pub derived: SortedMap<Manager, SortedSet<Key>>,
-    /// The objects that only the base has, and that their manager may delete.
-    pub prunable: Vec<(Key, Manager)>,
+    /// The objects that only the old manifests have.
+    pub removals: Vec<Removal>,
     /// The objects of an upgraded Helm release that the manifests lack, if there is no base. Each
     /// has the number of objects of its release that they have.
     pub left_out: Vec<(Key, usize)>,
@@ -55,21 +56,12 @@ pub(crate) fn changes_manifests(action: &Action) -> bool {
 }
 
 impl Arrival {
-    /// Reads the manifests of `--apply` or `--base`. Also returns the objects that kubectl refuses.
-    pub fn read(
-        &mut self,
-        path: &str,
-        question: &Question,
-    ) -> Result<(Vec<ManifestFile>, Vec<Refused>), Vec<InputError>> {
-        let mut refused = Vec::new();
-        let (mut files, skipped) = manifest_files::read_and_skip(path, question.recursive)?;
-        for (file, why) in skipped {
-            if why.may_hide_objects() { &mut self.skipped } else { &mut self.unused }.push((file, why.to_string()));
-        }
+    /// Notes the manifests of `--apply` or `--base`, and returns their files as they arrive.
+    pub fn read(&mut self, input: &Input, mut files: Vec<ManifestFile>, question: &Question) -> Vec<ManifestFile> {
+        self.skipped.extend(input.skipped.iter().cloned());
+        self.unused.extend(input.unused.iter().cloned());
         self.reads += 1;
         for file in &mut files {
-            file.documents.retain(|document| !plain::is_idle_hook(document));
-            refused.extend(file.take_refused());
             let shown = file.shown.clone();
             for object in file.objects_mut() {
                 rename_hook(object, self.reads);
@@ -87,12 +79,17 @@ impl Arrival {
                 }
             }
         }
-        files.retain(|file| !file.documents.is_empty() || !file.warnings.is_empty());
-        Ok((files, refused))
+        files
     }
 
     /// Adapts a plan that has the steps of all changes.
-    pub fn complete(mut self, plan: &mut Plan, base: Option<u32>, changes: &mut [PlannedChange]) -> Arrival {
+    pub fn complete(
+        mut self,
+        plan: &mut Plan,
+        base: Option<u32>,
+        changes: &mut [PlannedChange],
+        question: &Question,
+    ) -> Arrival {
         let objects = |step: &u32| match &plan.steps[*step as usize].action {
             Action::Apply(objects) => objects.clone(),
             _ => Vec::new(),
@@ -100,7 +97,7 @@ impl Arrival {
         let by_key = |all: Vec<Arc<Object>>| all.into_iter().map(|it| (it.key(), it)).collect::<SortedMap<_, _>>();
         let old = by_key(base.iter().flat_map(objects).collect());
         let new = by_key(changes.iter().flat_map(|change| &change.steps).flat_map(objects).collect());
-        let last = changes.iter().rposition(|change| change.steps.iter().any(|step| !objects(step).is_empty()));
+        let last = changes.iter().rposition(|change| matches!(change.asked, Some(super::Change::Apply(_))));
         let read: SortedSet<(&str, &str)> =
             old.keys().chain(new.keys()).map(|key| (key.kind().name(), key.name())).collect();
         for Given { file, kind, name, .. } in self.given.iter().filter(|it| !read.contains(&(&*it.kind, &*it.name))) {
@@ -115,27 +112,20 @@ impl Arrival {
             || plan.imported.iter().flat_map(|it| &it.objects).filter_map(|it| Some((it, managed::release(it)?)));
         let upgraded: Vec<_> =
             installed().filter(|(it, _)| base.is_none() && new.contains_key(&it.key())).map(|it| it.1).collect();
-        for (object, release) in installed().filter(|(it, _)| !managed::is_kept(it) && !deleted.contains(&it.key())) {
+        for (object, release) in
+            installed().filter(|(it, _)| !managed::is_kept(it, None) && !deleted.contains(&it.key()))
+        {
             let given = upgraded.iter().filter(|other| **other == release).count();
             self.left_out.extend((given > 0).then(|| (object.key(), given)));
         }
-        for (key, manifest) in old.iter().filter(|(key, _)| !new.contains_key(*key) && !deleted.contains(key)) {
-            let live = plan.manifests().find(|object| object.key() == *key).and_then(Manager::of);
-            let is_kept = managed::is_kept(manifest);
-            // A manifest of another release shows nothing about this one.
-            let release =
-                |it: &Object| (it.meta().namespace.clone(), it.meta().label("app.kubernetes.io/instance").cloned());
-            let is_upgraded = new.values().any(|other| release(other) == release(manifest));
-            match live.or(Manager::of(manifest)).filter(|_| !is_kept && is_upgraded) {
-                Some(Manager::Helm) => {
-                    let action =
-                        Action::Delete { key: key.clone(), grace_seconds: None, propagation: Propagation::Background };
-                    let step = add_step(plan, &changes[last].description, action);
-                    changes[last].steps.push(step);
-                }
-                Some(manager) => self.prunable.push((key.clone(), manager)),
-                None => {}
-            }
+        let old = if base.is_some() { old } else { removal::implied_base(plan, &new, question) };
+        let is_given = |key: &Key| base.is_none() || self.given.iter().any(|it| it.is(key));
+        let is_meant = |key: &Key| is_given(key) && !deleted.contains(key);
+        self.removals = removal::find(plan, [&old, &new], question.prunes, &is_meant);
+        for Removal { key, .. } in self.removals.iter().filter(|it| it.fate == Fate::Deleted) {
+            let action = Action::Delete { key: key.clone(), grace_seconds: None, propagation: Propagation::Background };
+            let step = add_step(plan, &changes[last].description, action);
+            changes[last].steps.push(step);
         }
         self
     }
@@ -169,17 +159,28 @@ impl Arrival {
     }
 }
 
-/// Helm creates the Job or pod of a hook anew for each upgrade, so it gets a name of its own.
+/// A Job that is deleted this soon after its end is gone by the next change.
+const SHORT_LIFE_SECONDS: u64 = 3600;
+
+/// Helm and Argo CD create the Job or pod of a hook anew for each upgrade, so it gets a name of its
+/// own. So does a Job that its tool is told to replace, or that deletes itself.
 fn rename_hook(object: &mut Node, number: usize) {
     let text = |path: &str| object.at(path).and_then(Node::as_str).unwrap_or_default();
-    let is_hook = object.at("metadata.annotations").is_some_and(|all| all.get("helm.sh/hook").is_some());
+    let marked = |key: &str| {
+        ["metadata.annotations", "metadata.labels"].iter().find_map(|all| object.at(all)?.get(key)?.as_str())
+    };
+    let life = object.at("spec.ttlSecondsAfterFinished").and_then(|seconds| seconds.to_json().as_u64());
+    let is_hook = marked("helm.sh/hook").or(marked("argocd.argoproj.io/hook")).is_some()
+        || marked("argocd.argoproj.io/sync-options").is_some_and(|options| options.contains("Force=true"))
+        || marked("kustomize.toolkit.fluxcd.io/force").is_some_and(|it| it.eq_ignore_ascii_case("enabled"))
+        || life.is_some_and(|seconds| seconds <= SHORT_LIFE_SECONDS);
     if is_hook && ["Job", "Pod"].contains(&text("kind")) && !text("metadata.name").is_empty() {
         let name: String = text("metadata.name").chars().take(54).collect();
         set_in_metadata(object, "name", &format!("{name}-hook{number}"));
     }
 }
 
-fn set_in_metadata(object: &mut Node, field: &str, value: &str) {
+pub(super) fn set_in_metadata(object: &mut Node, field: &str, value: &str) {
     let Some(place) = object.get("metadata").map(|meta| meta.place) else { return };
     let path = ["metadata", field].map(|key| Step::Key(key.to_owned()));
     // If `metadata` is no object, the check of the manifest reports that.

@@ -38,9 +38,10 @@ pub fn judge(run: &ObservedRun, without: &Measured) -> Vec<Finding> {
     gauges.order_by_key(|(key, it)| (it.last().ready * 100 / it.last().wanted.max(1), key.kind() != Kind::StatefulSet));
     for (key, gauge) in gauges {
         if key.kind() == Kind::Service {
-            let finding = without_endpoints(run, without, key, gauge).or_else(|| without_port(run, key));
-            failing.extend(finding.is_none().then_some(key));
-            found.extend(finding);
+            let outage = without_endpoints(run, without, key, gauge);
+            let port = without_port(run, key).filter(|_| outage.as_ref().is_none_or(|it| it.outage != FOR_GOOD));
+            failing.extend((outage.is_none() && port.is_none()).then_some(key));
+            found.extend(outage.into_iter().chain(port));
         } else if key.kind() == Kind::PodDisruptionBudget {
             found.extend(below_budget(run, without, key, gauge));
         } else if key.kind() != Kind::Node {
@@ -185,7 +186,11 @@ fn without_endpoints(run: &ObservedRun, without: &Measured, key: &Key, gauge: &G
         None if is_new && gauge.last().peak < gauge.last().needed => ("at any time".to_owned(), FOR_GOOD),
         None => return None,
     };
-    let workloads = run.behind(key);
+    let mut workloads = run.behind(key);
+    if let Some(service) = run.get(key).filter(|_| workloads.is_empty()) {
+        // A new workload may never have had a pod.
+        workloads.extend(run.workloads().filter(|(_, it)| state::covers(service, it)).map(|(key, _)| key));
+    }
     let why = match run.get(key) {
         None => Explanation::new("the Service is deleted"),
         Some(service) => selects_nothing(run, service).unwrap_or_else(|| why_dip(run, &workloads)),

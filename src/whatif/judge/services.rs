@@ -6,7 +6,8 @@ use clustersim_manifest::selection::missing_port;
 use clustersim_objects::{Key, Kind, Object, image_reference};
 use clustersim_report::model::path_name;
 
-use super::{Class, Explanation, Finding};
+use super::premises::altered;
+use super::{Class, Explanation, Finding, Risk};
 use crate::run::{ObservedRun, state};
 
 const STRANGERS: &str = "whether these pods serve its clients is not known";
@@ -18,12 +19,11 @@ fn repositories(workload: &Object) -> SortedSet<String> {
 
 pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     let mut found = Vec::new();
-    for key in &run.written {
-        let Some(new) = run.get(key) else { continue };
+    for (key, old, new) in altered(run) {
         if key.kind() == Kind::Service {
-            found.extend(run.old(key).and_then(|old| redirected_service(run, key, old, new)));
+            found.extend(old.and_then(|old| redirected_service(run, key, old, new)));
         } else if new.pod_spec().is_some() {
-            found.extend(joined_service(run, key, new));
+            found.extend(joined_service(run, key, old, new));
         }
     }
     found
@@ -36,20 +36,19 @@ fn redirected_service(run: &ObservedRun, key: &Key, old: &Object, new: &Object) 
     if new.as_service()?.spec.selector.is_empty() {
         let why = Explanation::new("its endpoints no longer follow its pods").instead("keep the selector");
         let summary = format!("the Service {} loses its selector", path_name(key));
-        return Some(Finding::new(Class::Latent, key, summary, why).affecting(key, &before));
+        return Some(Finding::new(Class::Latent, key, summary, why).called(Risk::NoEndpoint).affecting(key, &before));
     }
     let gained: Vec<String> = after.iter().filter(|it| !before.contains(it)).map(|it| path_name(it)).collect();
     gained.first()?;
     let summary = format!("the Service {} now leads to {}", path_name(key), some_of(gained.into_iter()));
-    Some(Finding::unknown(key, summary, STRANGERS))
+    Some(Finding::unknown(Risk::Selection, key, summary, STRANGERS))
 }
 
 /// A workload that a Service of other workloads begins to select. Another version of the same
 /// image, as in a canary release, is assumed to serve the same clients.
-fn joined_service(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding> {
+fn joined_service(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
     let services = run.all(Kind::Service).filter(|(it, _)| !run.written.contains(*it));
-    let is_new =
-        |service: &Object| state::covers(service, new) && !run.old(key).is_some_and(|old| state::covers(service, old));
+    let is_new = |service: &Object| state::covers(service, new) && !old.is_some_and(|old| state::covers(service, old));
     let own = repositories(new);
     services.filter(|(_, service)| is_new(service)).find_map(|(name, service)| {
         let others = run.behind(name).into_iter().filter(|it| *it != key).filter_map(|it| run.old(it));
@@ -58,6 +57,6 @@ fn joined_service(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding>
         let port = missing_port(service.as_service()?, std::iter::once(new)).map(|port| port.to_string());
         let cause = port.or(is_stranger.then(|| STRANGERS.to_owned()))?;
         let summary = format!("the Service {} now also leads to {}", path_name(name), path_name(key));
-        Some(Finding::unknown(name, summary, cause))
+        Some(Finding::unknown(Risk::Selection, name, summary, cause))
     })
 }

@@ -4,7 +4,7 @@ use clustersim_base::SortedSet;
 use clustersim_base::text::{printable, quoted};
 use clustersim_base::words::{count, some_of};
 
-use super::markdown::{escaped, list};
+use super::markdown::{EARLIER_WARNINGS, escaped, list};
 use super::text::{some, summary_among, word};
 use crate::answer::Verdict;
 use crate::each::{By, Each, Ranking, WeakPoint};
@@ -136,6 +136,7 @@ pub fn text(ranking: &Ranking, verbose: bool) -> String {
         ("Left alone:", ranking.left_alone.iter().flat_map(|alone| alone.in_brief(names)).collect()),
         ("Unhealthy before:", joined(&ranking.unhealthy_before)),
         ("Assumed:", ranking.assumptions.clone()),
+        ("Accepted, but not found:", joined(&ranking.unmatched)),
         ("Safe:", joined(safe)),
     ] {
         for (number, entry) in entries.iter().enumerate() {
@@ -209,13 +210,16 @@ pub fn markdown(ranking: &Ranking, command: &str) -> String {
     let more = ranking.weak_points.len().saturating_sub(MOST_ROWS);
     blocks.extend((more > 0).then(|| format!("And {more} more: `--json` has all.")));
     blocks.push(format!("**{}.**", escaped(&ranking.tally())));
+    blocks.extend(list("Warnings", &ranking.warnings));
     blocks.extend(list("Nodes", &ranking.nodes()));
     blocks.extend(ranking.left_alone.as_ref().and_then(|alone| list("Left alone", &alone.in_brief(FEW_NAMES))));
     blocks.extend(list("Assumed", &ranking.assumptions));
     blocks.push(format!("```sh\n{}\n```", printable(command)));
     let details = [
         list("Safe", &ranking.safe),
+        list("Accepted, but not found", &ranking.unmatched),
         list("Unhealthy before", &ranking.unhealthy_before),
+        list(EARLIER_WARNINGS, &ranking.earlier_warnings),
         list("Files that are not used", &ranking.unused_files),
     ];
     let details: Vec<String> = details.into_iter().flatten().collect();

@@ -28,9 +28,11 @@ spec:
 fn a_bad_pool_gets_the_errors_of_the_schema_with_their_lines() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("pool.yaml"), BAD).unwrap();
-    for command in [&["run", "."][..], &["whatif", "spot-interruption", "--apply", "pool.yaml"]] {
+    let whatif = ["whatif", "spot-interruption", "--apply", "pool.yaml", "--seed=1", "--until=1m", "--no-output"];
+    for (command, wanted) in [(&["run", "."][..], 2), (&whatif, 1)] {
         let output = sim(folder.path(), command);
-        assert_eq!(status(&output), 2);
+        assert_eq!(status(&output), wanted);
+        let errors = complaints(&output).replace(" nodepool/main is not applied:", "");
         for (line, words) in [
             (5, "\"weight\""),
             (6, "should match"),
@@ -48,7 +50,7 @@ fn a_bad_pool_gets_the_errors_of_the_schema_with_their_lines() {
             (19, "at least that many values"),
         ] {
             let is_it = |text: &str| text.contains(&format!("pool.yaml:{line}:")) && text.contains(words);
-            assert!(complaints(&output).lines().any(is_it), "{line}: {words}\n{}", complaints(&output));
+            assert!(errors.lines().any(is_it), "{line}: {words}\n{errors}");
         }
     }
 }

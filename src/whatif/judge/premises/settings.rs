@@ -1,0 +1,180 @@
+//! The settings that programs read: variables, arguments, and the keys of ConfigMaps and Secrets.
+//! What a value means is not known, so each changed key is named, and a new value is only compared
+//! with the old one. No finding quotes a value.
+
+use clustersim_base::words::at_most;
+use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_manifest::Syntax;
+use clustersim_objects::print::look::{Look, from_base64, plain, strings};
+use clustersim_objects::{Key, Kind, Object, image_reference};
+use clustersim_report::model::path_name;
+use serde_json::Value;
+
+use super::addresses::{led_to_service, lost_service};
+use super::{ONLY_READ, altered, doubt};
+use crate::assumption::Premise;
+use crate::judge::{Finding, Risk, references};
+use crate::run::{ObservedRun, state};
+
+/// What Go's templates print for a value that is missing.
+const LEFTOVERS: [&str; 3] = ["<no value>", "<nil>", "%!s("];
+/// How many changed keys of one object are named.
+const MOST_KEYS: usize = 8;
+
+/// The values of an object, by key and container.
+fn settings(object: &Object) -> SortedMap<(String, Name), String> {
+    let mut all = SortedMap::new();
+    for container in state::containers(object) {
+        let list = |field: &str| container.rest.get(field).map_or(&[][..], |it| it.list(""));
+        for variable in list("env") {
+            let value = variable.get("valueFrom").unwrap_or(&variable["value"]);
+            all.insert((variable.plain("name"), container.name.clone()), plain(value));
+        }
+        for field in ["command", "args", "envFrom"].into_iter().filter(|field| !list(field).is_empty()) {
+            all.insert((field.to_owned(), container.name.clone()), strings(list(field)).join(" "));
+        }
+    }
+    let json = if object.pod_spec().is_none() { object.to_json() } else { Value::Null };
+    for field in ["data", "binaryData", "stringData"] {
+        for (key, value) in json.pairs(field) {
+            let is_encoded = field == "data" && object.kind().name() == "Secret";
+            let text =
+                if is_encoded { String::from_utf8_lossy(&from_base64(value.text(""))).into() } else { plain(value) };
+            all.insert((key.to_owned(), Name::default()), text);
+        }
+    }
+    all
+}
+
+/// The sources of `envFrom`, each with its prefix. A source that has a successor counts as that.
+fn imports(run: &ObservedRun, workload: &Object) -> SortedSet<String> {
+    let all = state::containers(workload).filter_map(|it| it.rest.get("envFrom")).flat_map(|it| it.list(""));
+    let named = all.filter_map(|import| {
+        let (kind, field) =
+            if import.has("secretRef") { ("Secret", "secretRef") } else { ("ConfigMap", "configMapRef") };
+        let key = Key::new(Kind::from_name(kind)?, &workload.meta().namespace, import[field].text("name"));
+        let removal = run.experiment.arrival.removals.iter().find(|it| it.key == key);
+        let key = removal.and_then(|it| it.successor.as_ref()).unwrap_or(&key);
+        Some(format!("the variables {}* of {key}", import.text("prefix")))
+    });
+    named.collect()
+}
+
+/// The variables and arguments of workloads.
+pub fn of_workloads(run: &ObservedRun) -> Premise {
+    let workloads = altered(run).filter(|(_, old, new)| old.is_some() && new.pod_spec().is_some());
+    let cases = workloads.filter_map(|(key, old, new)| {
+        let (keys, found) = compare(run, key, old?, new, &[new]);
+        (!keys.is_empty()).then(|| (format!("{} ({keys})", path_name(key)), found))
+    });
+    Premise::checked("the programs of {} work with their changed settings", cases)
+}
+
+/// The keys of ConfigMaps and Secrets.
+pub fn of_files(run: &ObservedRun) -> Premise {
+    let files = altered(run).filter(|(key, ..)| ["ConfigMap", "Secret"].contains(&key.kind().name()));
+    let cases = files.map(|(key, old, new)| {
+        let all = run.workloads().chain(run.all(Kind::CronJob)).filter(|(it, _)| it.namespace() == key.namespace());
+        let readers: Vec<&Object> = all.map(|it| it.1).filter(|it| references::names(it, key)).collect();
+        let (keys, found) = old.map(|old| compare(run, key, old, new, &readers)).unwrap_or_default();
+        (if keys.is_empty() { key.to_string() } else { format!("{key} ({keys})") }, found)
+    });
+    Premise::checked(ONLY_READ, cases)
+}
+
+/// The changed keys in words, and what speaks against their new values.
+fn compare(run: &ObservedRun, key: &Key, old: &Object, new: &Object, readers: &[&Object]) -> (String, Vec<Finding>) {
+    let (imported, is_emptied) = (imports(run, old), new.pod_spec().is_none() && !readers.is_empty());
+    let imported = imported.difference(&imports(run, new)).next().cloned();
+    let (old, new) = (settings(old), settings(new));
+    let changed: SortedSet<_> = old.keys().chain(new.keys()).filter(|it| old.get(*it) != new.get(*it)).collect();
+    let found = changed.iter().filter_map(|setting| {
+        let (name, values) = (&setting.0, [&old, &new].map(|all| all.get(*setting).map(String::as_str)));
+        let moved = || new.iter().find(|(it, value)| !old.contains_key(*it) && Some(value.as_str()) == values[0]);
+        let moved = values[1].is_none().then(moved).flatten();
+        if moved.is_some_and(|((other, _), _)| other == name) {
+            return None;
+        }
+        if let Some(cause) = flaw(name, values, readers).or_else(|| lost_service(run, key.namespace(), name, values)) {
+            return Some(doubt(Risk::Setting, key, format!("{name} in {key} may be wrong"), cause).detailed(name));
+        }
+        let cause = match values {
+            _ if name == "envFrom" => format!("it no longer provides {}", imported.as_ref()?),
+            _ if is_emptied && new.is_empty() => "pods read it, and no key is left".to_owned(),
+            [Some(old), None] if moved.is_none() => dropped(run, key, name, old)?.to_owned(),
+            _ => return None,
+        };
+        Some(doubt(Risk::DroppedSetting, key, format!("{key} loses {name}"), cause).detailed(name))
+    });
+    let found = found.collect();
+    let mut names: Vec<&str> = changed.iter().map(|it| it.0.as_str()).collect();
+    names.dedup();
+    (at_most(&names, MOST_KEYS, "and"), found)
+}
+
+fn flaw(name: &str, [old, new]: [Option<&str>; 2], readers: &[&Object]) -> Option<&'static str> {
+    let (before, after) = (old.unwrap_or_default(), new.unwrap_or_default());
+    let is_yaml = name.ends_with(".yaml") || name.ends_with(".yml");
+    let parses = |text: &str| match is_yaml {
+        true => clustersim_manifest::parse(name, text.as_bytes(), Syntax::Yaml).is_ok(),
+        false => serde_json::from_str::<Value>(text).is_ok_and(|it| it.is_object() || it.is_array()),
+    };
+    let is_file =
+        is_yaml || name.ends_with(".json") || (name != "envFrom" && after.trim_start().starts_with(['{', '[']));
+    let is_used = |text: &String| {
+        text.contains(&format!("$({name})")) || (name.contains('.') && text.contains(&format!("/{name}")))
+    };
+    let ports = || readers.iter().flat_map(|it| state::containers(it)).flat_map(|it| &it.ports);
+    let has_port = |text: &str| {
+        let mut words = text.split(|it: char| !it.is_ascii_alphanumeric());
+        words.any(|word| ports().any(|port| port.container_port.to_string() == word))
+    };
+    let listens =
+        ["port", "listen", "addr", "bind"].iter().any(|it| format!("{name} {before}").to_lowercase().contains(it));
+    if LEFTOVERS.iter().any(|it| after.contains(it) && !before.contains(it)) {
+        Some("it has the text that a template prints for a missing value")
+    } else if new.is_none() && readers.iter().any(|it| settings(it).values().any(is_used)) {
+        Some("it is removed, and a variable or an argument still refers to it")
+    } else if new.is_some() && after.trim().is_empty() && !before.trim().is_empty() {
+        Some("it had a value, and is now empty")
+    } else if old.and(new).is_some() && is_file && parses(before) && !parses(after) {
+        Some(if is_yaml { "it was valid YAML, and no longer is" } else { "it was valid JSON, and no longer is" })
+    } else if listens && has_port(before) && !has_port(after) && !before.contains("://") {
+        Some("it had a port that the pods list, and no longer has one")
+    } else {
+        None
+    }
+}
+
+/// Why a program may miss a setting that is removed without a successor.
+fn dropped(run: &ObservedRun, key: &Key, name: &str, old: &str) -> Option<&'static str> {
+    if serde_json::from_str::<Value>(old).is_ok_and(|source| source.has("secretKeyRef")) {
+        Some("it came from a Secret")
+    } else {
+        led_to_service(run, key.namespace(), name, old).then_some("it named a Service")
+    }
+}
+
+/// Contradicted by a manifest that gives a container the image of another program.
+pub fn images(run: &ObservedRun) -> Premise {
+    let (experiment, mut cases) = (run.experiment, Vec::new());
+    let known = run.before.values().flat_map(|stored| state::containers(&stored.object));
+    let known: SortedSet<&Name> = known.map(|container| &container.image).collect();
+    let program = |image: &str| image_reference::repository(image).rsplit('/').next().map(str::to_owned);
+    for (key, old, new) in altered(run) {
+        for (name, image) in state::containers(new).map(|container| (&container.name, &container.image)) {
+            let before = old.into_iter().flat_map(state::containers).find(|it| it.name == *name);
+            let is_applied = || run.applied().any(|it| state::containers(it).any(|it| it.image == *image));
+            if experiment.plan.images.is_missing(image) || experiment.bad_images.iter().any(|bad| bad.image == *image) {
+                continue;
+            } else if let Some(before) = before.filter(|it| program(&it.image) != program(image) && is_applied()) {
+                let summary = format!("the container {name} of {} gets another program", path_name(key));
+                let cause = format!("its image was {}, and is now {image}", before.image);
+                cases.push((image, vec![doubt(Risk::OtherImage, key, summary, cause)]));
+            } else if !known.contains(image) {
+                cases.push((image, Vec::new()));
+            }
+        }
+    }
+    Premise::checked("each new image exists, and starts as fast as the old one: {}", cases)
+}

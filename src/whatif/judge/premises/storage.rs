@@ -1,0 +1,69 @@
+//! What becomes of the data in volumes.
+
+use clustersim_objects::print::look::Look;
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_report::model::path_name;
+
+use super::{altered, doubt, harm};
+use crate::assumption::Premise;
+use crate::judge::{Explanation, Finding, Risk};
+use crate::run::{ObservedRun, state};
+
+/// Contradicted by a volume that is deleted with its claim.
+pub fn deleted_claims(run: &ObservedRun) -> Premise {
+    let claims = state::of_kind(&run.before, Kind::PersistentVolumeClaim);
+    let deleted = claims.filter(|(key, _)| run.get(key).is_none_or(|claim| claim.meta().is_deleting()));
+    let cases = deleted.map(|(key, claim)| (path_name(key), Vec::from_iter(lost_data(run, key, claim))));
+    Premise::checked("the data of the deleted claims {} is not needed", cases)
+}
+
+fn lost_data(run: &ObservedRun, key: &Key, claim: &Object) -> Option<Finding> {
+    // The claim of an ephemeral volume is meant to end with its pod.
+    let is_ephemeral = claim.meta().controller().is_some_and(|owner| owner.kind == "Pod");
+    let volume = Key::new(Kind::PersistentVolume, "", &claim.as_persistent_volume_claim()?.spec.volume_name);
+    let policy = run.object(&volume).filter(|_| !is_ephemeral && !claim.meta().is_deleting())?.to_json();
+    let summary = format!("the data of the claim {} is lost", path_name(key));
+    if run.experiment.knowledge.assumed.iter().any(|it| it.is(&volume)) {
+        let why = Explanation::new("the claim is deleted").unsure("the dump lacks its volume, which may be retained");
+        return Some(harm(Risk::LostData, key, summary, why));
+    }
+    let why = Explanation::new("the claim is deleted, and its volume has the reclaim policy Delete")
+        .instead("keep the claim, or first set the policy of its volume to Retain");
+    (policy.text("spec.persistentVolumeReclaimPolicy") != "Retain").then(|| harm(Risk::LostData, key, summary, why))
+}
+
+/// Contradicted by a policy that begins to delete data, and by pods that begin to share a claim
+/// which only one node can mount.
+pub fn uses(run: &ObservedRun) -> Premise {
+    let cases = altered(run).filter_map(|(key, old, new)| {
+        let found = [deleting_policy(key, old?, new), shared_claim(run, key, old?, new)];
+        Some((path_name(key), found.into_iter().flatten().collect::<Vec<_>>())).filter(|it| !it.1.is_empty())
+    });
+    Premise::checked("the volumes of {} keep their data", cases)
+}
+
+fn deleting_policy(key: &Key, old: &Object, new: &Object) -> Option<Finding> {
+    const POLICIES: [(Kind, &str); 3] = [
+        (Kind::StatefulSet, "spec.persistentVolumeClaimRetentionPolicy.whenScaled"),
+        (Kind::StatefulSet, "spec.persistentVolumeClaimRetentionPolicy.whenDeleted"),
+        (Kind::PersistentVolume, "spec.persistentVolumeReclaimPolicy"),
+    ];
+    let deletes = |object: &Object, field: &str| object.to_json().text(field) == "Delete";
+    let (_, field) = POLICIES.iter().find(|it| it.0 == key.kind() && !deletes(old, it.1) && deletes(new, it.1))?;
+    Some(doubt(Risk::Retention, key, format!("{key} no longer retains its data"), format!("{field} is now Delete")))
+}
+
+fn shared_claim(run: &ObservedRun, key: &Key, old: &Object, new: &Object) -> Option<Finding> {
+    let has_several = |it: &Object| it.pods() > 1 || (!state::recreates(it) && state::max_unavailable(it, 1) == 0);
+    (key.kind() == Kind::Deployment && has_several(new) && !has_several(old)).then_some(())?;
+    let mut claims = run.pods(key).flat_map(|pod| pod.claims().map(|claim| pod.claim_key(&claim.name)));
+    let is_exclusive = |claim: &Object| claim.to_json().list("spec.accessModes").iter().all(|it| it == "ReadWriteOnce");
+    let claim = claims.find(|claim| run.get(claim).is_some_and(is_exclusive))?;
+    let summary = format!("several pods of {} now use the claim {}", path_name(key), path_name(&claim));
+    Some(doubt(
+        Risk::SharedClaim,
+        key,
+        summary,
+        "it is ReadWriteOnce, so they need the same node and write the same files",
+    ))
+}
