@@ -9,6 +9,7 @@
 #[macro_use]
 mod terminal;
 
+mod advise;
 mod bench;
 mod build;
 mod check;
@@ -85,6 +86,7 @@ Exit status: 0 all expectations and invariants held; 1 some failed; 2 the scenar
 Examples:
   sim run node-failure
   sim run node-failure --seed 7 --set 'traffic[0].rate=50/s' --out again
+  sim run node-failure --advise
   sim run my.yaml --no-output --json
   sim run k8s/ --nodes 5 --lose node/worker-1@3m
   helm template . | sim run -

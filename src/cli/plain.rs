@@ -31,19 +31,25 @@ pub struct PlainOptions {
     lose: Vec<Loss>,
 }
 
+/// Loads an input with these values of `--set`.
+pub type Loader<'a> = Box<dyn Fn(&[String]) -> Result<Loaded, Vec<InputError>> + Sync + 'a>;
+
 impl PlainOptions {
     /// Loads the manifests or the scenario of this name.
     pub fn load(&self, named: &str, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
+        self.loader(named)?(sets)
+    }
+
+    /// Reads a scenario or a cluster once, for any number of loads with different settings.
+    pub fn loader<'a>(&'a self, named: &'a str) -> Result<Loader<'a>, Vec<InputError>> {
         if !plain::names_manifests(named) {
             let source = clustersim_scenario::find(named).map_err(|error| vec![error])?;
-            let loaded = plain::load_losing(&source, sets, &self.lose)?;
-            return match self.given().find(|option| *option != "--lose") {
-                Some(option) => {
-                    let message = "is for plain manifests, and this is a scenario".to_owned();
-                    Err(vec![InputError::new(option, None, "", message).expecting("--set 'cluster.nodes[0].count=5'")])
-                }
-                None => Ok(loaded),
-            };
+            return Ok(Box::new(move |sets| {
+                let loaded = plain::load_losing(&source, sets, &self.lose)?;
+                let Some(option) = self.given().find(|option| *option != "--lose") else { return Ok(loaded) };
+                let message = "is for plain manifests, and this is a scenario".to_owned();
+                Err(vec![InputError::new(option, None, "", message).expecting("--set 'cluster.nodes[0].count=5'")])
+            }));
         }
         let target = match &self.cluster {
             Some(cluster) => {
@@ -61,7 +67,8 @@ impl PlainOptions {
             }
             None => Target::Nodes { count: self.nodes.unwrap_or(3), size: self.node_size.clone().unwrap_or(json!({})) },
         };
-        Plain { named, recursive: self.recursive, namespace: None, target, losses: &self.lose }.load(sets)
+        let plain = Plain { named, recursive: self.recursive, namespace: None, target, losses: &self.lose };
+        Ok(Box::new(move |sets| plain.load(sets)))
     }
 
     /// Like [`PlainOptions::load`], but also reads a dump. Without a name, the cluster is empty.

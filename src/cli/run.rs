@@ -15,9 +15,10 @@ use clustersim_simulator::host::sim;
 use clustersim_tools::sweep;
 use clustersim_tools::sweep::slide::{self, WantedFigure};
 
+use super::advise::AdviseOptions;
 use super::compose::{ComposeOptions, shell_variable};
 use super::files::FileOptions;
-use super::plain::PlainOptions;
+use super::plain::{Loader, PlainOptions};
 use super::run_progress::{ProgressDetail, RunProgress};
 use super::{Outcome, print_coloured, print_errors, print_out, saved};
 
@@ -91,6 +92,8 @@ pub struct Run {
     #[arg(long, value_name = "FILE")]
     audit_log: Option<PathBuf>,
     #[command(flatten)]
+    advice: AdviseOptions,
+    #[command(flatten)]
     plain: PlainOptions,
     #[command(flatten)]
     compose: ComposeOptions,
@@ -107,13 +110,17 @@ impl Run {
         };
         let project = self.compose.find(self.scenario.as_deref());
         let is_compose = project.is_some();
-        let loaded = match self.load(project) {
+        let (loaded, loader) = match self.load(project) {
             Ok(loaded) => loaded,
             Err(outcome) => return outcome,
         };
         if let (Some(_), Err(error)) = (&self.audit_log, loaded.needs_cluster("audit")) {
             return print_errors(&[error]);
         }
+        if let (true, Err(error)) = (self.advice.advise, loaded.needs_cluster("try with --advise")) {
+            return print_errors(&[error]);
+        }
+        let advised = loader.filter(|_| self.advice.advise).map(|loader| (loaded.clone(), loader));
         if !self.quiet {
             for warning in clustersim_scenario::warnings::lines(&loaded, self.verbose) {
                 eprintln!("warning: {warning}");
@@ -170,7 +177,7 @@ impl Run {
             (false, true) => ProgressDetail::Notes,
             (false, false) => ProgressDetail::BarAndNotes,
         };
-        let mut display = RunProgress::new(plan.length(), shown);
+        let (mut display, stop_after) = (RunProgress::new(plan.length(), shown), plan.stop_after);
         let mut show = |progress| display.show(progress);
         let (mut record, logged) = match &self.audit_log {
             None => (sim::run(plan, options, &mut show), Ok(())),
@@ -185,6 +192,15 @@ impl Run {
         if let Some(reason) = record.docker.as_ref().and_then(|docker| docker.record.overrun()) {
             eprintln!("error: {reason}");
             return Outcome::BadInput;
+        }
+        // A run that has broken an invariant is no measure for others.
+        if let Some((loaded, loader)) = advised.filter(|_| record.violations.is_empty()) {
+            let load = |more: &[String]| {
+                let mut loaded = loader(&[&self.set[..], more].concat()).ok()?;
+                loaded.plan.stop_after = stop_after;
+                Some(loaded)
+            };
+            record.advice = Some(self.advice.search(&loaded, &record, &load, !self.quiet));
         }
         // The process ends next. Freeing the record of a million pods would take seconds.
         let record = std::mem::ManuallyDrop::new(record);
@@ -228,8 +244,9 @@ impl Run {
         }
     }
 
-    /// Loads the Compose project, or else the scenario or the manifests. Errors have been printed.
-    fn load(&self, project: Option<ComposeFiles>) -> Result<Loaded, Outcome> {
+    /// Loads the Compose project, or else the scenario or the manifests, which can be loaded again.
+    /// Errors have been printed.
+    fn load(&self, project: Option<ComposeFiles>) -> Result<(Loaded, Option<Loader<'_>>), Outcome> {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let refuse = |message: String| {
@@ -237,8 +254,9 @@ impl Run {
             Outcome::BadInput
         };
         let Some(project) = project else {
-            let loaded = self.plain.load(self.scenario.as_deref().unwrap_or_default(), &sets);
-            return loaded
+            let loader = self.plain.loader(self.scenario.as_deref().unwrap_or_default());
+            return loader
+                .and_then(|loader| Ok((loader(&sets)?, Some(loader))))
                 .map_err(|errors| print_errors(&errors))
                 .and_then(|it| self.compose.unused().map(|()| it).map_err(refuse));
         };
@@ -247,6 +265,7 @@ impl Run {
         }
         ComposeFiles { until: self.until.clone(), ..project }
             .load(&sets, &shell_variable)
+            .map(|loaded| (loaded, None))
             .map_err(|errors| print_errors(&errors))
     }
 

@@ -454,6 +454,7 @@ fn simulate(experiment: &Experiment, seeds: Seeds) -> Result<Answer, Outcome> {
     let answer = clustersim_whatif::answer(experiment, &Vec::from_iter(seeds.iter()), jobs).and_then(|mut answer| {
         advice::try_first(experiment, &mut answer)?;
         advice::try_others(experiment, &mut answer)?;
+        advice::try_table(experiment, &mut answer, jobs)?;
         Ok(answer)
     });
     answer.map_err(no_answer)

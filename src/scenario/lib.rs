@@ -53,6 +53,8 @@ use clustersim_simulator::engine::plan::{Plan, PlanKind};
 pub use gzip::unpacked;
 use manifest_files::ManifestFile;
 use settings::ChangedFiles;
+#[doc(hidden)]
+pub use settings::without_nulls;
 pub use shipped::{Shipped, shipped};
 #[doc(hidden)]
 pub use validator::path_of;

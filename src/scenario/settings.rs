@@ -2,12 +2,14 @@
 //!
 //! A path may lead into a manifest by the name of its object:
 //! `workload[deployment/shop].spec.replicas=8`. If the manifest is in a file beside the scenario,
-//! the changed documents are used instead of those in the file, which stays as it is.
+//! the changed documents are used instead of those in the file, which stays as it is. The objects of
+//! an imported cluster have such paths, too: `imported.objects[deployment/shop].spec.replicas=8`.
+//! `[+]` stands for a new item at the end of a list.
 
 use std::fmt;
 
 use clustersim_base::SortedMap;
-use clustersim_manifest::{InputError, Node, Path, Step, Value};
+use clustersim_manifest::{Errors, InputError, Node, Path, Step, Value};
 use clustersim_objects::Kind;
 use clustersim_objects::reference::FORMS;
 
@@ -16,6 +18,10 @@ use super::{Source, read_file};
 
 /// The fields that have lists of manifests.
 const LISTS_OF_MANIFESTS: [&str; 3] = ["workload", "apply", "staticPods"];
+/// The index that `[+]` has until the length of its list is known.
+const END: usize = usize::MAX;
+/// Fields that take a number or a text, so that a number which replaces a text stays a number.
+const NUMBER_OR_TEXT: [&str; 4] = ["maxSurge", "maxUnavailable", "minAvailable", "targetPort"];
 /// The most objects that an error lists.
 const MOST_LISTED: usize = 8;
 
@@ -73,11 +79,15 @@ impl ChangedFiles {
         let Some((path, text)) = setting.split_once('=') else {
             return Err(fail("the value is missing".to_owned()).expecting("PATH=VALUE, for example duration=5m"));
         };
-        let steps = clustersim_manifest::parse_path(path.trim()).map_err(fail)?;
+        let steps = clustersim_manifest::parse_path(&path.trim().replace("[+]", &format!("[{END}]")));
+        let steps = steps.map_err(|message| fail(message.replace(&END.to_string(), "+")))?;
+        if let [Step::Key(first), Step::Key(second), Step::Name(name), rest @ ..] = &steps[..]
+            && (first.as_str(), second.as_str()) == ("imported", "objects")
+        {
+            return set_imported(root, name, rest, text, setting);
+        }
         let Some((list, name, rest)) = object_in(&steps) else {
-            let steps = clustersim_manifest::indexed(root, &steps).map_err(fail)?;
-            let value = value(text, root.follow(&steps));
-            return clustersim_manifest::set(root, &steps, value).map_err(fail);
+            return set(root, &steps, text).map(drop).map_err(fail);
         };
         let list = clustersim_manifest::indexed(root, list).map_err(fail)?;
         let Found { manifest, inner, .. } = self.find(source, root, &list, name, setting)?;
@@ -88,10 +98,7 @@ impl ChangedFiles {
                 (&mut file.documents[document], Vec::new(), file.shown.clone())
             }
         };
-        let steps = [&at[..], &inner[..], rest].concat();
-        let steps = clustersim_manifest::indexed(document, &steps).map_err(fail)?;
-        let value = value(text, document.follow(&steps));
-        clustersim_manifest::set(document, &steps, value).map_err(fail)?;
+        let steps = set(document, &[&at[..], &inner[..], rest].concat(), text).map_err(fail)?;
         self.settings.push(Applied { file, path: shown(&steps), setting: setting.to_owned() });
         Ok(())
     }
@@ -125,46 +132,13 @@ impl ChangedFiles {
         setting: &str,
     ) -> Result<Found, InputError> {
         let mut read = SortedMap::new();
-        let mut objects = self.objects(source, root, list, &mut read)?;
-        let named = |found: &Found| found.answers_to(name);
-        let mut matching: Vec<usize> = (0..objects.len()).filter(|&at| named(&objects[at])).collect();
-        // As everywhere, a name without a namespace means "default", if that has such an object.
-        if matching.len() > 1 {
-            let in_default: Vec<usize> =
-                matching.iter().copied().filter(|&at| objects[at].namespace == "default").collect();
-            if in_default.len() == 1 {
-                matching = in_default;
-            }
+        let found = choose(self.objects(source, root, list, &mut read)?, list, name, setting)?;
+        if let Manifest::File { field, .. } = &found.manifest
+            && let Some(file) = read.remove(field)
+        {
+            self.files.insert(field.clone(), file);
         }
-        let fail = |message: String| InputError::new("--set", None, setting, message);
-        match matching[..] {
-            [only] => {
-                let found = objects.swap_remove(only);
-                if let Manifest::File { field, .. } = &found.manifest
-                    && let Some(file) = read.remove(field)
-                {
-                    self.files.insert(field.clone(), file);
-                }
-                Ok(found)
-            }
-            [] => {
-                let error = fail(format!("{} has no object \"{name}\"", shown(list)));
-                let short = objects.iter().map(|found| format!("{}/{}", found.kind.to_lowercase(), found.name));
-                let known: Vec<String> = objects.iter().map(ToString::to_string).chain(short).collect();
-                let error = error.suggesting(name, known.iter().map(String::as_str));
-                if error.suggestion.is_some() {
-                    return Err(error);
-                }
-                Err(match objects.is_empty() {
-                    true => error.expecting(FORMS),
-                    false => error.expecting(listed(objects.iter().collect())),
-                })
-            }
-            _ => {
-                let error = fail(format!("\"{name}\" is the name of {} objects", matching.len()));
-                Err(error.expecting(listed(matching.iter().map(|&at| &objects[at]).collect())))
-            }
-        }
+        Ok(found)
     }
 
     /// All objects in a list of manifests. Adds the files that were read to `read`.
@@ -240,6 +214,41 @@ impl fmt::Display for Found {
     }
 }
 
+/// The one of the objects in a list that has this name.
+fn choose(mut objects: Vec<Found>, list: &[Step], name: &str, setting: &str) -> Result<Found, InputError> {
+    let named = |found: &Found| found.answers_to(name);
+    let mut matching: Vec<usize> = (0..objects.len()).filter(|&at| named(&objects[at])).collect();
+    // As everywhere, a name without a namespace means "default", if that has such an object.
+    if matching.len() > 1 {
+        let in_default: Vec<usize> =
+            matching.iter().copied().filter(|&at| objects[at].namespace == "default").collect();
+        if in_default.len() == 1 {
+            matching = in_default;
+        }
+    }
+    let fail = |message: String| InputError::new("--set", None, setting, message);
+    match matching[..] {
+        [only] => Ok(objects.swap_remove(only)),
+        [] => {
+            let error = fail(format!("{} has no object \"{name}\"", shown(list)));
+            let short = objects.iter().map(|found| format!("{}/{}", found.kind.to_lowercase(), found.name));
+            let known: Vec<String> = objects.iter().map(ToString::to_string).chain(short).collect();
+            let error = error.suggesting(name, known.iter().map(String::as_str));
+            if error.suggestion.is_some() {
+                return Err(error);
+            }
+            Err(match objects.is_empty() {
+                true => error.expecting(FORMS),
+                false => error.expecting(listed(objects.iter().collect())),
+            })
+        }
+        _ => {
+            let error = fail(format!("\"{name}\" is the name of {} objects", matching.len()));
+            Err(error.expecting(listed(matching.iter().map(|&at| &objects[at]).collect())))
+        }
+    }
+}
+
 /// `one of deployment/web, service/web`
 fn listed(objects: Vec<&Found>) -> String {
     let names: Vec<String> = objects.iter().take(MOST_LISTED).map(ToString::to_string).collect();
@@ -280,6 +289,68 @@ fn identify(document: &Node, manifest: &Manifest, objects: &mut Vec<Found>) {
             }
         }
         _ => add(document, kind, Vec::new()),
+    }
+}
+
+/// Sets the value at a path that may have names and `[+]`. Returns the path with indexes instead.
+fn set(root: &mut Node, path: &[Step], text: &str) -> Result<Vec<Step>, String> {
+    let mut steps = clustersim_manifest::indexed(root, path)?;
+    while let Some(at) = steps.iter().position(|step| *step == Step::Index(END)) {
+        steps[at] = Step::Index(match root.follow(&steps[..at]) {
+            Some(Node { value: Value::List(items), .. }) => items.len(),
+            _ => 0,
+        });
+    }
+    let is_either = matches!(steps.last(), Some(Step::Key(key)) if NUMBER_OR_TEXT.contains(&key.as_str()));
+    let value = value(text, root.follow(&steps).filter(|_| !is_either));
+    clustersim_manifest::set(root, &steps, value).map(|()| steps)
+}
+
+/// Changes an object of an imported cluster, which the scenario has as a text of JSON.
+fn set_imported(root: &mut Node, name: &str, path: &[Step], text: &str, setting: &str) -> Result<(), InputError> {
+    let fail = |message: String| InputError::new("--set", None, setting, message);
+    let list = ["imported", "objects"].map(|key| Step::Key(key.to_owned()));
+    let Some(Node { value: Value::List(texts), .. }) = root.follow(&list) else {
+        return Err(fail("the scenario has no imported cluster".to_owned()).expecting("workload[KIND/NAME]"));
+    };
+    let read = |index: usize| Some(Node::from_json(&serde_json::from_str(texts[index].as_str()?).ok()?));
+    let objects = |word: &str| {
+        let mut objects = Vec::new();
+        for index in (0..texts.len()).filter(|index| texts[*index].as_str().is_some_and(|text| text.contains(word))) {
+            read(index).iter().for_each(|it| identify(it, &Manifest::Inline(vec![Step::Index(index)]), &mut objects));
+        }
+        objects
+    };
+    // Reading all objects takes long, and only an error needs them.
+    let likely = objects(&format!("\"{}\"", name.rsplit('/').next().unwrap_or(name)));
+    let found = choose(likely, &list, name, setting).or_else(|_| choose(objects(""), &list, name, setting))?;
+    let Manifest::Inline(at) = found.manifest else { return Ok(()) };
+    let [Step::Index(index)] = at[..] else { return Ok(()) };
+    let Some(mut object) = read(index) else { return Ok(()) };
+
+    // A dump may have fields of a newer release, so only the errors that the setting adds count.
+    let errors = |object: &Node| {
+        let mut errors = Errors::default();
+        clustersim_manifest::objects("--set", object, &Path::default(), &mut errors);
+        errors.into_vec()
+    };
+    let before = errors(&object);
+    set(&mut object, path, text).map_err(fail)?;
+    if let Some(error) = errors(&object).into_iter().find(|error| !before.contains(error)) {
+        return Err(InputError { path: setting.to_owned(), ..error });
+    }
+    let written = Node::from_json(&without_nulls(object.to_json()).to_string().into());
+    clustersim_manifest::set(root, &[&list[..], &at[..]].concat(), written).map_err(fail)
+}
+
+/// A manifest without the fields that settings have removed with `null`.
+pub fn without_nulls(manifest: serde_json::Value) -> serde_json::Value {
+    match manifest {
+        serde_json::Value::Object(entries) => {
+            entries.into_iter().filter(|(_, it)| !it.is_null()).map(|(key, it)| (key, without_nulls(it))).collect()
+        }
+        serde_json::Value::Array(items) => items.into_iter().map(without_nulls).collect(),
+        other => other,
     }
 }
 

@@ -5,6 +5,7 @@
 //! | [`sweep`] | `sim sweep`, `merge` | How do the figures vary with the seed and with settings? |
 //! | [`regress`] | `sim regress`, `compare` | Does a run differ from a baseline, or from another run? |
 //! | [`minimize`] | `sim minimize` | What is the smallest scenario that still fails? |
+//! | [`advise`] | `sim run --advise` | Which setting would have reduced the harm? |
 //! | [`sizing`] | `sim plan` | How many nodes do the pods need? |
 //! | `validate` | `sim validate` | Do simulated and real runs agree, by the test in [`two_samples`]? |
 //!
@@ -16,6 +17,7 @@
 //!
 //! Left out: flags, exit statuses and the terminal.
 
+pub mod advise;
 mod layout;
 pub mod minimize;
 pub mod regress;

@@ -1,4 +1,20 @@
 //! Simulates advice before it is given. Advice that does not help is removed.
+//!
+//! This file follows the [`Remedy`] of a judge. The modules search for remedies that no judge has
+//! foreseen, for "Instead" and for `sim run --advise`:
+//!
+//! | module | job |
+//! | --- | --- |
+//! | [`suspects`] | the objects and the trouble on the chains of causes of a harm |
+//! | [`table`] | the settings that may help against such trouble, from `table.yaml` |
+//! | [`site`] | the manifests and settings of an input, and changes of them as `--set` |
+//! | [`search`] | which changes are simulated, within a budget |
+
+pub mod search;
+pub mod site;
+pub mod suspects;
+pub mod table;
+mod unforeseen;
 
 use std::sync::Arc;
 
@@ -8,6 +24,7 @@ use clustersim_protocol::wire::api::Propagation;
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::{Value, json};
+pub use unforeseen::try_table;
 
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
@@ -162,13 +179,18 @@ pub fn servers(workload: &Object) -> impl Iterator<Item = &Container> {
     all.filter(move |container| !has_ports || !container.ports.is_empty())
 }
 
-/// Makes the [`settings`] in the cluster, and in each manifest. Returns whether any object changes.
-fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
+/// The objects of [`Plan::manifests`], in the same order.
+fn objects_mut(plan: &mut Plan) -> impl Iterator<Item = &mut Arc<Object>> {
     let applied = plan.steps.iter_mut().filter_map(|step| match &mut step.action {
         Action::Apply(objects) => Some(objects),
         _ => None,
     });
     let imported = plan.imported.iter_mut().flat_map(|imported| &mut imported.objects);
+    imported.chain(&mut plan.workload).chain(applied.flatten())
+}
+
+/// Makes the [`settings`] in the cluster, and in each manifest. Returns whether any object changes.
+fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
     let edited = |object: &Object| {
         let settings = Some(settings(remedy, object)).filter(|settings| !settings.is_empty())?;
         let mut manifest = Node::from_json(&object.to_json());
@@ -177,8 +199,7 @@ fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
         }
         Object::from_json_as(object.kind(), manifest.to_json()).ok()
     };
-    let objects = imported.chain(&mut plan.workload).chain(applied.flatten());
-    objects.filter_map(|object| edited(object).map(|new| *object = Arc::new(new))).count() > 0
+    objects_mut(plan).filter_map(|object| edited(object).map(|new| *object = Arc::new(new))).count() > 0
 }
 
 fn add_budget(trial: &mut Experiment, workload: &Key) {

@@ -29,6 +29,7 @@ pub fn add(report: &Report, interest: Interest, harms: &[Harm], page: &mut Page)
         (None, Some(row)) => (Some(page.facts.number[row]), page.facts.at[row]),
         (None, None) => (None, page.end),
     };
+    page.answer.lines.extend(record.advice.as_ref().and_then(summary::advice::in_brief));
     page.figures = figures(report, interest);
     let line = |line: summary::line::Line| Line {
         at: line.at.map(|at| Millis::between(model.start, at)),
@@ -43,6 +44,7 @@ pub fn add(report: &Report, interest: Interest, harms: &[Harm], page: &mut Page)
         false => summary::summary(report, false),
     };
     let sections = [
+        record.advice.as_ref().and_then(|it| Section::verbatim("What would have helped", &summary::advice::text(it))),
         Section::list("What happened", story.into_iter().map(line).collect()),
         Section::list("Checks", checks),
         list("Not simulated", Tone::Warn, &record.inventory.unsimulated),

@@ -65,6 +65,9 @@ struct Summary<'r> {
     /// Only for runs with a cloud.
     #[serde(skip_serializing_if = "Option::is_none")]
     cost: Option<serde_json::Value>,
+    /// Only with `--advise`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    advice: Option<&'r record::advice::Advice>,
 }
 
 /// The results of the operations of etcd clients. Latencies and gaps are in seconds, and `null` if
@@ -247,6 +250,7 @@ pub fn json(report: &Report) -> String {
         docker: report.docker().map(json_docker::hosts),
         project: json_docker::project(record),
         cost: report.fleet.as_ref().map(cost),
+        advice: record.advice.as_ref(),
     };
     let mut text = serde_json::to_string_pretty(&summary).expect("numbers and text can be written");
     text.push('\n');

@@ -7,6 +7,7 @@
 //! Names and descriptions come from users' files. They are shown by [`printable`], so that they
 //! can't send escape sequences to the terminal.
 
+pub(crate) mod advice;
 mod autoscalers;
 mod completeness;
 mod docker;
@@ -90,6 +91,7 @@ pub fn text(report: &Report, colours: bool, verbose: bool) -> String {
     for assumption in &record.assumptions {
         text.push_str(&format!("  {} {}\n", paint.with(YELLOW, "?"), printable(assumption)));
     }
+    text.extend(record.advice.iter().map(|found| format!("\n{}", advice::text(found))));
     text.push('\n');
     if report.has_cluster() {
         text.push_str(&format!(

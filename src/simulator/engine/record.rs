@@ -4,6 +4,8 @@
 //! needs `#[serde(default)]`; a renamed field or variant needs `#[serde(alias = "...")]`.
 
 #[doc(hidden)]
+pub mod advice;
+#[doc(hidden)]
 pub mod audit;
 #[doc(hidden)]
 pub mod clients;
@@ -95,6 +97,10 @@ pub struct Record {
     /// The worker machines with their prices. Empty in a run without a cloud.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rentals: Vec<Rental>,
+    /// What `sim run --advise` has found. It is no part of the digest.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advice: Option<advice::Advice>,
     /// False if facts, faults and steps were saved with their texts only, as before 0.4.0. Reading
     /// such a record adds the data beside the texts.
     #[doc(hidden)]

@@ -1,0 +1,43 @@
+//! The options of `sim run` that search for remedies.
+
+use clap::Args;
+use clustersim_scenario::Loaded;
+use clustersim_simulator::engine::plan::memory;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::record::advice::Advice;
+use clustersim_tools::advise::{self, LEAST_RUNS, Load};
+
+#[derive(Args)]
+#[command(next_help_heading = "Remedies")]
+pub struct AdviseOptions {
+    /// Find out what would have helped: repeat the run with other settings, and print those that
+    /// reduce the harm with each of several seeds, with what gets worse and a --set that repeats
+    /// them. Faults, steps, load and expectations stay. It doesn't change the exit status.
+    #[arg(long)]
+    pub advise: bool,
+    /// The most runs of --advise. Default: as many as take about 15 s of CPU, up to 300. A larger
+    /// scenario gets 60 runs, or as many as take 2 min, but at least 20.
+    #[arg(long, value_name = "N", requires = "advise")]
+    #[arg(value_parser = clap::value_parser!(u32).range(LEAST_RUNS as i64..=100_000))]
+    advise_runs: Option<u32>,
+}
+
+impl AdviseOptions {
+    /// Searches on as many threads as cores and memory allow.
+    pub fn search(&self, loaded: &Loaded, record: &Record, load: &Load, has_bar: bool) -> Advice {
+        // A change may multiply the pods.
+        let needed = memory::estimate(&loaded.plan).max(1).saturating_mul(4);
+        let fitting = super::memory::available().map_or(u64::MAX, |available| available / needed);
+        let jobs = std::thread::available_parallelism().map_or(1, usize::from).min(fitting.clamp(1, 1024) as usize);
+        let bar = super::run_progress::bar(1, "{pos} of at most {len} runs for --advise").filter(|_| has_bar);
+        let show = |done: usize, most: usize| {
+            if let Some(bar) = &bar {
+                bar.set_length(most as u64);
+                bar.set_position(done as u64);
+            }
+        };
+        let advice = advise::advise(loaded, record, load, self.advise_runs.map(|runs| runs as usize), jobs, &show);
+        bar.iter().for_each(indicatif::ProgressBar::finish_and_clear);
+        advice
+    }
+}

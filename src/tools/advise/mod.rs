@@ -1,0 +1,150 @@
+//! Finds what would have helped against the harm of a run, by trying it (`sim run --advise`).
+//!
+//! [`measures`] measures the harm, and [`compare`] weighs it. The table of settings, their choice
+//! and the search are those of [`clustersim_whatif::advice`].
+//!
+//! Invariants: each trial is loaded with the same `--set` that is printed. The budget is a number of
+//! runs that depends only on the record, so no clock and no number of threads changes the result.
+
+mod compare;
+mod measures;
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use clustersim_manifest::Concern;
+use clustersim_report::Report;
+use clustersim_scenario::Loaded;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::record::advice::{Advice, Difference, Harm, Helpful};
+use clustersim_whatif::advice::search::{self, Helper};
+use clustersim_whatif::advice::site::{Change, Site};
+use clustersim_whatif::advice::suspects::Suspects;
+use clustersim_whatif::advice::table;
+use compare::Differences;
+use measures::Measures;
+use rayon::prelude::*;
+
+use crate::sweep;
+
+/// The least budget that `--advise-runs` takes.
+pub const LEAST_RUNS: usize = 12;
+/// The most remedies.
+const SHOWN: usize = 6;
+
+/// Loads the input of the run with further values of `--set`. `None` if they are not valid.
+pub type Load<'l> = dyn Fn(&[String]) -> Option<Loaded> + Sync + 'l;
+
+/// The default number of runs: as many as take about 13 s of CPU. A scenario whose runs are too
+/// slow for that gets 60 of them, or as many as take two minutes, but at least 20.
+fn budget(record: &Record, loaded: &Loaded) -> usize {
+    let cost = search::cost(record, loaded.resolved.len());
+    (13_000_000 / cost).clamp((120_000_000 / cost).clamp(20, 60), 300) as usize
+}
+
+/// Searches for remedies against the harm in `record`, which is the run of `loaded`. `watch` gets
+/// the numbers of finished and of allowed runs.
+pub fn advise(
+    loaded: &Loaded,
+    record: &Record,
+    load: &Load,
+    most_runs: Option<usize>,
+    jobs: usize,
+    watch: &(dyn Fn(usize, usize) + Sync),
+) -> Advice {
+    let (report, seed) = (Report::new(record), loaded.plan.seed);
+    let own = Measures::new(&report, &loaded.plan.timings, None);
+    let budget = most_runs.unwrap_or_else(|| budget(record, loaded));
+    let harm = |((kind, subject), it): (&(_, String), &measures::Measure)| Harm {
+        kind: *kind,
+        subject: subject.clone(),
+        amount: it.amount,
+    };
+    let harms = Vec::from_iter(own.harms().into_iter().map(harm));
+    if harms.is_empty() {
+        return Advice { seeds: vec![seed], budget, ..Advice::default() };
+    }
+    let harmed = Vec::from_iter(own.harms().into_iter().filter_map(|(_, it)| it.object.clone()));
+    let signs = Vec::from_iter(harms.iter().filter_map(|it| compare::sign(it.kind)));
+    let sites = Site::of_scenario(&loaded.resolved);
+    let knobs = table::knobs(&sites, &Suspects::new(&report.model, &loaded.plan, &harmed, &signs));
+
+    let runs = AtomicUsize::new(0);
+    let mistakes = |it: &Loaded| it.warnings.iter().filter(|warning| warning.concern == Concern::Mistake).count();
+    let measure = |sets: &[String], seed: u64, base: Option<&Measures>| {
+        let trial = load(&[sets, &[format!("seed={seed}")]].concat())?;
+        // A real API server might refuse the change.
+        if !sets.is_empty() && mistakes(&trial) > mistakes(loaded) {
+            return None;
+        }
+        let timings = trial.plan.timings.clone();
+        let record = sweep::simulate(trial.plan).ok().filter(|record| record.violations.is_empty());
+        watch(runs.fetch_add(1, Ordering::Relaxed) + 1, budget);
+        Some(Measures::new(&Report::new(&record?), &timings, base))
+    };
+    clustersim_whatif::threads(jobs).install(|| {
+        // If some seeds have no harm, a change may avoid it by luck. More seeds make that unlikely.
+        let (mut bases, wanted) = (vec![(seed, own)], if budget < 40 { 3 } else { 5 });
+        for count in [wanted, 2 * wanted] {
+            let is_enough = count > wanted && (budget < 60 || bases.iter().all(|(_, it)| !it.harms().is_empty()));
+            let next = (bases.len() as u64..count).filter(|_| !is_enough && !knobs.is_empty());
+            let next = Vec::from_iter(next.map(|offset| seed.wrapping_add(offset)));
+            let more: Vec<_> = next.par_iter().filter_map(|seed| Some((*seed, measure(&[], *seed, None)?))).collect();
+            bases.extend(more);
+        }
+        let controls = controls(&sites, &knobs, budget / 10);
+        let control = |site: &usize| {
+            let sets = Vec::from_iter(sites[*site].restart(*site).map(|edit| edit.setting(&sites)));
+            Some((*site, measure(&sets, seed, Some(&bases[0].1))?))
+        };
+        let controls: Vec<(usize, Measures)> = controls.par_iter().filter_map(control).collect();
+        let trial = |change: &Change, number: usize| {
+            let restarted = Vec::from_iter(restarted(&sites, change).filter(|_| number == 0));
+            let controls = restarted.iter().map(|site| controls.iter().find(|it| it.0 == *site));
+            let controls = controls.collect::<Option<Vec<_>>>()?;
+            let (seed, base) = &bases[number];
+            let changed = measure(&change.settings(&sites), *seed, Some(base))?;
+            let mut outcome = base.compare(&changed, change.may_hide, *seed);
+            let beats = |it: &Measures| !it.harms().is_empty() && it.compare(&changed, change.may_hide, *seed).helps;
+            outcome.helps &= controls.iter().all(|(_, control)| beats(control));
+            Some(outcome)
+        };
+        let left = budget.saturating_sub(runs.load(Ordering::Relaxed));
+        let found = search::search(&knobs, bases.len(), left, (budget / 14).clamp(2, SHOWN), &trial);
+        Advice {
+            harms,
+            remedies: found.helpers.into_iter().map(|helper| helpful(helper, &sites)).collect(),
+            seeds: bases.iter().map(|(seed, _)| *seed).collect(),
+            harmless_seeds: bases.iter().filter(|(_, it)| it.harms().is_empty()).map(|(seed, _)| *seed).collect(),
+            tried: found.tried,
+            untried: found.untried,
+            runs: runs.load(Ordering::Relaxed),
+            budget,
+        }
+    })
+}
+
+/// The imported workloads whose pods a change replaces. That alone may move them out of harm's way,
+/// in every seed. So the change must do better than a *control*: a mere restart.
+fn restarted<'c>(sites: &'c [Site], change: &'c Change) -> impl Iterator<Item = usize> + 'c {
+    let replaces = |site: &usize, path| sites[*site].is_imported && sites[*site].is_in_template(path);
+    change.edits.iter().filter_map(move |edit| edit.site.filter(|site| replaces(site, &edit.path)))
+}
+
+/// The first sites that need a control. The templates of others are not changed.
+fn controls(sites: &[Site], knobs: &[table::Knob], most: usize) -> Vec<usize> {
+    let mut seen = clustersim_base::SortedSet::new();
+    let all = knobs.iter().flat_map(|knob| restarted(sites, &knob.changes[0]));
+    all.filter(|site| seen.insert(*site)).take(most).collect()
+}
+
+/// What gets better in the first seed, and what gets worse in any.
+fn helpful(helper: Helper<Differences>, sites: &[Site]) -> Helpful {
+    let mut worse: Vec<Difference> = Vec::new();
+    for difference in helper.outcomes.iter().flat_map(|outcome| &outcome.detail[1]) {
+        if !worse.iter().any(|it| it.kind == difference.kind && it.subject == difference.subject) {
+            worse.push(difference.clone());
+        }
+    }
+    let (set, better) = (helper.change.settings(sites), helper.outcomes[0].detail[0].clone());
+    Helpful { change: helper.change.what, set, better, worse }
+}

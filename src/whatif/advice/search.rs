@@ -1,0 +1,154 @@
+//! Finds the changes that help, within a number of runs:
+//!
+//! 1. It screens changes with the first seed, the most promising first. A setting whose change has
+//!    helped in part gets its next value early.
+//! 2. If harm remains, it combines the best change with others.
+//! 3. It confirms the best ones with the other seeds.
+//!
+//! The trials of a batch run on rayon's threads. Batches depend only on earlier results, so the
+//! number of threads changes nothing.
+
+use clustersim_base::Order;
+use clustersim_simulator::engine::record::Record;
+use rayon::prelude::*;
+
+use super::site::Change;
+use super::table::Knob;
+
+/// A change that removes this share of the harm leaves nothing to look for.
+const CURE: f64 = 0.9;
+/// A stronger or a second change must remove this much more of the harm.
+const MARGIN: f64 = 0.05;
+/// What [`Change::is_last_resort`] takes from the share when changes are compared.
+const LAST_RESORT: f64 = 0.15;
+
+/// The result of a run with a change.
+#[derive(Clone)]
+pub struct Outcome<T> {
+    pub helps: bool,
+    /// The share of the harm that is gone, less what got worse: at most 1.
+    pub share: f64,
+    pub detail: T,
+}
+
+/// Simulates a change with the seed of this number. `None` if the change is not valid.
+pub type Trial<'t, T> = dyn Fn(&Change, usize) -> Option<Outcome<T>> + Sync + 't;
+
+/// A change that has helped so far.
+#[derive(Clone)]
+pub struct Helper<T> {
+    pub change: Change,
+    /// By the number of the seed.
+    pub outcomes: Vec<Outcome<T>>,
+    /// The numbers of its knob and of the knob's change. `None` for a combination.
+    source: Option<(usize, usize)>,
+}
+
+pub struct Found<T> {
+    /// The changes that help with all seeds, the best first.
+    pub helpers: Vec<Helper<T>>,
+    pub tried: usize,
+    /// The number of changes that the budget had no room for.
+    pub untried: usize,
+}
+
+/// An estimate of the microseconds that it takes to load and simulate a scenario again. Budgets
+/// rest on this, not on a clock.
+pub fn cost(record: &Record, input_bytes: usize) -> u64 {
+    8_000 + record.counts.events * 3 / 2 + 25 * record.facts.len() as u64 + input_bytes as u64
+}
+
+impl<T> Helper<T> {
+    fn share(&self) -> f64 {
+        self.outcomes.iter().map(|it| it.share).sum::<f64>() / self.outcomes.len().max(1) as f64
+    }
+
+    /// Of two changes that help about as much, the one of the more suspect setting comes first.
+    fn order(&self) -> (i64, usize) {
+        let merit = self.share() - if self.change.is_last_resort { LAST_RESORT } else { 0.0 };
+        (-(merit / MARGIN).round() as i64, self.source.map_or(usize::MAX, |(knob, _)| knob))
+    }
+}
+
+/// Returns at most `wanted` helpers, after at most `runs` trials.
+pub fn search<T: Clone + Send + Sync>(
+    knobs: &[Knob],
+    seeds: usize,
+    runs: usize,
+    wanted: usize,
+    trial: &Trial<T>,
+) -> Found<T> {
+    let confirming = (wanted * (seeds - 1)).min(runs / 2);
+    let (mut left, mut tried, batch) = (runs, 0, (runs / 12).clamp(2, 32));
+    let screen = |changes: Vec<(Change, Option<(usize, usize)>)>, left: &mut usize, tried: &mut usize| {
+        let outcomes: Vec<_> = changes.par_iter().with_max_len(1).map(|(change, _)| trial(change, 0)).collect();
+        let valid = outcomes.iter().flatten().count();
+        (*left, *tried) = (*left - valid, *tried + valid);
+        let helps = |((change, source), outcome): (_, Option<Outcome<T>>)| {
+            outcome.filter(|it| it.helps).map(|outcome| Helper { change, outcomes: vec![outcome], source })
+        };
+        Vec::from_iter(changes.into_iter().zip(outcomes).filter_map(helps))
+    };
+
+    let (mut next, mut best) = (vec![0; knobs.len()], vec![None::<Helper<T>>; knobs.len()]);
+    let share = |best: &Option<Helper<T>>| best.as_ref().map_or(0.0, Helper::share);
+    let untried = loop {
+        let is_open = |knob: &usize| next[*knob] < knobs[*knob].changes.len() && share(&best[*knob]) < CURE;
+        let mut open = Vec::from_iter((0..knobs.len()).filter(is_open));
+        open.order_by_key(|it| 2 * next[*it] as i32 - knobs[*it].rank - 3 * i32::from(best[*it].is_some()));
+        let may_combine = best.iter().any(Option::is_some) && best.iter().all(|it| share(it) < CURE);
+        let room = left.saturating_sub(confirming + if may_combine { batch } else { 0 }).min(batch);
+        if open.is_empty() || room == 0 {
+            break open.iter().map(|it| knobs[*it].changes.len() - next[*it]).sum::<usize>();
+        }
+        open.truncate(room);
+        let changes = open.iter().map(|it| (knobs[*it].changes[next[*it]].clone(), Some((*it, next[*it])))).collect();
+        open.iter().for_each(|it| next[*it] += 1);
+        for helper in screen(changes, &mut left, &mut tried) {
+            let Some((knob, _)) = helper.source else { continue };
+            if best[knob].is_none() || helper.share() > share(&best[knob]) + MARGIN {
+                best[knob] = Some(helper);
+            }
+        }
+    };
+    let mut queue = Vec::from_iter(best.into_iter().flatten());
+    queue.order_by_key(Helper::order);
+
+    // A second obstacle may show only when the first one is gone.
+    let partners = queue.iter().map(|it| it.change.clone()).chain(knobs.iter().map(|it| it.changes[0].clone()));
+    let (partners, mut leader) = (Vec::from_iter(partners), queue.first().cloned());
+    for _ in 0..2 {
+        let Some(first) = leader.take().filter(|it| it.share() < CURE) else { break };
+        let room = left.saturating_sub(confirming).min(2 * batch);
+        let is_new = |(at, it): &(usize, &Change)| partners[..*at].iter().all(|earlier| earlier.edits != it.edits);
+        let pairs = partners.iter().enumerate().filter(is_new).filter_map(|(_, it)| first.change.and(it));
+        let better = screen(pairs.take(room).map(|it| (it, None)).collect(), &mut left, &mut tried);
+        leader = better.into_iter().filter(|it| it.share() > first.share() + 2.0 * MARGIN).min_by_key(Helper::order);
+        queue.extend(leader.clone());
+    }
+    queue.order_by_key(Helper::order);
+
+    let mut helpers = Vec::new();
+    while let count @ 1.. = (wanted - helpers.len()).min(queue.len()).min(left.checked_div(seeds - 1).unwrap_or(wanted))
+    {
+        let mut batch = Vec::from_iter(queue.drain(..count));
+        batch.par_iter_mut().with_max_len(1).for_each(|helper| {
+            let outcomes = (1..seeds).map_while(|seed| trial(&helper.change, seed).filter(|it| it.helps));
+            helper.outcomes.extend(outcomes);
+        });
+        left -= batch.iter().map(|it| it.outcomes.len().min(seeds - 1)).sum::<usize>();
+        let (confirmed, failed): (Vec<_>, Vec<_>) = batch.into_iter().partition(|it| it.outcomes.len() == seeds);
+        helpers.extend(confirmed);
+        // The first seed may have been lucky with a value that is too weak.
+        let stronger = failed.iter().filter_map(|it| {
+            let (knob, number) = it.source?;
+            Some((knobs[knob].changes.get(number + 1)?.clone(), Some((knob, number + 1))))
+        });
+        queue.extend(screen(stronger.take(left / seeds).collect(), &mut left, &mut tried));
+        queue.order_by_key(Helper::order);
+    }
+    helpers.order_by_key(Helper::order);
+    let best_alone = helpers.iter().find(|it| it.source.is_some()).map_or(0.0, Helper::share);
+    helpers.retain(|it| it.source.is_some() || it.share() > best_alone + MARGIN);
+    Found { helpers, tried, untried }
+}

@@ -1,0 +1,255 @@
+//! The objects and the kinds of trouble on the chains of causes of a harm. They decide which rows
+//! of the table are tried, and in which order.
+
+use clustersim_base::{Duration, Map, SortedMap, SortedSet};
+use clustersim_objects::{Change, Key, Kind, Object};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::{Decision, StepRole};
+use clustersim_protocol::wire::scaling::Scaling;
+use clustersim_protocol::wire::{Address, Hindrance};
+use clustersim_report::Model;
+use clustersim_report::causes::causes;
+use clustersim_report::model::Pod;
+use clustersim_scenario::units::format_duration;
+use clustersim_scheduler::Unfit;
+use clustersim_simulator::engine::obstacle::{Obstacle, missing_class};
+use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
+use clustersim_simulator::engine::plan::{FaultKind, Plan};
+use clustersim_simulator::engine::record::{Entry, Record};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::site::{SCENARIO, Site};
+use crate::covers;
+
+/// The most harmed objects whose causes are followed.
+const MOST_HARMED: usize = 12;
+/// A pod that needs longer from its creation to its start has waited for something.
+const SLOW_START: Duration = Duration::from_secs(15);
+
+/// Something that happened to a harmed workload, or on the way to its harm.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Sign {
+    // Harms. The first two say little about their cause.
+    Lack,
+    Requests,
+    Step,
+    Rollout,
+    Job,
+    Cron,
+    Leader,
+    Etcd,
+
+    /// A node was lost.
+    Lost,
+    /// A step or an autoscaler has evicted pods.
+    Drain,
+    Budget,
+    /// A pod template has changed.
+    Update,
+    /// A pod was deleted.
+    Stop,
+    Pending,
+    Preempted,
+    Evicted,
+    Oom,
+    Restarts,
+    /// A readiness probe has failed.
+    Probe,
+    /// A liveness or startup probe has failed.
+    Killed,
+    Cpu,
+    Hindered,
+    Pull,
+    SlowStart,
+    Volume,
+    Overload,
+    /// Admission has refused a pod.
+    Refused,
+    /// The cluster has admission webhooks.
+    Webhook,
+    Autoscaled,
+    /// An autoscaler has no value for its metric.
+    BlindAutoscaler,
+    /// A container keeps the pod of a Job running.
+    Outlived,
+    /// A process of the control plane has stopped.
+    Control,
+}
+
+#[derive(Default)]
+pub struct Suspects {
+    signs: SortedSet<Sign>,
+    /// 3 for harmed objects; 2 for those on a chain of causes, and those that act on either.
+    objects: SortedMap<Key, i32>,
+    /// Variables of the table: `node`, `lostNode`, `lostAt`, `unbound` and `outlives`.
+    pub(super) values: SortedMap<&'static str, Value>,
+}
+
+impl Suspects {
+    /// `harmed` has workloads, pods, Services and nodes, the gravest harm first. `signs` are those
+    /// of the harms themselves.
+    pub fn new(model: &Model, plan: &Plan, harmed: &[Key], signs: &[Sign]) -> Suspects {
+        let (record, mut found) = (model.record, Suspects::default());
+        signs.iter().for_each(|sign| found.note(*sign));
+        let workload_of = |pod: &Pod| pod.workload.map_or(pod.key, |it| model.workloads[it].key).clone();
+        let owners: Map<&Key, Key> = model.pods.iter().map(|pod| (pod.key, workload_of(pod))).collect();
+        let owner = |key: &Key| owners.get(key).unwrap_or(key).clone();
+        let manifests = Vec::from_iter(plan.manifests().filter(|it| !owners.contains_key(&it.key())));
+        let waited_for = record.unfinished.iter().flat_map(|step| &step.objects);
+        for key in harmed.iter().take(MOST_HARMED).chain(waited_for.take(MOST_HARMED)) {
+            let selecting = Vec::from_iter(manifests.iter().filter(|it| it.key() == *key));
+            let selected = manifests.iter().filter(|it| selecting.iter().any(|selecting| covers(selecting, it)));
+            found.objects.extend(selected.map(|it| it.key()).chain([owner(key)]).map(|key| (key, 3)));
+        }
+        if !found.objects.keys().any(|key| key.kind().is_workload() || key.kind() == Kind::Pod) {
+            found.objects.extend(model.workloads.iter().take(MOST_HARMED).map(|it| (it.key.clone(), 2)));
+        }
+        let hit: SortedSet<Key> = found.objects.keys().cloned().collect();
+
+        // Facts of one kind mostly have like causes, so ever fewer of them are followed.
+        let mut counts: Map<(Option<Key>, &str), u32> = Map::default();
+        for entry in &record.facts {
+            let of = match (&entry.fact.subject, &entry.fact.what) {
+                (_, What::Traffic { sent, ok, .. }) if ok < sent => None,
+                (_, What::StepFailed { .. } | What::StoppedLeading | What::FaultInjected { .. }) => None,
+                (_, What::Autoscaled { .. }) => None,
+                (Subject::Object(key), What::Nominated { victims, .. })
+                    if victims.iter().any(|it| hit.contains(&owner(it))) =>
+                {
+                    Some(owner(key))
+                }
+                (Subject::Object(key), _) if hit.contains(&owner(key)) => Some(owner(key)),
+                _ if matches!(entry.fact.decision(), Decision::EvictionRefused { .. }) => None,
+                _ => continue,
+            };
+            found.read(record, entry);
+            let count = counts.entry((of, entry.fact.what.kind())).or_default();
+            *count += 1;
+            let chain = if count.is_power_of_two() { causes(record, entry) } else { Vec::new() };
+            for link in chain.into_iter().chain([entry]) {
+                found.read(record, link);
+                if let Subject::Object(key) = &link.fact.subject {
+                    found.objects.entry(owner(key)).or_insert(2);
+                }
+            }
+        }
+        model.pods.iter().filter(|pod| hit.contains(&workload_of(pod))).for_each(|pod| found.read_pod(model, pod));
+        for event in record.events.iter().filter(|event| event.warning) {
+            match event.reason.as_str() {
+                "FailedCreate" => found.note(Sign::Refused),
+                "FailedAttachVolume" | "FailedMount" => found.note(Sign::Volume),
+                "FailedGetResourceMetric" => found.note(Sign::BlindAutoscaler),
+                _ => found.values.extend(missing_class(event).map(|class| ("unbound", class.as_str().into()))),
+            }
+        }
+        found.signs.extend(record.ending.overloads.first().map(|_| Sign::Overload));
+        found.signs.extend(manifests.iter().find(|it| it.kind().group() == ADMISSION_GROUP).map(|_| Sign::Webhook));
+        let fullest = record.samples.last().and_then(|it| (0..it.nodes.len()).max_by_key(|node| it.nodes[*node].1));
+        found.values.extend(fullest.and_then(|it| model.nodes.get(it)).map(|node| ("node", node.name.into())));
+        found.add_those_that_act_on_them(&manifests);
+        found
+    }
+
+    fn note(&mut self, sign: Sign) {
+        self.signs.insert(sign);
+    }
+
+    fn read(&mut self, record: &Record, entry: &Entry) {
+        let fact = &entry.fact;
+        let of_obstacle = match Obstacle::of_fact(&record.facts, entry) {
+            Some(Obstacle::Unschedulable { why, .. }) => {
+                if why.any(|it| *it == Unfit::UnboundClaim) {
+                    self.values.entry("unbound").or_insert("standard".into());
+                }
+                Some(Sign::Pending)
+            }
+            Some(Obstacle::Image { .. }) => Some(Sign::Pull),
+            Some(Obstacle::OutOfMemory { .. }) => Some(Sign::Oom),
+            Some(Obstacle::Probe { probe, .. }) => Some(if probe == "readiness" { Sign::Probe } else { Sign::Killed }),
+            Some(Obstacle::Hindered(Hindrance::CpuLimit { .. } | Hindrance::BusyNode { .. })) => Some(Sign::Cpu),
+            Some(Obstacle::Hindered(Hindrance::ProbeTimedOut { .. } | Hindrance::ProbeRefused)) => Some(Sign::Overload),
+            Some(Obstacle::Hindered(_)) => Some(Sign::Hindered),
+            _ => None,
+        };
+        let loses_machines = |kind| matches!(kind, FaultKind::PowerLoss | FaultKind::Reboot | FaultKind::Freeze);
+        let of_fact = match (&fact.what, fact.decision()) {
+            (_, Decision::EvictionRefused { .. }) => Some(Sign::Budget),
+            (_, Decision::Evicted(_)) => Some(Sign::Evicted),
+            (What::NodeReady { status, .. }, _) if status == "Unknown" => {
+                if let Subject::Object(node) = &fact.subject {
+                    let at = Duration::from_secs(entry.at.since(record.scenario.start).as_secs() + 30);
+                    self.values.entry("lostNode").or_insert(node.name().into());
+                    self.values.entry("lostAt").or_insert(format_duration(at).into());
+                }
+                Some(Sign::Lost)
+            }
+            (What::FaultInjected { .. }, _) => record
+                .scenario
+                .faults
+                .iter()
+                .any(|it| it.at == entry.at && loses_machines(it.variant))
+                .then_some(Sign::Lost),
+            (What::Scaling(it), _) if matches!(**it, Scaling::Interrupted { .. }) => Some(Sign::Lost),
+            (What::Scaling(it), _) if it.is_move() => Some(Sign::Drain),
+            (What::StepBegan { .. }, _) if fact.step_role() == StepRole::Drain => Some(Sign::Drain),
+            (What::Changed { .. }, _) if *fact.change() == Change::Template => Some(Sign::Update),
+            (What::DeletionMarked { .. }, _) => Some(Sign::Stop),
+            (What::Nominated { .. }, _) => Some(Sign::Preempted),
+            (What::ContainerStarted { attempt: 1.., .. }, _) => Some(Sign::Restarts),
+            (What::Autoscaled { .. }, _) => Some(Sign::Autoscaled),
+            (What::Stopped, _) if matches!(fact.subject, Subject::Actor(Address::Api(_))) => Some(Sign::Control),
+            _ => None,
+        };
+        self.signs.extend(of_obstacle.into_iter().chain(of_fact));
+    }
+
+    fn read_pod(&mut self, model: &Model, pod: &Pod) {
+        let waited = pod.started.or(pod.removed).unwrap_or(model.end).since(pod.created);
+        self.signs.extend((waited > SLOW_START && pod.bound.is_some()).then_some(Sign::SlowStart));
+        let of_job = pod.workload.map(|it| model.workloads[it].key).filter(|key| key.kind().is_finite());
+        let spec = of_job.filter(|_| pod.alive_at(model.end)).and_then(|job| model.record.object(job)?.pod_spec());
+        let has_ended = |name: &str| {
+            let mut exits = pod.exits.iter().map(|exit| &model.record.facts[*exit].fact.what);
+            exits.any(|it| matches!(it, What::ContainerExited { container, code: 0, .. } if container == name))
+        };
+        let containers = spec.iter().flat_map(|spec| &spec.containers).map(|it| it.name.as_str());
+        if let (Some(_), Some(runs)) =
+            (containers.clone().find(|it| has_ended(it)), containers.clone().find(|it| !has_ended(it)))
+        {
+            self.note(Sign::Outlived);
+            self.values.insert("outlives", runs.into());
+        }
+    }
+
+    /// Adds Services, budgets, autoscalers, and all else in the namespaces of the suspects.
+    fn add_those_that_act_on_them(&mut self, manifests: &[&Object]) {
+        let is_suspect = |it: &&&Object| it.pod_spec().is_some() && self.objects.contains_key(&it.key());
+        let workloads = Vec::from_iter(manifests.iter().filter(is_suspect));
+        let acts_on = |object: &Object, workload: &Object| {
+            let is_near = ["", workload.meta().namespace.as_str()].contains(&object.meta().namespace.as_str());
+            match object.as_horizontal_pod_autoscaler() {
+                Some(it) => is_near && it.spec.scale_target_ref.name == workload.meta().name,
+                None if [Kind::Service, Kind::PodDisruptionBudget].contains(&object.kind()) => covers(object, workload),
+                None => is_near && object.pod_spec().is_none(),
+            }
+        };
+        let is_global = |it: &Object| it.meta().namespace.is_empty();
+        for object in manifests.iter().filter(|it| is_global(it) || workloads.iter().any(|other| acts_on(it, other))) {
+            self.objects.entry(object.key()).or_insert(2);
+        }
+    }
+
+    /// From 0 for an object without any link to the harm, to 3 for a harmed one.
+    pub(super) fn closeness(&self, site: &Site) -> i32 {
+        let named = self.objects.iter().filter(|(key, _)| site.is(key)).map(|(_, closeness)| *closeness);
+        named.chain((site.kind == SCENARIO).then_some(2)).max().unwrap_or(0)
+    }
+
+    /// How much the run speaks for a row with these signs. 0 if it has none of them.
+    pub(super) fn support(&self, signs: &[Sign]) -> i32 {
+        let weight = |sign: &Sign| if matches!(sign, Sign::Lack | Sign::Requests) { 3 } else { 6 };
+        signs.iter().filter(|sign| self.signs.contains(*sign)).map(weight).max().unwrap_or(0)
+    }
+}

@@ -1,0 +1,434 @@
+# The settings that may help against a harm, and the values to try. `Row` in table.rs describes the fields.
+# A row never takes away a fault, a step, the load or an expectation, and never asks for fewer pods.
+
+- of: Deployment StatefulSet ReplicaSet ReplicationController
+  rows:
+    - { when: [lack, requests, budget, overload, lost, drain], vary: { spec.replicas: 1 }, to: ["+1", x2, x4] }
+    - { when: [webhook], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
+    - when: [lost, drain]
+      say: "{to} replicas of {of} on different nodes, with a disruption budget"
+      if: { spec.replicas: [1, null] }
+      to: [2]
+      with:
+        spec.replicas: $to
+        spec.template.spec.topologySpreadConstraints.+: [{ maxSkew: 1, topologyKey: kubernetes.io/hostname,
+          whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, labelSelector: { matchLabels: $labels } }]
+      add: &budget { apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: { name: $name, namespace: $namespace },
+        spec: { maxUnavailable: 1, selector: { matchLabels: $labels } } }
+    - { when: [drain], say: "a disruption budget with maxUnavailable 1 for {of}", add: *budget }
+
+- of: Deployment
+  rows:
+    - when: [update]
+      vary: { spec.strategy: { type: RollingUpdate } }
+      to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } },
+        { type: RollingUpdate, rollingUpdate: { maxSurge: 100%, maxUnavailable: 0 } }]
+    - when: [rollout]
+      vary: { spec.strategy: { type: RollingUpdate } }
+      to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } }, { type: Recreate }]
+    - { when: [rollout], vary: { spec.paused: false }, to: [false] }
+
+- of: StatefulSet
+  rows:
+    - { when: [lack, rollout], vary: { spec.podManagementPolicy: OrderedReady }, to: [Parallel, OrderedReady] }
+    - { when: [rollout], vary: { spec.updateStrategy.rollingUpdate.partition: 0 }, to: [0] }
+
+- of: DaemonSet
+  rows:
+    - when: [update]
+      vary: { spec.updateStrategy: { type: RollingUpdate } }
+      to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } }]
+    - { when: [rollout], vary: { spec.updateStrategy.rollingUpdate.maxUnavailable: 1 }, to: [25%, 100%] }
+
+- of: StatefulSet DaemonSet
+  rows:
+    - { when: [update], vary: { spec.updateStrategy.rollingUpdate.maxUnavailable: 1 }, to: [1] }
+    - { when: [rollout, update], if: { spec.updateStrategy.type: [OnDelete] },
+        vary: { spec.updateStrategy.type: null }, to: [RollingUpdate] }
+
+- of: Deployment StatefulSet DaemonSet
+  rows:
+    - { when: [update], vary: { spec.minReadySeconds: 0 }, to: [30, 120] }
+    - { when: [update, rollout], vary: { spec.minReadySeconds: null }, to: [x0.1] }
+
+- of: pods
+  rows:
+    - when: [lost]
+      say: "tolerationSeconds of {of} on a lost node: {to}"
+      to: [30]
+      with: &tolerations
+        tolerations.+:
+          - { key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: $to }
+          - { key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: $to }
+    - { when: [lost], say: "tolerationSeconds of {of} on a lost node: {to}", to: [3600], with: *tolerations }
+    - { when: [lost], vary: { tolerations.*.tolerationSeconds: null }, to: [x0.1, x10] }
+    - { when: [lost, drain], vary: { tolerations: null }, to: [null] }
+    - when: [pending, stop]
+      say: "a toleration of the taint {to} for {of}"
+      to: [$scenario.cluster.nodes.*.taints.*.key, $scenario.steps.*.taint.key]
+      with: { tolerations.+: [{ key: $to, operator: Exists }] }
+    - when: [lost, drain]
+      say: "a spread of {of} over {to}"
+      to: [kubernetes.io/hostname, topology.kubernetes.io/zone]
+      with:
+        topologySpreadConstraints.+: [{ maxSkew: 1, topologyKey: $to, whenUnsatisfiable: DoNotSchedule,
+          nodeTaintsPolicy: Honor, labelSelector: { matchLabels: $labels } }]
+    - { when: [pending], vary: { topologySpreadConstraints.*.whenUnsatisfiable: null }, to: [ScheduleAnyway] }
+    - { when: [lost], vary: { topologySpreadConstraints.*.whenUnsatisfiable: null }, to: [DoNotSchedule] }
+    - { when: [pending], vary: { topologySpreadConstraints.*.maxSkew: null }, to: [x2] }
+    - { when: [pending], vary: { affinity.podAntiAffinity: null }, to: [null] }
+    - { when: [pending, lost], vary: { affinity.podAffinity: null }, to: [null] }
+    - { when: [pending], vary: { affinity.nodeAffinity: null }, to: [null] }
+    - { when: [pending], vary: { nodeSelector: null }, to: [null] }
+    - { when: [lack], vary: { nodeName: null, schedulerName: null, schedulingGates: null }, to: [null] }
+    - { when: [pending], vary: { containers.*.ports.*.hostPort: null }, to: [null] }
+    - { when: [lack], vary: { readinessGates: null }, to: [null], is: [hiding] }
+    - when: [pending, preempted, evicted]
+      say: "a higher priority for {of}"
+      with: { priorityClassName: high-priority-pods, priority: null }
+      add: { apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: { name: high-priority-pods },
+        value: 100000000 }
+    - { when: [preempted, refused], vary: { priorityClassName: null }, to: [null], is: [forOthers] }
+    - { when: [stop], vary: { terminationGracePeriodSeconds: 30 }, to: [x4, x20] }
+    - { when: [step, rollout, volume], vary: { terminationGracePeriodSeconds: 30 }, to: [30, 5] }
+    - { when: [evicted], vary: { volumes.*.emptyDir.sizeLimit: null }, to: [x4, x16] }
+    - { when: [pull], lacks: imagePullSecrets, say: "a pull secret for {of}",
+        with: { imagePullSecrets: [{ name: registry-login }] } }
+    - { when: [hindered], vary: { securityContext.runAsUser: null, containers.*.securityContext.runAsUser: null },
+        to: [1000] }
+    - when: [drain]
+      say: "annotations that keep node autoscalers from evicting {of}"
+      if: { $scenario.autoscaling: any }
+      with: { "^metadata.annotations[\"cluster-autoscaler.kubernetes.io/safe-to-evict\"]": "false",
+        "^metadata.annotations[\"karpenter.sh/do-not-disrupt\"]": "true" }
+
+- of: pods
+  each: containers.* initContainers.*
+  rows:
+    - { when: [oom, hindered], vary: { resources.limits.memory: null }, to: [x2, x4, x16, null] }
+    - { when: [oom, evicted], vary: { resources.requests.memory: null, resources.limits.memory: null }, to: [x2, x4] }
+    - { when: [oom, evicted], vary: { resources.requests.memory: null }, to: [$own.resources.limits.memory, x4] }
+    - { when: [oom, evicted], lacks: resources.requests.memory, vary: { resources.requests.memory: null },
+        to: [1Gi, 4Gi, 256Mi], is: [forOthers] }
+    - { when: [oom, evicted], vary: { resources.limits.memory: null },
+        to: [$own.resources.requests.memory, x0.5, 2Gi, 512Mi], is: [forOthers] }
+    - { when: [evicted], vary: { resources.limits.ephemeral-storage: null }, to: [x4, x16] }
+    - { when: [evicted], vary: { resources.limits.ephemeral-storage: null }, to: [10Gi, 1Gi], is: [forOthers] }
+    - { when: [cpu, overload, killed, slowStart], vary: { resources.limits.cpu: null }, to: [x4, null] }
+    - { when: [cpu, overload], vary: { resources.requests.cpu: null }, to: [x2, x4, 500m, "1"] }
+    - { when: [blindAutoscaler], lacks: resources.requests.cpu, vary: { resources.requests.cpu: null }, to: [100m, 500m] }
+    - { when: [pending, refused, preempted, autoscaled], vary: { resources.requests.cpu: null }, to: [x0.5, x0.1],
+        is: [forOthers] }
+    - { when: [pending, refused, preempted], vary: { resources.requests.memory: null }, to: [x0.5, x0.1],
+        is: [forOthers] }
+    - { when: [refused], vary: { resources.limits.*: null, resources.requests.*: null }, to: [x0.5, x0.1] }
+    - { when: [refused], lacks: resources.limits, vary: { resources: null },
+        to: [{ requests: { cpu: 100m, memory: 128Mi }, limits: { cpu: 100m, memory: 128Mi } }] }
+    - { when: [pull, hindered, slowStart], vary: { imagePullPolicy: null }, to: [IfNotPresent] }
+
+- of: pods
+  each: containers.*
+  rows:
+    - when: [killed]
+      say: "a startup probe for {of}"
+      lacks: startupProbe
+      with: { startupProbe: { ...: $own.livenessProbe, initialDelaySeconds: 0, periodSeconds: 5, failureThreshold: 120 } }
+    - { when: [killed], has: startupProbe, vary: { startupProbe.failureThreshold: 3 }, to: [x4, x20] }
+    - { when: [killed], has: startupProbe, vary: { startupProbe.timeoutSeconds: 1 }, to: [x10] }
+    - { when: [killed], has: livenessProbe, vary: { livenessProbe.timeoutSeconds: 1 }, to: [x5, x30] }
+    - { when: [killed], has: livenessProbe, vary: { livenessProbe.initialDelaySeconds: 0 }, to: ["+60", "+300"] }
+    - { when: [killed], has: livenessProbe, vary: { livenessProbe.failureThreshold: 3 }, to: [x4, x20], is: [hiding] }
+    - { when: [killed], vary: { livenessProbe: null }, to: [null], is: [hiding] }
+    - when: [requests, update]
+      say: "a readiness probe for {of}"
+      lacks: readinessProbe
+      to: [$own.ports.*.containerPort, 80]
+      with: { readinessProbe: { httpGet: { path: /, port: $to }, periodSeconds: 2 } }
+    - { when: [probe], has: readinessProbe, vary: { readinessProbe.timeoutSeconds: 1 }, to: [x5, x30] }
+    - { when: [probe], has: readinessProbe, vary: { readinessProbe.failureThreshold: 3 }, to: [x10, 1], is: [hiding] }
+    - { when: [lack, requests], has: readinessProbe, vary: { readinessProbe.periodSeconds: 10 }, to: [1] }
+    - { when: [lack, requests], vary: { readinessProbe.initialDelaySeconds: null, startupProbe.initialDelaySeconds: null },
+        to: [0] }
+    - { when: [lack], vary: { readinessProbe.successThreshold: 1 }, to: [1] }
+    - { when: [stop], if: { $scenario.traffic: any }, say: "a preStop sleep of {to} s for {of}", to: [5, 15],
+        with: { lifecycle.preStop: { sleep: { seconds: $to } } } }
+    - { when: [step, rollout, volume], vary: { lifecycle.preStop: null }, to: [null] }
+    - when: [outlived]
+      say: "{of} as a sidecar"
+      if: { name: [$outlives] }
+      with: { ^spec.containers: $others, ^spec.initContainers.+: [{ ...: $own, restartPolicy: Always }] }
+
+- of: Job CronJob
+  each: spec spec.jobTemplate.spec
+  rows:
+    - { when: [job], has: template, vary: { backoffLimit: 6 }, to: ["+6", "+30"] }
+    - { when: [job], vary: { activeDeadlineSeconds: null, template.spec.activeDeadlineSeconds: null }, to: [x4, null] }
+    - { when: [cron], has: template, vary: { activeDeadlineSeconds: null }, to: [300, 60] }
+    - { when: [job], has: completions, vary: { parallelism: 1 }, to: [x2, x0.5, x0.1] }
+    - { when: [job], has: template, vary: { template.spec.restartPolicy: null }, to: [OnFailure, Never] }
+    - when: [job]
+      say: "a podFailurePolicy that ignores disruptions for {of}"
+      has: template
+      with: { podFailurePolicy.rules.+: [{ action: Ignore, onPodConditions: [{ type: DisruptionTarget, status: "True" }] }] }
+    - { when: [refused, etcd], has: template, vary: { ttlSecondsAfterFinished: null }, to: [30], is: [forOthers] }
+
+- of: CronJob
+  rows:
+    - { when: [cron, pending, evicted, refused], vary: { spec.concurrencyPolicy: Allow }, to: [Forbid, Allow, Replace],
+        is: [forOthers] }
+    - { when: [cron], vary: { spec.startingDeadlineSeconds: null }, to: [x10, null, 300] }
+    - { when: [refused], vary: { spec.successfulJobsHistoryLimit: 3, spec.failedJobsHistoryLimit: 1 }, to: [0] }
+
+- of: Service
+  rows:
+    - { when: [requests], vary: { spec.publishNotReadyAddresses: false }, to: [false] }
+    - { when: [requests], vary: { spec.internalTrafficPolicy: Cluster, spec.externalTrafficPolicy: Cluster }, to: [Cluster] }
+
+- of: PodDisruptionBudget
+  rows:
+    - { when: [budget], vary: { spec.maxUnavailable: null }, to: [1, 50%], with: { spec.minAvailable: null } }
+    - { when: [budget], vary: { spec.unhealthyPodEvictionPolicy: IfHealthyBudget }, to: [AlwaysAllow] }
+    - { when: [drain], vary: { spec.maxUnavailable: null }, to: [1], with: { spec.minAvailable: null } }
+
+- of: HorizontalPodAutoscaler
+  rows:
+    - { when: [overload, autoscaled], vary: { spec.maxReplicas: null }, to: [x2, x4] }
+    - { when: [overload, autoscaled, lost, budget], vary: { spec.minReplicas: 1 }, to: [x2, x4, $own.spec.maxReplicas] }
+    - when: [overload]
+      vary: { spec.targetCPUUtilizationPercentage: null, spec.metrics.*.*.target.averageUtilization: null,
+        spec.metrics.*.*.target.averageValue: null, spec.metrics.*.*.target.value: null }
+      to: [x0.5, x0.25]
+    - { when: [overload], vary: { spec.behavior.scaleUp: null },
+        to: [{ stabilizationWindowSeconds: 0, policies: [{ type: Percent, value: 900, periodSeconds: 15 }] }] }
+    - { when: [autoscaled], vary: { spec.behavior.scaleDown.stabilizationWindowSeconds: 300 }, to: [900, 3600] }
+
+- of: ResourceQuota
+  rows:
+    - { when: [refused], vary: { spec.hard.*: null }, to: [x2, x8] }
+
+- of: LimitRange
+  rows:
+    - { when: [refused, oom, cpu], vary: { spec.limits.*.default.*: null, spec.limits.*.max.*: null }, to: [x4, x16] }
+    - { when: [refused, pending], vary: { spec.limits.*.defaultRequest.*: null, spec.limits.*.min.*: null }, to: [x0.25] }
+
+- of: PriorityClass
+  rows:
+    - { when: [preempted], vary: { globalDefault: false }, to: [false] }
+    - { when: [preempted, pending], vary: { preemptionPolicy: PreemptLowerPriority }, to: [Never, PreemptLowerPriority] }
+    - { when: [preempted, pending], vary: { value: null }, to: [-1, 100000000] }
+
+- of: ValidatingWebhookConfiguration MutatingWebhookConfiguration
+  each: webhooks.*
+  rows:
+    - { when: [webhook], vary: { failurePolicy: Fail }, to: [Ignore], is: [together] }
+    - { when: [webhook], vary: { timeoutSeconds: 10 }, to: [1, 30], is: [together] }
+    - { when: [webhook], vary: { timeoutSeconds: 10 }, to: [1], with: { failurePolicy: Ignore }, is: [together],
+        say: "failurePolicy Ignore and timeoutSeconds 1 for {of}" }
+    - when: [webhook]
+      say: "a namespaceSelector for {of} that leaves out {to}"
+      to: [[kube-system, kube-node-lease], [kube-system, kube-node-lease, $own.clientConfig.service.namespace]]
+      with: { namespaceSelector.matchExpressions.+: [{ key: kubernetes.io/metadata.name, operator: NotIn, values: $to }] }
+    - { when: [webhook], vary: { rules.*.resources: null }, to: [[pods]] }
+
+- of: Namespace
+  rows:
+    - { when: [refused], has: "metadata.labels[\"pod-security.kubernetes.io/enforce\"]",
+        vary: { "metadata.labels[\"pod-security.kubernetes.io/enforce\"]": null }, to: [baseline, privileged] }
+
+- of: StorageClass
+  rows:
+    - { when: [pending], vary: { volumeBindingMode: Immediate }, to: [WaitForFirstConsumer] }
+    - { when: [pending], vary: { allowedTopologies: null }, to: [null] }
+    - { when: [pending], vary: { "metadata.annotations[\"storageclass.kubernetes.io/is-default-class\"]": "false" },
+        to: ["true"] }
+
+- of: PersistentVolumeClaim
+  rows:
+    - { when: [volume], vary: { spec.accessModes: null }, to: [[ReadWriteMany]], is: [lastResort] }
+
+- of: any
+  rows:
+    - { when: [step, rollout, lack], vary: { metadata.finalizers: null, spec.template.metadata.finalizers: null },
+        to: [null], is: [forOthers] }
+
+- of: NodePool
+  rows:
+    - { when: [pending], vary: { spec.limits.*: null }, to: [x2, x8] }
+    - { when: [drain], vary: { spec.disruption.consolidateAfter: 0s }, to: [10m, Never] }
+    - { when: [drain], vary: { spec.disruption.consolidationPolicy: WhenEmptyOrUnderutilized }, to: [WhenEmpty] }
+    - { when: [drain], vary: { spec.disruption.budgets: null }, to: [[{ nodes: "1" }]] }
+    - { when: [drain], vary: { spec.template.spec.expireAfter: null }, to: [Never] }
+    - { when: [drain], vary: { spec.template.spec.terminationGracePeriod: null }, to: [null] }
+    - { when: [pending], each: spec.template.spec, vary: { requirements: null }, to: [[]] }
+
+- of: scenario
+  rows:
+    - { when: [pending, preempted, evicted, cpu], each: cluster.nodes.*, vary: { count: null }, to: ["+1", x2],
+        is: [lastResort] }
+    - { when: [lost, drain], each: cluster.nodes.*, if: { count: [1] }, vary: { count: null }, to: ["+1"], is: [lastResort] }
+    - { when: [pending, preempted], has: imported, say: "{to} more nodes like {node}", to: [1, 4], is: [lastResort],
+        with: { steps.+: [{ at: 0s, addNodes: { selector: $node, count: $to } }] } }
+    - { when: [pending, cpu, overload], each: cluster.nodes.*, lacks: instanceType, vary: { capacity.cpu: 4 }, to: [x2],
+        is: [lastResort] }
+    - { when: [pending, oom, evicted], each: cluster.nodes.*, lacks: instanceType, vary: { capacity.memory: 16Gi },
+        to: [x2, x4], is: [lastResort] }
+    - { when: [evicted, pull], each: cluster.nodes.*, vary: { capacity.ephemeralStorage: 100Gi }, to: [x4], is: [lastResort] }
+    - { when: [pending], each: cluster.nodes.*, vary: { capacity.pods: null, capacity.extended.*: null }, to: [x2] }
+    - { when: [pending], each: cluster.nodes.*, vary: { reserved.*: null }, to: [x0.25] }
+    - { when: [lost], each: cluster.nodes.*, has: "zones[0]", lacks: "zones[1]", say: "three zones for {of}",
+        with: { zones.+: [second-zone, third-zone] }, is: [lastResort] }
+    - { when: [lost], each: cluster.nodes.*, vary: { racks: null }, to: [x3] }
+    - when: [lost]
+      say: "the taint out-of-service on {lostNode}, at {lostAt}"
+      with: { steps.+: [{ at: $lostAt, taint: { node: $lostNode, key: node.kubernetes.io/out-of-service, effect: NoExecute } }] }
+    - when: [pending]
+      say: "a default StorageClass"
+      if: { $unbound: any }
+      add: { apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: disks.example.com,
+        volumeBindingMode: WaitForFirstConsumer,
+        metadata: { name: $unbound, annotations: { storageclass.kubernetes.io/is-default-class: "true" } } }
+
+    - { when: [leader, etcd], vary: { cluster.controlPlane.etcd: 3 }, to: ["+2"] }
+    - { when: [leader, control], vary: { cluster.controlPlane.apiServers: 2 }, to: ["+1"] }
+    - { when: [leader], vary: { cluster.controlPlane.controllerManagers: 2, cluster.controlPlane.schedulers: 2 }, to: ["+1"] }
+    - { when: [leader], vary: { cluster.controlPlane.etcd: 3, cluster.controlPlane.apiServers: 2,
+        cluster.controlPlane.controllerManagers: 2, cluster.controlPlane.schedulers: 2 }, to: ["+2"], is: [lastResort] }
+    - { when: [leader], has: "cluster.controlPlane.zones[0]", lacks: "cluster.controlPlane.zones[2]",
+        say: "the control plane in two more zones", with: { cluster.controlPlane.zones.+: [second-zone, third-zone] } }
+    - { when: [leader], vary: { cluster.controlPlane.cores: null }, to: [x4] }
+    - { when: [leader, etcd], has: cluster.disk, vary: { cluster.disk: null }, to: [nvme], is: [lastResort] }
+
+    - { when: [pull, slowStart], say: "a pull-through cache of docker.io", with: { cluster.images.mirrors.cache: {} } }
+    - { when: [pull, slowStart], each: cluster.images.registries.*, say: "a pull-through cache of {key}",
+        with: { ^cluster.images.mirrors.cache: { of: $key } } }
+    - { when: [pull, slowStart], each: cluster.images.list.*, lacks: missing, vary: { preloaded: false }, to: [true],
+        is: [together, lastResort] }
+    - { when: [pull, evicted], vary: { cluster.images.disk: null }, to: [x4] }
+    - { when: [pull, slowStart], vary: { cluster.images.maxConcurrentDownloads: 3, cluster.images.maxDownloadAttempts: 1 },
+        to: [x5] }
+
+    - { when: [step], vary: { steps.*.drainTimeout: null, steps.*.drain.timeout: null, steps.*.etcdTimeout: null,
+        steps.*.replaceNodes.drainTimeout: null }, to: [x4] }
+    - { when: [step], each: steps.*.drain, has: node, vary: { ignoreDaemonsets: false, deleteEmptydirData: false },
+        to: [true], is: [together] }
+    - { when: [step], each: steps.*.drain steps.*.replaceNodes, vary: { force: false }, to: [true], is: [together] }
+    - { when: [drain], each: steps.*.drain, vary: { disableEviction: false }, to: [false], is: [together] }
+    - { when: [drain], each: steps.*.drain steps.*.delete, vary: { gracePeriodSeconds: null }, to: [null], is: [together] }
+    - { when: [drain], each: steps.*.replaceNodes, vary: { surge: 1 }, to: [1, "+2"] }
+
+- of: scenario
+  each: traffic.*
+  rows:
+    - { when: [overload], has: retries, vary: { retries.budget: null }, to: [10%], is: [together] }
+    - { when: [overload], vary: { retries: null }, to: [null], is: [together] }
+    - { when: [requests], has: retries, vary: { retries.backoff: 25ms, retries.maxBackoff: null }, to: [x10, x100],
+        is: [together] }
+    - { when: [requests], vary: { retries.attempts: null }, to: [x2], is: [together, lastResort] }
+    - { when: [requests], lacks: retries, vary: { retries: null }, to: [{ attempts: 3, backoff: 100ms }],
+        is: [together, lastResort] }
+    - { when: [requests], vary: { keepAlive: 0 }, to: [0], is: [together] }
+    - { when: [overload], vary: { timeout: 1s }, to: [x5], is: [together, lastResort] }
+
+- of: scenario
+  each: behaviours.*.serving behaviours.*.containers.*.serving
+  rows:
+    - { when: [overload], vary: { probes: queued }, to: [separate] }
+    - { when: [overload], vary: { queue: 4096 }, to: [$own.concurrency, x4] }
+    - { when: [overload], vary: { concurrency: null }, to: [x2, x4], is: [lastResort] }
+
+- of: scenario
+  each: autoscaling.clusterAutoscaler
+  rows:
+    - { when: [pending], vary: { groups.*.max: null }, to: [x2, x8] }
+    - { when: [pending, drain], vary: { groups.*.min: 0 }, to: ["+1", "+3"], is: [lastResort] }
+    - { when: [pending], vary: { maxNodesTotal: null, coresTotal: null, memoryTotal: null, maxNodesPerScaleup: null },
+        to: [null] }
+    - { when: [pending], vary: { maxNodeProvisionTime: 15m }, to: [x0.25, x4] }
+    - { when: [pending], vary: { initialNodeGroupBackoffDuration: 5m, maxNodeGroupBackoffDuration: 30m }, to: [x0.1] }
+    - { when: [pending], vary: { scanInterval: null, newPodScaleUpDelay: null, expendablePodsPriorityCutoff: null }, to: [null] }
+    - { when: [pending], vary: { expander: null }, to: [least-waste, most-pods] }
+    - { when: [pending, lost], vary: { balanceSimilarNodeGroups: false }, to: [true] }
+    - { when: [lost], vary: { okTotalUnreadyCount: 3 }, to: [x10] }
+    - { when: [lost, drain], vary: { terminationHandler: false }, to: [true] }
+    - { when: [drain], vary: { scaleDownUnneededTime: 10m, scaleDownDelayAfterAdd: 10m }, to: [x4] }
+    - { when: [drain], vary: { scaleDownUtilizationThreshold: 0.5 }, to: [x0.5] }
+    - { when: [drain], vary: { maxGracefulTerminationSec: 600 }, to: [x6] }
+    - { when: [drain], vary: { maxDrainParallelism: 1 }, to: [1] }
+    - { when: [drain], vary: { scaleDownEnabled: true }, to: [false], is: [lastResort] }
+    - { when: [lost], each: autoscaling.karpenter, vary: { interruptionQueue: null }, to: [true] }
+    - { when: [pending], each: autoscaling.karpenter, vary: { batchIdleDuration: null, batchMaxDuration: null }, to: [null] }
+
+# The timings of the components. `?` stands for a map that the scenario may lack.
+- of: scenario
+  each: cluster.timings.etcd?
+  rows:
+    - { when: [leader], vary: { electionTimeout: 1s, heartbeatInterval: 100ms }, to: [x5, x0.5, x20] }
+    - { when: [etcd], vary: { quotaBackendBytes: 2147483648 }, to: [x4, x64] }
+    - { when: [], vary: { electionTimeout: null, heartbeatInterval: null }, to: [null] }
+    - { when: [], vary: { maxInflight: null, maxMessageBytes: null, maxRequestBytes: null, snapshotCount: null,
+        snapshotCatchupEntries: null, leaseReads: null, leaseCheckpoint: null, leaseCheckpointInterval: null }, to: [null] }
+
+- of: scenario
+  each: cluster.timings.apiServer?
+  rows:
+    - { when: [etcd], vary: { compactionInterval: 5m }, to: [5m, 30s] }
+    - { when: [leader, control], vary: { requestTimeout: 60s }, to: [x0.1] }
+    - { when: [lost], vary: { defaultNotReadyTolerationSeconds: null, defaultUnreachableTolerationSeconds: null },
+        to: [x0.1, null] }
+    - { when: [], vary: { minRequestTimeout: null, bookmarkPeriod: null, requestTimeout: null }, to: [null] }
+
+- of: scenario
+  each: cluster.timings.controllerManager? cluster.timings.scheduler? cluster.timings.kubelet?
+  rows:
+    - { when: [], vary: { clientQps: null, clientBurst: null }, to: [x10] }
+
+- of: scenario
+  each: cluster.timings.controllerManager? cluster.timings.scheduler?
+  rows:
+    - { when: [leader], vary: { leaseDuration: 15s, renewDeadline: 10s, retryPeriod: 2s }, to: [x4, x0.5], is: [together] }
+    - { when: [leader], vary: { leaseDuration: null, renewDeadline: null, retryPeriod: null }, to: [null], is: [together] }
+
+- of: scenario
+  each: cluster.timings.controllerManager?
+  rows:
+    - { when: [lost], vary: { nodeMonitorGracePeriod: 50s }, to: [x0.4] }
+    - { when: [lost], vary: { nodeMonitorGracePeriod: 50s }, to: [x4, x12], is: [hiding] }
+    - { when: [lost], vary: { nodeEvictionRate: 0.1/s, secondaryNodeEvictionRate: 0.01/s }, to: [x10, x0.1] }
+    - { when: [lost], vary: { unhealthyZoneThreshold: 55% }, to: [100%] }
+    - { when: [slowStart, job], vary: { clientQps: 20/s, clientBurst: 30, workers: 5, gcWorkers: 20 }, to: [x10] }
+    - { when: [], vary: { nodeMonitorPeriod: null, nodeStartupGracePeriod: null, largeClusterSizeThreshold: null,
+        nodeEvictionRate: null, podGcPeriod: null, terminatedPodGcThreshold: null }, to: [null] }
+
+- of: scenario
+  each: cluster.timings.scheduler?
+  rows:
+    - { when: [slowStart, job], vary: { clientQps: 50/s, clientBurst: 100 }, to: [x10] }
+    - { when: [], vary: { percentageOfNodesToScore: null, podInitialBackoff: null, podMaxBackoff: null }, to: [null] }
+    - { when: [], each: cluster, vary: { scheduler: null, ^policy: null }, to: [null] }
+
+- of: scenario
+  each: cluster.timings.kubelet?
+  rows:
+    - { when: [slowStart, job], vary: { clientQps: 50/s, clientBurst: 100 }, to: [x10] }
+    - { when: [slowStart], vary: { serializeImagePulls: true }, to: [false, true] }
+    - { when: [slowStart], vary: { maxParallelImagePulls: null }, to: [null] }
+    - { when: [pull, slowStart], vary: { runtimeRequestTimeout: 2m }, to: [x5, x0.25] }
+    - { when: [pull], vary: { imagePullMaxBackoff: 5m }, to: [20s] }
+    - { when: [restarts], vary: { crashLoopMaxBackoff: 5m }, to: [20s], is: [lastResort] }
+    - { when: [pull, evicted], vary: { imageGCHighThresholdPercent: 85, imageGCLowThresholdPercent: 80 }, to: [x0.6] }
+    - { when: [oom], vary: { evictionHardMemory: 100Mi }, to: [x10] }
+    - { when: [evicted], vary: { evictionPressureTransitionPeriod: 5m }, to: [x0.1] }
+    - { when: [evicted], vary: { evictionHardStorage: 10%, evictionHardImages: 15%, evictionHardInodes: 5% }, to: [x0.2] }
+    - { when: [evicted], vary: { evictionHardMemory: null, evictionHardPids: null, evictionSoftMemory: null,
+        evictionMinimumReclaim: null }, to: [x0.1] }
+    - { when: [evicted], vary: { evictionSoftGracePeriod: null, evictionMaxPodGracePeriod: null }, to: [x10] }
+    - { when: [lost], vary: { shutdownGracePeriod: 0s }, to: [30s] }
+    - { when: [], vary: { nodeLeaseDuration: null, nodeStatusUpdateFrequency: null, nodeStatusReportFrequency: null },
+        to: [null] }
+    - { when: [], vary: { syncFrequency: null, plegRelistPeriod: null, nodeSyncPeriod: null, imageMinimumGCAge: null,
+        crashLoopInitialBackoff: null, imagePullInitialBackoff: null, shutdownGracePeriodCriticalPods: null }, to: [null] }
+
+- of: scenario
+  each: cluster.timings.kubeProxy?
+  rows:
+    - { when: [requests], vary: { minSyncPeriod: 1s }, to: [1s, 0s] }

@@ -1,0 +1,71 @@
+//! Searches the table for a finding whose judge knows no advice that helps.
+
+use std::sync::Arc;
+
+use clustersim_objects::Object;
+use clustersim_report::Model;
+use clustersim_simulator::engine::plan::Action;
+
+use super::search::{Outcome, cost, search};
+use super::site::{Change, Site, edited};
+use super::suspects::{Sign, Suspects};
+use super::{is_made_worse, objects_mut, remaining, table};
+use crate::NoAnswer;
+use crate::answer::{Answer, Verdict};
+use crate::change::experiment::Experiment;
+use crate::judge::{About, Class};
+
+/// The estimated microseconds for the search. A trial has two runs.
+const BUDGET: u64 = 3_000_000;
+const MOST_TRIALS: u64 = 24;
+/// A larger cluster has no time for enough trials.
+const MOST_OBJECTS: usize = 1_000;
+
+/// Gives the gravest finding a change of a manifest that removes it in all its seeds, if it has no
+/// advice yet.
+pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> Result<(), NoAnswer> {
+    let is_open = |it: &&crate::judge::Finding| it.class.verdict() <= Verdict::Harm && it.instead.is_none();
+    let is_small = experiment.plan.manifests().count() <= MOST_OBJECTS;
+    let Some(finding) = answer.findings.first().filter(is_open).filter(|_| is_small) else { return Ok(()) };
+    let record = crate::record(experiment, finding.seeds[0])?;
+    let mut harmed = finding.gauges.clone();
+    if let About::Object(key) = &finding.subject {
+        harmed.push(key.clone());
+    }
+    let blocked = [Sign::Step, Sign::Rollout].into_iter().filter(|_| finding.class == Class::Blocked);
+    let signs = Vec::from_iter(blocked.chain([Sign::Lack, Sign::Requests]));
+    let suspects = Suspects::new(&Model::new(&record), &experiment.plan, &harmed, &signs);
+    let sites = experiment.plan.manifests().map(|object| Site::new("", object.to_json()));
+    let sites = Vec::from_iter(sites.map(|it| if it.is_written_by_users() { it } else { Site::default() }));
+    let mut knobs = table::knobs(&sites, &suspects);
+    knobs.retain(|knob| !knob.changes[0].may_hide);
+    let trial = |change: &Change, seed: usize| {
+        let after = changed(experiment, &sites, change)?.in_one_seed(finding.seeds[seed]).ok()?;
+        let helps = remaining(finding, &after).is_none() && !is_made_worse(finding, &answer.findings, &after);
+        Some(Outcome { helps, share: if after.verdict > Verdict::Harm { 1.0 } else { 0.9 }, detail: after.verdict })
+    };
+    let runs = (BUDGET / (2 * cost(&record, 0))).min(MOST_TRIALS) as usize;
+    let seeds = finding.seeds.len().min(runs / 2 + 1);
+    let found = crate::threads(jobs).install(|| search(&knobs, seeds, runs, 1, &trial));
+    if let Some(best) = found.helpers.first() {
+        answer.findings[0].instead = Some(best.change.what.clone());
+        answer.findings[0].verdict_with_advice = best.outcomes.iter().map(|it| it.detail).min();
+    }
+    Ok(())
+}
+
+/// The experiment with a change. `sites` has one entry for each manifest of its plan.
+fn changed(experiment: &Experiment, sites: &[Site], change: &Change) -> Option<Experiment> {
+    let mut trial = experiment.trial();
+    for (number, object) in objects_mut(&mut trial.plan).enumerate() {
+        if change.edits.iter().any(|edit| edit.site == Some(number)) {
+            let json = edited(&sites[number].json, number, &change.edits)?;
+            *object = Arc::new(Object::from_json_as(object.kind(), json).ok()?);
+        }
+    }
+    for edit in change.edits.iter().filter(|edit| edit.site.is_none()) {
+        let object = Arc::new(Object::from_json(edit.value.clone()).ok()?);
+        trial.insert(0, "follow the advice", vec![Action::Apply(vec![object])]);
+    }
+    Some(trial)
+}
