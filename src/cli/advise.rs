@@ -16,7 +16,7 @@ pub struct AdviseOptions {
     #[arg(long)]
     pub advise: bool,
     /// The most runs of --advise. Default: as many as take about 15 s of CPU, up to 300. A larger
-    /// scenario gets 60 runs, or as many as take 2 min, but at least 20.
+    /// scenario gets 48 runs, or as many as take 2 min, but at least 20.
     #[arg(long, value_name = "N", requires = "advise")]
     #[arg(value_parser = clap::value_parser!(u32).range(LEAST_RUNS as i64..=100_000))]
     advise_runs: Option<u32>,

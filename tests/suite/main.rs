@@ -3,6 +3,7 @@
 //! real time are a program of their own, `tests/real`.
 
 mod admission;
+mod advise;
 mod build;
 mod cli;
 mod cloud;

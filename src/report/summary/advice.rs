@@ -69,7 +69,7 @@ fn tried(advice: &Advice) -> String {
     let tried = format!("Tried {} in {}", count(advice.tried, "change"), count(advice.runs, "run"));
     match advice.remedies.len() {
         0 if advice.tried + advice.untried == 0 => "Nothing helped: no known setting bears on this harm.".to_owned(),
-        0 => format!("{tried}. Nothing helped with {seeds}."),
+        0 => format!("{tried}. Nothing helped: no change reduces the harm with {seeds}."),
         1 => format!("{tried}. This one helps with {seeds}{except}:"),
         _ => format!("{tried}. These help most, with {seeds}{except}:"),
     }

@@ -42,7 +42,7 @@ fn rule(kind: HarmKind) -> Rule {
         LeaderChanges => (0.5, 3.0, 1.0, Some(Sign::Leader)),
         FullSeconds => (2.0, 10.0, 1.0, Some(Sign::Etcd)),
         UnfinishedRollout => (2.0, 1.0, 1.0, Some(Sign::Rollout)),
-        FailedStep => (4.0, 1.0, 1.0, Some(Sign::Step)),
+        FailedStep => (4.0, 0.1, 1.0, Some(Sign::Step)),
         FailedExpectation => (4.0, 1.0, 1.0, Some(Sign::Lack)),
         PendingPods | WantedPods | Nodes => (0.0, 1.0, 1.0, None),
         Dollars => (0.0, 1.0, 0.001, None),

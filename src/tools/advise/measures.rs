@@ -9,7 +9,7 @@ use clustersim_report::Report;
 use clustersim_report::availability::{SLOW, Span, shortages};
 use clustersim_report::jobs::{Job, JobResult};
 use clustersim_report::model::{Bucket, Model, Pod, PodState, Traffic, path_name};
-use clustersim_simulator::engine::plan::{FaultKind, Timings};
+use clustersim_simulator::engine::plan::{self, FaultKind, Timings};
 use clustersim_simulator::engine::record::advice::{Amount, HarmKind};
 use clustersim_simulator::engine::record::ending::PENDING;
 use clustersim_simulator::engine::record::{Role, Sample};
@@ -41,7 +41,7 @@ pub struct Measures {
 
 impl Measures {
     /// `base` is the run of the same seed without the change.
-    pub fn new(report: &Report, timings: &Timings, base: Option<&Measures>) -> Measures {
+    pub fn new(report: &Report, timings: &Timings, clients: &[plan::Traffic], base: Option<&Measures>) -> Measures {
         let (model, record, mut found) = (&report.model, report.model.record, Measures::default());
         let stopped = stopped_machines(model);
         for (workload, key) in model.workloads.iter().map(|it| it.key).enumerate() {
@@ -50,7 +50,7 @@ impl Measures {
                 false => found.pods(model, workload, &stopped, base.and_then(|base| base.wanted.get(key))),
             }
         }
-        model.traffic.iter().for_each(|traffic| found.requests(model, traffic, base));
+        model.traffic.iter().for_each(|traffic| found.requests(model, traffic, clients, base));
         let operations = found.count(FailedRequests, "etcd", report.clients.sum(Bucket::failed) as f64);
         operations.due = report.clients.sum(|it| it.sent) as f64;
         found.bare_pods(model);
@@ -167,7 +167,13 @@ impl Measures {
         self.count_of(LateRuns, key, late as f64);
     }
 
-    fn requests(&mut self, model: &Model, Traffic { service, buckets }: &Traffic, base: Option<&Measures>) {
+    fn requests(
+        &mut self,
+        model: &Model,
+        Traffic { service, buckets }: &Traffic,
+        clients: &[plan::Traffic],
+        base: Option<&Measures>,
+    ) {
         let (since, slow) = base.and_then(|base| base.services.get(*service).copied()).unwrap_or_else(|| {
             // Requests before the first pods have started are no harm.
             let started = model.pods.first().map_or(model.start, |pod| pod.created) + SLOW;
@@ -176,7 +182,9 @@ impl Measures {
             let mut times = Vec::from_iter(buckets.iter().filter(|it| it.ok > 0).map(|it| it.p99));
             times.order();
             let usual = times.get(times.len() / 4).copied().unwrap_or_default();
-            (first.filter(|_| is_early).unwrap_or(Time::ZERO), (usual * 5).max(Duration::from_millis(250)))
+            let timeouts = clients.iter().filter(|it| it.service == **service).map(|it| it.timeout);
+            let slow = timeouts.fold((usual * 5).max(Duration::from_millis(250)), Duration::min);
+            (first.filter(|_| is_early).unwrap_or(Time::ZERO), slow)
         });
         let counted = buckets.iter().filter(|it| it.at > since);
         let failed = self.count_of(FailedRequests, service, counted.clone().map(|it| f64::from(it.failed())).sum());

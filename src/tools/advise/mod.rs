@@ -35,10 +35,10 @@ const SHOWN: usize = 6;
 pub type Load<'l> = dyn Fn(&[String]) -> Option<Loaded> + Sync + 'l;
 
 /// The default number of runs: as many as take about 13 s of CPU. A scenario whose runs are too
-/// slow for that gets 60 of them, or as many as take two minutes, but at least 20.
+/// slow for that gets 48 of them, or as many as take two minutes, but at least 20.
 fn budget(record: &Record, loaded: &Loaded) -> usize {
     let cost = search::cost(record, loaded.resolved.len());
-    (13_000_000 / cost).clamp((120_000_000 / cost).clamp(20, 60), 300) as usize
+    (13_000_000 / cost).clamp((120_000_000 / cost).clamp(20, 48), 300) as usize
 }
 
 /// Searches for remedies against the harm in `record`, which is the run of `loaded`. `watch` gets
@@ -52,7 +52,7 @@ pub fn advise(
     watch: &(dyn Fn(usize, usize) + Sync),
 ) -> Advice {
     let (report, seed) = (Report::new(record), loaded.plan.seed);
-    let own = Measures::new(&report, &loaded.plan.timings, None);
+    let own = Measures::new(&report, &loaded.plan.timings, &loaded.plan.traffic, None);
     let budget = most_runs.unwrap_or_else(|| budget(record, loaded));
     let harm = |((kind, subject), it): (&(_, String), &measures::Measure)| Harm {
         kind: *kind,
@@ -79,13 +79,13 @@ pub fn advise(
         let timings = trial.plan.timings.clone();
         let record = sweep::simulate(trial.plan).ok().filter(|record| record.violations.is_empty());
         watch(runs.fetch_add(1, Ordering::Relaxed) + 1, budget);
-        Some(Measures::new(&Report::new(&record?), &timings, base))
+        Some(Measures::new(&Report::new(&record?), &timings, &loaded.plan.traffic, base))
     };
     clustersim_whatif::threads(jobs).install(|| {
         // If some seeds have no harm, a change may avoid it by luck. More seeds make that unlikely.
         let (mut bases, wanted) = (vec![(seed, own)], if budget < 40 { 3 } else { 5 });
         for count in [wanted, 2 * wanted] {
-            let is_enough = count > wanted && (budget < 60 || bases.iter().all(|(_, it)| !it.harms().is_empty()));
+            let is_enough = count > wanted && (budget < 64 || bases.iter().all(|(_, it)| !it.harms().is_empty()));
             let next = (bases.len() as u64..count).filter(|_| !is_enough && !knobs.is_empty());
             let next = Vec::from_iter(next.map(|offset| seed.wrapping_add(offset)));
             let more: Vec<_> = next.par_iter().filter_map(|seed| Some((*seed, measure(&[], *seed, None)?))).collect();

@@ -19,8 +19,8 @@ use super::table::Knob;
 const CURE: f64 = 0.9;
 /// A stronger or a second change must remove this much more of the harm.
 const MARGIN: f64 = 0.05;
-/// What [`Change::is_last_resort`] takes from the share when changes are compared.
-const LAST_RESORT: f64 = 0.15;
+/// What a last resort or a combination loses of its share when changes are compared.
+const DRAWBACK: f64 = 0.15;
 
 /// The result of a run with a change.
 #[derive(Clone)]
@@ -63,9 +63,16 @@ impl<T> Helper<T> {
         self.outcomes.iter().map(|it| it.share).sum::<f64>() / self.outcomes.len().max(1) as f64
     }
 
+    /// Whether the other one changes the same field, and is no better.
+    fn outdoes(&self, other: &Helper<T>) -> bool {
+        let is_rival = self.source.is_some() && self.change.and(&other.change).is_none();
+        is_rival && other.outcomes[0].share < self.outcomes[0].share + MARGIN
+    }
+
     /// Of two changes that help about as much, the one of the more suspect setting comes first.
     fn order(&self) -> (i64, usize) {
-        let merit = self.share() - if self.change.is_last_resort { LAST_RESORT } else { 0.0 };
+        let drawbacks = u8::from(self.change.is_last_resort) + u8::from(self.source.is_none());
+        let merit = self.share() - DRAWBACK * f64::from(drawbacks);
         (-(merit / MARGIN).round() as i64, self.source.map_or(usize::MAX, |(knob, _)| knob))
     }
 }
@@ -128,10 +135,18 @@ pub fn search<T: Clone + Send + Sync>(
     }
     queue.order_by_key(Helper::order);
 
-    let mut helpers = Vec::new();
-    while let count @ 1.. = (wanted - helpers.len()).min(queue.len()).min(left.checked_div(seeds - 1).unwrap_or(wanted))
-    {
-        let mut batch = Vec::from_iter(queue.drain(..count));
+    let mut helpers: Vec<Helper<T>> = Vec::new();
+    loop {
+        let room = (wanted - helpers.len()).min(left.checked_div(seeds - 1).unwrap_or(wanted));
+        let mut batch: Vec<Helper<T>> = Vec::new();
+        while batch.len() < room
+            && let Some(next) = queue.iter().position(|it| !helpers.iter().chain(&batch).any(|other| other.outdoes(it)))
+        {
+            batch.push(queue.remove(next));
+        }
+        if batch.is_empty() {
+            break;
+        }
         batch.par_iter_mut().with_max_len(1).for_each(|helper| {
             let outcomes = (1..seeds).map_while(|seed| trial(&helper.change, seed).filter(|it| it.helps));
             helper.outcomes.extend(outcomes);

@@ -98,7 +98,7 @@ pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
     for (number, site) in sites.iter().enumerate() {
         objects.entry((site.kind.as_str(), site.namespace.as_str(), site.name.as_str())).or_default().push(number);
     }
-    let (mut knobs, mut others) = (Vec::new(), 0);
+    let (mut knobs, mut guesses, mut others) = (Vec::new(), Vec::new(), 0);
     for versions in objects.values() {
         let closeness = suspects.closeness(&sites[versions[0]]);
         others += usize::from(closeness == 0 && sites[versions[0]].template().is_some());
@@ -127,9 +127,19 @@ pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
                 let changes = values.iter().filter_map(|to| row.change(scopes, versions, to)).collect();
                 let bonus = 2 * i32::from(is_written) + 3 * i32::from(is_changed);
                 let rank = sign + closeness + bonus - 2 * i32::from(row.is.contains(&Trait::LastResort));
-                knobs.push(Knob { changes, rank: if sign == 0 { rank - 4 } else { rank } });
+                if sign > 0 { &mut knobs } else { &mut guesses }.push(Knob { changes, rank });
             }
         }
+    }
+    // Where the run speaks for one way to change a field, no other way is guessed.
+    let fields = |knob: &Knob| {
+        let edits = knob.changes.first().into_iter().flat_map(|it| &it.edits);
+        Vec::from_iter(edits.map(|edit| (edit.site, edit.path.as_str().to_owned())))
+    };
+    let covered: SortedSet<_> = knobs.iter().flat_map(fields).collect();
+    for mut guess in guesses.into_iter().filter(|it| !fields(it).iter().any(|field| covered.contains(field))) {
+        guess.changes.iter_mut().for_each(|change| change.is_last_resort = true);
+        knobs.push(Knob { rank: guess.rank - 4, ..guess });
     }
     knobs.order_by_key(|knob| -knob.rank);
     let mut seen = SortedSet::new();
@@ -177,7 +187,10 @@ impl Row {
                 for (path, written) in scope.find(pattern).into_iter().filter(|(_, it)| !is_patch || !it.is_null()) {
                     let old = if written.is_null() { default } else { written };
                     let Some(new) = varied(path.as_str(), old, &to).filter(|new| new != old) else { continue };
-                    fields.insert(scope.short(&path), format!("{} -> {}", shown(old), shown(&new)));
+                    let is_removal = new.is_null() && (old.is_object() || old.is_array());
+                    let values =
+                        if is_removal { "removed".to_owned() } else { format!("{} -> {}", shown(old), shown(&new)) };
+                    fields.insert(scope.short(&path), values);
                     edits.push(Edit { site: Some(scope.site), path, value: new });
                 }
             }

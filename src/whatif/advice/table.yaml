@@ -3,7 +3,8 @@
 
 - of: Deployment StatefulSet ReplicaSet ReplicationController
   rows:
-    - { when: [lack, requests, budget, overload, lost, drain], vary: { spec.replicas: 1 }, to: ["+1", x2, x4] }
+    - { when: [overload], vary: { spec.replicas: 1 }, to: [x2, x4] }
+    - { when: [lack, requests, budget, lost, drain], vary: { spec.replicas: 1 }, to: ["+1", x1.5], is: [lastResort] }
     - { when: [webhook], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
     - when: [lost, drain]
       say: "{to} replicas of {of} on different nodes, with a disruption budget"
@@ -118,11 +119,12 @@
     - { when: [cpu, overload], vary: { resources.requests.cpu: null }, to: [x2, x4, 500m, "1"] }
     - { when: [blindAutoscaler], lacks: resources.requests.cpu, vary: { resources.requests.cpu: null }, to: [100m, 500m] }
     - { when: [pending, refused, preempted, autoscaled], vary: { resources.requests.cpu: null }, to: [x0.5, x0.1],
-        is: [forOthers] }
+        is: [forOthers, lastResort] }
     - { when: [pending, refused, preempted], vary: { resources.requests.memory: null }, to: [x0.5, x0.1],
-        is: [forOthers] }
+        is: [forOthers, lastResort] }
     - { when: [refused], vary: { resources.limits.*: null, resources.requests.*: null }, to: [x0.5, x0.1] }
-    - { when: [refused], lacks: resources.limits, vary: { resources: null },
+    - { when: [refused], lacks: resources.limits, vary: { resources.limits: null }, to: [$own.resources.requests] }
+    - { when: [refused], lacks: resources.*.*, vary: { resources: null },
         to: [{ requests: { cpu: 100m, memory: 128Mi }, limits: { cpu: 100m, memory: 128Mi } }] }
     - { when: [pull, hindered, slowStart], vary: { imagePullPolicy: null }, to: [IfNotPresent] }
 
@@ -290,7 +292,8 @@
 
     - { when: [leader, etcd], vary: { cluster.controlPlane.etcd: 3 }, to: ["+2"] }
     - { when: [leader, control], vary: { cluster.controlPlane.apiServers: 2 }, to: ["+1"] }
-    - { when: [leader], vary: { cluster.controlPlane.controllerManagers: 2, cluster.controlPlane.schedulers: 2 }, to: ["+1"] }
+    - { when: [leader], vary: { cluster.controlPlane.controllerManagers: 2 }, to: ["+1"] }
+    - { when: [leader], vary: { cluster.controlPlane.schedulers: 2 }, to: ["+1"] }
     - { when: [leader], vary: { cluster.controlPlane.etcd: 3, cluster.controlPlane.apiServers: 2,
         cluster.controlPlane.controllerManagers: 2, cluster.controlPlane.schedulers: 2 }, to: ["+2"], is: [lastResort] }
     - { when: [leader], has: "cluster.controlPlane.zones[0]", lacks: "cluster.controlPlane.zones[2]",
@@ -327,7 +330,7 @@
     - { when: [requests], lacks: retries, vary: { retries: null }, to: [{ attempts: 3, backoff: 100ms }],
         is: [together, lastResort] }
     - { when: [requests], vary: { keepAlive: 0 }, to: [0], is: [together] }
-    - { when: [overload], vary: { timeout: 1s }, to: [x5], is: [together, lastResort] }
+    - { when: [overload], has: retries, vary: { timeout: 1s }, to: [x5], is: [together, lastResort] }
 
 - of: scenario
   each: behaviours.*.serving behaviours.*.containers.*.serving
@@ -385,7 +388,8 @@
 - of: scenario
   each: cluster.timings.controllerManager? cluster.timings.scheduler?
   rows:
-    - { when: [leader], vary: { leaseDuration: 15s, renewDeadline: 10s, retryPeriod: 2s }, to: [x4, x0.5], is: [together] }
+    - { when: [leader], vary: { leaseDuration: 15s, renewDeadline: 10s, retryPeriod: 2s }, to: [x4, x0.5], is: [together],
+        say: "leaseDuration, renewDeadline and retryPeriod of the controller manager and the scheduler: {to}" }
     - { when: [leader], vary: { leaseDuration: null, renewDeadline: null, retryPeriod: null }, to: [null], is: [together] }
 
 - of: scenario
