@@ -31,8 +31,8 @@ fn rule(kind: HarmKind) -> Rule {
         WaitingPodSeconds => (1.5, 60.0, 5.0, Some(Sign::Lack)),
         FailedRequests => (3.0, 100.0, 3.0, Some(Sign::Requests)),
         SlowSeconds => (0.5, 60.0, 3.0, Some(Sign::Overload)),
-        Restarts | OomKills => (0.5, 3.0, 1.0, None),
-        Evictions | Preemptions => (1.0, 2.0, 1.0, None),
+        Restarts | OomKills | Preemptions => (0.5, 3.0, 1.0, None),
+        Evictions => (1.0, 2.0, 1.0, None),
         LostPods => (1.5, 1.0, 1.0, None),
         UnfinishedJobs => (2.0, 1.0, 1.0, Some(Sign::Job)),
         JobSeconds => (1.0, 60.0, 5.0, Some(Sign::Job)),
@@ -81,7 +81,7 @@ impl Measures {
         let works = |subject: &String| {
             [MissingPodSeconds, UnfinishedJobs].map(|kind| (kind, subject.clone())).iter().all(|key| {
                 let [before, after] = [self, changed].map(|run| run.all.get(key).unwrap_or(&none));
-                !after.is_harm || after.amount.value < (1.0 - NOISE) * before.amount.value
+                !after.lasts || after.amount.value < (1.0 - NOISE) * before.amount.value
             })
         };
         let mut found: [Vec<(f64, Difference)>; 2] = Default::default();

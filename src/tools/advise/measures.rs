@@ -26,6 +26,8 @@ pub struct Measure {
     /// How many pod-seconds, requests or Jobs were asked for. A run that asks for fewer has not
     /// reduced the harm by them.
     pub due: f64,
+    /// Whether pods or Jobs are still missing at the end.
+    pub lasts: bool,
     pub object: Option<Key>,
 }
 
@@ -133,6 +135,7 @@ impl Measures {
             self.count_of(MissingPodSeconds, key, spans.clone().map(|it| it.missing() as f64 * seconds(it)).sum());
         lack.amount.seconds = Some(spans.map(seconds).sum::<f64>().abs());
         lack.is_harm = is_late || all.iter().any(|it| !it.loss().is_empty());
+        lack.lasts = all.last().is_some_and(|it| it.until.is_none());
         lack.due += due.map(|(wanted, seconds)| wanted as f64 * seconds).sum::<f64>();
         let empty = all.iter().flat_map(|it| it.loss()).filter(|it| it.has == 0);
         self.count_of(SecondsWithoutPods, key, empty.map(seconds).sum());
@@ -159,7 +162,8 @@ impl Measures {
         let has_failed = |job: &&&Job| completed(job).is_none() && (job.end.is_some() || job.exit_code.is_some());
         let failed = jobs.iter().filter(has_failed).count();
         let unfinished = if is_late { jobs.iter().filter(|job| completed(job).is_none()).count() } else { failed };
-        self.count_of(UnfinishedJobs, key, unfinished as f64).due = jobs.len() as f64;
+        let measure = self.count_of(UnfinishedJobs, key, unfinished as f64);
+        (measure.due, measure.lasts) = (jobs.len() as f64, unfinished > 0);
         self.count_of(JobSeconds, key, took / jobs.len().max(1) as f64).is_harm = is_late && failed == 0;
         let late = jobs.iter().filter(|job| job.scheduled.is_some_and(|at| job.created.since(at) > SLOW)).count();
         let missed = model.record.ending.missed_runs.iter().find(|it| it.cron_job == *key).map_or(0, |it| it.runs);

@@ -98,7 +98,7 @@ pub fn advise(
         };
         let controls: Vec<(usize, Measures)> = controls.par_iter().filter_map(control).collect();
         let trial = |change: &Change, number: usize| {
-            let restarted = Vec::from_iter(restarted(&sites, change).filter(|_| number == 0));
+            let restarted = Vec::from_iter(change.restarts(&sites).filter(|_| number == 0));
             let controls = restarted.iter().map(|site| controls.iter().find(|it| it.0 == *site));
             let controls = controls.collect::<Option<Vec<_>>>()?;
             let (seed, base) = &bases[number];
@@ -123,17 +123,10 @@ pub fn advise(
     })
 }
 
-/// The imported workloads whose pods a change replaces. That alone may move them out of harm's way,
-/// in every seed. So the change must do better than a *control*: a mere restart.
-fn restarted<'c>(sites: &'c [Site], change: &'c Change) -> impl Iterator<Item = usize> + 'c {
-    let replaces = |site: &usize, path| sites[*site].is_imported && sites[*site].is_in_template(path);
-    change.edits.iter().filter_map(move |edit| edit.site.filter(|site| replaces(site, &edit.path)))
-}
-
-/// The first sites that need a control. The templates of others are not changed.
+/// The first sites that need a control (see [`Change::restarts`]). Other templates are kept.
 fn controls(sites: &[Site], knobs: &[table::Knob], most: usize) -> Vec<usize> {
     let mut seen = clustersim_base::SortedSet::new();
-    let all = knobs.iter().flat_map(|knob| restarted(sites, &knob.changes[0]));
+    let all = knobs.iter().flat_map(|knob| knob.changes[0].restarts(sites));
     all.filter(|site| seen.insert(*site)).take(most).collect()
 }
 

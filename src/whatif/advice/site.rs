@@ -20,7 +20,7 @@ pub struct Site {
     /// May have `{copy}`.
     pub(super) name: String,
     pub(super) is_patch: bool,
-    pub is_imported: bool,
+    pub(super) is_imported: bool,
 }
 
 /// A new value for a field of a site, or a new manifest without a site.
@@ -124,10 +124,6 @@ impl Site {
         let path = self.template()?.join("metadata.annotations").key("kubectl.kubernetes.io/restartedAt");
         Some(Edit { site: Some(number), path, value: format!("rollout-{number}").into() })
     }
-
-    pub fn is_in_template(&self, path: &Path) -> bool {
-        self.template().is_some_and(|it| !it.as_str().is_empty() && path.as_str().starts_with(it.as_str()))
-    }
 }
 
 impl Edit {
@@ -144,6 +140,16 @@ impl Edit {
 impl Change {
     pub fn settings(&self, sites: &[Site]) -> Vec<String> {
         self.edits.iter().map(|edit| edit.setting(sites)).collect()
+    }
+
+    /// The imported workloads whose pods the change replaces. That alone may move them away from a
+    /// fault, in every seed. So the change must do better than a *control*: a mere restart.
+    pub fn restarts<'c>(&'c self, sites: &'c [Site]) -> impl Iterator<Item = usize> + 'c {
+        let replaces = |site: &Site, path: &Path| {
+            let template = site.template().filter(|it| site.is_imported && !it.as_str().is_empty());
+            template.is_some_and(|template| path.as_str().starts_with(template.as_str()))
+        };
+        self.edits.iter().filter_map(move |edit| edit.site.filter(|site| replaces(&sites[*site], &edit.path)))
     }
 
     /// Both changes at once. `None` if they concern the same field.

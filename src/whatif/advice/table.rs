@@ -190,7 +190,8 @@ impl Row {
                     let is_removal = new.is_null() && (old.is_object() || old.is_array());
                     let values =
                         if is_removal { "removed".to_owned() } else { format!("{} -> {}", shown(old), shown(&new)) };
-                    fields.insert(scope.short(&path), values);
+                    let known: &mut Vec<String> = fields.entry(scope.short(&path)).or_default();
+                    known.extend((!known.contains(&values)).then_some(values));
                     edits.push(Edit { site: Some(scope.site), path, value: new });
                 }
             }
@@ -220,8 +221,8 @@ impl Row {
             None => {
                 let is_object = scope.sites[scope.site].kind != SCENARIO;
                 let of = of.filter(|_| is_object).map(|of| format!(" of {}", shown(&of))).unwrap_or_default();
-                let part = |(place, (field, values)): (usize, (&String, &String))| {
-                    format!("{field}{}: {values}", if place == 0 { of.as_str() } else { "" })
+                let part = |(place, (field, values)): (usize, (&String, &Vec<String>))| {
+                    format!("{field}{}: {}", if place == 0 { of.as_str() } else { "" }, values.join(", then "))
                 };
                 at_most(&Vec::from_iter(fields.iter().enumerate().map(part)), 4, "and")
             }

@@ -83,7 +83,7 @@
     - { when: [pending], vary: { nodeSelector: null }, to: [null] }
     - { when: [lack], vary: { nodeName: null, schedulerName: null, schedulingGates: null }, to: [null] }
     - { when: [pending], vary: { containers.*.ports.*.hostPort: null }, to: [null] }
-    - { when: [lack], vary: { readinessGates: null }, to: [null], is: [hiding] }
+    - { when: [lack], vary: { readinessGates: null }, to: [null], is: [lastResort] }
     - when: [pending, preempted, evicted]
       say: "a higher priority for {of}"
       with: { priorityClassName: high-priority-pods, priority: null }
@@ -138,7 +138,8 @@
     - { when: [killed], has: startupProbe, vary: { startupProbe.failureThreshold: 3 }, to: [x4, x20] }
     - { when: [killed], has: startupProbe, vary: { startupProbe.timeoutSeconds: 1 }, to: [x10] }
     - { when: [killed], has: livenessProbe, vary: { livenessProbe.timeoutSeconds: 1 }, to: [x5, x30] }
-    - { when: [killed], has: livenessProbe, vary: { livenessProbe.initialDelaySeconds: 0 }, to: ["+60", "+300"] }
+    - { when: [killed], has: livenessProbe, vary: { livenessProbe.initialDelaySeconds: 0 }, to: ["+60", "+300"],
+        is: [hiding] }
     - { when: [killed], has: livenessProbe, vary: { livenessProbe.failureThreshold: 3 }, to: [x4, x20], is: [hiding] }
     - { when: [killed], vary: { livenessProbe: null }, to: [null], is: [hiding] }
     - when: [requests, update]
@@ -150,7 +151,7 @@
     - { when: [probe], has: readinessProbe, vary: { readinessProbe.failureThreshold: 3 }, to: [x10, 1], is: [hiding] }
     - { when: [lack, requests], has: readinessProbe, vary: { readinessProbe.periodSeconds: 10 }, to: [1] }
     - { when: [lack, requests], vary: { readinessProbe.initialDelaySeconds: null, startupProbe.initialDelaySeconds: null },
-        to: [0] }
+        to: [x0.1] }
     - { when: [lack], vary: { readinessProbe.successThreshold: 1 }, to: [1] }
     - { when: [stop], if: { $scenario.traffic: any }, say: "a preStop sleep of {to} s for {of}", to: [5, 15],
         with: { lifecycle.preStop: { sleep: { seconds: $to } } } }
@@ -257,8 +258,9 @@
   rows:
     - { when: [pending], vary: { spec.limits.*: null }, to: [x2, x8] }
     - { when: [drain], vary: { spec.disruption.consolidateAfter: 0s }, to: [10m, Never] }
-    - { when: [drain], vary: { spec.disruption.consolidationPolicy: WhenEmptyOrUnderutilized }, to: [WhenEmpty] }
-    - { when: [drain], vary: { spec.disruption.budgets: null }, to: [[{ nodes: "1" }]] }
+    - { when: [drain], has: spec.disruption, vary: { spec.disruption.consolidationPolicy: WhenEmptyOrUnderutilized },
+        to: [WhenEmpty] }
+    - { when: [drain], has: spec.disruption, vary: { spec.disruption.budgets: null }, to: [[{ nodes: "1" }]] }
     - { when: [drain], vary: { spec.template.spec.expireAfter: null }, to: [Never] }
     - { when: [drain], vary: { spec.template.spec.terminationGracePeriod: null }, to: [null] }
     - { when: [pending], each: spec.template.spec, vary: { requirements: null }, to: [[]] }
@@ -408,7 +410,8 @@
   rows:
     - { when: [slowStart, job], vary: { clientQps: 50/s, clientBurst: 100 }, to: [x10] }
     - { when: [], vary: { percentageOfNodesToScore: null, podInitialBackoff: null, podMaxBackoff: null }, to: [null] }
-    - { when: [], each: cluster, vary: { scheduler: null, ^policy: null }, to: [null] }
+    - { when: [pending, lost], each: cluster, has: scheduler.*, vary: { scheduler: null }, to: [{}] }
+    - { when: [pending, lost], each: "", vary: { policy: null }, to: [null] }
 
 - of: scenario
   each: cluster.timings.kubelet?

@@ -7,13 +7,13 @@ use clustersim_report::Model;
 use clustersim_simulator::engine::plan::Action;
 
 use super::search::{Outcome, cost, search};
-use super::site::{Change, Site, edited};
+use super::site::{Change, Edit, Site, edited};
 use super::suspects::{Sign, Suspects};
 use super::{is_made_worse, objects_mut, remaining, table};
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
-use crate::judge::{About, Class};
+use crate::judge::{About, Class, Finding};
 
 /// The estimated microseconds for the search. A trial has two runs.
 const BUDGET: u64 = 3_000_000;
@@ -24,7 +24,7 @@ const MOST_OBJECTS: usize = 1_000;
 /// Gives the gravest finding a change of a manifest that removes it in all its seeds, if it has no
 /// advice yet.
 pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> Result<(), NoAnswer> {
-    let is_open = |it: &&crate::judge::Finding| it.class.verdict() <= Verdict::Harm && it.instead.is_none();
+    let is_open = |it: &&Finding| it.class.verdict() <= Verdict::Harm && it.instead.is_none();
     let is_small = experiment.plan.manifests().count() <= MOST_OBJECTS;
     let Some(finding) = answer.findings.first().filter(is_open).filter(|_| is_small) else { return Ok(()) };
     let record = crate::record(experiment, finding.seeds[0])?;
@@ -35,13 +35,23 @@ pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> R
     let blocked = [Sign::Step, Sign::Rollout].into_iter().filter(|_| finding.class == Class::Blocked);
     let signs = Vec::from_iter(blocked.chain([Sign::Lack, Sign::Requests]));
     let suspects = Suspects::new(&Model::new(&record), &experiment.plan, &harmed, &signs);
-    let sites = experiment.plan.manifests().map(|object| Site::new("", object.to_json()));
-    let sites = Vec::from_iter(sites.map(|it| if it.is_written_by_users() { it } else { Site::default() }));
+    let imported = experiment.plan.imported.as_ref().map_or(0, |it| it.objects.len());
+    let site = |(number, object): (usize, &Object)| {
+        let mut site = Some(Site::new("", object.to_json())).filter(Site::is_written_by_users).unwrap_or_default();
+        site.is_imported = number < imported;
+        site
+    };
+    let sites = Vec::from_iter(experiment.plan.manifests().enumerate().map(site));
     let mut knobs = table::knobs(&sites, &suspects);
     knobs.retain(|knob| !knob.changes[0].may_hide);
+    let simulate = |edits: &[Edit], seed: usize| {
+        let after = changed(experiment, &sites, edits)?.in_one_seed(finding.seeds[seed]).ok()?;
+        Some((remaining(finding, &after).is_none() && !is_made_worse(finding, &answer.findings, &after), after))
+    };
     let trial = |change: &Change, seed: usize| {
-        let after = changed(experiment, &sites, change)?.in_one_seed(finding.seeds[seed]).ok()?;
-        let helps = remaining(finding, &after).is_none() && !is_made_worse(finding, &answer.findings, &after);
+        let (mut helps, after) = simulate(&change.edits, seed)?;
+        let control = Vec::from_iter(change.restarts(&sites).filter_map(|site| sites[site].restart(site)));
+        helps = helps && (seed > 0 || control.is_empty() || !simulate(&control, seed)?.0);
         Some(Outcome { helps, share: if after.verdict > Verdict::Harm { 1.0 } else { 0.9 }, detail: after.verdict })
     };
     let runs = (BUDGET / (2 * cost(&record, 0))).min(MOST_TRIALS) as usize;
@@ -54,16 +64,16 @@ pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> R
     Ok(())
 }
 
-/// The experiment with a change. `sites` has one entry for each manifest of its plan.
-fn changed(experiment: &Experiment, sites: &[Site], change: &Change) -> Option<Experiment> {
+/// The experiment with some edits. `sites` has one entry for each manifest of its plan.
+fn changed(experiment: &Experiment, sites: &[Site], edits: &[Edit]) -> Option<Experiment> {
     let mut trial = experiment.trial();
     for (number, object) in objects_mut(&mut trial.plan).enumerate() {
-        if change.edits.iter().any(|edit| edit.site == Some(number)) {
-            let json = edited(&sites[number].json, number, &change.edits)?;
+        if edits.iter().any(|edit| edit.site == Some(number)) {
+            let json = edited(&sites[number].json, number, edits)?;
             *object = Arc::new(Object::from_json_as(object.kind(), json).ok()?);
         }
     }
-    for edit in change.edits.iter().filter(|edit| edit.site.is_none()) {
+    for edit in edits.iter().filter(|edit| edit.site.is_none()) {
         let object = Arc::new(Object::from_json(edit.value.clone()).ok()?);
         trial.insert(0, "follow the advice", vec![Action::Apply(vec![object])]);
     }
