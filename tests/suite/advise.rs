@@ -52,7 +52,7 @@ fn the_fix_of_an_incident_is_among_the_first_changes_that_are_tried() {
 }
 
 #[test]
-#[ignore = "takes two minutes"]
+#[ignore = "takes a minute"]
 fn the_fix_of_every_incident_is_found() {
     let mut files: Vec<PathBuf> =
         fs::read_dir("tests/advice/incidents").unwrap().map(|it| it.unwrap().path()).collect();
@@ -151,6 +151,15 @@ fn advice_does_not_depend_on_threads_and_is_saved_with_the_run() {
     let page = clustersim_report::page::Page::new(&Report::new(&record), Default::default());
     assert!(page.answer.lines.iter().any(|line| line.contains(&three.remedies[0].change)));
     assert!(page.sections[0].text.contains("--set "));
+}
+
+#[test]
+fn a_what_if_without_advice_of_its_own_searches_the_table() {
+    let file = incident("liveness-kills-slow-start");
+    let change = ["--set", "steps=[]", "--set-image", "deployment/api=app:2", "--until", "4m", "--no-output"];
+    let output = sim(".", &[&["whatif", &file], &change[..]].concat());
+    let expected = "Instead: a startup probe for deployment/api (simulated: no harm found)";
+    assert!(printed(&output).contains(expected), "{}", printed(&output));
 }
 
 fn rows() -> Vec<Value> {
