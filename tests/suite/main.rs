@@ -5,8 +5,8 @@
 mod admission;
 mod advise;
 mod build;
-mod cel;
 mod causes;
+mod cel;
 mod cli;
 mod cloud;
 mod commands;

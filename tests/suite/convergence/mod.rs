@@ -1,5 +1,5 @@
 //! Random scenarios converge: after a quiet time, every workload has exactly its ready pods,
-//! nothing is left over, and no component has work that nothing wakes it for.
+//! nothing is left over, and no component has work that nothing wakes it for. Every harm has a cause.
 //!
 //! `SIM_SEEDS=100..400` simulates other seeds. A failure names a file with its scenario, for
 //! `sim run` and `sim minimize`. With `SIM_KEEP_SCENARIOS=1`, those of all seeds are kept.
@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::fact::Subject;
 use clustersim_protocol::wire::{Address, What};
+use clustersim_report::{Unexplained, unexplained};
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
@@ -28,8 +29,8 @@ use crate::runs::{for_each, seeds_or};
 
 /// The planted bugs that this module must find.
 pub const BUGS: [&str; 2] = ["change-during-sync-lost", "pull-queue-stops"];
-/// At most one in so many runs may stay stuck without a broken invariant, as Kubernetes would
-/// (docs/internals/fidelity.md, "Where Kubernetes stays stuck").
+/// At most one in so many runs may lack a cause, or stay stuck without a broken invariant, as
+/// Kubernetes can (docs/internals/fidelity.md, "Where Kubernetes stays stuck").
 const STUCK_ONE_IN: usize = 500;
 /// One in so many seeds also has a client of `sim serve`. Such a run takes several times as long.
 const SERVED_ONE_IN: u64 = 8;
@@ -56,6 +57,8 @@ enum Fault {
     Broken(String),
     /// The objects that are not as they should be, and then the requests of the client.
     Stuck(Vec<String>),
+    /// Shortages and failed requests without a cause.
+    Unexplained(Vec<Unexplained>),
 }
 
 /// Simulates a scenario until it has converged.
@@ -74,7 +77,12 @@ fn simulate(generated: &Generated) -> Result<Record, Fault> {
         complaints = converge(&mut run, generated);
     }
     let complaints = complaints.map_err(|breach| Fault::Broken(format!("{breach} ({})", run.engine.whereabouts())))?;
-    if complaints.is_empty() { Ok(run.finish()) } else { Err(Fault::Stuck([complaints, requests].concat())) }
+    if !complaints.is_empty() {
+        return Err(Fault::Stuck([complaints, requests].concat()));
+    }
+    let record = run.finish();
+    let harms = unexplained(&record);
+    if harms.is_empty() { Ok(record) } else { Err(Fault::Unexplained(harms)) }
 }
 
 /// What is still wrong at the last look. The error is a broken invariant.
