@@ -117,6 +117,10 @@ impl Model<'_> {
         let lasts =
             |it: &usize| at <= self.faults()[*it].end(Time::NEVER) && !delays.contains(&self.faults()[*it].variant);
         match self.origin(fact) {
+            // The tables of a run before 0.4.0 keep their figures.
+            Origin::Load(_) | Origin::Behaviour | Origin::Unknown if !self.record.has_reasons => {
+                self.last_fault_by(at).map_or(Origin::Unknown, Origin::Fault)
+            }
             Origin::Unknown => self.last_fault_by(at).filter(lasts).map_or(Origin::Unknown, Origin::Fault),
             known => known,
         }

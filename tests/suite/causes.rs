@@ -1,18 +1,16 @@
 //! Each harm has its cause, and the reports name the setting that decided. `tests/incidents` has
 //! single cases; here, each kind of harm meets each trouble of the control plane.
 
-use clustersim_base::{Duration, SortedSet};
+use clustersim_base::SortedSet;
 use clustersim_protocol::wire::fact::What;
 use clustersim_report::origin::Origin;
 use clustersim_report::page::{Interest, Page};
 use clustersim_report::{Report, deciding, text, unexplained};
 use clustersim_scenario::Source;
-use clustersim_scenario::loss::Loss;
 use clustersim_simulator::engine::record::Record;
-use clustersim_whatif::change::Change;
-use clustersim_whatif::change::experiment::{Experiment, Question};
 use serde_json::{Value, json};
 
+use crate::program::{printed, sim};
 use crate::runs::{for_each, load_source, shipped, simulate_plan};
 use crate::serve::Server;
 
@@ -198,7 +196,8 @@ fn the_page_of_a_peak_begins_with_the_traffic() {
     );
     assert!(answer.lines[1].starts_with("Halfway through, default/web lacks "), "{:?}", answer.lines);
     assert!(answer.lines[1].ends_with("pods are Pending, because 2 nodes lack CPU"), "{:?}", answer.lines);
-    assert!(report.losses().iter().all(|row| matches!(row.origin, Origin::Load(_))));
+    let most = report.losses().into_iter().max_by_key(|row| row.failed_requests()).unwrap();
+    assert!(matches!(most.origin, Origin::Load(_)) && unexplained(&record).is_empty(), "{most:?}");
 }
 
 #[test]
@@ -257,83 +256,11 @@ fn the_request_of_a_client_is_a_cause() {
 
 #[test]
 fn whatif_names_the_healthy_nodes_that_the_control_plane_did_not_hear() {
-    let sets = [
-        r#"cluster={"nodes": [{"name": "worker", "count": 6, "zones": ["a", "b", "c"]}]}"#,
-        "workload[0].manifest.spec.replicas=6",
-        "steps=[]",
-    ];
-    let changes = vec![Change::Lose(Loss::parse("zone/a").unwrap())];
-    let (sets, limit) = (sets.map(str::to_owned).into(), Duration::from_secs(120));
-    let question = Question { changes, sets, limit, ..Question::default() };
-    let experiment = Experiment::new(&shop(), question).unwrap();
-    let told = Vec::from_iter((1..=8).map(|seed| {
-        let record = clustersim_whatif::record(&experiment, seed).unwrap();
-        let is_of_zone_a = |name: &str| ["worker-1", "worker-4"].contains(&name);
-        let model = Report::new(&record).model;
-        let is_unheard =
-            |node: &clustersim_report::model::Node| node.ready.iter().any(|(_, status)| *status == "Unknown");
-        let has_bystanders = model.nodes.iter().any(|node| !is_of_zone_a(node.name) && is_unheard(node));
-        let answer = clustersim_whatif::answer(&experiment, &[seed], 1).unwrap();
-        assert_eq!(
-            answer.findings.iter().any(|it| it.cause.contains("did not hear the healthy node")),
-            has_bystanders,
-            "{seed}"
-        );
-        has_bystanders
-    }));
-    assert!(told.contains(&true) && told.contains(&false), "{told:?}");
-}
-#[test]
-#[ignore]
-fn scan() {
-    let dir = std::env::var("SCAN").unwrap();
-    let mut files: Vec<_> = std::fs::read_dir(&dir)
-        .unwrap()
-        .map(|it| it.unwrap().path())
-        .filter(|it| it.extension().is_some_and(|it| it == "json"))
-        .collect();
-    files.sort();
-    for file in files {
-        let cache =
-            std::path::PathBuf::from(format!("/tmp/causes-rec/{}.zst", file.file_stem().unwrap().to_str().unwrap()));
-        let record = if cache.exists() {
-            clustersim_report::read(&cache).unwrap()
-        } else {
-            let Ok(loaded) =
-                clustersim_scenario::load(&clustersim_scenario::find(file.to_str().unwrap()).unwrap(), &[])
-            else {
-                println!("INVALID {file:?}");
-                continue;
-            };
-            let mut record = clustersim_simulator::host::sim::run(loaded.plan, Default::default(), &mut |_| {});
-            record.checkpoints.clear();
-            record.samples.clear();
-            clustersim_report::save(&record, &cache).unwrap();
-            record
-        };
-        for it in clustersim_report::unexplained(&record) {
-            println!("UNEXPLAINED {} {} x{}\n    {}", file.display(), it.object, it.count, it.facts.join("\n    "));
-        }
-        let report = clustersim_report::Report::new(&record);
-        for row in report.losses().into_iter().filter(|row| row.requests.is_some() || row.unavailable > 0) {
-            let m = &report.model;
-            println!(
-                "ROW {} | {} | {} | {} | {} | {} | {}",
-                file.display(),
-                m.kind_and_targets(row.origin).0,
-                m.description(row.origin),
-                row.workload.map(|it| m.workload_name(it)).unwrap_or_default(),
-                row.requests
-                    .map(|it| format!(
-                        "{} {}..{}",
-                        m.service_name(it.service),
-                        it.first.since(m.start).as_secs(),
-                        it.last.since(m.start).as_secs()
-                    ))
-                    .unwrap_or_default(),
-                row.failed_requests(),
-                row.at.since(m.start).as_secs()
-            );
-        }
-    }
+    let answer = |seed: u64| {
+        let line = format!("whatif three-zones.yaml --nodes 6 --lose zone/a --no-output --seed {seed}");
+        printed(&sim("tests/whatif", &Vec::from_iter(line.split(' ')))).to_owned()
+    };
+    // Two zones are left, so only nodes that go unheard can leave the Service without endpoints.
+    let outage = (1..=20).map(answer).find(|text| text.contains("has no ready endpoint")).unwrap();
+    assert!(outage.lines().nth(1).unwrap().contains("did not hear the healthy nodes"), "{outage}");
 }

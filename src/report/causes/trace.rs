@@ -130,6 +130,9 @@ pub(super) fn all(record: &Record) -> Vec<(Option<u32>, u32)> {
         let root = tracer.first_of_chain(at, entry, cause);
         tracer.links.push((cause.map(|cause| cause as u32), root as u32));
     }
+    if !record.has_reasons {
+        tracer.keep_recorded_origins();
+    }
     tracer.links
 }
 
@@ -137,6 +140,18 @@ impl<'r> Tracer<'r> {
     /// The position of an earlier fact.
     fn position(&self, id: FactId) -> Link {
         self.record.facts[..self.links.len()].binary_search_by_key(&id, |it| it.id).ok()
+    }
+
+    /// The tables of a run before 0.4.0 keep their figures, so only its stories get other causes.
+    fn keep_recorded_origins(&mut self) {
+        for (at, entry) in self.record.facts.iter().enumerate() {
+            let is_origin = matches!(Source::of(&entry.fact), Source::Fault | Source::Step | Source::Autoscaler);
+            let cause = match entry.fact.what {
+                What::Traffic { .. } => self.links[at].0.map(|cause| cause as usize),
+                _ => entry.cause.filter(|_| !is_origin).and_then(|id| self.position(id)),
+            };
+            self.links[at].1 = cause.filter(|cause| *cause < at).map_or(at, |cause| self.root(cause)) as u32;
+        }
     }
 
     fn entry(&self, fact: usize) -> &'r Entry {
@@ -331,7 +346,7 @@ impl<'r> Tracer<'r> {
         recorded
     }
 
-    /// Why an autoscaler sets another size. Without a cause, its metrics have changed by themselves.
+    /// Why an autoscaler sets another size. Without a cause, its metrics changed by themselves.
     fn of_size(&mut self, at: usize, key: &'r Key, grows: bool, recorded: Link) -> Link {
         let last = self.autoscalers.insert(key, at);
         let target =
@@ -359,6 +374,7 @@ impl<'r> Tracer<'r> {
                 self.of_deletion(key, pod, recorded)
             }
             What::PodReady { ready: false, .. } => self.of_unready(pod, recorded),
+            What::PodReady { .. } if pod.ready.is_some() && recorded <= pod.ready => pod.lost.or(recorded),
             What::PodPhase { phase, .. } if phase.is_terminal() && pod.serves => self.of_unready(pod, recorded),
             What::ContainerExited { .. } | What::ProbeFailed { .. } => self.of_container(number, entry, recorded),
             What::Hindered { by: Hindrance::ProbeTimedOut { .. } | Hindrance::ProbeRefused, .. } => {

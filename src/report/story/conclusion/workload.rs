@@ -122,11 +122,16 @@ pub fn lack(world: &World, key: &Key) -> Option<String> {
                 (Obstacle::NodeLost { .. } | Obstacle::Young(_) | Obstacle::Failed(_), why) => format!(" ({why})"),
                 (_, why) => format!(", because {why}"),
             };
-            let state = if matches!(obstacle, Obstacle::Failed(_)) { "in the phase Failed" } else { obstacle.state() };
+            let state = match obstacle {
+                Obstacle::Failed(_) => "in the phase Failed",
+                Obstacle::Image { .. } => "waiting for an image",
+                _ => obstacle.state(),
+            };
             format!(". {} {} {state}{why}", plain_count(pods, "pod"), are(pods))
         }
     };
-    Some(format!("{} lacks {missing} of {}{why}", path_name(key), plain_count(wanted as usize, "pod")))
+    let pods = if wanted == 1 { "its only pod".to_owned() } else { format!("{missing} of {wanted} pods") };
+    Some(format!("{} lacks {pods}{why}", path_name(key)))
 }
 
 /// The facts about this very object.
