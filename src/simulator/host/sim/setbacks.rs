@@ -53,8 +53,8 @@ impl SimHost {
         self.setbacks.note(client, cause, Setback::NotListening { pod: self.pod_at(machine, pod) });
     }
 
-    /// A dial is refused by a pod on a machine, or else by the proxy. The client learns of it at the
-    /// end of `way`.
+    /// A dial is refused by a pod on a machine, or else by the proxy. The client learns of it at
+    /// the end of `way`.
     pub(super) fn note_refusal(
         &mut self,
         way: Range<Time>,
