@@ -148,7 +148,8 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
             let replaces =
                 dropped.iter().any(|old| old.object.kind() == kind) || (kind.name() == "IngressClass" && has_rivals());
             let finding = missing_reference(run, key, need, used.contains(need), replaces)?;
-            seen.insert(&need.object).then(|| finding.about(&need.object))
+            let finding = finding.about(&need.object);
+            seen.insert(finding.name.to_string()).then_some(finding)
         });
         found.extend(missing);
     }

@@ -171,3 +171,10 @@
 - { set: { PersistentVolumeClaim/cache metadata/annotations: { argocd.argoproj.io/sync-options: "Force=true,Replace=true" } }, finds: annotation.argocd }
 - { set: { Secret/web-tls stringData: { cert: a } }, finds: missing-entry.tls.crt }
 - { set: { Deployment/api pod/automountServiceAccountToken: false }, finds: "permissions:Deployment" }
+
+# An accepted finding hides no other.
+- both: { Deployment/api container/env/-: { name: TOKEN, valueFrom: { secretKeyRef: { name: api, key: token } } } }
+  set: { Secret/api stringData: { other: a } }
+  ask: --accept missing-entry.password:Secret
+  finds: missing-entry.token
+- { set: { Deployment/cache container/command: [sh, -c, "sleep 900; exit 1"] }, ask: "--accept own-outage:* --accept field:*", finds: failing-command }

@@ -120,11 +120,12 @@ pub fn roll_outs(run: &ObservedRun) -> Premise {
         let wanted = run.tally(key).wanted;
         let allowed = [old, new].map(|it| state::max_unavailable(it, wanted));
         let mut found = Vec::from_iter(stopped(key, old, new));
-        if new.pods() >= old.pods() && allowed[0] < wanted && allowed[1] >= wanted {
+        let is_changed = state::has_other_strategy(old, new);
+        if is_changed && allowed[0] < wanted && allowed[1] >= wanted {
             let summary = format!("the next roll-out of {} leaves it without a ready pod", path_name(key));
             found.push(doubt(Risk::NextRollOut, key, summary, "its new strategy ends all old pods at once"));
         }
-        (!found.is_empty() || state::has_other_strategy(old, new)).then(|| (path_name(key), found))
+        (!found.is_empty() || is_changed).then(|| (path_name(key), found))
     });
     Premise::checked("the new strategy of {} suits its later roll-outs", cases)
 }

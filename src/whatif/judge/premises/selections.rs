@@ -105,7 +105,7 @@ fn labels(object: &Object) -> &Labels {
 pub fn relabelled(run: &ObservedRun) -> Premise {
     let mut cases: Vec<(String, Vec<Finding>)> = Vec::new();
     let mut moved: SortedSet<&Key> = SortedSet::new();
-    for (key, old, new) in altered(run).filter(|(key, ..)| key.kind() != Kind::Node) {
+    for (key, old, new) in altered(run).filter(|(key, ..)| ![Kind::Node, Kind::Job].contains(&key.kind())) {
         let Some(old) = old.map(labels).filter(|old| *old != labels(new)) else { continue };
         moved.insert(key);
         let changed = changed_keys(old, labels(new));
