@@ -2,8 +2,8 @@
 //!
 //! A path may lead into a manifest by the name of its object:
 //! `workload[deployment/shop].spec.replicas=8`. If the manifest is in a file beside the scenario,
-//! the changed documents are used instead of those in the file, which stays as it is. The objects of
-//! an imported cluster have such paths, too: `imported.objects[deployment/shop].spec.replicas=8`.
+//! the changed documents are used instead of those in the file, which stays as it is.
+//! Imported objects have such paths, too: `imported.objects[deployment/shop].spec.replicas=8`.
 //! `[+]` stands for a new item at the end of a list.
 
 use std::fmt;

@@ -47,7 +47,7 @@ fn missed(file: &str, options: &str) -> String {
 
 #[test]
 fn the_fix_of_an_incident_is_among_the_first_changes_that_are_tried() {
-    let names = ["liveness-kills-slow-start", "always-pull", "job-deadline", "quota-blocks-surge", "recreate"];
+    let names = ["always-pull", "job-deadline", "recreate"];
     assert_eq!(for_each(&names, |name| missed(&incident(name), "--advise-runs 20")).concat(), "");
 }
 

@@ -6,7 +6,7 @@ use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, StepRole};
 use clustersim_report::Report;
-use clustersim_report::availability::{SLOW, Span, shortages};
+use clustersim_report::availability::{SLOW, Shortage, Span, length, shortages};
 use clustersim_report::jobs::{Job, JobResult};
 use clustersim_report::model::{Bucket, Model, Pod, PodState, Traffic, path_name};
 use clustersim_simulator::engine::plan::{self, FaultKind, Timings};
@@ -120,12 +120,11 @@ impl Measures {
             counts.push((at, has, value(&own, at).max(has).min(value(original, at))));
         }
         let all = shortages(&counts, model.end);
-        let waits = |shortage: &&clustersim_report::availability::Shortage| {
+        let waits = |shortage: &Shortage| {
             let limit = if shortage.until.is_some() { SLOW } else { BRIEF };
-            clustersim_report::availability::length(&shortage.spans[..shortage.spans.len() - shortage.loss().len()])
-                > limit
+            length(&shortage.spans[..shortage.spans.len() - shortage.loss().len()]) > limit
         };
-        let is_late = all.iter().any(|it| waits(&it));
+        let is_late = all.iter().any(waits);
         let counts_starts = is_late || base.is_some_and(|(_, was_late)| *was_late);
         let spans = all.iter().flat_map(|it| if counts_starts { &it.spans[..] } else { it.loss() });
         let seconds = |span: &Span| span.length().as_secs_f64();

@@ -3,8 +3,8 @@
 //! [`measures`] measures the harm, and [`compare`] weighs it. The table of settings, their choice
 //! and the search are those of [`clustersim_whatif::advice`].
 //!
-//! Invariants: each trial is loaded with the same `--set` that is printed. The budget is a number of
-//! runs that depends only on the record, so no clock and no number of threads changes the result.
+//! Invariants: each trial is loaded with the same `--set` that is printed. The budget is a number
+//! of runs that depends only on the record, so neither a clock nor threads change the result.
 
 mod compare;
 mod measures;
