@@ -62,10 +62,12 @@ fn expressions_have_the_results_and_errors_of_a_real_server() {
     let lines: Vec<_> =
         include_str!("../cel/expressions.txt").lines().filter_map(|it| it.split_once("  =>  ")).collect();
     assert!(lines.len() > 100);
-    for (rule, real) in lines {
+    let difference = |(rule, real): (&str, &str)| {
         let ((class, words), (found, text)) = (real.split_once(": ").unwrap_or((real, "")), answer(rule));
-        assert!(found == class && text.contains(words), "{rule}: expected {real}, got {found}: {text}");
-    }
+        (found != class || !text.contains(words)).then(|| format!("{rule}: expected {real}, got {found}: {text}\n"))
+    };
+    let differences: String = lines.into_iter().filter_map(difference).collect();
+    assert!(differences.is_empty(), "{differences}");
 }
 
 #[test]

@@ -119,7 +119,6 @@ fn policies_see_updates_scales_deletions_and_the_writes_of_controllers() {
     assert_eq!(server.get("/api/v1/namespaces/default/pods")["items"].as_array().unwrap().len(), 1);
 
     let stopped = server.stop();
-    let digest = |text: &str| text.lines().find(|line| line.starts_with("digest")).map(str::to_owned);
     let replay = sim(&stopped.file(""), &["run", "scenario.json", "--no-output"]);
     assert!(
         printed(&replay).contains("the admission policy p denies it"),
@@ -127,7 +126,7 @@ fn policies_see_updates_scales_deletions_and_the_writes_of_controllers() {
         printed(&replay),
         complaints(&replay)
     );
-    assert_eq!(digest(printed(&replay)).expect("a run has a digest"), digest(&stopped.stdout).unwrap_or_default());
+    stopped.assert_replays();
 }
 
 #[test]
