@@ -28,7 +28,7 @@ fn reach(kind: FaultKind) -> Option<Reach> {
         SlowLink | SlowMachine | ClockDrift => Some(Reach::Slows),
         SlowDisk | UnreliableLink => Some(Reach::SlowsDisk),
         RegistryDown | RegistrySlow | RegistryUnauthorized | ContainerCrash => None,
-        NoCapacity | NeverJoins | SpotInterruption => None,
+        NoCapacity | NeverJoins | SpotInterruption | NewBehaviour | Unready | ImageMissing => None,
     }
 }
 

@@ -1,5 +1,6 @@
 //! Random scenarios converge: after a quiet time, every workload has exactly its ready pods,
-//! nothing is left over, and no component has work that nothing wakes it for. Every harm has a cause.
+//! nothing is left over, and no component has work that nothing wakes it for.
+//! Every harm has a cause.
 //!
 //! `SIM_SEEDS=100..400` simulates other seeds. A failure names a file with its scenario, for
 //! `sim run` and `sim minimize`. With `SIM_KEEP_SCENARIOS=1`, those of all seeds are kept.
