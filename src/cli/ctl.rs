@@ -14,8 +14,8 @@ use super::{Outcome, lacking, print_out};
 
 /// Control the clock and the faults of a running `sim serve`.
 ///
-/// Each action but `kubeconfig` prints the state of the run when it is done. Each is also a route of
-/// the server, under /sim/v1/.
+/// Each action but `kubeconfig` prints the state of the run when it is done. Each is also a route
+/// of the server, under /sim/v1/.
 #[derive(Args)]
 #[command(after_help = "\
 Exit status: 0 done; 1 the cluster did not get steady, or an invariant is broken; 2 the command line is wrong; \
@@ -102,8 +102,8 @@ enum Action {
     Reset,
     /// Print a kubeconfig with the rights of a ServiceAccount.
     ///
-    /// Run a controller with it to test the roles that it ships with. Its token lasts as long as the
-    /// account.
+    /// Run a controller with it to test the roles that it ships with. Its token lasts as long as
+    /// the account.
     Kubeconfig {
         /// NAMESPACE/NAME, or a NAME in the namespace `default`.
         account: String,
@@ -131,7 +131,7 @@ impl Ctl {
             let message = status["message"].as_str().unwrap_or("the server is no sim serve");
             message.lines().for_each(|line| eprintln!("error: {line}"));
             return Err(match code {
-                400 | 404 | 409 | 422 => Outcome::BadInput,
+                400 | 403 | 404 | 409 | 422 => Outcome::BadInput,
                 500 => Outcome::Failed,
                 _ => Outcome::Lacking,
             });

@@ -1,5 +1,5 @@
-//! What the token of a ServiceAccount says, and whether that still holds (k/k `pkg/serviceaccount`).
-//! Its times are virtual.
+//! What the token of a ServiceAccount says, and whether that still holds (k/k
+//! `pkg/serviceaccount`). Its times are virtual.
 
 use clustersim_base::time::EPOCH_UNIX_SECONDS;
 use clustersim_base::{Duration, Name, Time};

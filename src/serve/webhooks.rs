@@ -1,5 +1,5 @@
-//! Calls the webhooks that clients have registered: for the writes of the simulated API servers, and
-//! to convert the objects in answers. Virtual time waits meanwhile.
+//! Calls the webhooks that clients have registered: for the writes of the simulated API servers,
+//! and to convert the objects in answers. Virtual time waits meanwhile.
 //!
 //! Only the replies to API servers are in the journal. A conversion for an answer doesn't change
 //! the run.

@@ -310,6 +310,10 @@ def certificates() -> None:
     signed = {"status": {"certificate": base64.b64encode(AUTHORITY.encode()).decode()}}
     ask("a certificate without the signer", f"PATCH {SIGNING}/a/status", signed, eve)
     ask("a certificate", f"PATCH {SIGNING}/a/status", signed, parts="status.conditions.*.type")
+    failed = must(f"GET {SIGNING}/a/approval")
+    failed["metadata"]["annotations"] = {"a": "b"}
+    failed["status"]["conditions"].append({"type": "Failed", "status": "True"})
+    ask("a replace", f"PUT {SIGNING}/a/approval", failed, parts="metadata.annotations status.conditions.*.type")
     ask("another spec", f"PATCH {SIGNING}/a", {"spec": {"username": "other"}}, parts="spec.username")
 
 

@@ -44,12 +44,14 @@ class Webhook(BaseHTTPRequestHandler):
         pass
 
 
-def certificate(context: ssl.SSLContext) -> str:
-    """Gives a server a self-signed certificate, and returns that as a caBundle."""
+def certificate(context: ssl.SSLContext, is_self_signed: bool = True) -> str:
+    """Gives a server a certificate, and returns that as a caBundle."""
     with tempfile.TemporaryDirectory() as folder:
-        make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key -out crt -subj"
-        names = [f"/CN={id(context)}", "-addext", "subjectAltName=IP:127.0.0.1"]
-        subprocess.run([*make.split(), *names], cwd=folder, capture_output=True, check=True)
+        make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+        own = f"{make} -keyout key -out crt -subj /CN={id(context)} -addext subjectAltName=IP:127.0.0.1"
+        issued = "" if is_self_signed else " -CA ca -CAkey cakey -addext basicConstraints=CA:FALSE"
+        for command in [f"{make} -keyout cakey -out ca -subj /CN=ca", own + issued]:
+            subprocess.run(command.split(), cwd=folder, capture_output=True, check=True)
         context.load_cert_chain(f"{folder}/crt", f"{folder}/key")
         return base64.b64encode(Path(folder, "crt").read_bytes()).decode()
 
@@ -146,6 +148,11 @@ def reviews() -> None:
     with registered("validating", hook("old", allow, admissionReviewVersions=["v9", "v1beta1"])):
         must(f"POST {MAPS}?dryRun=All", named("a"))
         called("an old version", "review")
+    untidy = hook("allow", allow)
+    untidy["clientConfig"]["url"] = untidy["clientConfig"]["url"].replace("/allow", "//other/../allow/")
+    with registered("validating", untidy):
+        must(f"POST {MAPS}?dryRun=All", named("a"))
+        called("an untidy path", "to")
 
 
 def denials() -> None:
@@ -221,6 +228,13 @@ def mutations() -> None:
         parts = "spec.containers.*.name spec.containers.*.imagePullPolicy spec.containers.*.volumeMounts.*.name"
         ask("a sidecar", f"POST {CORE}/pods", named("injected", spec=spec), parts=parts)
         called("what it saw", "object.spec.priority object.spec.tolerations.*.key object.spec.volumes.*.name")
+    with registered("mutating", hook("label", add("/metadata/labels", {"a": "b"}), "horizontalpodautoscalers", "v1")):
+        memory = {"name": "memory", "target": {"type": "Utilization", "averageUtilization": 50}}
+        target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+        scaler = {"maxReplicas": 3, "scaleTargetRef": target, "metrics": [{"type": "Resource", "resource": memory}]}
+        request = "POST /apis/autoscaling/v2/namespaces/shop/horizontalpodautoscalers?dryRun=All"
+        created = must(request, named("a", spec=scaler))
+        show("a webhook for a poorer version", [created["metadata"]["labels"], created["spec"]["metrics"][0]])
 
 
 def conversions() -> None:
@@ -286,3 +300,7 @@ until(lambda: send(f"GET {CORE}/serviceaccounts/default")[0] == 200)
 for part in [reviews, denials, mutations, conversions]:
     print(f"# {part.__name__}")
     part()
+# envtest's caBundle has the certificate of the server, and not that of its authority.
+BUNDLE = certificate(TLS, is_self_signed=False)
+with registered("validating", hook("allow", allow)):
+    ask("a bundle without the authority", f"POST {MAPS}", named("last"))

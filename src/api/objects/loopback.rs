@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// An `https` URL whose host is a loopback address or `localhost`. Only [`LoopbackUrl::parse`] makes
-/// one.
+/// An `https` URL whose host is a loopback address or `localhost`. Only [`LoopbackUrl::parse`]
+/// makes one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoopbackUrl {
     text: String,

@@ -1,5 +1,6 @@
 //! The volume `kube-api-access-*`, which the admission plugin ServiceAccount gives to new pods (k/k
-//! `plugin/pkg/admission/serviceaccount`). Only outside clients can see it, so other runs have none.
+//! `plugin/pkg/admission/serviceaccount`). Only outside clients can see it, so other runs have
+//! none.
 
 use std::sync::Arc;
 

@@ -47,8 +47,8 @@ impl Masks {
         (self.0.replaced > before).then_some(masked)
     }
 
-    /// The same for the response of a webhook. What it says about a Secret is left out, since it may
-    /// quote the values and no simulated component reads it.
+    /// The same for the response of a webhook. What it says about a Secret is left out, since it
+    /// may quote the values and no simulated component reads it.
     pub fn of_response(&mut self, response: &Value, is_secret: bool, line: &str) -> Option<Value> {
         let mut masked = response.clone();
         if is_secret {

@@ -2,6 +2,7 @@
 
 use clustersim_apiserver::catalog::Subresource;
 use clustersim_apiserver::rest;
+use clustersim_apiserver::webhooks::outside::warnings_of_services;
 use clustersim_objects::Key;
 use clustersim_objects::validation::Violations;
 use clustersim_protocol::wire::api::{Body, Part, Patch, Verb};
@@ -195,6 +196,7 @@ impl Call<'_> {
         if !options.is_dry_run {
             let object = self.resource.custom.as_ref().map_or(&*done.stored.object, |custom| custom.object());
             warnings.extend(self.api.link.inspect(|run| run.engine.actors.registered.warnings(object)));
+            warnings.extend(warnings_of_services(object));
         }
         warn(&mut response, &warnings);
         Ok(response)

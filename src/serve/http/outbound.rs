@@ -31,7 +31,7 @@ const UNKNOWN_AUTHORITY: &str = "tls: failed to verify certificate: x509: certif
 /// Returns the body of a successful answer. `ca_bundle` is PEM in Base64.
 pub async fn post(url: &LoopbackUrl, ca_bundle: &str, seconds: u64, body: String) -> Result<Bytes, String> {
     let (host, path) = url.parts();
-    let target = format!("{}?timeout={seconds}s", if path.is_empty() { "/" } else { path });
+    let target = format!("/{}?timeout={seconds}s", cleaned(path));
     let exchange = async {
         let request = hyper::Request::post(&target).header(HOST, host).header(USER_AGENT, "kube-apiserver-admission");
         let request = request.header(CONTENT_TYPE, "application/json").header(ACCEPT, "application/json, */*");
@@ -68,6 +68,20 @@ pub async fn post(url: &LoopbackUrl, ca_bundle: &str, seconds: u64, body: String
         }
         Err(why) => Err(format!("Post \"https://{host}{target}\": {why}")),
     }
+}
+
+/// The path without its first slash, after Go's `path.Clean`. envtest writes URLs with `//`, which
+/// Go's server would redirect.
+fn cleaned(path: &str) -> String {
+    let mut segments = Vec::new();
+    for segment in path.split('/') {
+        match segment {
+            "" | "." => {}
+            ".." => _ = segments.pop(),
+            _ => segments.push(segment),
+        }
+    }
+    segments.join("/")
 }
 
 async fn connect(url: &LoopbackUrl) -> Result<TcpStream, String> {

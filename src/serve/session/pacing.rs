@@ -1,7 +1,8 @@
 //! Lets virtual time pass, in slices that keep the server responsive.
 //!
 //! Time passes for four reasons: the wall clock goes on, a request waits for its answer, a
-//! [`Goal`] is not reached yet, or the clock is fast. While a webhook thinks, only the second holds.
+//! [`Goal`] is not reached yet, or the clock is fast. While a webhook thinks, only the second
+//! holds.
 
 use std::time::Duration as WallDuration;
 

@@ -214,6 +214,9 @@ fn a_url_of_the_scenario_is_not_called_until_a_client_registers_it() {
     let mut remote = webhook.configuration("Validating", "remote", "nothings");
     remote["webhooks"][0]["clientConfig"]["url"] = "https://webhook.invalid/".into();
     assert!(server.request(&format!("POST {path}"), &[], &remote).header("warning").contains("is not of the form"));
+    remote["metadata"]["name"] = "inside".into();
+    remote["webhooks"][0]["clientConfig"] = json!({ "service": { "namespace": "default", "name": "hook" } });
+    assert!(server.request(&format!("POST {path}"), &[], &remote).header("warning").contains("it has a Service"));
     assert!(server.stop().stderr.contains(warning));
 }
 

@@ -80,11 +80,12 @@ pub(super) fn in_version(resource: &Resource, mut document: Value) -> Value {
     document
 }
 
-/// Converts a document of any version, without a webhook.
-pub(crate) fn in_other_version(resource: &Resource, mut document: Value) -> Value {
+/// Converts a document of any version, without a webhook. `earlier` is null, or a document with the
+/// fields that the version of this one lacks.
+pub(crate) fn in_other_version(resource: &Resource, mut document: Value, earlier: &Value) -> Value {
     if let Some(other) = resource.kind.strategy().other_version.filter(|it| document["apiVersion"] == it.api_version) {
         put(&mut document, "apiVersion", resource.kind.api_version().into());
-        (other.to_stored)(&mut document, &Value::Null);
+        (other.to_stored)(&mut document, earlier);
     }
     in_version(resource, document)
 }

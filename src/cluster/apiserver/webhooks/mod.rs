@@ -2,8 +2,8 @@
 //! requests that they are asked about (`rules`), and the calls (`calls`).
 //!
 //! Only the webhooks in [`outside`] run any code. If another one is reached, it admits the request
-//! unchanged, unless the scenario gives it a [`WebhookBehaviour`]. The server picks a ready endpoint
-//! of the webhook's Service itself, as with `--enable-aggregator-routing`.
+//! unchanged, unless the scenario gives it a [`WebhookBehaviour`]. The server picks a ready
+//! endpoint of the webhook's Service itself, as with `--enable-aggregator-routing`.
 
 pub(super) mod calls;
 pub mod outside;

@@ -56,8 +56,8 @@ impl Run {
         }
     }
 
-    /// Runs towards `until`, but stops after an instant with answers for outside clients or calls of
-    /// their webhooks, or after about `instants` instants.
+    /// Runs towards `until`, but stops after an instant with answers for outside clients or calls
+    /// of their webhooks, or after about `instants` instants.
     pub fn run_some(&mut self, until: Time, instants: u32) {
         for _ in 0..instants {
             let next = self.engine.next_event().min(until);

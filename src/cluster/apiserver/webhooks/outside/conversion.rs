@@ -68,7 +68,8 @@ impl Converter {
         Question { url: self.url.clone(), ca_bundle, timeout: TIMEOUT, topic: Topic::Conversion, review }
     }
 
-    /// The converted documents. Of their metadata, a webhook can only change labels and annotations.
+    /// The converted documents. Of their metadata, a webhook can only change labels and
+    /// annotations.
     pub fn documents(&self, question: &Question, reply: Reply) -> Result<Vec<Value>, ApiError> {
         let request = &question.review["request"];
         let (sent, wanted) = (request.list("objects"), request.text("desiredAPIVersion"));

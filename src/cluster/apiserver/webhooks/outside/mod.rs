@@ -18,7 +18,7 @@ use clustersim_objects::print::look::Look;
 use clustersim_objects::{Edition, Kind};
 use clustersim_protocol::wire::{ApiError, Server};
 pub use conversion::Converter;
-pub use registered::Registered;
+pub use registered::{Registered, warnings_of_services};
 use review::Review;
 use serde_json::Value;
 pub(crate) use writes::{Reviewed, Stage};

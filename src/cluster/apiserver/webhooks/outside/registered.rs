@@ -73,6 +73,14 @@ impl Registered {
     }
 }
 
+/// A warning for each webhook of a configuration that has a Service.
+pub fn warnings_of_services(object: &Object) -> impl Iterator<Item = String> {
+    written(object).iter().filter(|webhook| webhook.has("clientConfig.service")).map(|webhook| {
+        let why = "it has a Service and no URL on loopback, so it admits every request that reaches a ready pod";
+        format!("the simulator does not call the webhook {}: {why}", webhook.text("name"))
+    })
+}
+
 /// The title and the `clientConfig` of each webhook of a configuration or definition.
 fn clients(object: &Object) -> Vec<(String, &Value)> {
     if object.kind() == Kind::DEFINITION {

@@ -62,8 +62,8 @@ impl Review {
         Err(Stop::Wait)
     }
 
-    /// Calls the mutating webhooks one after another. Those that want it are called again if a later
-    /// one has changed the object. `object` is null for a deletion, and `old` for a creation.
+    /// Calls the mutating webhooks one after another. Those that want it are called again if a
+    /// later one has changed the object. `object` is null for a deletion, and `old` for a creation.
     pub fn mutate(&mut self, mut object: Value, old: &Value) -> Result<Value, Stop> {
         let hooks: Vec<_> = self.hooks.iter().filter(|hook| hook.webhook.is_mutating).cloned().collect();
         let mut results: Vec<Option<Value>> = vec![None; hooks.len()];
@@ -78,7 +78,7 @@ impl Review {
                 let patch = self.judge(hook, reply)?;
                 if !patch.list("").is_empty() {
                     let patched = patched(hook, question.review.at("request.object"), &patch)?;
-                    object = self.converted(patched, object.text("apiVersion"))?;
+                    object = self.converted(patched, object.text("apiVersion"), &object)?;
                 }
                 *result = Some(object.clone());
             }
@@ -112,16 +112,17 @@ impl Review {
             return Ok(object.clone());
         };
         let document = converter.document(object, revision);
-        Ok(Converter::object(object, self.converted(document, to)?)?)
+        Ok(Converter::object(object, self.converted(document, to, &Value::Null)?)?)
     }
 
-    fn converted(&mut self, document: Value, to: &str) -> Result<Value, Stop> {
+    /// `earlier` is null, or the document from which this one was converted.
+    fn converted(&mut self, document: Value, to: &str, earlier: &Value) -> Result<Value, Stop> {
         if document["apiVersion"] == to || document["kind"] != *self.resource.kind_name {
             return Ok(document);
         }
         let Some(converter) = self.converter.clone() else {
             let resource = self.versions.iter().find(|resource| resource.api_version == to);
-            return Ok(rest::in_other_version(resource.unwrap_or(&self.resource), document));
+            return Ok(rest::in_other_version(resource.unwrap_or(&self.resource), document, earlier));
         };
         let question = converter.question(vec![document], to);
         Ok(converter.documents(&question, self.ask(&question)?)?.pop().unwrap_or_default())
@@ -153,8 +154,8 @@ impl Review {
         for (field, text) in [("name", name), ("namespace", namespace)] {
             put(&mut request, field, Some(text).filter(|text| !text.is_empty()).into());
         }
-        request["object"] = self.converted(object.clone(), &resource.api_version)?;
-        request["oldObject"] = self.converted(old.clone(), &resource.api_version)?;
+        request["object"] = self.converted(object.clone(), &resource.api_version, &Value::Null)?;
+        request["oldObject"] = self.converted(old.clone(), &resource.api_version, &Value::Null)?;
         request["requestKind"] = kind_of(newest);
         request["kind"] = kind_of(&request[if object.is_null() { "oldObject" } else { "object" }]);
         for (field, it) in [("requestResource", &self.resource), ("resource", &resource)] {
