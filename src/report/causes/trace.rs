@@ -358,8 +358,14 @@ impl<'r> Tracer<'r> {
             .filter(|it| grows && it.counts.1 < it.counts.0)
             .and_then(|it| it.lost)
             .filter(|it| Some(*it) > last);
-        let requests =
-            [recorded, workload.and_then(|it| it.resized)].into_iter().filter(|it| self.is_requested(*it, last));
+        // The recorded cause may be a write to any object that the controller saw last.
+        let is_own = |it: &usize| match &self.entry(*it).fact.subject {
+            Subject::Object(written) => written == key || Some(written) == target.as_ref(),
+            _ => true,
+        };
+        let requests = [recorded.filter(is_own), workload.and_then(|it| it.resized)]
+            .into_iter()
+            .filter(|it| self.is_requested(*it, last));
         requests.chain([lost, target.and_then(|target| self.load_of(&target))]).max().flatten()
     }
 
