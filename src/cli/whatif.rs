@@ -514,7 +514,11 @@ impl Whatif {
             return Ok(());
         }
         let page = page().map_err(no_answer)?;
-        let html = Page { title: clustersim_scenario::name_from(&self.cluster, &page.title), ..page }.html();
+        let html = Page {
+            title: clustersim_scenario::name_from(self.cluster.as_deref().unwrap_or_default(), &page.title),
+            ..page
+        }
+        .html();
         let written = write_whole(&folder, page::FILE, |path| std::fs::write(path, html))
             .and_then(|()| write_whole(&folder, PICTURE, |path| picture::draw(answer).save(path)));
         saved(written.map(|()| None))?;

@@ -57,6 +57,7 @@ fn request(run: &Run, dice: &mut Dice) -> Option<Submission> {
         part: Part::Main,
         change,
         manager,
+        user: Default::default(),
         is_dry_run: false,
         validation: FieldValidation::Strict,
     })
