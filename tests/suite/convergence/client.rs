@@ -5,6 +5,7 @@ use clustersim_base::Duration;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::api::{Part, Patch, Verb};
 use clustersim_protocol::wire::submission::{Change, FieldValidation, Submission};
+use clustersim_protocol::wire::user::UserInfo;
 use clustersim_simulator::engine::plan::OutsideInput;
 use clustersim_simulator::host::sim::Run;
 use serde_json::json;
@@ -57,7 +58,7 @@ fn request(run: &Run, dice: &mut Dice) -> Option<Submission> {
         part: Part::Main,
         change,
         manager,
-        user: Default::default(),
+        user: UserInfo::administrator(),
         is_dry_run: false,
         validation: FieldValidation::Strict,
     })
