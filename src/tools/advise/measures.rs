@@ -252,7 +252,8 @@ impl Measures {
             model.record.facts.iter().filter(|it| matches!(it.fact.what, What::BecameLeader { .. })).count();
         self.count(LeaderChanges, "", elections.saturating_sub(1) as f64).is_harm = elections > 2;
 
-        let groups: [(_, _, fn(&Address) -> bool); 2] = [
+        type Belongs = fn(&Address) -> bool;
+        let groups: [(_, _, Belongs); 2] = [
             ("the controller manager", timings.controllers.leader, |it| matches!(it, Address::Manager(_))),
             ("the scheduler", timings.scheduler.leader, |it| matches!(it, Address::Scheduler(_))),
         ];

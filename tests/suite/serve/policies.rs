@@ -119,7 +119,7 @@ fn policies_see_updates_scales_deletions_and_the_writes_of_controllers() {
     assert_eq!(server.get("/api/v1/namespaces/default/pods")["items"].as_array().unwrap().len(), 1);
 
     let stopped = server.stop();
-    let replay = sim(&stopped.file(""), &["run", "scenario.json", "--no-output"]);
+    let replay = sim(stopped.file(""), &["run", "scenario.json", "--no-output"]);
     assert!(
         printed(&replay).contains("the admission policy p denies it"),
         "{}{}",

@@ -103,7 +103,7 @@ fn lost_permission(old: &Value, new: &Value) -> Option<String> {
 pub fn accounts(run: &ObservedRun) -> Premise {
     let cases = altered(run).filter_map(|(key, old, new)| {
         if key.kind().name() != "ServiceAccount" {
-            return Some((key, vec![other_account(run, key, old?, new)?]));
+            return old.and_then(|old| other_account(run, key, old, new)).map(|found| (key, vec![found]));
         }
         let (old, new) = (old.map(Object::to_json).unwrap_or_default(), new.to_json());
         let loses_token = old.has("kind") && new[TOKEN] == false && old[TOKEN] != false;
