@@ -13,18 +13,22 @@ use super::{is_made_worse, objects_mut, remaining, table};
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
-use crate::judge::{About, Class, Finding};
+use crate::judge::{About, Class, Finding, Risk};
 
 /// The estimated microseconds for the search. A trial has two runs.
 const BUDGET: u64 = 3_000_000;
 const MOST_TRIALS: u64 = 24;
+/// How many times the events of the original run a trial may have.
+const MOST_EFFORT: u64 = 4;
 /// A larger cluster has no time for enough trials.
 const MOST_OBJECTS: usize = 1_000;
 
 /// Gives the gravest finding a change of a manifest that removes it in all its seeds, if it has no
 /// advice yet.
 pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> Result<(), NoAnswer> {
-    let is_open = |it: &&Finding| it.class.verdict() <= Verdict::Harm && it.instead.is_none();
+    // The load that a dump shows is not simulated, so no trial can tell what carries it.
+    let is_open =
+        |it: &&Finding| it.class.verdict() <= Verdict::Harm && it.instead.is_none() && it.name.risk != Risk::Overload;
     let is_small = experiment.plan.manifests().count() <= MOST_OBJECTS;
     let Some(finding) = answer.findings.first().filter(is_open).filter(|_| is_small) else { return Ok(()) };
     let record = crate::record(experiment, finding.seeds[0])?;
@@ -45,7 +49,9 @@ pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> R
     let mut knobs = table::knobs(&sites, &suspects);
     knobs.retain(|knob| !knob.changes[0].may_hide);
     let simulate = |edits: &[Edit], seed: usize| {
-        let after = changed(experiment, &sites, edits)?.in_one_seed(finding.seeds[seed]).ok()?;
+        let trial =
+            Experiment { most_events: MOST_EFFORT * record.counts.events, ..changed(experiment, &sites, edits)? };
+        let after = trial.in_one_seed(finding.seeds[seed]).ok()?;
         Some((remaining(finding, &after).is_none() && !is_made_worse(finding, &answer.findings, &after), after))
     };
     let trial = |change: &Change, seed: usize| {
@@ -70,7 +76,9 @@ fn changed(experiment: &Experiment, sites: &[Site], edits: &[Edit]) -> Option<Ex
     for (number, object) in objects_mut(&mut trial.plan).enumerate() {
         if edits.iter().any(|edit| edit.site == Some(number)) {
             let json = edited(&sites[number].json, number, edits)?;
-            *object = Arc::new(Object::from_json_as(object.kind(), json).ok()?);
+            let mut new = Object::from_json_as(object.kind(), json).ok()?;
+            new.set_all_defaults();
+            *object = Arc::new(new);
         }
     }
     for edit in edits.iter().filter(|edit| edit.site.is_none()) {

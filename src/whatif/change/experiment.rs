@@ -131,6 +131,8 @@ pub struct Experiment {
     pub(crate) arrival: Arrival,
     /// Whether it is a variant of the user's question: see `run/trial.rs`.
     pub(crate) is_trial: bool,
+    /// A run is given up after this many events. Only the search for advice has a limit.
+    pub(crate) most_events: u64,
     pub(crate) has_test_traffic: bool,
     /// When the scenario has applied its workload and started its traffic.
     pub(crate) ready_at: Time,
@@ -217,6 +219,7 @@ impl Experiment {
             knowledge,
             arrival,
             is_trial: false,
+            most_events: u64::MAX,
             has_test_traffic,
             ready_at,
             own_end,

@@ -325,6 +325,9 @@ impl<'e> Simulation<'e> {
         }
         self.run.simulator.run_until(now);
         self.check_invariants()?;
+        if self.run.simulator.engine.events() > self.run.experiment.most_events {
+            return Err(NoAnswer::Violation("a trial does not come to rest".to_owned()));
+        }
         self.run.read_facts();
         let (changes, observer) =
             (self.run.simulator.engine.actors.observer.take_changes(), self.run.simulator.engine.actors.observer());

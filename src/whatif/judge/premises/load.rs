@@ -180,8 +180,7 @@ fn other_rules(run: &ObservedRun, key: &Key, old: Option<&Autoscaler>, new: &Aut
     let unknown =
         |cause: String| Some(Finding::unknown(Risk::Scaling, key, format!("what {key} does is not known"), cause));
     let named = &new.spec.scale_target_ref;
-    if old.is_none_or(|old| old.spec.scale_target_ref != *named)
-        && new.target().is_none_or(|it| run.get(&it).is_none())
+    if old.is_none_or(|old| old.spec.scale_target_ref != *named) && new.target().is_none_or(|it| run.get(&it).is_none())
     {
         let cause =
             format!("its target, the {} {} of {}, is not in the cluster", named.kind, named.name, named.api_version);
