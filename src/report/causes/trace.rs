@@ -527,10 +527,12 @@ impl<'r> Tracer<'r> {
             }
             _ => true,
         };
+        // A load that has changed since the template explains the trouble at least as well.
+        let has_new_load = pod.owner.and_then(|owner| self.load_of(owner)) > template;
         let time = |fact: usize| self.record.facts[fact].at;
         let workload = self.workloads.get_mut(pod.owner.filter(|_| is_of_setting)?)?;
         let is_new = |it: usize| entry.at.since(time(pod.created)) < time(it).since(time(workload.created));
-        let is_new = template.is_some_and(is_new);
+        let is_new = template.is_some_and(is_new) && !has_new_load;
         let is_sensitive = *workload.is_sensitive.get_or_insert(is_new);
         template.filter(|_| is_sensitive)
     }

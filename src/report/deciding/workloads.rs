@@ -159,12 +159,17 @@ impl<'r> Search<'_, 'r> {
         Some(())
     }
 
-    /// Requests that went to pods that did not listen, and those that found no pod at all.
+    /// Requests that went to pods that did not listen, and those that found no pod at all. A
+    /// setting of the pods must explain a tenth of the failures of a Service.
     pub(super) fn in_requests(&mut self) {
         let model = self.model;
         let pods = model.pods.iter().filter(|_| !model.failed_requests.is_empty());
         let pods: Map<&str, &Pod> = pods.map(|pod| (pod.uid, pod)).collect();
+        let mut totals: Map<&Key, u64> = Map::default();
+        let mut explained: Map<(&Key, &Key, &str), u64> = Map::default();
+        let mut suspects = Vec::new();
         for failed in &model.failed_requests {
+            *totals.entry(failed.service).or_default() += u64::from(failed.requests);
             let entry = &model.record.facts[failed.fact];
             let Some(Setback::NotListening { pod }) = entry.fact.setback() else {
                 let is_outage = entry.fact.setback() == Some(&Setback::NoEndpoint);
@@ -201,7 +206,14 @@ impl<'r> Search<'_, 'r> {
                 }
                 _ => continue,
             };
-            self.add(key, value, effect, failed.at, &[key, failed.service]);
+            *explained.entry((key, failed.service, effect.field())).or_default() += u64::from(failed.requests);
+            suspects.push((key, value, effect, failed));
+        }
+        for (key, value, effect, failed) in suspects {
+            let count = explained.get(&(key, failed.service, effect.field()));
+            if count.zip(totals.get(&failed.service)).is_some_and(|(count, total)| count * 10 >= *total) {
+                self.add(key, value, effect, failed.at, &[key, failed.service]);
+            }
         }
     }
 }

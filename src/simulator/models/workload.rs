@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Map, Name, Set, SortedMap, Stream};
+use clustersim_base::{Cause, Duration, Map, Name, Set, SortedMap, Stream};
 use clustersim_controllers::autoscaler::metrics::{GivenUsage, WorkloadUsage};
 use clustersim_objects::pod::Commands;
 use clustersim_objects::{Container, Edition};
@@ -188,7 +188,7 @@ pub struct Workloads {
     /// The behaviours that faults give, by their numbers. They take precedence, the last one first.
     changed: SortedMap<u32, (Containers, Arc<Behaviour>)>,
     /// The pods that fail their readiness probes, by the number of a fault. Without a list: all.
-    pub unready: SortedMap<u32, (Containers, Option<Vec<Name>>)>,
+    pub unready: SortedMap<u32, (Containers, Option<Vec<Name>>, Cause)>,
     /// Autoscalers read the usage of `annotated` and `changed` here.
     pub given_usage: GivenUsage,
     numbers: Map<(Name, Name), Numbers>,
@@ -281,7 +281,14 @@ impl Workloads {
 
     /// Whether a fault keeps this pod from passing its readiness probes and answering requests.
     pub fn is_unready(&self, pod: &PodIdentity) -> bool {
-        self.unready.values().any(|(on, names)| on.has(pod) && names.as_ref().is_none_or(|it| it.contains(&pod.pod)))
+        self.unready_by(pod).is_some()
+    }
+
+    /// The first fault that does so.
+    pub fn unready_by(&self, pod: &PodIdentity) -> Option<Cause> {
+        self.unready.values().find_map(|(on, names, cause)| {
+            (on.has(pod) && names.as_ref().is_none_or(|it| it.contains(&pod.pod))).then_some(*cause)
+        })
     }
 
     /// The number of this pod within its workload, counted from 0. A pod gets its number on the

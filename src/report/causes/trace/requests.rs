@@ -21,6 +21,8 @@ pub(super) struct Service<'r> {
     /// The workloads whose pods it has lost.
     workloads: SortedSet<&'r Key>,
     has_answered: bool,
+    /// The change after which its proxies refuse all requests although it has ready endpoints.
+    broken: Link,
     /// The latest overload, and its cause.
     overload: Option<(Time, Link)>,
     /// Its latest removal, and whether it has not been created again since.
@@ -78,7 +80,10 @@ impl<'r> Tracer<'r> {
         else {
             return recorded;
         };
-        self.services.entry(key).or_default().has_answered |= *ok > 0;
+        let service = self.services.entry(key).or_default();
+        if *ok > 0 {
+            (service.has_answered, service.broken) = (true, None);
+        }
         let is_empty = |it: usize| matches!(self.entry(it).fact.what, What::Endpoints { ready: 0, .. });
         match entry.fact.setback() {
             _ if sent == ok => recorded,
@@ -108,11 +113,29 @@ impl<'r> Tracer<'r> {
     }
 
     /// Why the client's proxy had no endpoint. It may not have seen the latest changes.
-    fn of_outage(&self, key: &Key, until: Time, recorded: Link) -> Link {
+    fn of_outage(&mut self, key: &'r Key, until: Time, recorded: Link) -> Link {
         let (service, seen) = (&self.services[key], recorded.filter(|it| self.is_of_slice(*it)));
         let is_seen =
             |it: &usize| self.entry(*it).at <= until && !(self.is_of_slice(*it) && seen.is_some_and(|seen| seen < *it));
-        service.losses.iter().copied().rfind(is_seen).or(recorded.filter(|_| service.has_answered))
+        let loss = service.losses.iter().copied().rfind(is_seen);
+        // A change of the ports takes no endpoint away, so no loss explains it.
+        let is_broken = |change: &usize| {
+            seen.is_none()
+                && self.is_requested(recorded, loss)
+                && loss.map_or(service.has_answered, |loss| self.is_made_up(loss, *change))
+        };
+        let broken = service.broken.or_else(|| recorded.filter(is_broken));
+        let cause = broken.or(loss).or(recorded.filter(|_| service.has_answered));
+        self.services.entry(key).or_default().broken = broken;
+        cause
+    }
+
+    /// Whether the slice that had this loss has ready endpoints at a later fact.
+    fn is_made_up(&self, loss: usize, later: usize) -> bool {
+        let slice = &self.entry(loss).fact.subject;
+        let mut facts = (loss..later).rev().map(|it| &self.entry(it).fact);
+        let last = facts.find(|fact| fact.subject == *slice);
+        last.is_some_and(|fact| matches!(fact.what, What::Endpoints { ready: 1.., .. }))
     }
 
     /// The last change that gave each pod more requests before the overload began. The host names

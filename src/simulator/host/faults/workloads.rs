@@ -36,7 +36,7 @@ impl Effect for Unready {
         let running = host.runtimes.iter().flat_map(|(_, it)| it.running(&self.on.namespace, &self.on.workload));
         let pods: SortedSet<Name> = running.map(|(identity, _)| identity.pod.clone()).collect();
         let chosen = self.on.count.map(|count| pods.iter().take(count as usize).cloned().collect());
-        host.workloads.unready.insert(change.fault, (self.on.clone(), chosen));
+        host.workloads.unready.insert(change.fault, (self.on.clone(), chosen, change.cause));
         follow(&self.on, host, change);
     }
 

@@ -116,7 +116,11 @@ impl SimHost {
         };
         if !listens {
             let behind = match target {
-                Address::Pod(ip) => self.ended_pods.get(&ip).copied().unwrap_or_default(),
+                Address::Pod(ip) => {
+                    let pod = self.runtimes.get(&there).and_then(|engine| engine.identity_at(ip));
+                    let fault = pod.and_then(|pod| self.workloads.unready_by(pod));
+                    fault.or_else(|| self.ended_pods.get(&ip).copied()).unwrap_or_default()
+                }
                 process => self.processes.get(&process).map_or(Cause::NONE, |process| process.holds.cause(now)),
             };
             self.note_refusal(now..back, (conn, &dial), behind.or(cause), Some((target, there)));

@@ -2,6 +2,7 @@
 
 use clustersim_objects::Uid;
 use clustersim_objects::pod::PodIp;
+use clustersim_protocol::wire::container::PodIdentity;
 
 use super::ContainerEngine;
 
@@ -29,5 +30,10 @@ impl ContainerEngine {
     /// The pod that has this address.
     pub fn pod_at(&self, ip: PodIp) -> Option<&Uid> {
         self.by_ip.get(&ip)
+    }
+
+    /// The namespace, workload and name of that pod.
+    pub fn identity_at(&self, ip: PodIp) -> Option<&PodIdentity> {
+        Some(&self.sandboxes.get(self.pod_at(ip)?)?.identity)
     }
 }
