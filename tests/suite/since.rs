@@ -117,7 +117,7 @@ fn what_the_old_manifests_need_is_assumed_to_exist() {
 
 #[test]
 fn only_what_the_change_adds_can_stop_it() {
-    let cases: [(&str, &str, i32, &str); 11] = [
+    let cases: [(&str, &str, i32, &str); 12] = [
         ("web:1", "web:2", 0, "2 pods replaced"),
         ("pool: general", "pool: gpu", 4, "without a dump"),
         ("Name: high", "Name: higher", 4, "without a dump"),
@@ -126,6 +126,7 @@ fn only_what_the_change_adds_can_stop_it() {
         ("512Mi", "'512'", 0, "**Warnings:**\n\n- base/web.yaml:8:1: deployment/web: resources.requests.memory"),
         ("matchLabels: { app: web }", "matchLabels: {}", 1, "### BLOCKED"),
         ("replicas: 2", "replica: 2", 1, "did you mean \"replicas\"?) (at base/web.yaml:12)"),
+        ("planted-secret", "a, planted: b", 1, "env[0]: the value is not valid"),
         ("planted-secret", "[planted]", 1, "env[0].value: the value is not valid"),
         ("image: web:1", "image: web:1\n          args: --planted", 1, "\"line\": 24"),
         ("kind: Service", "kind: [", 2, "### NO VERDICT"),

@@ -41,8 +41,8 @@ pub fn output(command: &mut Command, hint: &str) -> Result<Output, Failure> {
 
 /// The start of a program's error message. Its rest may quote manifests or values.
 fn complaint(output: &Output) -> String {
-    const QUOTES: [&str; 10] =
-        ["{", "`", "map[", "[]interface", "[patch", "contents:", "value:", "\\n", "anchor '", "- at '"];
+    const QUOTES: [&str; 11] =
+        ["{", "`", "map[", "[]interface", "[patch", "contents:", "value:", "\\n", "anchor '", "- at '", " over "];
     let text = String::from_utf8_lossy(&output.stderr).replace("map[string]interface {}(nil): ", "");
     let text = text.replace(" interface {}", " interface");
     let all: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();

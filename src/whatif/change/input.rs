@@ -5,13 +5,18 @@
 //! replaces variables. The new manifests may have the same faults.
 
 use clustersim_base::digest::key_hash;
-use clustersim_base::{Order, SortedSet};
+use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_manifest::{
     Concern, Destination, Errors, InputError, Node, Path, Place, Pruned, Step, Strictness, UsedKinds, Value, Warning,
     Written, parse_path,
 };
 use clustersim_objects::Kind;
 use clustersim_scenario::manifest_files::{self, ManifestFile};
+
+/// The fields whose values must not reach a log.
+const CONFIDENTIAL: [&str; 3] = ["env", "args", "command"];
+/// The fault of a variable that is not replaced, in any object and field.
+const VARIABLE: &str = "${";
 
 /// The manifest of one object.
 #[derive(Clone, Debug)]
@@ -57,8 +62,9 @@ impl Document {
 
     /// A warning that quotes an error in this document.
     pub(crate) fn warning(&self, what: &str, error: &InputError) -> Warning {
-        let message = format!("{} {what}: {}", self.title(), without_value(error.clone()).description());
-        let (file, place, path) = (self.file.clone(), self.place(error.place), error.path.clone());
+        let error = without_value(error.clone());
+        let message = format!("{} {what}: {}", self.title(), error.description());
+        let (file, place, path) = (self.file.clone(), self.place(error.place), error.path);
         Warning { concern: Concern::Mistake, file, place, path, message }
     }
 
@@ -104,10 +110,15 @@ impl Document {
         errors.found().to_vec()
     }
 
+    /// Identifies the object under any API version.
+    fn label(&self) -> String {
+        self.id()[1..].join("/")
+    }
+
     /// Identifies a fault in all objects of a kind, wherever it is in a list.
     fn fault(&self, error: &InputError) -> String {
-        match error.message.contains("${") {
-            true => "${".to_owned(),
+        match error.message.contains(VARIABLE) {
+            true => VARIABLE.to_owned(),
             false => format!("{} {} {}", self.text("kind"), keys(&error.path).join("."), error.message),
         }
     }
@@ -154,6 +165,8 @@ pub struct Input {
 #[derive(Clone, Debug, Default)]
 pub struct Faults {
     known: SortedSet<String>,
+    /// The faults of each old object.
+    own: SortedMap<String, SortedSet<String>>,
     /// The objects that can't be simulated.
     pub(crate) unusable: Vec<Document>,
 }
@@ -194,16 +207,25 @@ impl Input {
             "MutatingWebhookConfiguration" | "ValidatingWebhookConfiguration" => 2,
             _ => 1,
         });
-        let unusable = self.repair(&mut |fault| {
+        for document in &self.documents {
+            faults.own.entry(document.label()).or_default();
+        }
+        let unusable = self.repair(&mut |document, fault| {
+            faults.own.entry(document.label()).or_default().insert(fault.clone());
             faults.known.insert(fault);
             true
         });
         faults.unusable.extend(unusable);
     }
 
-    /// Prepares the manifests of a change. They may have the faults of the old ones.
+    /// Prepares the manifests of a change. An object may keep its faults, and a new one may have
+    /// those of its kind.
     pub(crate) fn inherit(&mut self, faults: &Faults) {
-        for document in self.repair(&mut |fault| faults.known.contains(&fault)) {
+        let mut is_tolerated = |document: &Document, fault: String| {
+            let own = faults.own.get(&document.label()).filter(|_| fault != VARIABLE);
+            own.unwrap_or(&faults.known).contains(&fault)
+        };
+        for document in self.repair(&mut is_tolerated) {
             if faults.unusable.iter().all(|old| old.node.to_json() != document.node.to_json()) {
                 self.skipped.push((document.file.clone(), format!("its {} can't be simulated", document.title())));
             }
@@ -212,7 +234,7 @@ impl Input {
 
     /// Removes the values with tolerated faults that the simulator can't hold. Takes out and
     /// returns the objects for which that is not enough.
-    fn repair(&mut self, is_tolerated: &mut dyn FnMut(String) -> bool) -> Vec<Document> {
+    fn repair(&mut self, is_tolerated: &mut dyn FnMut(&Document, String) -> bool) -> Vec<Document> {
         // Helm, Kustomize, Argo CD and Flux all apply these first.
         self.documents.order_by_key(|it| !["Namespace", "CustomResourceDefinition"].contains(&it.text("kind")));
         let (mut kinds, mut unusable) = (UsedKinds::default(), Vec::new());
@@ -225,7 +247,8 @@ impl Input {
                     break true;
                 }
                 let mut fatal = document.errors(&mut kinds, Strictness::Warn);
-                let new: Vec<&InputError> = all.iter().filter(|it| !is_tolerated(document.fault(it))).collect();
+                let new: Vec<&InputError> =
+                    all.iter().filter(|it| !is_tolerated(&document, document.fault(it))).collect();
                 fatal.retain(|error| !new.contains(&error));
                 document.is_lenient = new.is_empty();
                 if fatal.is_empty() {
@@ -254,13 +277,26 @@ fn keys(path: &str) -> Vec<String> {
 
 /// Whether a message about this field may quote a value of `env`, `args` or `command`.
 pub fn is_confidential(path: &str) -> bool {
-    keys(path).iter().rev().take(2).any(|key| ["env", "args", "command"].contains(&key.as_str()))
+    keys(path).iter().rev().take(2).any(|key| CONFIDENTIAL.contains(&key.as_str()))
+}
+
+/// A confidential path without an unknown last key, which may be the rest of a value with a comma.
+fn without_unknown_key(path: &str) -> String {
+    let all = keys(path);
+    let [.., outer, last] = all.as_slice() else { return path.to_owned() };
+    if !CONFIDENTIAL.contains(&outer.as_str()) || ["name", "value", "valueFrom"].contains(&last.as_str()) {
+        return path.to_owned();
+    }
+    let plain = format!(".{last}");
+    path.strip_suffix(plain.as_str()).or_else(|| path.split("[\"").next()).unwrap_or_default().to_owned()
 }
 
 /// The error, but without a confidential value. The logs of CI jobs are often public.
 pub fn without_value(error: InputError) -> InputError {
     match is_confidential(&error.path) {
-        true => InputError { message: "the value is not valid".to_owned(), ..error },
+        true => {
+            InputError { message: "the value is not valid".to_owned(), path: without_unknown_key(&error.path), ..error }
+        }
         false => error,
     }
 }
@@ -268,7 +304,11 @@ pub fn without_value(error: InputError) -> InputError {
 /// The same for a warning.
 pub fn warning_without_value(warning: Warning) -> Warning {
     match warning.concern == Concern::Mistake && is_confidential(&warning.path) {
-        true => Warning { message: "the value is not valid, or has no effect".to_owned(), ..warning },
+        true => Warning {
+            message: "the value is not valid, or has no effect".to_owned(),
+            path: without_unknown_key(&warning.path),
+            ..warning
+        },
         false => warning,
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::{InputError, MAX_ERRORS, Node, Place, Value, Warning};
-use clustersim_objects::Key;
+use clustersim_objects::{Key, Kind};
 use clustersim_scenario::manifest_files::{self, ManifestFile};
 use clustersim_scenario::plain;
 use serde::Serialize;
@@ -36,6 +36,20 @@ impl std::fmt::Display for Location {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}{}", self.file, self.line.map(|line| format!(":{line}")).unwrap_or_default())
     }
+}
+
+/// An object that the API server refuses. `kind` and `object` are parts of a finding's name.
+pub(crate) struct RefusedObject {
+    pub kind: &'static str,
+    pub object: String,
+    pub cause: String,
+    pub location: Location,
+}
+
+/// Why an object is refused.
+fn reason(document: &Document, error: &InputError) -> String {
+    let (colon, why) = (if error.path.is_empty() { "" } else { ": " }, without_value(error.clone()));
+    format!("{}{colon}{}: {}", document.title(), why.path, why.description())
 }
 
 /// The number of an input, and that of a document in it.
@@ -151,12 +165,28 @@ impl Inputs {
 
     /// Why objects of an input are refused.
     pub fn refusal(&self, input: usize) -> Option<Name> {
-        let reason = |(_, document, error): (usize, &Document, &InputError)| {
-            let (colon, why) = (if error.path.is_empty() { "" } else { ": " }, without_value(error.clone()));
-            format!("{}{colon}{}: {}", document.title(), error.path, why.description())
-        };
-        let reasons: Vec<String> = self.refusals().filter(|it| it.0 == input).map(reason).collect();
+        let reasons: Vec<String> = self.refusals().filter(|it| it.0 == input).map(|it| reason(it.1, it.2)).collect();
         (!reasons.is_empty()).then(|| some(&reasons, MOST_REASONS).join("; ").into())
+    }
+
+    /// The objects of the input that has this [`Inputs::refusal`].
+    pub fn refused_objects(&self, refusal: &Name) -> Vec<RefusedObject> {
+        let input = (0..self.all.len()).find(|input| self.refusal(*input).as_ref() == Some(refusal));
+        let mut all = Vec::new();
+        for (at, errors) in self.refused.iter().filter(|(at, _)| Some(at.0) == input) {
+            let document = self.document(*at);
+            let [_, written, namespace, name] = document.id();
+            let namespace = if namespace.is_empty() { self.namespace.as_str() } else { namespace };
+            let (kind, object) = match Kind::from_name(written) {
+                Some(kind) if kind.namespaced() => (kind.name(), format!("{namespace}/{name}")),
+                Some(kind) => (kind.name(), name.to_owned()),
+                None => ("Input", format!("{written}/{namespace}/{name}")),
+            };
+            let reasons: Vec<String> = errors.iter().map(|error| reason(document, error)).collect();
+            let location = Location::new(document, errors.first().and_then(|error| error.place));
+            all.push(RefusedObject { kind, object, cause: some(&reasons, MOST_REASONS).join("; "), location });
+        }
+        all
     }
 
     pub fn first_refused(&self) -> Option<Location> {

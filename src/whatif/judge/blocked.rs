@@ -10,6 +10,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 
 use super::causes::{has_given_up, why_missing, why_terminating};
 use super::harm::missing_anyway;
+use super::inputs::is_refused;
 use super::{Class, Explanation, Finding};
 use crate::change::Change;
 use crate::change::experiment::{PlannedChange, targets};
@@ -22,7 +23,7 @@ pub fn judge(run: &ObservedRun, without: &Measured) -> Vec<Finding> {
             let action = run.experiment.action(*step);
             match result {
                 None => found.push(unfinished_step(run, change, action)),
-                Some(Err(error)) => found.push(refused(change, error)),
+                Some(Err(error)) => found.extend(by_object(run, action, refused(change, error))),
                 Some(Ok(())) => found.extend(undone_scaling(run, action)),
             }
         }
@@ -155,6 +156,28 @@ fn holding_drains(run: &ObservedRun, action: &Action) -> Vec<Key> {
     let keys = |drain| steps::pods_left(drain, run.observer()).0.into_keys();
     let begun = gauges::drains(action).into_iter().filter(|drain| is_cordoned(&drain.node));
     begun.flat_map(|drain| std::iter::once(Key::node(&drain.node)).chain(keys(drain))).collect()
+}
+
+/// Names a refusal of manifests after each refused object, so that one name accepts no other.
+fn by_object(run: &ObservedRun, action: &Action, whole: Finding) -> Vec<Finding> {
+    const DETAIL: &str = "refused";
+    if matches!(action, Action::Apply(_))
+        && let Some(object) = run.applied().find(|it| is_refused(run, it))
+    {
+        return vec![whole.about(&object.key()).detailed(DETAIL)];
+    }
+    let Action::Refused(reason) = action else { return vec![whole] };
+    let objects = run.experiment.inputs.refused_objects(reason);
+    let (several, mut found) = (objects.len() > 1, Vec::new());
+    for it in objects {
+        let mut finding = whole.clone().detailed(DETAIL);
+        (finding.name.kind, finding.name.object, finding.location) = (it.kind, it.object, Some(it.location));
+        if several {
+            finding.cause = it.cause;
+        }
+        found.push(finding);
+    }
+    if found.is_empty() { vec![whole] } else { found }
 }
 
 /// A command that has failed.

@@ -73,6 +73,7 @@ pub(crate) fn judge(run: &ObservedRun, without: &Measured, alone: Option<&Alone>
         found.extend(premise.against);
     }
     removals::add_findings(run, &mut found);
+    found.extend(premises::settings::removed_services(run));
     // These judges simulate trials, which are not worth their cost if there is harm already.
     if !run.experiment.is_trial && !found.iter().any(|finding| is_open_harm(run, finding)) {
         found.extend(later::without_next_pod(run));

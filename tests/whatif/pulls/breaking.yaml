@@ -171,8 +171,20 @@
 - { set: { PersistentVolumeClaim/cache metadata/annotations: { argocd.argoproj.io/sync-options: "Force=true,Replace=true" } }, finds: annotation.argocd }
 - { set: { Secret/web-tls stringData: { cert: a } }, finds: missing-entry.tls.crt }
 - { set: { Deployment/api pod/automountServiceAccountToken: false }, finds: "permissions:Deployment" }
+- { set: { Deployment/api container/startupProbe: null }, finds: field.startupProbe }
+- { set: { Deployment/api container/args/-: --port=9090 }, finds: field.args }
+- both: { Deployment/worker container/env: [{ name: A, value: a }, { name: B, value: "$(A)" }] }
+  set: { Deployment/worker container/env: [{ name: B, value: "$(A)" }, { name: A, value: a }] }
+  finds: setting.B
+- { both: { Deployment/worker container/envFrom: [{ secretRef: { name: api } }] }, set: { Secret/api stringData/token: null }, finds: dropped-setting.token }
+- { both: { Deployment/api container/volumeMounts/0: { name: config, mountPath: /etc/api } }, set: { ConfigMap/api data/routes.yaml: null }, finds: dropped-setting.routes.yaml }
+- set: { HorizontalPodAutoscaler/worker: { apiVersion: autoscaling/v2, spec: { scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: worker }, maxReplicas: 1 } } }
+  finds: "overload:Deployment/shop/worker"
 
 # An accepted finding hides no other.
+- { set: { Service/cache: null }, ask: "--prune --accept removed:Service", finds: "still-needed:Service/data/cache" }
+- { set: { Deployment/api spec/replica: 2, Deployment/worker spec/replica: 2 }, ask: "--accept blocked:Deployment/shop/api", finds: "blocked.refused:Deployment/shop/worker" }
+- { both: { Deployment/api spec/replica: 2 }, set: { Deployment/worker spec/replica: 2 }, finds: "blocked.refused:Deployment/shop/worker" }
 - both: { Deployment/api container/env/-: { name: TOKEN, valueFrom: { secretKeyRef: { name: api, key: token } } } }
   set: { Secret/api stringData: { other: a } }
   ask: --accept missing-entry.password:Secret

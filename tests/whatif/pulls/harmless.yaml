@@ -94,3 +94,5 @@
 - { set: { StorageClass/fast: { apiVersion: storage.k8s.io/v1, provisioner: ebs.csi.aws.com, parameters: { type: io2 } } } }
 - { set: { HorizontalPodAutoscaler/web spec/metrics/-: { type: Resource, resource: { name: memory, target: { type: Utilization, averageUtilization: 80 } } } } }
 - { set: { HorizontalPodAutoscaler/web spec/behavior: { scaleUp: { stabilizationWindowSeconds: 30 } } } }
+- { set: { Deployment/api container/args/-: --metrics }, says: [shop/api (args)] }
+- { both: { Deployment/worker container/ports: [{ containerPort: 9000 }] }, set: { Deployment/worker container/readinessProbe: { tcpSocket: { port: 9000 } } } }

@@ -57,6 +57,8 @@ impl Walk {
     fn fields(&mut self, of: Type, at: &str, old: &Value, new: &Value) {
         for (field, inner) in of.fields() {
             let is_kept_volume = of.name() == "Volume" && !new.is_null() && ["configMap", "secret"].contains(&field);
+            // Without it, the liveness probe may end a container that starts slowly.
+            let shields = field == "startupProbe" && new["livenessProbe"].is_object();
             let (old, new) = (known_probe(old, field, new).unwrap_or(&old[field]), &new[field]);
             if is_same(field, old, new) {
                 continue;
@@ -69,6 +71,9 @@ impl Walk {
             let class =
                 if of.name() == "Container" && is_setting(field, old, new) { Some(FieldClass::Assumed) } else { class };
             match (class.unwrap_or(FieldClass::Unknown), inner) {
+                (FieldClass::Optional, _) if new.is_null() && shields => {
+                    self.note(FieldClass::Unknown, path.clone(), name(&path), old);
+                }
                 (FieldClass::Optional, _) if new.is_null() => {}
                 (FieldClass::Within | FieldClass::Optional, Some(inner)) => self.values(inner, &path, old, new),
                 (FieldClass::Annotations, _) => self.annotations(&path, old, new),
@@ -153,8 +158,20 @@ fn recreates(key: &str, value: &Value) -> bool {
 
 /// A probe that is known to succeed in place of this probe of the new container: one of the old
 /// container that asks the same, or itself if it only connects to a port that one has asked.
+/// An added one may also connect to a port that the old container lists.
 fn known_probe<'v>(old: &'v Value, field: &str, new: &'v Value) -> Option<&'v Value> {
     let (probes, new) = (["readinessProbe", "livenessProbe", "startupProbe"], &new[field]);
+    let is_asked = |port: &Value| {
+        let asked = new.at("tcpSocket.port");
+        ["", "TCP"].contains(&port.text("protocol")) && [&port["containerPort"], &port["name"]].contains(&asked)
+    };
+    if probes.contains(&field)
+        && old[field].is_null()
+        && !new.at("tcpSocket.port").is_null()
+        && old.list("ports").iter().any(is_asked)
+    {
+        return Some(new);
+    }
     let mut known = probes.iter().filter(|_| probes.contains(&field) && new.is_object()).map(|probe| &old[probe]);
     known.find_map(|probe| {
         let asks_same = ["exec", "grpc", "httpGet", "tcpSocket"].iter().all(|it| probe[it] == new[it]);
@@ -169,8 +186,24 @@ fn loses_files(old: &Value, new: &Value) -> bool {
     !old.is_null() && (new.is_null() || (!has.is_empty() && (had.is_empty() || had.iter().any(|it| !has.contains(it)))))
 }
 
+/// Whether arguments only get further flags, without a path and not about where to listen. The
+/// first arguments replace those of the image.
+fn adds_flags(old: &[Value], new: &[Value]) -> bool {
+    let flag = |word: &Value| word.text("").split('=').next().unwrap_or_default().to_owned();
+    let is_further = |at: usize| {
+        let word = new[at].text("");
+        word.strip_prefix("--").is_some_and(|rest| !rest.is_empty())
+            && !["/", " ", "port", "listen", "addr", "bind"].iter().any(|it| word.contains(*it))
+            && old.iter().all(|it| flag(it) != flag(&new[at]))
+            && new.get(at + 1).is_none_or(|next| next.text("").starts_with('-'))
+    };
+    !old.is_empty()
+        && new.iter().filter(|it| old.contains(it)).eq(old)
+        && (0..new.len()).all(|at| old.contains(&new[at]) || is_further(at))
+}
+
 /// Whether a change of a container is like that of a variable: its flags get other plain values, or
-/// it gets further mounts beside the old ones.
+/// it gets further flags or mounts beside the old ones.
 fn is_setting(field: &str, old: &Value, new: &Value) -> bool {
     let (old, new) = (old.list(""), new.list(""));
     let is_plain = |value: &str| !value.is_empty() && !value.starts_with('-') && !value.contains(['/', ' ']);
@@ -185,6 +218,7 @@ fn is_setting(field: &str, old: &Value, new: &Value) -> bool {
     let overlaps = |one: &Value, other: &Value| Path::new(one.text("mountPath")).starts_with(other.text("mountPath"));
     let is_apart = |added: &Value| !old.iter().any(|it| overlaps(it, added) || overlaps(added, it));
     match field {
+        "args" if old.len() < new.len() => adds_flags(old, new),
         "args" => old.len() == new.len() && (0..old.len()).all(|at| old[at] == new[at] || is_value(at)),
         "volumeMounts" => {
             old.iter().all(|it| new.contains(it)) && new.iter().all(|it| old.contains(it) || is_apart(it))

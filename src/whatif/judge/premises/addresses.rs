@@ -62,6 +62,11 @@ pub fn led_to_service(run: &ObservedRun, namespace: &str, name: &str, value: &st
     addresses(run, namespace, name, value).iter().any(|it| it.resolves(&|key| run.old(key)))
 }
 
+/// Whether a value has an address of this Service.
+pub fn names_service(run: &ObservedRun, namespace: &str, name: &str, value: &str, service: &Key) -> bool {
+    addresses(run, namespace, name, value).iter().any(|it| it.service == *service)
+}
+
 /// Why a new address of a changed setting leads nowhere. Without a dump, it counts only if it
 /// replaces one that resolved.
 pub fn lost_service(run: &ObservedRun, namespace: &str, name: &str, values: [Option<&str>; 2]) -> Option<&'static str> {

@@ -65,11 +65,21 @@ fn concerned<'r>(run: &'r ObservedRun) -> impl Iterator<Item = (&'r Key, &'r Obj
 
 /// Contradicted by an autoscaler whose status needs more pods than the workload can have now.
 pub fn remaining_pods(run: &ObservedRun) -> Premise {
-    let against: Vec<Finding> = concerned(run).filter_map(|(key, new)| overload(run, key, new)).collect();
+    let against: Vec<Finding> =
+        concerned(run).filter_map(|(key, new)| overload(run, key, new).or_else(|| capped(run, key))).collect();
     let (traffic, ends) = (&run.experiment.plan.traffic, run.touched.values().any(|it| !it.ended.is_empty()));
     let is_assumed = ends && (traffic.is_empty() || traffic.iter().any(|source| !source.has_capacity));
     let sentence = (is_assumed && against.is_empty()).then(|| "the remaining pods can carry the load".to_owned());
     Premise { assumption: sentence.map(Into::into), against }
+}
+
+/// A workload whose first autoscaler allows fewer pods than it had.
+fn capped(run: &ObservedRun, key: &Key) -> Option<Finding> {
+    let [before, after] = scalers_of(run, key);
+    let (had, most) = (run.old(key)?.pods(), after.first()?.spec.max_replicas);
+    let cause = format!("it had {}, and its new autoscaler allows at most {most}", count(had as usize, "pod"));
+    (before.is_empty() && most < had)
+        .then(|| doubt(Risk::Overload, key, format!("{} may be overloaded", path_name(key)), cause))
 }
 
 fn overload(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding> {
@@ -180,8 +190,7 @@ fn other_rules(run: &ObservedRun, key: &Key, old: Option<&Autoscaler>, new: &Aut
     let unknown =
         |cause: String| Some(Finding::unknown(Risk::Scaling, key, format!("what {key} does is not known"), cause));
     let named = &new.spec.scale_target_ref;
-    if old.is_none_or(|old| old.spec.scale_target_ref != *named)
-        && new.target().is_none_or(|it| run.get(&it).is_none())
+    if old.is_none_or(|old| old.spec.scale_target_ref != *named) && new.target().is_none_or(|it| run.get(&it).is_none())
     {
         let cause =
             format!("its target, the {} {} of {}, is not in the cluster", named.kind, named.name, named.api_version);

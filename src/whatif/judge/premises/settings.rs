@@ -10,9 +10,10 @@ use clustersim_objects::{Key, Kind, Object, image_reference};
 use clustersim_report::model::path_name;
 use serde_json::Value;
 
-use super::addresses::{led_to_service, lost_service};
+use super::addresses::{led_to_service, lost_service, names_service};
 use super::{ONLY_READ, altered, doubt};
 use crate::assumption::Premise;
+use crate::judge::removals::may_be_pruned;
 use crate::judge::{Finding, Risk, references};
 use crate::run::{ObservedRun, state};
 
@@ -60,11 +61,37 @@ fn imports(run: &ObservedRun, workload: &Object) -> SortedSet<String> {
     named.collect()
 }
 
+/// The variables with a `$(NAME)` that only a later variable defines.
+fn unresolved(object: &Object) -> SortedSet<String> {
+    let mut all = SortedSet::new();
+    for list in state::containers(object).filter_map(|it| it.rest.get("env")).map(|it| it.list("")) {
+        for (at, variable) in list.iter().enumerate() {
+            let value = variable.text("value").replace("$$", "");
+            let is_late = |later: &Value| {
+                let name = later.text("name");
+                value.contains(&format!("$({name})")) && list[..at].iter().all(|it| it.text("name") != name)
+            };
+            if list[at + 1..].iter().any(is_late) {
+                all.insert(variable.plain("name"));
+            }
+        }
+    }
+    all
+}
+
 /// The variables and arguments of workloads.
 pub fn of_workloads(run: &ObservedRun) -> Premise {
     let workloads = altered(run).filter(|(_, old, new)| old.is_some() && new.pod_spec().is_some());
     let cases = workloads.filter_map(|(key, old, new)| {
-        let (keys, found) = compare(run, key, old?, new, &[new]);
+        let (mut keys, mut found) = compare(run, key, old?, new, &[new]);
+        let before = unresolved(old?);
+        for name in unresolved(new).iter().filter(|it| !before.contains(*it)).map(String::as_str) {
+            let cause = "it refers to a variable that is defined only after it, so the reference stays as it is";
+            found.push(doubt(Risk::Setting, key, format!("{name} in {key} may be wrong"), cause).detailed(name));
+            if keys.is_empty() {
+                keys = name.to_owned();
+            }
+        }
         (!keys.is_empty()).then(|| (format!("{} ({keys})", path_name(key)), found))
     });
     Premise::checked("the programs of {} work with their changed settings", cases)
@@ -82,11 +109,49 @@ pub fn of_files(run: &ObservedRun) -> Premise {
     Premise::checked(ONLY_READ, cases)
 }
 
+/// The settings that still have the address of a removed Service.
+pub fn removed_services(run: &ObservedRun) -> Vec<Finding> {
+    let users = || run.workloads().chain(run.all(Kind::CronJob)).filter(|it| !may_be_pruned(run, it.0));
+    let mut found = Vec::new();
+    for service in run.experiment.arrival.removals.iter().map(|it| &it.key).filter(|it| it.kind() == Kind::Service) {
+        let fate = match run.get(service) {
+            None => "is",
+            Some(_) if may_be_pruned(run, service) => "may be",
+            Some(_) => continue,
+        };
+        let files = ["ConfigMap", "Secret"].into_iter().filter_map(Kind::from_name).flat_map(|kind| run.all(kind));
+        for (key, object) in users().chain(files) {
+            let all = settings(object);
+            let named = all.iter().find(|(it, value)| names_service(run, key.namespace(), &it.0, value, service));
+            let Some(((name, _), _)) = named else { continue };
+            if object.pod_spec().is_some() || users().any(|it| references::names(it.1, key)) {
+                let summary = format!("{name} in {key} names {service}, which {fate} deleted");
+                found.push(doubt(Risk::StillNeeded, key, summary, "the address then leads nowhere").about(service));
+            }
+        }
+    }
+    found
+}
+
+/// Whether a workload mounts each key of a ConfigMap or Secret as a file.
+fn mounts_all(reader: &Object, key: &Key) -> bool {
+    let (field, name) = if key.kind().name() == "Secret" { ("secret", "secretName") } else { ("configMap", "name") };
+    let mounts = || state::containers(reader).filter_map(|it| it.rest.get("volumeMounts")).flat_map(|it| it.list(""));
+    reader.pod_spec().into_iter().flat_map(|spec| &spec.volumes).any(|volume| {
+        volume.rest.get(field).is_some_and(|it| it.text(name) == key.name() && it.list("items").is_empty())
+            && mounts().any(|it| volume.name == *it.text("name") && it.text("subPath").is_empty())
+    })
+}
+
 /// The changed keys in words, and what speaks against their new values.
 fn compare(run: &ObservedRun, key: &Key, old: &Object, new: &Object, readers: &[&Object]) -> (String, Vec<Finding>) {
     let (imported, is_emptied) = (imports(run, old), new.pod_spec().is_none() && !readers.is_empty());
     let imported = imported.difference(&imports(run, new)).next().cloned();
     let (old, new) = (settings(old), settings(new));
+    let source = format!(" of {key}");
+    let is_imported = key.kind().name() == "Secret"
+        && readers.iter().any(|reader| imports(run, reader).iter().any(|it| it.ends_with(source.as_str())));
+    let is_mounted = is_emptied && readers.iter().any(|reader| mounts_all(reader, key));
     let changed: SortedSet<_> = old.keys().chain(new.keys()).filter(|it| old.get(*it) != new.get(*it)).collect();
     let found = changed.iter().filter_map(|setting| {
         let (name, values) = (&setting.0, [&old, &new].map(|all| all.get(*setting).map(String::as_str)));
@@ -101,6 +166,8 @@ fn compare(run: &ObservedRun, key: &Key, old: &Object, new: &Object, readers: &[
         let cause = match values {
             _ if name == "envFrom" => format!("it no longer provides {}", imported.as_ref()?),
             _ if is_emptied && new.is_empty() => "pods read it, and no key is left".to_owned(),
+            [Some(_), None] if is_imported && moved.is_none() => "pods import it from this Secret".to_owned(),
+            [Some(_), None] if is_mounted && moved.is_none() => "pods mount it as a file".to_owned(),
             [Some(old), None] if moved.is_none() => dropped(run, key, name, old)?.to_owned(),
             _ => return None,
         };
