@@ -6,12 +6,14 @@ use std::ops::Range;
 use clustersim_base::time::EPOCH_UNIX_SECONDS;
 use clustersim_base::words::{count, span};
 use clustersim_base::{Duration, Time};
+use clustersim_objects::pod::RestartPolicy;
 use clustersim_objects::print::look::Look;
-use clustersim_objects::{Conditions, Job, Key, Kind, Reference, Stored};
+use clustersim_objects::{Conditions, Container, Job, Key, Kind, Pod, Reference, Stored};
 use clustersim_protocol::wire::What;
 use clustersim_protocol::wire::fact::Subject;
 use clustersim_simulator::engine::obstacle::Finder;
 use clustersim_simulator::host::sim::Run;
+use clustersim_simulator::models::script::SHORT;
 
 /// How long a healthy cluster must be unchanged.
 const CALM: Duration = Duration::from_secs(5);
@@ -20,6 +22,8 @@ const CALM: Duration = Duration::from_secs(5);
 const PATIENCE: Duration = Duration::from_secs(360);
 /// The time beyond the grace period of nodes in which a fault may still show its first effect.
 const NOTICING: Duration = Duration::from_secs(15);
+/// A container that ends well after a longer time may be meant to repeat, as with `sleep 300`.
+const SHORT_RUN: Duration = Duration::from_secs(180);
 /// The most objects that are named as not steady.
 const MOST_NAMED: usize = 10;
 
@@ -42,6 +46,7 @@ pub(crate) struct Steadiness {
 enum Unrest {
     Unwell,
     Works,
+    Crashes,
     Deleted,
     Scales,
     Tainted,
@@ -63,6 +68,8 @@ impl Steadiness {
                 | What::EtcdOperations { .. }
                 | What::Committed { .. }
                 | What::Compacted { .. }
+                // A container that cannot be created may pull again and again.
+                | What::Pulled { .. }
                 | What::Autoscaled { .. } => continue,
                 What::FaultInjected { .. } | What::FaultEnded { .. } => self.last_fault = entry.at,
                 _ if matches!(&entry.fact.subject, Subject::Object(key) if self.is_ignored(key, entry.at, run)) => {
@@ -126,6 +133,7 @@ impl Steadiness {
                     obstacle.map_or("its node is not ready".to_owned(), |obstacle| obstacle.to_string())
                 }
                 Unrest::Works => "it runs for a Job".to_owned(),
+                Unrest::Crashes => "a container will soon end and be restarted".to_owned(),
                 Unrest::Deleted => "it is being deleted".to_owned(),
                 Unrest::Scales => "it may still scale its workload".to_owned(),
                 Unrest::Tainted => "it has a taint that evicts pods".to_owned(),
@@ -171,6 +179,7 @@ fn unrest(stored: &Stored, run: &Run) -> Option<Unrest> {
         () if pod.is_some_and(|it| !it.is_ready() || it.node.as_deref().and_then(is_ready) != Some(true)) => {
             Unrest::Unwell
         }
+        () if pod.is_some_and(|pod| pod.spec.containers.iter().any(|it| crashes(pod, it, run))) => Unrest::Crashes,
         () if key.kind() == Kind::HorizontalPodAutoscaler && may_scale(stored, run) => Unrest::Scales,
         () if object.as_node().is_some_and(|it| it.spec.taints.iter().any(|it| it.time_added.is_some())) => {
             Unrest::Tainted
@@ -179,6 +188,25 @@ fn unrest(stored: &Stored, run: &Run) -> Option<Unrest> {
         () if object.as_job().is_some_and(is_open) => Unrest::Unfinished,
         () => return None,
     })
+}
+
+/// Whether the behaviour or the command of a container makes it restart again and again.
+fn crashes(pod: &Pod, container: &Container, run: &Run) -> bool {
+    let of_pod = run.behaviour_of(pod);
+    let own = of_pod.of_container(of_pod.entry(&container.name, &container.image));
+    let of_command = || {
+        let attempt = pod.status.of_container(&container.name)?.restart_count;
+        let end = run.plain_command(pod, container, attempt)?.0.rehearse(SHORT).run(PATIENCE)?;
+        Some((end.after, end.code))
+    };
+    let given = own.exits_after.as_ref().filter(|_| !own.is_end_assumed).map(|after| (after.mean(), 0));
+    let Some((after, code)) = given.or_else(of_command) else { return false };
+    let policy = pod.spec.restart_policy();
+    if own.exit_code.unwrap_or(code) == 0 {
+        policy == RestartPolicy::Always && after < SHORT_RUN
+    } else {
+        policy != RestartPolicy::Never && after < PATIENCE
+    }
 }
 
 /// Whether an autoscaler can have metrics, or has yet to enforce its limits.

@@ -37,6 +37,7 @@ mod admission;
 mod allocation;
 mod bootstrap;
 pub mod catalog;
+mod changed_resources;
 mod claim_resize;
 mod compaction;
 mod creator;

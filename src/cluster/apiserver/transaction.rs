@@ -355,8 +355,8 @@ impl ApiServer {
         Ok((created, chooses_ip))
     }
 
-    /// The limit ranges for a new object.
-    fn limit_ranges(&self, object: &Object) -> Vec<LimitRange> {
+    /// The limit ranges for an object.
+    pub(super) fn limit_ranges(&self, object: &Object) -> Vec<LimitRange> {
         let is_limited = matches!(object.kind(), Kind::Pod | Kind::PersistentVolumeClaim);
         if !is_limited || !self.config.kinds.contains(&Kind::LimitRange) {
             return Vec::new();
@@ -472,6 +472,7 @@ impl ApiServer {
             _ => write.outcome(&mut self.specs, now, &current),
         };
         let outcome = outcome.and_then(|outcome| self.check_growth(number, &current, outcome));
+        let outcome = outcome.and_then(|outcome| self.check_change(number, &current, outcome));
         let outcome = outcome.and_then(|outcome| self.authorize_change(now, number, &current.object, outcome));
         let mut outcome = self.allocated(number, outcome, &current.object);
         if let (true, Ok(effect)) = (is_first_step, &outcome) {

@@ -7,6 +7,7 @@ mod accept;
 mod access;
 mod accounts;
 pub(crate) mod decode;
+mod gaps;
 mod health;
 mod options;
 mod path;

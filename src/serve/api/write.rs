@@ -10,11 +10,11 @@ use clustersim_protocol::wire::api::{Body, Part, Patch, Verb};
 use clustersim_protocol::wire::submission::{Change, Details, Effect, FieldValidation, Submission, Submitted};
 use serde_json::Value;
 
-use super::Call;
 use super::decode::{self, Decoded};
 use super::options::{Write, WriteOptions};
 use super::path::check_segment;
 use super::read::unexpected;
+use super::{Call, gaps};
 use crate::http::{Failure, Response, texts, warn};
 
 /// The built-in resources that answer a delete with the object (upstream `ReturnDeletedObject`).
@@ -219,6 +219,10 @@ impl Call<'_> {
             let object = self.resource.custom.as_ref().map_or(&*done.stored.object, |custom| custom.object());
             warnings.extend(self.api.link.inspect(|run| run.engine.actors.registered.warnings(object)));
             warnings.extend(warnings_of_services(object));
+            warnings.extend(gaps::of_rules(object));
+            if done.effect == Effect::Created {
+                warnings.extend(self.api.link.inspect(|run| gaps::of_commands(run, object)));
+            }
         }
         warn(&mut response, &warnings);
         Ok(response)

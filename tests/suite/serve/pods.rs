@@ -142,6 +142,7 @@ fn commands_use_variables_and_mounted_files_but_their_course_no_secret() {
         ("env | grep -q open", "Running", "[simulated]"),
         ("test $PASSWORD = open", "Running", "[simulated]"),
         ("cat /etc/app.conf", "Running", "[simulated]"),
+        ("grep -q BEGIN /var/run/secrets/kubernetes.io/serviceaccount/ca.crt", "Running", "[simulated]"),
         ("test -z \"$JAVA_HOME\"", "Running", "[simulated]"),
     ];
     for (number, (script, ..)) in cases.iter().enumerate() {
@@ -343,6 +344,57 @@ fn neither_an_autoscaler_without_metrics_nor_a_cron_job_keeps_a_cluster_from_bei
     server.ctl(&["advance", "5m"]);
     assert!(text(&server.try_ctl(&["steady", "--limit", "10s"]).stderr).contains("it runs for a Job"));
     server.ctl(&["steady", "--limit", "4m"]);
+}
+
+#[test]
+fn a_crash_loop_is_not_steady_but_a_long_sleep_is() {
+    let server = start();
+    for (name, script, is_steady) in [("sleeps", "sleep 3600", true), ("crashes", "sleep 20; exit 1", false)] {
+        let container = json!({ "name": "main", "image": "app:1", "command": ["sh", "-c", script] });
+        create(&server, "pods", name, json!({ "spec": { "containers": [container] } }));
+        assert_eq!(server.try_ctl(&["steady", "--limit", "1m"]).status.success(), is_steady, "{name}");
+    }
+}
+
+#[test]
+fn a_changed_pod_must_meet_limit_ranges_and_pod_security() {
+    let server = start();
+    let labels = json!({ "pod-security.kubernetes.io/enforce": "baseline" });
+    server.send("PATCH /api/v1/namespaces/default", &json!({ "metadata": { "labels": labels } }));
+    let limits = json!([{ "type": "Container", "max": { "cpu": "1" } }]);
+    create(&server, "limitranges", "small", json!({ "spec": { "limits": limits } }));
+    let cpu = |limit: &str| json!({ "requests": { "cpu": "100m" }, "limits": { "cpu": limit } });
+    pod(&server, "p", json!({ "resources": cpu("500m") }), json!({}));
+    server.ctl(&["steady"]);
+    for (limit, code) in [("2", 403), ("1", 200)] {
+        let spec = json!({ "containers": [{ "name": "main", "resources": cpu(limit) }] });
+        assert_eq!(patch(&server, "pods/p/resize", &json!({ "spec": spec })).0, code);
+    }
+    for (privileged, code) in [(true, 403), (false, 200)] {
+        let debugger = json!({ "name": "d", "image": "busybox", "securityContext": { "privileged": privileged } });
+        let change = json!({ "spec": { "ephemeralContainers": [debugger] } });
+        assert_eq!(patch(&server, "pods/p/ephemeralcontainers", &change).0, code);
+    }
+}
+
+#[test]
+fn commands_of_jobs_and_rules_that_are_not_simulated_get_a_warning() {
+    let server = start();
+    let warning = |path: &str, name: &str, spec: Value| {
+        let object = json!({ "metadata": { "name": name }, "spec": spec });
+        let answer = server.request(&format!("POST /apis/{path}"), &[], &object);
+        assert_eq!(answer.code, 201, "{}", answer.text());
+        answer.header("warning").to_owned()
+    };
+    for (name, script, warns) in [("plain", "exit 1", false), ("other", "psql -c x; exit 1", true)] {
+        let container = json!({ "name": "main", "image": "app:1", "command": ["sh", "-c", script] });
+        let spec = json!({ "template": { "spec": { "restartPolicy": "Never", "containers": [container] } } });
+        assert_eq!(warning("batch/v1/namespaces/default/jobs", name, spec).contains("cannot run"), warns, "{name}");
+    }
+    let rule = json!({ "apiGroups": [""], "apiVersions": ["v1"], "operations": ["CONNECT"], "resources": ["pods/*"] });
+    let spec = json!({ "matchConstraints": { "resourceRules": [rule] }, "validations": [{ "expression": "false" }] });
+    let words = warning("admissionregistration.k8s.io/v1/validatingadmissionpolicies", "closed", spec);
+    assert!(words.contains("pods/exec, pods/attach without"), "{words}");
 }
 
 #[test]

@@ -1,10 +1,14 @@
 //! Starts and stops serving the kinds of definitions, as the cache of definitions changes.
 
-use clustersim_base::{SortedMap, SortedSet, Time};
-use clustersim_objects::{Definition, Key, Kind, Stored};
+use clustersim_base::{Duration, SortedMap, SortedSet, Time};
+use clustersim_objects::{Definition, Edition, Key, Kind, Stored};
 use clustersim_protocol::wire::Outbox;
 
 use crate::ApiServer;
+
+/// The time within which a cache has an object that was created. A new watch of etcd catches up
+/// only every 100 ms.
+const CACHE_LAG: Duration = Duration::from_millis(200);
 
 /// The state that an API server keeps about the definitions.
 pub(crate) struct Definitions {
@@ -14,11 +18,19 @@ pub(crate) struct Definitions {
     pub(super) unsettled: SortedSet<String>,
     /// When it does so next.
     pub(super) due: Time,
+    /// For each definition that is being deleted, from when an empty cache shows that its objects
+    /// are gone.
+    pub(super) trusted_from: SortedMap<Key, Time>,
 }
 
 impl Default for Definitions {
     fn default() -> Definitions {
-        Definitions { known: SortedMap::new(), unsettled: SortedSet::new(), due: Time::NEVER }
+        Definitions {
+            known: SortedMap::new(),
+            unsettled: SortedSet::new(),
+            due: Time::NEVER,
+            trusted_from: SortedMap::new(),
+        }
     }
 }
 
@@ -59,6 +71,12 @@ impl ApiServer {
         let (old, old_kind) = self.definitions.known.remove(&key).unzip();
         let (old_kind, new_kind) = (old_kind.flatten(), new.as_ref().and_then(|new| definition_in(new).kind()));
         self.catalog.redefine(old.as_ref().map(|old| &*old.object), new.as_ref().map(|new| &*new.object));
+        let trusted_from = self.definitions.trusted_from.remove(&key).unwrap_or(now + CACHE_LAG);
+        if new.as_ref().is_some_and(|new| new.object.meta().is_deleting())
+            && self.config.kinds.is_open_since(Edition::Second)
+        {
+            self.definitions.trusted_from.insert(key.clone(), trusted_from);
+        }
         for version in old.iter().chain(&new) {
             self.plan_upkeep(now, definition_in(version));
         }

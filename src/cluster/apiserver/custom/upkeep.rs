@@ -63,6 +63,9 @@ impl ApiServer {
             self.arm_upkeep(now + RETRY_PERIOD);
             writes.into_iter().for_each(|verb| self.begin_write(now, None, verb, out));
         }
+        if let Some(next) = self.definitions.trusted_from.values().copied().filter(|at| *at > now).min() {
+            self.arm_upkeep(next);
+        }
     }
 
     /// The writes that a group needs now. `busy` are the objects that are being written. `None` if
@@ -94,6 +97,8 @@ impl ApiServer {
                     &mut new,
                     ["InstanceDeletionInProgress", "CustomResource deletion is in progress"],
                 );
+            } else if self.definitions.trusted_from.get(&stored.key).is_some_and(|from| now < *from) {
+                waits = true;
             } else {
                 new.meta_mut().finalizers.retain(|finalizer| *finalizer != *CLEANUP);
             }

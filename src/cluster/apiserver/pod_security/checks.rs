@@ -88,7 +88,8 @@ impl Subject<'_> {
     /// Collects the forbidden values that `find` returns for each container.
     fn in_containers(&self, find: &dyn Fn(&Value) -> Vec<String>) -> Offence {
         let mut offence = Offence::default();
-        for container in self.spec.list("initContainers").iter().chain(self.spec.list("containers")) {
+        let lists = ["initContainers", "containers", "ephemeralContainers"];
+        for container in lists.into_iter().flat_map(|list| self.spec.list(list)) {
             let values = find(container);
             if !values.is_empty() {
                 offence.containers.push(container.plain("name"));

@@ -3,7 +3,7 @@
 //! not refused, and pods that run already are not disturbed.
 //!
 //! REST clients also get `warnings`. Not modelled: the mode `audit`, the defaults and exemptions in
-//! the configuration file of an API server, and the refusal of updated pods.
+//! the configuration file of an API server, and the refusal of a pod with a new image.
 
 mod checks;
 mod warnings;

@@ -70,6 +70,8 @@ fn data(object: &Object, conceals: bool) -> Texts {
         for (key, value) in stored.fields.get(field).map(|map| map.pairs("")).unwrap_or_default() {
             let text = match value.text("") {
                 text if text == REDACTED || (is_secret && conceals) => UNKNOWN.to_owned(),
+                // Only clients see the real certificate.
+                text if conceals && text == crate::namespace::ROOT_CA_STAND_IN => UNKNOWN.to_owned(),
                 text if is_encoded => String::from_utf8_lossy(&from_base64(text)).into_owned(),
                 text => text.to_owned(),
             };

@@ -1,0 +1,68 @@
+//! Warnings about the parts of a written object that the simulator would pass over in silence.
+
+use std::sync::Arc;
+
+use clustersim_apiserver::policies::POLICY;
+use clustersim_apiserver::webhooks::Webhook;
+use clustersim_base::SortedSet;
+use clustersim_objects::pod::ResourceList;
+use clustersim_objects::pod::surroundings::Sources;
+use clustersim_objects::print::look::Look;
+use clustersim_objects::{Container, Key, Object, Pod};
+use clustersim_simulator::host::sim::Run;
+use clustersim_simulator::models::script::PlainCommand;
+use serde_json::Value;
+
+/// The requests that don't pass admission: operation, resource and subresource.
+const UNADMITTED: [[&str; 3]; 3] =
+    [["CONNECT", "pods", "exec"], ["CONNECT", "pods", "attach"], ["CREATE", "serviceaccounts", "token"]];
+
+/// A warning if the rules of a policy or of webhooks cover requests that don't pass admission.
+pub(super) fn of_rules(object: &Object) -> Option<String> {
+    let rules: Vec<&Value> = if object.kind() == POLICY {
+        object.field("spec").list("matchConstraints.resourceRules").iter().collect()
+    } else if Webhook::is_configured_by(object.kind()) {
+        object.field("webhooks").list("").iter().flat_map(|webhook| webhook.list("rules")).collect()
+    } else {
+        return None;
+    };
+    let covered = UNADMITTED.into_iter().filter(|request| rules.iter().any(|rule| covers(rule, *request)));
+    let paths: Vec<String> = covered.map(|[_, resource, part]| format!("{resource}/{part}")).collect();
+    (!paths.is_empty())
+        .then(|| format!("the simulator admits {} without asking policies or webhooks", paths.join(", ")))
+}
+
+fn covers(rule: &Value, [operation, resource, part]: [&str; 3]) -> bool {
+    let fits = |pattern: &str, word: &str| pattern == "*" || pattern == word;
+    let has = |field: &str, word: &str| rule.list(field).iter().any(|it| fits(it.text(""), word));
+    let mut paths = rule.list("resources").iter().filter_map(|it| it.text("").split_once('/'));
+    has("operations", operation)
+        && has("apiGroups", "")
+        && paths.any(|(first, second)| fits(first, resource) && fits(second, part))
+}
+
+/// A warning for each container of a Job whose command is given and not understood.
+pub(super) fn of_commands(run: &Run, object: &Object) -> Vec<String> {
+    let Some(spec) = object.pod_spec().filter(|_| object.kind().is_finite()) else { return Vec::new() };
+    let pod = Pod { meta: object.meta().clone(), spec: spec.clone(), ..Pod::default() };
+    let has_words = |container: &Container| ["command", "args"].iter().any(|it| container.rest.get(it).is_some());
+    let all = spec.init_containers.iter().filter(|it| !it.is_sidecar()).chain(&spec.containers);
+    let warning = |container: &Container| {
+        let name = &container.name;
+        format!("the simulator cannot run the command of the container {name}: without a behaviour, it succeeds")
+    };
+    all.filter(|it| has_words(it) && !is_understood(run, &pod, it)).map(warning).collect()
+}
+
+/// ConfigMaps and Secrets that don't exist yet may have any content.
+fn is_understood(run: &Run, pod: &Pod, container: &Container) -> bool {
+    let Some(mut commands) = pod.spec.commands(container, Some(pod)) else { return false };
+    let (observer, keys) = (run.engine.actors.observer(), pod.spec.sources_of(container, &pod.meta.namespace));
+    let objects: Vec<&Object> = keys.iter().filter_map(|key| Some(&*observer.get(key)?.object)).collect();
+    let assumed: SortedSet<Key> = keys.iter().filter(|key| observer.get(key).is_none()).cloned().collect();
+    let allocatable = ResourceList::new();
+    let sources =
+        Sources { objects: &objects, assumed: &assumed, address: None, allocatable: &allocatable, conceals: true };
+    commands.surroundings = pod.surroundings(container, sources).ok().map(Arc::new);
+    PlainCommand::find(&commands).is_some()
+}
