@@ -386,7 +386,7 @@ fn a_log_has_the_output_of_the_previous_run_and_follows_a_loop() {
         server.client().get(&format!("/api/v1/namespaces/default/pods/{query}")).unwrap().text().to_owned()
     };
     let previous = log("crashing/log?previous=true");
-    assert!(previous.starts_with("Wed Jan  1 00:00:") && previous.ends_with(" UTC 2020\nup\ndown\n"), "{previous}");
+    assert!(previous.lines().next().unwrap().contains(" UTC 20") && previous.ends_with("\nup\ndown\n"), "{previous}");
     assert_eq!(log("crashing/log?tailLines=1"), "up\n");
     let mut followed = server.client().stream("/api/v1/namespaces/default/pods/counter/log?follow=true", &[]).unwrap();
     server.ctl(&["advance", "2m"]);

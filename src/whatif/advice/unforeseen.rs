@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
-use clustersim_objects::Object;
+use clustersim_apiserver::Creator;
+use clustersim_apiserver::policies::next_pod;
+use clustersim_base::random::Seed;
+use clustersim_objects::{Kind, Object};
 use clustersim_report::Model;
-use clustersim_simulator::engine::plan::Action;
+use clustersim_simulator::engine::plan::{Action, Initial, Plan};
 
 use super::search::{Outcome, cost, search};
 use super::site::{Change, Edit, Site, edited};
@@ -85,5 +88,17 @@ fn changed(experiment: &Experiment, sites: &[Site], edits: &[Edit]) -> Option<Ex
         let object = Arc::new(Object::from_json(edit.value.clone()).ok()?);
         trial.insert(0, "follow the advice", vec![Action::Apply(vec![object])]);
     }
-    Some(trial)
+    (trial.plan.initial != Initial::Running || is_admitted(&trial.plan)).then_some(trial)
+}
+
+/// Whether admission lets the pods of the workload exist. Those that run from the start must.
+fn is_admitted(plan: &Plan) -> bool {
+    let mut creator = Creator::new(plan.timings.apiserver.clone(), plan.start, Seed(0).stream("advice"));
+    let (namespaces, others): (Vec<_>, Vec<_>) = plan.workload.iter().partition(|it| it.kind() == Kind::Namespace);
+    let (with_pods, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.pod_spec().is_some());
+    // A manifest may repeat an initial namespace.
+    namespaces.iter().for_each(|namespace| drop(creator.create(namespace)));
+    Creator::initial_namespaces().for_each(|namespace| drop(creator.create(&namespace)));
+    others.iter().for_each(|object| drop(creator.create(object)));
+    with_pods.iter().all(|object| creator.create(next_pod(object).as_ref().unwrap_or(object)).is_ok())
 }

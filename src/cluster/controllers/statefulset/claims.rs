@@ -86,10 +86,11 @@ pub fn with_owner(
     })
 }
 
-/// Whether a pod can't be created yet, because one of its old claims will be deleted.
+/// Whether a pod can't be created yet, because an old claim from a template will be deleted.
 pub fn is_blocked(set: &StatefulSet, pod: &Pod, cache: &Cache) -> bool {
     let policy = set.spec.persistent_volume_claim_retention_policy;
-    pod.claims().filter_map(|used| cache.get(&pod.claim_key(&used.name))).any(|stored| {
+    let own = set.ordinal_of(&pod.meta.name).into_iter().flat_map(|ordinal| keys(set, ordinal));
+    own.filter_map(|key| cache.get(&key)).any(|stored| {
         let meta = stored.object.meta();
         // The claim belongs to an earlier pod of this name.
         let is_stale = meta.owner_references.iter().any(|owner| owner.name == pod.meta.name);

@@ -5,6 +5,7 @@
 //! compare members with each other.
 
 mod calls;
+mod etcd_clients;
 mod heartbeats;
 mod samples;
 mod scaling;
@@ -32,13 +33,13 @@ use clustersim_etcd::EtcdMember;
 use clustersim_kubelet::Kubelet;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Kind};
-use clustersim_protocol::wire::etcd::{Applied, StoreKey};
+use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::{
     Actor, Address, Conn, DiskRecord, Input, MachineId, Member, Message, NodeId, Outbox, Provision, Replica, Server,
-    history as history_wire,
 };
 use clustersim_scheduler::Scheduler;
 
+use self::etcd_clients::{EtcdClientPlan, etcd_clients};
 use super::Actors;
 use super::event::Event;
 use super::expectations::Expectations;
@@ -56,13 +57,6 @@ use crate::engine::record::recorder::Recorder;
 struct ClientPlan {
     machine: MachineId,
     config: traffic::Config,
-}
-
-/// An etcd client of the plan and its machine.
-struct EtcdClientPlan {
-    machine: MachineId,
-    /// Shared by all clients of a group that use the same endpoints.
-    config: Arc<traffic::etcd::Config>,
 }
 
 /// All actors of a run, with the observer, expectations and checks that read their state. The
@@ -316,40 +310,6 @@ impl Cluster {
         };
         self.etcd_members().into_iter().filter_map(leads).max().map(|(_, member)| Address::Etcd(member))
     }
-}
-
-/// Creates the clients of all load groups, in the plan's order.
-fn etcd_clients(plan: &Plan) -> Vec<EtcdClientPlan> {
-    let all = plan.first_members();
-    let mut clients = Vec::new();
-    for load in &plan.etcd_load {
-        let keys: Arc<[StoreKey]> = (0..load.keys).map(|key| history_wire::Key(key).store_key()).collect();
-        let config = |endpoints: Vec<Member>| traffic::etcd::Config {
-            endpoints,
-            pace: load.pace.clone(),
-            mix: load.mix,
-            keys: keys.clone(),
-            value_size: load.value_size,
-            timeout: load.timeout,
-            begin: load.start.max(plan.start),
-            until: load.until,
-            lease: load.lease,
-            watch: load.watch,
-            records: load.records,
-            planted: plan.timings.etcd.planted,
-        };
-        let lists =
-            if load.one_endpoint { all.iter().map(|member| vec![*member]).collect() } else { vec![all.clone()] };
-        let configs: Vec<Arc<traffic::etcd::Config>> =
-            lists.into_iter().map(|endpoints| Arc::new(config(endpoints))).collect();
-        for nth in 0..load.count as usize {
-            clients.push(EtcdClientPlan {
-                machine: load.from[nth % load.from.len()],
-                config: configs[nth % configs.len()].clone(),
-            });
-        }
-    }
-    clients
 }
 
 fn slot<T>(actors: &mut [Option<T>], number: u16) -> &mut Option<T> {
