@@ -10,6 +10,9 @@ use clustersim_simulator::engine::record::{FaultInfo, FaultKind, Record};
 /// A node's last heartbeat before a fault is at most this much older.
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
+/// TCP repeats a lost segment after at most this time.
+const RETRANSMISSION: Duration = Duration::from_secs(120);
+
 /// What a fault does to the processes that it hits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reach {
@@ -65,6 +68,15 @@ pub(crate) fn of_control_plane(record: &Record, time: RangeInclusive<Time>) -> O
 /// A fault between a node's kubelet and the controller that waits for its heartbeats.
 pub(super) fn of_heartbeats(record: &Record, time: RangeInclusive<Time>, node: &str) -> Option<usize> {
     best(record, time, &|fault, reach| hits_machine(fault, reach, node) || hits_control_plane(record, fault))
+}
+
+/// A fault that held a kubelet's write from about the time `sent`, and ended before it `arrived`.
+pub(super) fn of_late_write(record: &Record, sent: Time, arrived: Time, node: &str) -> Option<usize> {
+    best(record, sent..=sent + HEARTBEAT, &|fault, reach| {
+        matches!(fault.variant, FaultKind::Partition | FaultKind::Pause | FaultKind::Freeze)
+            && (arrived - RETRANSMISSION..=arrived).contains(&fault.end(Time::NEVER))
+            && (hits_machine(fault, reach, node) || hits_control_plane(record, fault))
+    })
 }
 
 /// A fault of one of these kinds on one of these machines.

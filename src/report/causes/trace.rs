@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | a request fails | the loss of the last endpoint, the end or start of its pod, the load |
 //! | an endpoint is lost | the loss of its pod |
-//! | a pod is no longer ready | its container, its node, a restart of its kubelet |
+//! | a pod is no longer ready | its container, its node, a restart of its kubelet, a late write |
 //! | a pod is deleted | a request, or a change of its workload, its namespace or its node |
 //! | a container ends by itself | the template that brought the trouble, or else nothing |
 //! | a node or a leader is silent | a webhook that refuses Leases, a fault on the way |
@@ -18,7 +18,7 @@ use std::cell::OnceCell;
 
 use clustersim_apiserver::{CallFailure, Refusal};
 use clustersim_base::{Duration, FactId, Map, Name, SortedMap};
-use clustersim_objects::{Change, Key, Kind, Object};
+use clustersim_objects::{Change, Key, Kind, Object, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Detail, PullError, StepRole};
 use clustersim_protocol::wire::{Address, Hindrance};
@@ -310,6 +310,7 @@ impl<'r> Tracer<'r> {
                 let workload = self.workloads.entry(key).or_default();
                 let (before, lost) =
                     (std::mem::replace(&mut workload.counts, (wanted, ready, available)), workload.lost);
+                let resized = workload.resized;
                 workload.resized = if wanted != before.0 { Some(at) } else { workload.resized };
                 workload.shrunk =
                     if wanted < before.0 { Some(at) } else { workload.shrunk.filter(|_| current > wanted) };
@@ -318,6 +319,10 @@ impl<'r> Tracer<'r> {
                 } else if available < before.2 && ready >= before.1 && wanted == before.0 {
                     // With minReadySeconds, the count follows the status, which follows the pod.
                     return self.settle(recorded, &[lost]);
+                }
+                let has_shrunk = key.kind() == Kind::DaemonSet && wanted < before.0 && available < before.2;
+                if has_shrunk && self.source(recorded) == Source::Unknown {
+                    return self.removal_below(key, resized).or(recorded);
                 }
             }
             (What::Created { .. }, _) if key.kind().is_workload() => {
@@ -344,6 +349,14 @@ impl<'r> Tracer<'r> {
             _ => {}
         }
         recorded
+    }
+
+    /// The latest removal after `since` of a node on which a pod of this DaemonSet still serves.
+    /// Such a pod no longer counts, long before it is deleted.
+    fn removal_below(&self, key: &Key, since: Link) -> Link {
+        let pods = self.pods.iter().filter(|pod| pod.serves && pod.owner == Some(key));
+        let removals = pods.filter_map(|pod| self.nodes.get(pod.node)?.removed.filter(|it| *it > pod.created));
+        removals.max().filter(|it| Some(*it) > since)
     }
 
     /// Why an autoscaler sets another size. Without a cause, its metrics changed by themselves.
@@ -392,8 +405,23 @@ impl<'r> Tracer<'r> {
             }
             _ => recorded,
         };
+        let cause = self.of_late_status(&self.pods[number], entry, cause).or(cause);
         self.note(at, number, entry);
         cause
+    }
+
+    /// The fault that has held up a status from before the pod was ready. When that status arrives
+    /// at last, it replaces the newer one.
+    fn of_late_status(&self, pod: &Pod, entry: &Entry, cause: Link) -> Link {
+        let goes_back = matches!(
+            entry.fact.what,
+            What::PodReady { ready: false, .. } | What::PodPhase { phase: Phase::Pending, .. }
+        );
+        let sent = self.entry(cause.filter(|_| goes_back && cause < pod.ready)?);
+        if sent.fact.subject != entry.fact.subject || self.source(cause) != Source::Unknown {
+            return None;
+        }
+        self.fault(faults::of_late_write(self.record, sent.at, entry.at, pod.node))
     }
 
     fn of_new_pod(

@@ -126,8 +126,17 @@ impl<'r> Tracer<'r> {
         };
         let broken = service.broken.or_else(|| recorded.filter(is_broken));
         let cause = broken.or(loss).or(recorded.filter(|_| service.has_answered));
+        // When a slice goes, a proxy still names the last write to it.
+        let is_removal = |it: &usize| {
+            let loss = self.entry(*it);
+            matches!(loss.fact.what, What::Removed { .. })
+                && loss.at <= until
+                && seen.is_some_and(|seen| seen < *it && self.entry(seen).fact.subject == loss.fact.subject)
+        };
+        let is_open = service.has_answered && self.source(cause) == Source::Unknown;
+        let removal = if is_open { service.losses.iter().copied().rfind(is_removal) } else { None };
         self.services.entry(key).or_default().broken = broken;
-        cause
+        removal.or(cause)
     }
 
     /// Whether the slice that had this loss has ready endpoints at a later fact.
