@@ -73,7 +73,7 @@ impl Cluster {
         let is_current = truth.unordered().filter(counts).all(is_cached)
             && cache.unordered().filter(counts).all(|cached| truth.get(&cached.key).is_some());
         let lost = if is_current { manager.lost_wake_ups(now) } else { Vec::new() };
-        // Most controllers are not told of heartbeats, so they don't see the Lease of a deleted node.
+        // Most controllers get no heartbeats, so they miss a new Lease of a deleted node.
         let mut lost = lost.into_iter().filter(|lost| lost.object.kind() != Kind::Lease);
         lost.find(|lost| !self.checks.controllers.is_overridden(lost.object.namespace()))
     }
