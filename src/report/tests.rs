@@ -339,7 +339,8 @@ fn clients_of_one_service_are_one_row_a_second() {
         write_all(record, "{}\n", dir.path(), false).unwrap();
         fs::read_to_string(dir.path().join("traffic.csv")).unwrap().lines().map(str::to_owned).collect::<Vec<_>>()
     };
-    let one = rows(&record);
+    // A record keeps its causes once they are traced, and the facts change below.
+    let one = rows(&record.clone());
     // A second client machine with the same results.
     let service = record.scenario.traffic[0].clone();
     record.scenario.traffic.push(service);

@@ -107,7 +107,8 @@ test("kill etcd's leader and cut off a zone, before the scenario's own fault", (
     await act(tab, "+1 min");
     await button(tab, /^etcd-\d: leader/).waitFor();
     await act(tab, "Cut off zone a");
-    await act(tab, "+1 min", 2);
+    // The zone has a part of the control plane, and the rest can need minutes to take over.
+    await act(tab, "+1 min", 4);
     await tab.reload();
     await button(tab, "worker-1: NotReady, really partitioned").click();
     await act(tab, "End the partition");
