@@ -21,7 +21,8 @@ struct Release(&'static str);
 const FIRST: Release = Release("0.1.0");
 const SECOND: Release = Release("0.2.0");
 const THIRD: Release = Release("0.3.0");
-const RELEASES: [Release; 3] = [FIRST, SECOND, THIRD];
+const FOURTH: Release = Release("0.4.0");
+const RELEASES: [Release; 4] = [FIRST, SECOND, THIRD, FOURTH];
 
 impl Release {
     fn path(self, path: &str) -> PathBuf {
@@ -84,7 +85,7 @@ fn exit_statuses_mean_the_same() {
     for release in RELEASES {
         let out = tempfile::tempdir().unwrap();
         let (baselines, run) = (out.path().join("baselines"), out.path().join("store"));
-        if release != THIRD {
+        if [FIRST, SECOND].contains(&release) {
             release.expect(0, &["regress", "store.json", "--baselines", path(&baselines), "--bless"]);
             release.expect(0, &["run", "store.json", "--no-plots", "--quiet", "--out", path(&run)]);
         }
@@ -201,6 +202,11 @@ fn every_file_column_and_json_key_of_the_third_release_still_exists() {
     check_quick_commands(THIRD);
 }
 
+#[test]
+fn every_file_column_and_json_key_of_the_fourth_release_still_exists() {
+    check_quick_commands(FOURTH);
+}
+
 fn check_quick_commands(release: Release) {
     let outputs = Outputs::of(release);
     let (quick, slow) = (release.listed("commands.txt"), release.listed("slow-commands.txt"));
@@ -213,7 +219,7 @@ fn check_quick_commands(release: Release) {
 #[cfg(target_os = "linux")]
 #[ignore = "runs benchmarks and a real cluster, for half a minute"]
 fn every_output_of_the_slow_commands_still_exists() {
-    for release in [SECOND, THIRD] {
+    for release in [SECOND, THIRD, FOURTH] {
         Outputs::of(release).check(&release.listed("slow-commands.txt"));
     }
 }

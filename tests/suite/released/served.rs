@@ -2,14 +2,19 @@
 
 use serde_json::Value;
 
-use super::{THIRD, missing_keys, text};
+use super::{FOURTH, Release, THIRD, missing_keys, text};
 use crate::serve::Server;
 
 #[test]
 fn every_route_answers_with_its_status_and_keys() {
+    check_routes(THIRD);
+    check_routes(FOURTH);
+}
+
+fn check_routes(release: Release) {
     let server = Server::start(&["--paused", "--no-plots"]);
-    let mut keys = THIRD.listed("route-json.txt");
-    for line in THIRD.listed("routes.txt") {
+    let mut keys = release.listed("route-json.txt");
+    for line in release.listed("routes.txt") {
         let words: Vec<&str> = line.splitn(4, ' ').collect();
         let request = words[1..3].join(" ");
         let body = words.get(3).map_or(Value::Null, |body| body.parse().unwrap());
@@ -20,7 +25,7 @@ fn every_route_answers_with_its_status_and_keys() {
         let label = format!("{request}: ");
         let wanted: Vec<String> = keys.extract_if(.., |key| key.starts_with(&label)).collect();
         let wanted = wanted.iter().map(|key| &key[label.len()..]);
-        assert_eq!(missing_keys(wanted, &THIRD.path(""), &answer.text()), [""; 0], "{request}");
+        assert_eq!(missing_keys(wanted, &release.path(""), &answer.text()), [""; 0], "{request}");
     }
     assert_eq!(keys, [""; 0], "these keys belong to no request");
     assert_eq!(server.wait().status, Some(0));
@@ -34,4 +39,26 @@ fn an_old_journal_repeats_its_requests_and_faults() {
     let listed =
         THIRD.expect(0, &["get", "../runs/served/scenario.json", "deployments", "--at", "100s", "--no-headers"]);
     assert!(listed.starts_with("api") && listed.contains("3/3"), "{listed}");
+}
+
+#[test]
+fn a_journal_of_format_2_repeats_the_writes_and_the_new_node_of_a_cluster() {
+    let scenario = "../runs/served/scenario.json";
+    assert_eq!(text(&FOURTH.sim(["run", scenario, "--no-output"]).stderr), "", "the journal is complete and unchanged");
+    let get = |kind| FOURTH.expect(0, &["get", scenario, kind, "--at", "2m", "--no-headers"]);
+    assert!(get("deployments").contains("3/3"), "{}", get("deployments"));
+    assert_eq!(get("nodes").lines().count(), 4);
+    assert!(!get("configmaps").contains("bad"), "the refused write is refused again");
+}
+
+/// The exit codes come from an uploaded script, a variable, typed input and a fault.
+#[test]
+fn a_journal_of_format_2_repeats_the_containers_of_a_docker_host() {
+    let out = tempfile::tempdir().unwrap();
+    FOURTH.expect(0, &["run", "../runs/served-docker/scenario.json", "--no-plots", "--out", super::path(out.path())]);
+    let table = |folder: &std::path::Path| std::fs::read_to_string(folder.join("docker-containers.csv")).unwrap();
+    let now = table(out.path());
+    for row in table(&FOURTH.path("runs/served-docker")).lines() {
+        assert!(now.lines().any(|now| now.starts_with(row)), "{row}: {now}");
+    }
 }

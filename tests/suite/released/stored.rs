@@ -9,13 +9,14 @@ use clustersim::engine::record::{Entry, Record};
 use clustersim::report;
 use serde_json::Value;
 
-use super::{FIRST, Release, SECOND, THIRD, every_value, path, text};
+use super::{FIRST, FOURTH, Release, SECOND, THIRD, every_value, path, text};
 
 /// The runs that are stored with their tables.
-const RUNS: [(Release, &[&str]); 3] = [
+const RUNS: [(Release, &[&str]); 4] = [
     (FIRST, &["shop", "store", "gpus"]),
     (SECOND, &["shop", "store", "gpus", "host", "imported"]),
     (THIRD, &["pools", "groups", "webhooks", "hosts", "lenient", "served"]),
+    (FOURTH, &["calls", "network", "starved", "certificate", "advised", "compose", "served", "served-docker"]),
 ];
 
 fn files(folder: &Path) -> impl Iterator<Item = PathBuf> {
@@ -240,13 +241,28 @@ fn the_digest_of_a_fact_never_changes() {
     assert_eq!(digest_of(&every_value_of_format_3().facts), "478ba144a5d890122ff7b58170ffd432");
 }
 
-/// The digest covers each value of each fact, also those of the kinds that 0.3.0 added.
+/// The digest covers each value of each fact, also those of the kinds that 0.3.0 and 0.4.0 added.
 #[test]
 fn the_facts_of_a_stored_cluster_still_have_its_digest() {
-    for run in ["pools", "groups", "webhooks", "served"] {
-        let record = report::read(&THIRD.path(&format!("runs/{run}/record.bin.zst"))).unwrap();
-        assert_eq!(digest_of(&record.facts), record.digest.to_string(), "{run}");
+    for (release, runs) in
+        [(THIRD, ["pools", "groups", "webhooks", "served"]), (FOURTH, ["calls", "network", "starved", "certificate"])]
+    {
+        for run in runs {
+            let record = report::read(&release.path(&format!("runs/{run}/record.bin.zst"))).unwrap();
+            assert_eq!(digest_of(&record.facts), record.digest.to_string(), "{run}");
+        }
     }
+}
+
+#[test]
+fn an_old_graph_is_read_whole() {
+    let printed = FOURTH.expect(0, &["graph", "shop.yaml", "--graph", "corrected-graph.yaml", "--json"]);
+    assert_contains(&printed.parse().unwrap(), &json(&FOURTH.path("interface/graph.json")), "graph");
+}
+
+#[test]
+fn a_baseline_of_the_fourth_release_holds() {
+    FOURTH.expect(0, &["regress", "recreate.yaml", "--baselines", "../baselines"]);
 }
 
 #[test]
