@@ -27,6 +27,8 @@ mod lower;
 #[doc(hidden)]
 pub mod manifest_files;
 #[doc(hidden)]
+pub mod manifests;
+#[doc(hidden)]
 pub mod node_selection;
 #[doc(hidden)]
 pub mod plain;

@@ -331,7 +331,7 @@ fn set_imported(root: &mut Node, name: &str, path: &[Step], text: &str, setting:
     // A dump may have fields of a newer release, so only the errors that the setting adds count.
     let errors = |object: &Node| {
         let mut errors = Errors::default();
-        clustersim_manifest::objects("--set", object, &Path::default(), &mut errors);
+        crate::manifests::objects("--set", object, &Path::default(), &mut errors);
         errors.into_vec()
     };
     let before = errors(&object);

@@ -72,8 +72,12 @@ fn a_field_or_kind_that_is_not_modelled_causes_a_warning_with_its_path() {
     let mut warnings = Vec::new();
     let mut count = 0;
     for document in clustersim_manifest::parse("web.yaml", manifest.as_bytes(), Syntax::Yaml).unwrap() {
-        let read =
-            clustersim_manifest::objects("web.yaml", &document, &clustersim_manifest::Path::default(), &mut errors);
+        let read = clustersim_scenario::manifests::objects(
+            "web.yaml",
+            &document,
+            &clustersim_manifest::Path::default(),
+            &mut errors,
+        );
         warnings.extend(read.warnings.iter().map(ToString::to_string));
         count += read.objects.len();
     }
@@ -103,7 +107,12 @@ fn the_status_of_a_pod_is_read_as_an_api_server_returns_it() {
                  "lastState": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}]}}"#;
     let mut errors = clustersim_manifest::Errors::default();
     let document = clustersim_manifest::parse("pod.json", manifest.as_bytes(), Syntax::Json).unwrap().remove(0);
-    let read = clustersim_manifest::objects("pod.json", &document, &clustersim_manifest::Path::default(), &mut errors);
+    let read = clustersim_scenario::manifests::objects(
+        "pod.json",
+        &document,
+        &clustersim_manifest::Path::default(),
+        &mut errors,
+    );
     assert_eq!((errors.into_vec(), read.warnings.len()), (vec![], 0), "{:?}", read.warnings);
     let statuses = &read.objects[0].as_pod().unwrap().status.container_statuses;
     assert_eq!(statuses[0].last_state, None);
@@ -128,7 +137,12 @@ fn a_known_field_without_effect_causes_a_warning() {
             "containers": [{"name": "c", "image": "i"}]}}]}"#;
     let mut errors = clustersim_manifest::Errors::default();
     let document = clustersim_manifest::parse("list.json", manifest.as_bytes(), Syntax::Json).unwrap().remove(0);
-    let read = clustersim_manifest::objects("list.json", &document, &clustersim_manifest::Path::default(), &mut errors);
+    let read = clustersim_scenario::manifests::objects(
+        "list.json",
+        &document,
+        &clustersim_manifest::Path::default(),
+        &mut errors,
+    );
     assert_eq!((read.objects.len(), errors.into_vec()), (3, vec![]));
     let paths: Vec<&str> = read.warnings.iter().map(|warning| warning.path.as_str()).collect();
     assert_eq!(paths, ["items[1].spec.hostPID"]);

@@ -39,7 +39,7 @@ impl UsedKinds {
     }
 
     /// The kind of a manifest. `None` if no cluster has such a kind.
-    pub(super) fn find(&mut self, api_version: &str, name: &str) -> Option<Kind> {
+    pub fn find(&mut self, api_version: &str, name: &str) -> Option<Kind> {
         // If a built-in kind is used with a wrong API version, return it anyway. The error message
         // then contains the right version.
         self.custom.find(api_version, name).or_else(|| Kind::from_name(name))
@@ -47,24 +47,24 @@ impl UsedKinds {
 
     /// The served elements of `spec.versions` in the definition of a kind. The simulator's own
     /// definition has precedence. Empty if none is known.
-    pub(super) fn versions(&self, kind: Kind) -> Vec<&Json> {
+    pub fn versions(&self, kind: Kind) -> Vec<&Json> {
         let own = Some((kind.strategy().versions)()).filter(|own| !own.is_empty());
         let all = own.or_else(|| self.versions.get(&kind.qualified_name()).map(Vec::as_slice)).unwrap_or_default();
         all.iter().filter(|version| kind.is_custom() && version.flag("served")).collect()
     }
 
     /// The one of [`UsedKinds::versions`] that an `apiVersion` names.
-    pub(super) fn version(&self, kind: Kind, api_version: &str) -> Option<&Json> {
+    pub fn version(&self, kind: Kind, api_version: &str) -> Option<&Json> {
         self.versions(kind).into_iter().find(|version| version["name"].as_str() == api_version.rsplit('/').next())
     }
 
     /// Whether this is the first manifest of a kind without behaviour.
-    pub(super) fn is_first(&mut self, kind: Kind) -> bool {
+    pub fn is_first(&mut self, kind: Kind) -> bool {
         self.warned.insert(kind)
     }
 }
 
 /// The names of all built-in kinds, for suggestions.
-pub(super) fn known() -> impl Iterator<Item = &'static str> {
+pub fn known() -> impl Iterator<Item = &'static str> {
     Kind::built_in().map(Kind::name).chain(["List"])
 }

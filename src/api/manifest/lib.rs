@@ -1,30 +1,24 @@
-//! Reads input files. [`parse`] turns JSON and YAML into a tree, [`parse_manifests`] does so as
-//! kubectl does, and [`objects()`] turns the manifests in such a tree into [`clustersim_objects`].
+//! Reads input files. [`parse`] turns JSON and YAML into a tree, and [`parse_manifests`] does so as
+//! kubectl does.
 //!
 //! The tree contains the position of each value and key, so that all later errors can refer to a
-//! line and column ([`Node`]). Manifests are checked against the types of Kubernetes 1.34
-//! (`upstream.rs`). If a manifest sets a field that is not modelled, the user gets a [`Warning`]
-//! with the field's path.
-//!
-//! The intake of the crate `objects` decides whether a manifest is valid, as it does for the
-//! requests of REST clients. A valid manifest stays as it is written: it gets its defaults and
-//! passes admission in `apiserver`.
+//! line and column ([`Node`]). [`upstream`] checks a tree against the types of Kubernetes 1.34, and
+//! [`check`] against a type of Rust. With these, the crate `scenario` turns manifests into objects.
 //!
 //! [`go_template`] reads and fills the templates that kubectl and docker take for their output.
 //!
 //! Invariant: no input causes a panic (`tests/suite/inputs.rs`).
 
 mod block;
-mod check;
+pub mod check;
 mod entries;
 mod error;
 pub mod go_template;
 mod json;
-mod kinds;
+pub mod kinds;
 pub mod kubectl_yaml;
 pub mod lenient;
 mod libyaml;
-mod objects;
 mod path;
 mod prune;
 pub mod redact;
@@ -36,13 +30,12 @@ mod stream;
 mod text;
 mod tree;
 pub mod upstream;
-mod violations;
+pub mod violations;
 mod yaml;
 
 pub use block::parse_quickly;
 pub use error::{Concern, Errors, InputError, MAX_ERRORS, NOT_MODELLED, Warning, nearest, partly_modelled, suggestion};
 pub use kinds::UsedKinds;
-pub use objects::{Destination, Manifests, Strictness, node_affinity, objects, objects_of};
 pub use path::{Path, Step, indexed, parse_path, set};
 pub use prune::Pruned;
 pub use refusal::refusal;

@@ -41,7 +41,7 @@ impl Type {
     /// The value as the API server reads it after `kubectl apply`. Fields that are null are absent,
     /// except for the object's own annotations, which are empty. A null in a list is Go's zero
     /// value.
-    pub(crate) fn as_applied(self, node: &Node) -> Node {
+    pub fn as_applied(self, node: &Node) -> Node {
         let mut applied = read(self.0.schema(), node);
         if let Some(Node { value: Value::Map(annotations), .. }) = node.at("metadata.annotations") {
             for Entry { key, node, .. } in annotations.iter().filter(|entry| entry.node.value == Value::Null) {
@@ -54,7 +54,7 @@ impl Type {
     }
 
     /// Returns the first wrong value, and notes the unknown fields up to there.
-    pub(crate) fn check(self, at: NodeDeserializer<'_>) -> Result<(), ReadError> {
+    pub fn check(self, at: NodeDeserializer<'_>) -> Result<(), ReadError> {
         let Value::Map(entries) = &at.node.value else { return at.wrong_type(self.name()) };
         at.note_unknown(self.0.field_names());
         for entry in entries {
@@ -136,7 +136,7 @@ fn check(schema: &Schema, at: NodeDeserializer<'_>) -> Result<(), ReadError> {
 }
 
 /// Removes the fields that are null from a value whose type is not known.
-pub(crate) fn without_nulls(node: &Node) -> Node {
+pub fn without_nulls(node: &Node) -> Node {
     read(&Schema::Any, node)
 }
 

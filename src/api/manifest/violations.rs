@@ -37,7 +37,7 @@ impl Written<'_> {
     }
 
     /// The error about a field that the `openAPIV3Schema` of a custom resource lacks.
-    pub(super) fn unknown_field(&self, schema: &Json, field: &str) -> Option<InputError> {
+    pub fn unknown_field(&self, schema: &Json, field: &str) -> Option<InputError> {
         let mut steps = steps_to(self.node, field);
         let Step::Key(key) = steps.pop()? else { return None };
         let Value::Map(entries) = &self.node.follow(&steps)?.value else { return None };
@@ -72,7 +72,7 @@ impl Written<'_> {
 }
 
 /// The warning about an object that is simulated despite an error.
-pub(super) fn warning(kind: Kind, error: &InputError) -> Warning {
+pub fn warning(kind: Kind, error: &InputError) -> Warning {
     let message = format!("a real API server would refuse this {kind}: {}", error.description());
     Warning {
         concern: Concern::Mistake,
@@ -111,7 +111,7 @@ fn steps_to(mut node: &Node, mut path: &str) -> Vec<Step> {
 
 /// A path of the API server, with quotes around the keys in brackets: `limits[example.com/gpu]`
 /// becomes `limits["example.com/gpu"]`.
-pub(super) fn quoted(path: &str) -> String {
+pub fn quoted(path: &str) -> String {
     let mut parts = path.split('[');
     let mut quoted = parts.next().unwrap_or_default().to_owned();
     for part in parts {

@@ -121,6 +121,59 @@ fn is_replaced(key: &Key, uid: &Uid, answers: &Answers, cache: &Cache) -> bool {
     versions.any(|stored: &Stored| stored.object.meta().uid != *uid)
 }
 
+/// Turns what a step of a sync asks for into commands. Returns the number of its requests.
+///
+/// Like [`enqueue`], this is no method of [`Adapter`], so that controllers share its machine code.
+#[inline(never)]
+fn pass_on<I>(
+    requests: &mut Requests<I>,
+    worker: usize,
+    cause: Cause,
+    event_source: &Name,
+    commands: &mut Vec<ManagerCommand>,
+) -> usize {
+    let mut default = CommandCause::Known(cause);
+    let mut number = 0;
+    for ask in requests.asks.drain(..) {
+        match ask {
+            SyncAction::Request(verb, own) => {
+                commands.push(ManagerCommand::Send {
+                    worker,
+                    number,
+                    verb,
+                    cause: own.map_or(default, CommandCause::Known),
+                });
+                number += 1;
+            }
+            SyncAction::Record(fact, own) => {
+                commands.push(ManagerCommand::Record { fact, cause: own.map_or(default, CommandCause::Known) });
+                default = CommandCause::LastRecorded;
+            }
+        }
+    }
+    for event in requests.events.drain(..) {
+        commands.push(ManagerCommand::Event { source: event_source.clone(), event });
+    }
+    commands.extend(requests.recounts.differences.drain(..).map(ManagerCommand::Violation));
+    number
+}
+
+/// Moves the items that a controller has named into its queue.
+#[inline(never)]
+fn enqueue<I: WorkItem>(items: &mut Items<I>, queue: &mut WorkQueue<I>, planted: Planted, now: Time, cause: Cause) {
+    for (item, delay, own) in items.due.drain(..) {
+        let cause = own.unwrap_or(cause);
+        if planted.has(Bug::ChangeDuringSyncLost) && delay.nanos() == 0 && queue.is_processing(&item) {
+            continue;
+        }
+        if delay.nanos() == 0 {
+            queue.add(item, cause);
+        } else {
+            queue.add_after(now, item, delay, cause);
+        }
+    }
+}
+
 /// A controller with its queue and workers.
 pub(super) struct Adapter<C: Controller> {
     controller: C,
@@ -154,17 +207,7 @@ impl<C: Controller + 'static> Adapter<C> {
     }
 
     fn enqueue(&mut self, now: Time, cause: Cause) {
-        for (item, delay, own) in self.items.due.drain(..) {
-            let cause = own.unwrap_or(cause);
-            if self.planted.has(Bug::ChangeDuringSyncLost) && delay.nanos() == 0 && self.queue.is_processing(&item) {
-                continue;
-            }
-            if delay.nanos() == 0 {
-                self.queue.add(item, cause);
-            } else {
-                self.queue.add_after(now, item, delay, cause);
-            }
-        }
+        enqueue(&mut self.items, &mut self.queue, self.planted, now, cause);
     }
 
     /// Handles the result of one step of a sync: passes on its requests, then finishes the item or
@@ -185,29 +228,7 @@ impl<C: Controller + 'static> Adapter<C> {
             self.controller.name(),
             requests.sent
         );
-        let mut default = CommandCause::Known(cause);
-        let mut number = 0;
-        for ask in requests.asks.drain(..) {
-            match ask {
-                SyncAction::Request(verb, own) => {
-                    commands.push(ManagerCommand::Send {
-                        worker,
-                        number,
-                        verb,
-                        cause: own.map_or(default, CommandCause::Known),
-                    });
-                    number += 1;
-                }
-                SyncAction::Record(fact, own) => {
-                    commands.push(ManagerCommand::Record { fact, cause: own.map_or(default, CommandCause::Known) });
-                    default = CommandCause::LastRecorded;
-                }
-            }
-        }
-        for event in requests.events.drain(..) {
-            commands.push(ManagerCommand::Event { source: self.event_source.clone(), event });
-        }
-        commands.extend(requests.recounts.differences.into_iter().map(ManagerCommand::Violation));
+        let number = pass_on(&mut requests, worker, cause, &self.event_source, commands);
         let mut outstanding = number;
         if let Some(work) = requests.work.take() {
             commands.push(ManagerCommand::Compute { worker, work, cause });

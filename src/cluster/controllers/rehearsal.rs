@@ -10,7 +10,7 @@ use clustersim_protocol::client::{Cache, Change, Reply};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::Verb;
 
-use super::{Answers, Controller, Items, Requests, SyncAction, SyncResult};
+use super::{Answers, Controller, Items, Requests, SyncAction, SyncResult, WorkItem};
 
 /// A write that is due, and that its controller will never send.
 #[derive(Debug)]
@@ -57,20 +57,37 @@ pub(super) fn writes<C: Controller>(
     cache: &Cache,
 ) -> Vec<Verb> {
     let mut items = Items::default();
-    for kind in controller.watches().to_vec() {
-        for (key, stored) in cache.list(kind) {
-            let change = Change { key: key.clone(), old: None, new: Some(stored.clone()), cause: stored.because() };
-            controller.items_for(now, &change, cache, &mut items);
+    let kinds = controller.watches().to_vec();
+    list_as_changes(&kinds, cache, &mut |change| controller.items_for(now, change, cache, &mut items));
+    controller.start(now, cache, &mut items);
+    sync_all(items, is_settled, now, &mut |item, at, later| sync(&mut controller, item, at, cache, later))
+}
+
+/// Reports each object as a new one, as the first list of an informer does.
+fn list_as_changes(kinds: &[Kind], cache: &Cache, observe: &mut dyn FnMut(&Change)) {
+    for kind in kinds {
+        for (key, stored) in cache.list(*kind) {
+            observe(&Change { key: key.clone(), old: None, new: Some(stored.clone()), cause: stored.because() });
         }
     }
-    controller.start(now, cache, &mut items);
-    let first: SortedSet<C::Item> = items.due.into_iter().map(|(item, ..)| item).collect();
-    let (mut writes, mut later) = (Vec::new(), SortedMap::<C::Item, Duration>::new());
+}
+
+/// [`sync`] without the type of its controller.
+type Sync<'a, I> = dyn FnMut(&I, Time, &mut Items<I>) -> Option<Verb> + 'a;
+
+/// Syncs the items, and then those that these syncs have queued.
+#[inline(never)]
+fn sync_all<I: WorkItem>(items: Items<I>, is_settled: &dyn Fn(&I) -> bool, now: Time, sync: &mut Sync<I>) -> Vec<Verb> {
+    let first: SortedSet<I> = items.due.into_iter().map(|(item, ..)| item).collect();
+    let mut writes = Vec::new();
+    let mut queued = Items::default();
     for item in first.iter().filter(|item| !is_settled(item)) {
-        writes.extend(sync(&mut controller, item, now, cache, &mut later));
+        writes.extend(sync(item, now, &mut queued));
     }
+    let mut later = SortedMap::<I, Duration>::new();
+    later.extend(queued.due.into_iter().map(|(item, delay, _)| (item, delay)));
     for (item, delay) in later.iter().filter(|(item, _)| !is_settled(item)) {
-        writes.extend(sync(&mut controller, item, now + *delay, cache, &mut SortedMap::new()));
+        writes.extend(sync(item, now + *delay, &mut Items::default()));
     }
     writes
 }
@@ -81,13 +98,13 @@ fn sync<C: Controller>(
     item: &C::Item,
     now: Time,
     cache: &Cache,
-    later: &mut SortedMap<C::Item, Duration>,
+    later: &mut Items<C::Item>,
 ) -> Option<Verb> {
     let mut out = Requests::default();
     let mut result = controller.reconcile(now, item, cache, &mut out);
     loop {
-        let step = std::mem::take(&mut out);
-        later.extend(step.items.due.into_iter().map(|(item, delay, _)| (item, delay)));
+        let mut step = std::mem::take(&mut out);
+        later.due.append(&mut step.items.due);
         let SyncResult::Await(progress) = result else { return None };
         match read(step.asks, cache) {
             Ok(answers) => result = controller.resume(now, item, progress, &answers, cache, &mut out),

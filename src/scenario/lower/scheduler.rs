@@ -322,7 +322,7 @@ impl Written<'_> {
                         let added = node.get("addedAffinity").expect("the arguments have the field");
                         let path = self.path(&at(args, "addedAffinity"));
                         arguments.added_affinity =
-                            clustersim_manifest::node_affinity(self.file, added, &path, self.errors);
+                            crate::manifests::node_affinity(self.file, added, &path, self.errors);
                     }
                 }
                 "VolumeBinding" => {

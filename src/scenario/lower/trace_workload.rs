@@ -287,12 +287,8 @@ impl Lowering<'_> {
             let like =
                 checked.entry((pod.cpu, pod.memory, pod.gpus, pod.gpu_milli, &pod.models)).or_insert_with(|| {
                     let manifest = Node::from_json(&manifest_of(&name, pod, trace.image.as_deref().unwrap_or(IMAGE)));
-                    let read = clustersim_manifest::objects(
-                        &text.shown,
-                        &manifest,
-                        &Path::new("trace.pods"),
-                        &mut self.errors,
-                    );
+                    let read =
+                        crate::manifests::objects(&text.shown, &manifest, &Path::new("trace.pods"), &mut self.errors);
                     read.objects.into_iter().next()
                 });
             let Some(mut object) = like.clone() else { continue };

@@ -7,7 +7,7 @@ use clustersim_base::SortedSet;
 use clustersim_base::random::Seed;
 use clustersim_clients::operator::apply;
 use clustersim_fields::{Schema, patch};
-use clustersim_manifest::{Destination, Entry, Manifests, Node, Path, Place, Stream, Strictness, Value, Written};
+use clustersim_manifest::{Entry, Node, Path, Place, Stream, Value, Written};
 use clustersim_objects::pod::Reference;
 use clustersim_objects::validation::{self, Violation};
 use clustersim_objects::{Key, Kind, Object, PodSpec};
@@ -15,6 +15,7 @@ use clustersim_objects::{Key, Kind, Object, PodSpec};
 use super::doubts::containers;
 use super::{Lowering, MAX_PODS, at, short};
 use crate::file::{self, Scenario};
+use crate::manifests::{Destination, Manifests, Strictness};
 
 /// Namespaces that every cluster has.
 pub const GIVEN_NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
@@ -133,7 +134,7 @@ impl Lowering<'_> {
             Some((live.clone(), apply::merged(object, last.map(|last| &**last), &live)))
         };
         let (destination, written) = (Destination { strictness, update: &update }, Written { file, node, path: &path });
-        let read = clustersim_manifest::objects_of(&mut kinds, destination, written, &mut errors);
+        let read = crate::manifests::objects_of(&mut kinds, destination, written, &mut errors);
         (self.used_kinds, self.errors) = (kinds, errors);
         let mut placed = Manifests { warnings: read.warnings, ..Manifests::default() };
         super::node_pools::correct_warnings(&mut placed.warnings);

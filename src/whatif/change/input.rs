@@ -7,11 +7,11 @@
 use clustersim_base::digest::key_hash;
 use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_manifest::{
-    Concern, Destination, Errors, InputError, Node, Path, Place, Pruned, Step, Strictness, UsedKinds, Value, Warning,
-    Written, parse_path,
+    Concern, Errors, InputError, Node, Path, Place, Pruned, Step, UsedKinds, Value, Warning, Written, parse_path,
 };
 use clustersim_objects::Kind;
 use clustersim_scenario::manifest_files::{self, ManifestFile};
+use clustersim_scenario::manifests::{Destination, Strictness};
 
 /// The fields whose values must not reach a log.
 const CONFIDENTIAL: [&str; 3] = ["env", "args", "command"];
@@ -103,7 +103,8 @@ impl Document {
             return vec![error];
         }
         let (destination, mut errors) = (Destination { strictness, update: &|_| None }, Errors::default());
-        let read = clustersim_manifest::objects_of(kinds, destination, Written { file, node, path }, &mut errors);
+        let read =
+            clustersim_scenario::manifests::objects_of(kinds, destination, Written { file, node, path }, &mut errors);
         if read.objects.is_empty() && errors.is_empty() {
             errors.push(InputError::new(file, node.place, "metadata", "the object can't be stored".to_owned()));
         }

@@ -36,7 +36,7 @@ fuzz_target!(|text: &[u8]| {
     match clustersim_manifest::parse_on("input", text, Syntax::of("input", text), &mut errors) {
         Ok(documents) => {
             for document in &documents {
-                let read = clustersim_manifest::objects("input", document, &clustersim_manifest::Path::default(), &mut errors);
+                let read = clustersim_scenario::manifests::objects("input", document, &clustersim_manifest::Path::default(), &mut errors);
                 for warning in &read.warnings {
                     assert!(warning.place.is_some(), "no place: {warning}");
                 }
@@ -49,7 +49,7 @@ fuzz_target!(|text: &[u8]| {
     }
     if let Ok(stream) = clustersim_manifest::parse_manifests("input", text) {
         for document in &stream.documents {
-            clustersim_manifest::objects("input", document, &clustersim_manifest::Path::default(), &mut Errors::default());
+            clustersim_scenario::manifests::objects("input", document, &clustersim_manifest::Path::default(), &mut Errors::default());
         }
     }
 });

@@ -71,10 +71,30 @@ macro_rules! kinds {
         }
 
         /// An object of any kind.
-        #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+        #[derive(Eq, Hash)]
+        #[expect(clippy::derived_hash_with_manual_eq, reason = "the comparison is the one that would be derived")]
         pub enum Object {
             $($kind(variant!($kind $($pointer)?)),)*
             Data(DataObject),
+        }
+
+        // Derived methods are inline, so each crate would compile them again for all kinds.
+        impl Clone for Object {
+            fn clone(&self) -> Object {
+                match self {
+                    $(Object::$kind(object) => Object::$kind(object.clone()),)*
+                    Object::Data(object) => Object::Data(object.clone()),
+                }
+            }
+        }
+
+        impl PartialEq for Object {
+            fn eq(&self, other: &Object) -> bool {
+                match self {
+                    $(Object::$kind(object) => matches!(other, Object::$kind(other) if object == other),)*
+                    Object::Data(object) => matches!(other, Object::Data(other) if object == other),
+                }
+            }
         }
 
         /// Numbers the kinds with behaviour.
@@ -603,6 +623,13 @@ impl Kind {
 
     pub(super) fn served(self) -> Served {
         self.about().map_or(Served::WithManifests(&[]), |about| about.served)
+    }
+}
+
+/// Prints the manifest, which needs no code for each kind.
+impl fmt::Debug for Object {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.to_json(), f)
     }
 }
 

@@ -55,7 +55,7 @@ fn objects(documents: &mut [Document], namespace: Option<&str>) -> Vec<Arc<Objec
         if let Some(namespace) = namespace.filter(|_| document.text("metadata.namespace").is_empty()) {
             set_in_metadata(&mut document.node, "namespace", namespace);
         }
-        clustersim_manifest::objects("", &document.node, &Default::default(), &mut Errors::default()).objects
+        clustersim_scenario::manifests::objects("", &document.node, &Default::default(), &mut Errors::default()).objects
     };
     documents.iter_mut().flat_map(read).collect()
 }

@@ -1,10 +1,21 @@
 //! Turns Kubernetes manifests into objects. The [`Intake`] decides whether a manifest is valid.
 //! The checks against the types of Kubernetes 1.34 and of the simulator find all wrong values at
-//! once, with their places, and the fields without effect.
+//! once, with their places, and the fields without effect. A valid manifest stays as it is written:
+//! it gets its defaults and passes admission in `apiserver`.
+//!
+//! The checks compile a second deserializer for every type of object. That is why this module is not
+//! in the optimised crate `manifest`.
 
 use std::sync::Arc;
 
 use clustersim_base::Name;
+use clustersim_manifest::check::{self, Check, Unknown};
+use clustersim_manifest::kinds::{self, UsedKinds};
+use clustersim_manifest::upstream::{Type, without_nulls};
+use clustersim_manifest::violations::{Written, quoted, warning};
+use clustersim_manifest::{
+    Concern, Entry, Errors, InputError, NOT_MODELLED, Node, Path, Place, Pruned, Value, Warning, refusal, short,
+};
 use clustersim_objects::intake::paths::{part, put};
 use clustersim_objects::intake::{Intake, Reading};
 use clustersim_objects::print::look::Look;
@@ -13,15 +24,6 @@ use clustersim_objects::scheduling::NodeAffinity;
 use clustersim_objects::validation::Violation;
 use clustersim_objects::{Kind, Object, validation};
 use serde::de::DeserializeOwned;
-
-use super::check::{self, Check, Unknown};
-use super::error::{Concern, Errors, InputError, NOT_MODELLED, Warning};
-use super::kinds::{self, UsedKinds};
-use super::path::Path;
-use super::prune::Pruned;
-use super::tree::{Entry, Node, Place, Value};
-use super::upstream::{Type, without_nulls};
-use super::violations::{Written, quoted, warning};
 
 /// The objects of a document, and the warnings about it.
 #[derive(Clone, Debug, Default)]
@@ -159,7 +161,7 @@ impl Reader<'_> {
 
     fn object(&mut self, kind: Kind, node: &Node, path: &Path) {
         if let Some(error) = self.wrong_version(kind, node, path) {
-            return self.errors.push(super::refusal(self.file, node, path).unwrap_or(error));
+            return self.errors.push(refusal(self.file, node, path).unwrap_or(error));
         }
         // Each wrong value is removed and the rest is checked, so that all errors are found at
         // once.
@@ -308,7 +310,7 @@ impl Reader<'_> {
         let mut errors: Vec<InputError> = unknown.chain(self.wrong_version(kind, node, path)).collect();
         let is_fatal = reading.is_unusable || (is_read && (object.is_none() || !errors.is_empty()));
         let is_unstable = api_version.contains("alpha") || api_version.contains("beta");
-        match super::refusal(self.file, node, path) {
+        match refusal(self.file, node, path) {
             Some(error) if !is_fatal => errors = vec![error],
             // The rules of a version that is not stable yet are unknown.
             _ if is_unstable && !kind.is_custom() && !kind.has_version(api_version) && !is_fatal => {}
@@ -333,7 +335,7 @@ impl Reader<'_> {
         }
         let error = match found.filter(|found| found.as_str().is_some()) {
             Some(found) => {
-                let message = format!("{kind} does not have the API version \"{}\"", super::short(version));
+                let message = format!("{kind} does not have the API version \"{}\"", short(version));
                 InputError::new(self.file, found.place, path.key("apiVersion").as_str(), message)
             }
             None => {
