@@ -14,8 +14,10 @@ const BUDGET: u64 = 10_000_000;
 /// The simulator's own limit, for what upstream does lazily or doesn't count. A unit is a step, or
 /// four bytes that are read or allocated.
 const WORK_MAX: usize = 40_000_000;
-/// The work for each element of a new list.
-pub(super) const ELEMENT: usize = size_of::<Val>() / 4;
+/// The work for each element of a new list: the 32 bytes of a value on a 64-bit machine. The limit
+/// must be the same on all machines.
+pub(super) const ELEMENT: usize = 8;
+const _: () = assert!(size_of::<Val>() <= 4 * ELEMENT);
 /// The depth of evaluations, which includes that of their variables, and the depth of values.
 const DEPTH_MAX: usize = 300;
 

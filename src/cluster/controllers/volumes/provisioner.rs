@@ -101,9 +101,11 @@ pub(super) fn topology(
 
 /// One of the topologies that the class allows, or one of the cluster's zones.
 fn any_topology(claim: &PersistentVolumeClaim, class: &StorageClass, cache: &Cache) -> Vec<(Name, Name)> {
-    let number = stable_hash(&*claim.meta.uid) as usize;
-    if let Some(term) = class.allowed_topologies.get(number % class.allowed_topologies.len().max(1)) {
-        let chosen = |values: &[Name]| values.get(number % values.len().max(1)).cloned();
+    let hash = stable_hash(&*claim.meta.uid);
+    // The remainder is taken in 64 bits, so that the zone does not depend on the width of `usize`.
+    let one_of = |count: usize| (hash % count.max(1) as u64) as usize;
+    if let Some(term) = class.allowed_topologies.get(one_of(class.allowed_topologies.len())) {
+        let chosen = |values: &[Name]| values.get(one_of(values.len())).cloned();
         return term
             .match_label_expressions
             .iter()
@@ -113,7 +115,7 @@ fn any_topology(claim: &PersistentVolumeClaim, class: &StorageClass, cache: &Cac
     let zone = |stored: &Stored| stored.object.meta().label(ZONE).cloned();
     let zones: Vec<Name> =
         cache.list(Kind::Node).filter_map(|(_, stored)| zone(stored)).collect::<SortedSet<_>>().into_iter().collect();
-    zones.get(number % zones.len().max(1)).map(|zone| vec![(Name::new(ZONE), zone.clone())]).unwrap_or_default()
+    zones.get(one_of(zones.len())).map(|zone| vec![(Name::new(ZONE), zone.clone())]).unwrap_or_default()
 }
 
 pub(super) fn new_volume(

@@ -144,6 +144,13 @@ pub struct Connections {
     positions: Vec<[usize; 2]>,
 }
 
+/// The index of a connection in `Connections::numbers`. The connections of pods lie beyond its end,
+/// also where `usize` has 32 bits.
+#[inline]
+fn index_of(conn: Conn) -> usize {
+    usize::try_from(conn.0).unwrap_or(usize::MAX)
+}
+
 impl Connections {
     pub fn new(machines: usize) -> Connections {
         let sockets = vec![Vec::new(); machines];
@@ -189,7 +196,7 @@ impl Connections {
         // Both ends of a stream between etcd members have the same keep-alive.
         let accepted = if dialler.2 == KeepAlive::ETCD_PEER { KeepAlive::ETCD_PEER } else { ACCEPTED_KEEP_ALIVE };
         let ends = [end(dialler.0, dialler.1, dialler.2), end(accepter.0, accepter.1, accepted)];
-        let at = conn.0 as usize;
+        let at = index_of(conn);
         if self.numbers.len() <= at && conn.0 < FIRST_CONN {
             self.numbers.resize(at + 1, Number::default());
         }
@@ -212,7 +219,7 @@ impl Connections {
 
     #[inline]
     fn number(&self, conn: Conn) -> Option<&Number> {
-        self.numbers.get(conn.0 as usize).or_else(|| self.of_pods.get(&conn))
+        self.numbers.get(index_of(conn)).or_else(|| self.of_pods.get(&conn))
     }
 
     /// The index of a connection. `None` if it is closed or was never opened.
@@ -295,7 +302,7 @@ impl Connections {
             self.remove_socket(machine, self.positions[place][side]);
         }
         if over {
-            match self.numbers.get_mut(conn.0 as usize) {
+            match self.numbers.get_mut(index_of(conn)) {
                 Some(number) => number.place = 0,
                 None => _ = self.of_pods.remove(&conn),
             }
