@@ -29,6 +29,7 @@ pub use unforeseen::try_table;
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
+use crate::change::made;
 use crate::judge::Finding;
 use crate::run::state;
 
@@ -114,14 +115,14 @@ fn follow(trial: &mut Experiment, remedy: &Remedy) -> bool {
             groups.filter(|it| it.name == *group).for_each(|it| it.max += MORE_NODES);
         }
 
-        Remedy::AddBudget { workload } => add_budget(trial, workload),
+        Remedy::AddBudget { workload } => return add_budget(trial, workload),
         Remedy::TwoReplicas { workload } => {
             edit(&mut trial.plan, &Remedy::Scale { workload: workload.clone(), n: 2 });
-            add_budget(trial, workload);
+            return add_budget(trial, workload);
         }
         Remedy::CreateStorageClass { class } => {
             let class = json!({ "metadata": { "name": class }, "provisioner": "disk.example.com", "volumeBindingMode": "WaitForFirstConsumer" });
-            create_first(trial, Kind::StorageClass, class);
+            return create_first(trial, Kind::StorageClass, class);
         }
         Remedy::DeleteNode { node } => {
             let delete =
@@ -197,22 +198,25 @@ pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
         for (path, value) in settings {
             clustersim_manifest::set(&mut manifest, &parse_path(&path).ok()?, Node::from_json(&value)).ok()?;
         }
-        Object::from_json_as(object.kind(), manifest.to_json()).ok()
+        made::edited(object, manifest.to_json())
     };
     objects_mut(plan).filter_map(|object| edited(object).map(|new| *object = Arc::new(new))).count() > 0
 }
 
-fn add_budget(trial: &mut Experiment, workload: &Key) {
-    let Some(object) = trial.plan.manifests().find(|object| object.key() == *workload) else { return };
+/// Returns false if the workload needs a budget, and can't get a valid one.
+fn add_budget(trial: &mut Experiment, workload: &Key) -> bool {
+    let Some(object) = trial.plan.manifests().find(|object| object.key() == *workload) else { return true };
     if trial.plan.manifests().any(|it| it.kind() == Kind::PodDisruptionBudget && state::covers(it, object)) {
-        return;
+        return true;
     }
     let meta = json!({ "name": workload.name(), "namespace": workload.namespace() });
     let spec = json!({ "selector": { "matchLabels": object.pod_labels() }, "maxUnavailable": 1 });
-    create_first(trial, Kind::PodDisruptionBudget, json!({ "metadata": meta, "spec": spec }));
+    create_first(trial, Kind::PodDisruptionBudget, json!({ "metadata": meta, "spec": spec }))
 }
 
-fn create_first(trial: &mut Experiment, kind: Kind, manifest: Value) {
-    let object = Object::from_json_as(kind, manifest).expect("the manifest of a piece of advice is valid");
+/// Creates an object before the changes. Returns false if its manifest is not valid.
+fn create_first(trial: &mut Experiment, kind: Kind, manifest: Value) -> bool {
+    let Some(object) = made::created(kind, manifest) else { return false };
     trial.insert(0, "follow the advice", vec![Action::Apply(vec![Arc::new(object)])]);
+    true
 }

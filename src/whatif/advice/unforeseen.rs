@@ -16,6 +16,7 @@ use super::{is_made_worse, objects_mut, remaining, table};
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
+use crate::change::made;
 use crate::judge::{About, Class, Finding, Risk};
 
 /// The estimated microseconds for the search. A trial has two runs.
@@ -79,13 +80,14 @@ fn changed(experiment: &Experiment, sites: &[Site], edits: &[Edit]) -> Option<Ex
     for (number, object) in objects_mut(&mut trial.plan).enumerate() {
         if edits.iter().any(|edit| edit.site == Some(number)) {
             let json = edited(&sites[number].json, number, edits)?;
-            let mut new = Object::from_json_as(object.kind(), json).ok()?;
+            let mut new = made::edited(object, json)?;
             new.set_all_defaults();
             *object = Arc::new(new);
         }
     }
     for edit in edits.iter().filter(|edit| edit.site.is_none()) {
-        let object = Arc::new(Object::from_json(edit.value.clone()).ok()?);
+        let kind = Object::from_json(edit.value.clone()).ok()?.kind();
+        let object = Arc::new(made::created(kind, edit.value.clone())?);
         trial.insert(0, "follow the advice", vec![Action::Apply(vec![object])]);
     }
     (trial.plan.initial != Initial::Running || is_admitted(&trial.plan)).then_some(trial)

@@ -8,6 +8,7 @@ pub mod control_plane;
 pub mod experiment;
 pub mod input;
 pub mod inputs;
+pub(crate) mod made;
 pub(crate) mod managed;
 pub mod nodes;
 pub(crate) mod removal;

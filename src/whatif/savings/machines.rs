@@ -169,7 +169,7 @@ fn node_pool(name: &str, nodes: &[&NodePlan], cloud: &CloudPlan) -> Option<Objec
     let spec = json!({ "template": { "metadata": { "labels": labels }, "spec": spec }, "disruption": disruption });
     let pool =
         json!({ "apiVersion": "karpenter.sh/v1", "kind": "NodePool", "metadata": { "name": name }, "spec": spec });
-    Object::from_json_as(Kind::node_pool(), pool).ok()
+    crate::change::made::created(Kind::node_pool(), pool)
 }
 
 /// Gives each node group a NodePool. Karpenter treats the old nodes as drifted ones of that pool,

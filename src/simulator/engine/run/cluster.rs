@@ -114,6 +114,8 @@ pub struct Cluster {
     pub(super) eventful: Arc<[Range<Time>]>,
     /// See [`Manager::report_recounts`].
     pub(crate) reports_recounts: bool,
+    /// The objects that a running start lacks, because admission has refused them.
+    pub(crate) refused_at_start: clustersim_base::Set<Key>,
 }
 
 /// Maximum number of node samples in a record. Longer or larger runs are sampled less often.
@@ -199,6 +201,7 @@ impl Cluster {
             next_sample: plan.start,
             eventful: Arc::new([Time::ZERO..Time::NEVER]),
             reports_recounts: false,
+            refused_at_start: Default::default(),
             plan,
         }
     }
@@ -377,13 +380,16 @@ impl Actors for Cluster {
                 self.proxy = Some(ServiceWatcher::new(server, self.service_ips.clone(), stream("watcher")))
             }
             Address::Operator => {
-                let (workload, applied) = match self.plan.initial {
-                    crate::engine::plan::Initial::Empty => (self.plan.workload.clone(), &[][..]),
-                    crate::engine::plan::Initial::Running => (Vec::new(), &self.plan.workload[..]),
-                };
+                let is_empty = self.plan.initial == crate::engine::plan::Initial::Empty;
+                let (workload, applied): (Vec<_>, Vec<_>) = self
+                    .plan
+                    .workload
+                    .iter()
+                    .cloned()
+                    .partition(|object| is_empty || self.refused_at_start.contains(&object.key()));
                 let (steps, start) = (self.plan.steps.clone(), self.plan.start);
                 let operator = Operator::new(server, workload, steps, start, stream("operator"));
-                self.operator = Some(operator.having_applied(applied));
+                self.operator = Some(operator.having_applied(&applied));
             }
             Address::Traffic(client) => {
                 let config = self.client_plans[client as usize].config.clone();

@@ -5,14 +5,17 @@
 //! kubelets report them. A pod that fits on no node stays pending. The cluster has no history: no
 //! older ReplicaSets, no gaps between revisions, and no leaders, so they are elected at the start.
 //!
-//! Invariant: only heartbeats change objects afterwards (`tests/suite/running.rs`).
+//! An object that admission refuses is left out. Its controller or the operator tries to create it
+//! when the run begins, so the run reports the refusal as it does after an empty start.
+//!
+//! Invariant: otherwise, only heartbeats change objects afterwards (`tests/suite/running.rs`).
 
 use std::cell::LazyCell;
 use std::sync::Arc;
 
 use clustersim_apiserver::Creator;
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Map, Name, Order, Revision, SortedMap, Term, Time};
+use clustersim_base::{Cause, Map, Name, Order, Revision, Set, SortedMap, Term, Time};
 use clustersim_controllers::{Dependents, SteadyState, disruption, endpoint_slice, steady_states, volumes};
 use clustersim_etcd::EtcdMember;
 use clustersim_kubelet::InitialAdmission;
@@ -28,8 +31,8 @@ use crate::engine::plan::{NodePlan, Plan};
 use crate::host::sim::SimHost;
 
 /// Fills the store, the machines and the container runtimes. Returns the stored objects, owners
-/// before their dependents.
-pub fn preload(plan: &Plan, host: &mut SimHost) -> Vec<Stored> {
+/// before their dependents, and the keys of the objects that admission has refused.
+pub fn preload(plan: &Plan, host: &mut SimHost) -> (Vec<Stored>, Set<Key>) {
     let mut start = Start::new(plan);
     start.namespaces_and_classes();
     start.nodes();
@@ -40,7 +43,8 @@ pub fn preload(plan: &Plan, host: &mut SimHost) -> Vec<Stored> {
     start.finish_workloads();
     start.finish_budgets();
     start.endpoints();
-    start.into_store(host)
+    let refused = std::mem::take(&mut start.refused);
+    (start.into_store(host), refused)
 }
 
 /// Whether objects of the kind are created by a step of [`preload`]. All others are stored as the
@@ -64,6 +68,7 @@ struct Start<'a> {
     plan: &'a Plan,
     at: Time,
     creator: Creator,
+    refused: Set<Key>,
     controllers: Vec<SteadyState>,
     /// And all objects of kinds without a step of their own.
     namespaces: Vec<Object>,
@@ -94,6 +99,7 @@ impl Start<'_> {
             plan,
             at: plan.start,
             creator: Creator::new(plan.timings.apiserver.clone(), plan.start, names),
+            refused: Set::default(),
             controllers: steady_states(&plan.timings.controllers),
             namespaces: Vec::new(),
             nodes: Vec::new(),
@@ -109,8 +115,17 @@ impl Start<'_> {
         }
     }
 
+    /// Creates the object of a manifest or a template, unless admission refuses it.
+    fn admit(&mut self, object: &Object) -> Option<Object> {
+        let created = self.creator.create(object).ok();
+        if created.is_none() {
+            self.refused.insert(object.key());
+        }
+        created
+    }
+
+    /// Creates an object that a component derives from admitted ones.
     fn create(&mut self, object: &Object) -> Object {
-        // Manifests were validated when the scenario was read.
         self.creator
             .create(object)
             .unwrap_or_else(|error| panic!("{} cannot be there at the start: {error}", object.key()))
@@ -125,12 +140,12 @@ impl Start<'_> {
         let named = |name: &Name| planned.iter().any(|object| object.meta().name == *name);
         let initial: Vec<Object> = Creator::initial_namespaces().filter(|object| !named(&object.meta().name)).collect();
         for object in initial.iter().chain(planned.iter().map(|object| &**object)) {
-            let created = self.create(object);
+            let Some(created) = self.admit(object) else { continue };
             self.namespaces.push(created);
         }
         let others = self.plan.workload.iter().filter(|object| !has_own_step(object.kind())).cloned();
         for object in self.planned(Kind::PriorityClass).into_iter().chain(others.collect::<Vec<_>>()) {
-            let created = self.create(&object);
+            let Some(created) = self.admit(&object) else { continue };
             self.namespaces.push(created);
         }
     }
@@ -157,7 +172,7 @@ impl Start<'_> {
             self.creator.reserve_address(&service.spec.cluster_ip);
         }
         for object in planned.into_iter().chain(self.planned(Kind::PodDisruptionBudget)) {
-            let created = self.create(&object);
+            let Some(created) = self.admit(&object) else { continue };
             self.services.push(created);
         }
     }
@@ -175,7 +190,7 @@ impl Start<'_> {
 
     /// Creates a workload and everything that controllers create for it.
     fn workload(&mut self, object: &Object, owner: Option<usize>) {
-        let created = stored(self.create(object));
+        let Some(created) = self.admit(object).map(stored) else { return };
         let controller = self.controller(created.key.kind());
         let dependents = controller.map(|controller| (controller.dependents)(&created, &self.nodes));
         self.workloads.push((created, owner));
@@ -186,7 +201,7 @@ impl Start<'_> {
                 kind if kind.is_workload() => self.workload(&dependent, Some(place)),
                 kind if kind.is_of_volumes() => self.claims.push(dependent),
                 _ => {
-                    let created = self.create(&dependent);
+                    let Some(created) = self.admit(&dependent) else { continue };
                     self.dependents.push(created);
                 }
             }
@@ -198,7 +213,7 @@ impl Start<'_> {
     }
 
     fn pod(&mut self, object: &Object, owner: Option<usize>) {
-        let pod = stored(self.create(object));
+        let Some(pod) = self.admit(object).map(stored) else { return };
         self.pods.push((pod, owner));
     }
 
@@ -213,18 +228,18 @@ impl Start<'_> {
         }
         for kind in VOLUME_KINDS {
             for object in self.planned(kind) {
-                let created = self.create(&object);
+                let Some(created) = self.admit(&object) else { continue };
                 self.put(created);
             }
         }
         for claim in std::mem::take(&mut self.claims) {
-            let created = self.create(&claim);
+            let Some(created) = self.admit(&claim) else { continue };
             self.put(created);
         }
         let of_pods: Vec<Object> =
             self.pods.iter().flat_map(|(pod, _)| volumes::ephemeral_claims(pod_of(pod))).map(Object::from).collect();
         for claim in of_pods {
-            let created = self.create(&claim);
+            let Some(created) = self.admit(&claim) else { continue };
             self.put(created);
         }
         self.finish_volumes();
@@ -348,7 +363,7 @@ impl Start<'_> {
         }
         drop(pods);
         for slice in slices {
-            let created = self.create(&slice);
+            let Some(created) = self.admit(&slice) else { continue };
             self.slices.push(created);
         }
     }

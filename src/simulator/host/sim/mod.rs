@@ -481,6 +481,9 @@ impl Host for SimHost {
                     self.finish_shutdown(now, self.processes[&from].machine, queue);
                 }
             }
+            // `power_off` only queues the kubelet's stop, so the kubelet may take one more step at
+            // that instant. Its container runtime is gone by then.
+            Effect::Container(_) if !self.machines[self.processes[&from].machine.0 as usize].powered => {}
             Effect::Container(op) => {
                 let (machine, incarnation) = (self.processes[&from].machine, self.processes[&from].incarnation);
                 if matches!(*op, ContainerOp::List) {

@@ -73,7 +73,11 @@ impl Run {
         let preloaded = match (&plan.imported, plan.initial) {
             (Some(imported), _) => super::imported::preload(&plan, imported, &mut host),
             (None, Initial::Empty) => Vec::new(),
-            (None, Initial::Running) => super::initial::preload(&plan, &mut host),
+            (None, Initial::Running) => {
+                let (stored, refused) = super::initial::preload(&plan, &mut host);
+                cluster.refused_at_start = refused;
+                stored
+            }
         };
         let starts: Vec<_> = places.iter().map(|(address, _)| (*address, plan.begins(*address))).collect();
         let faults = plan.faults.clone();
