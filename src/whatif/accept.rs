@@ -151,3 +151,48 @@ fn unknown_fields(file: &str, path: &str, node: &Node, known: &[&str; 2]) -> Vec
     });
     unknown.collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_star_stands_for_any_characters() {
+        for (pattern, text, expected) in [
+            ("shop/api", "shop/api", true),
+            ("shop/ap", "shop/api", false),
+            ("*", "", true),
+            ("shop/*", "shop/api", true),
+            ("shop/*", "workshop/api", false),
+            ("*/api", "shop/api-2", false),
+            ("s*o*/*i", "shop/api", true),
+            ("*api*shop*", "shop/api", false),
+            ("ab*ba", "aba", false),
+        ] {
+            assert_eq!(fits(pattern, text), expected, "{pattern} and {text}");
+        }
+    }
+
+    #[test]
+    fn a_name_has_a_risk_a_detail_a_kind_and_an_object() {
+        for (text, expected) in [
+            ("removed:Role", ["removed", "*", "role", "*"]),
+            ("maybe-entry:Service/shop/web", ["maybe-entry", "*", "service", "shop/web"]),
+            ("annotation.a.example/*:ServiceAccount", ["annotation", "a.example/*", "serviceaccount", "*"]),
+            ("removed:ClusterRole/system:view", ["removed", "*", "clusterrole", "system:view"]),
+        ] {
+            let Pattern { risk, detail, kind, object } = Pattern::parse(text).unwrap();
+            assert_eq!([risk, detail, kind, object], expected);
+        }
+    }
+
+    #[test]
+    fn any_other_text_is_a_released_name_unless_it_has_a_star() {
+        for text in ["shop/api", "removed", "remved:Role"] {
+            assert!(Acceptance::parse(text).unwrap().pattern.is_none(), "{text}");
+        }
+        for text in ["*", "*:Role", "remov*:Role", "shop/*"] {
+            assert!(Acceptance::parse(text).is_err(), "{text}");
+        }
+    }
+}

@@ -47,7 +47,12 @@ impl Controller<'_> {
 
 fn product(container: &Container) -> Option<&'static str> {
     let has = |word: &&str| container.image.contains(word);
-    PRODUCTS.iter().find(|(_, words)| words.iter().all(has) && !HELPERS.iter().any(has)).map(|(class, _)| *class)
+    // A registry in Hong Kong has no Kong.
+    let begins_a_word = |word: &&str| container.image.split(['/', '-', '_', '.']).any(|part| part.starts_with(word));
+    PRODUCTS
+        .iter()
+        .find(|(_, words)| words.iter().all(begins_a_word) && !HELPERS.iter().any(has))
+        .map(|(class, _)| *class)
 }
 
 impl Application<'_> {
@@ -125,5 +130,97 @@ impl Application<'_> {
             }
         }
         all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn object(api_version: &str, kind: &str, name: &str, spec: Value) -> Object {
+        let namespace = if kind == "IngressClass" { "" } else { "shop" };
+        let metadata = json!({ "name": name, "namespace": namespace, "labels": { "app": name } });
+        Object::from_json(json!({ "apiVersion": api_version, "kind": kind, "metadata": metadata, "spec": spec }))
+            .unwrap()
+    }
+
+    /// The Services in front of `web`, if this is its only route.
+    fn in_front(route: Object) -> String {
+        let service = |name: &str, selector: Value| object("v1", "Service", name, json!({ "selector": selector }));
+        let mut all = vec![
+            route,
+            service("admin", json!({ "app": "public" })),
+            service("envoy", json!({ GATEWAY_NAMES[0]: "edge" })),
+            object(
+                "networking.k8s.io/v1",
+                "IngressClass",
+                "other",
+                json!({ "controller": "traefik.io/ingress-controller" }),
+            ),
+        ];
+        for (name, image, flag) in [
+            ("web", "nginx", "-g"),
+            ("public", "ingress-nginx/controller", "--v=2"),
+            ("inner", "ingress-nginx/controller", "--ingress-class=internal"),
+            ("traefik", "traefik:3", "--ping"),
+        ] {
+            all.push(object(
+                "v1",
+                "Pod",
+                name,
+                json!({ "containers": [{ "name": "a", "image": image, "args": [flag] }] }),
+            ));
+            all.push(service(name, json!({ "app": name })));
+        }
+        let found = Application::new(&mut all.iter()).gates();
+        Vec::from_iter(found.values().flatten().map(Key::name)).join(" ")
+    }
+
+    #[test]
+    fn an_ingress_controller_is_recognised_by_its_image() {
+        for (image, expected) in [
+            ("registry.example/ingress-nginx/controller:v1", Some("nginx")),
+            ("haproxytech/kubernetes-ingress", Some("haproxy")),
+            ("kong:3", Some("kong")),
+            ("rancher/mirrored-library-traefik", Some("traefik")),
+            ("nginx:1", None),
+            ("traefik/whoami", None),
+            ("ingress-nginx/custom-error-pages", None),
+            ("registry.cn-hongkong.example/shop/web", None),
+        ] {
+            assert_eq!(product(&Container { image: image.into(), ..Container::default() }), expected, "{image}");
+        }
+    }
+
+    #[test]
+    fn an_ingress_is_behind_the_controllers_of_its_class() {
+        for (class, expected) in [
+            ("nginx", "public"),
+            ("internal", "inner"),
+            ("other", "traefik"),
+            ("", "inner public traefik"),
+            ("alb", ""),
+        ] {
+            let spec = json!({ "ingressClassName": class, "defaultBackend": { "service": { "name": "web" } } });
+            assert_eq!(in_front(object("networking.k8s.io/v1", "Ingress", "web", spec)), expected, "{class}");
+        }
+    }
+
+    #[test]
+    fn an_http_route_is_behind_the_pods_of_its_gateway() {
+        for (parent, expected) in [
+            (json!({ "name": "edge" }), "envoy"),
+            (json!({ "name": "other" }), ""),
+            (json!({ "name": "edge", "namespace": "other" }), ""),
+        ] {
+            let spec = json!({ "parentRefs": [parent], "rules": [{ "backendRefs": [{ "name": "web" }] }] });
+            assert_eq!(
+                in_front(object("gateway.networking.k8s.io/v1", "HTTPRoute", "web", spec)),
+                expected,
+                "{parent}"
+            );
+        }
     }
 }

@@ -158,3 +158,69 @@ fn is_dialled(key: &str) -> bool {
     let is_address = ["url", "uri", "addr", "address", "endpoint", "host"].iter().any(|it| key.ends_with(it));
     !has(&NOT_DIALLED) && (is_address || !has(&NO_ADDRESSES))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(name: &str, value: &str) -> String {
+        let shown = |Host { name, port, sign }| match port {
+            Some(port) => format!("{name}:{port} {sign:?}"),
+            None => format!("{name} {sign:?}"),
+        };
+        Vec::from_iter(hosts(name, value).into_iter().map(shown)).join(", ")
+    }
+
+    #[test]
+    fn hosts_are_found_by_their_form_or_their_place() {
+        for (name, value, expected) in [
+            ("ANY", "cache:6379", "cache:6379 Form"),
+            ("ANY", "db.shop.svc.cluster.local.", "db.shop.svc.cluster.local Form"),
+            ("ANY", "https://api/v1/users", "api:443 Form"),
+            ("ANY", "http://api:$PORT", "api Form"),
+            ("ANY", "postgres://ada:pass/word@db:5432/shop", "db:5432 Form"),
+            ("ANY", "mongodb://one:27017,two:27017/shop", "one:27017 Form, two:27017 Form"),
+            ("TOKEN_URL", "http://login/token", "login:80 Form"),
+            ("DB_HOST", "db", "db Place"),
+            ("BROKERS", "one,two", "one Place, two Place"),
+            ("app.yaml", "# host: old\nhost: db\nuser: ada", "db Place"),
+            ("command", "until nc -z db 5432; do sleep 1; done", "db:5432 Place"),
+            ("command", "getent hosts db", "db LookUp"),
+        ] {
+            assert_eq!(found(name, value), expected, "{name}={value}");
+        }
+    }
+
+    #[test]
+    fn other_words_are_no_hosts() {
+        for (name, value) in [
+            ("MODE", "db"),
+            ("DB_HOST", "localhost"),
+            ("DB_HOST", "$(OTHER_HOST)"),
+            ("DB_HOST", "10.0.0.1:5432"),
+            ("DB_HOST", "/var/run/db"),
+            ("SERVER_USER", "ada"),
+            ("IMAGE", "redis:7"),
+            ("DB_PASSWORD", "word:1234"),
+            ("NO_PROXY", "db:5432"),
+            ("CORS_ORIGINS", "http://web"),
+        ] {
+            assert_eq!(found(name, value), "", "{name}={value}");
+        }
+    }
+
+    #[test]
+    fn a_name_with_two_labels_has_two_readings() {
+        for (name, expected) in [
+            ("db", &[("own", "db", None)][..]),
+            ("a.b", &[("b", "a", None), ("own", "b", Some("a"))]),
+            ("db.shop.svc", &[("shop", "db", None)]),
+            ("db-0.db.shop.svc.cluster.local", &[("shop", "db", Some("db-0"))]),
+            ("a.b.example.com", &[]),
+        ] {
+            let host = Host { name: name.to_owned(), port: None, sign: Sign::Form };
+            let readings = host.readings("own");
+            assert_eq!(Vec::from_iter(readings.iter().map(|(key, pod)| (key.namespace(), key.name(), *pod))), expected);
+        }
+    }
+}

@@ -212,3 +212,89 @@ pub fn choose<'r>(routes: &'r [Route], host: &str, path: &str) -> Option<(&'r Ro
     backends.retain(|backend| backend.weight > 0);
     Some((main, backends))
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn read(api_version: &str, kind: &str, annotations: Value, spec: Value) -> Vec<Route> {
+        let metadata = json!({ "name": "a", "namespace": "shop", "annotations": annotations });
+        routes_of(
+            &Object::from_json(json!({ "apiVersion": api_version, "kind": kind, "metadata": metadata, "spec": spec }))
+                .unwrap(),
+        )
+    }
+
+    /// Each rule has a host, the type of its path, the path, and a Service.
+    fn ingress(annotations: Value, rules: &[[&str; 4]]) -> Vec<Route> {
+        let rule = |[host, kind, path, service]: &[&str; 4]| {
+            let path = json!({ "pathType": kind, "path": path, "backend": { "service": { "name": service } } });
+            json!({ "host": host, "http": { "paths": [path] } })
+        };
+        read("networking.k8s.io/v1", "Ingress", annotations, json!({ "rules": Vec::from_iter(rules.iter().map(rule)) }))
+    }
+
+    fn chosen(routes: &[Route], host: &str, path: &str) -> String {
+        let backends = choose(routes, host, path).map(|(_, backends)| backends).unwrap_or_default();
+        Vec::from_iter(backends.iter().map(|it| format!("{}={}", it.service.name(), it.weight))).join(" ")
+    }
+
+    #[test]
+    fn the_most_specific_host_wins_and_then_the_longest_path() {
+        let routes = ingress(
+            json!({}),
+            &[
+                ["a.example", "Prefix", "/", "root"],
+                ["a.example", "Prefix", "/cart/", "cart"],
+                ["a.example", "Prefix", "/cart", "later"],
+                ["a.example", "Exact", "/cart", "exact"],
+                ["a.example", "ImplementationSpecific", "/api(/|$)(.*)", "api"],
+                ["*.example", "Prefix", "/cart/items", "wild"],
+            ],
+        );
+        for (host, path, expected) in [
+            ("a.example", "/cart", "exact=1"),
+            ("a.example", "/cart/items", "cart=1"),
+            ("a.example", "/cartoon", "root=1"),
+            ("a.example", "/api/v1", "api=1"),
+            ("b.example", "/cart/items", "wild=1"),
+            ("b.example", "/cart", ""),
+            ("a.b.example", "/cart/items", ""),
+            ("example", "/cart/items", ""),
+        ] {
+            assert_eq!(chosen(&routes, host, path), expected, "{host}{path}");
+        }
+        for (wide, narrow, covers) in [(0, 1, true), (1, 0, false), (1, 3, true), (3, 2, false), (0, 5, false)] {
+            assert_eq!(routes[wide].covers(&routes[narrow]), covers, "{wide} and {narrow}");
+        }
+    }
+
+    #[test]
+    fn a_canary_takes_its_share_of_a_main_route() {
+        for (weight, expected) in [("0", "old=1000"), ("20", "old=800 new=200"), ("300", "new=1000")] {
+            let annotations = json!({ format!("{NGINX}/canary"): "true", format!("{NGINX}/canary-weight"): weight });
+            let mut routes = ingress(annotations, &[["", "Prefix", "/", "new"]]);
+            assert_eq!(chosen(&routes, "a.example", "/"), "");
+            routes.extend(ingress(json!({}), &[["", "Prefix", "/", "old"]]));
+            assert_eq!(chosen(&routes, "a.example", "/"), expected);
+        }
+    }
+
+    #[test]
+    fn an_http_route_has_weights_conditions_and_deep_wildcards() {
+        let rules = json!([
+            { "matches": [{ "method": "POST" }, { "headers": [{ "name": "a" }] }], "backendRefs": [{ "name": "beta" }] },
+            { "backendRefs": [{ "name": "old", "weight": 9 }, { "name": "new" }, { "name": "off", "weight": 0 }] },
+        ]);
+        let routes = read(
+            "gateway.networking.k8s.io/v1",
+            "HTTPRoute",
+            json!({}),
+            json!({ "hostnames": ["*.example"], "rules": rules }),
+        );
+        assert_eq!(chosen(&routes, "a.b.example", "/any"), "old=9 new=1");
+        assert_eq!(chosen(&routes, "example", "/any"), "");
+    }
+}
