@@ -51,3 +51,10 @@ impl FileOptions {
         format!("{tables} are left out above {most} pods: sim report DIR --tables all writes them\n")
     }
 }
+
+/// Names the values in saved files that may be credentials. `--quiet` does not hide this warning.
+pub fn warn_of_credentials(place: &str, names: clustersim_base::SortedSet<String>) {
+    if !names.is_empty() {
+        eprintln!("warning: {place} has these values, which may be secret: {}", Vec::from_iter(names).join(", "));
+    }
+}

@@ -17,6 +17,7 @@ mod cluster;
 mod compare;
 mod completions;
 mod compose;
+mod crash;
 mod ctl;
 mod describe;
 mod explain;
@@ -197,7 +198,9 @@ fn with_headings(command: Command) -> Command {
 /// Runs the verb of the command line.
 #[expect(clippy::disallowed_methods, reason = "the program's own command line")]
 pub fn main() -> ExitCode {
-    run(std::env::args_os()).into()
+    let words: Vec<OsString> = std::env::args_os().collect();
+    crash::explain_panics(words.get(1..).unwrap_or_default());
+    run(&words).into()
 }
 
 /// The grammar of the command line, with which a command can be checked without running it.
@@ -205,9 +208,8 @@ pub fn command() -> Command {
     with_headings(Arguments::command())
 }
 
-fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
-    let words: Vec<OsString> = arguments.into_iter().collect();
-    let matches = command().try_get_matches_from(&words);
+fn run(words: &[OsString]) -> Outcome {
+    let matches = command().try_get_matches_from(words);
     let (arguments, matches) = match matches.and_then(|it| Ok((Arguments::from_arg_matches(&it)?, it))) {
         Ok(parsed) => parsed,
         Err(error) => {
@@ -223,7 +225,7 @@ fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
         Verb::Serve(verb) => verb.run(),
         Verb::Ctl(verb) => verb.run(),
         Verb::Import(verb) => verb.run(),
-        Verb::Whatif(verb) => verb.run(&matches, &words),
+        Verb::Whatif(verb) => verb.run(&matches, words),
         Verb::Sweep(verb) => verb.run(),
         Verb::Merge(verb) => verb.run(),
         Verb::Minimize(verb) => verb.run(),
@@ -294,17 +296,4 @@ fn print_errors(errors: &[clustersim_scenario::InputError]) -> Outcome {
         eprintln!("error: {error}");
     }
     Outcome::BadInput
-}
-
-#[cfg(test)]
-mod tests {
-    /// Tries an edit without a second build of the library for the program.
-    #[test]
-    #[ignore = "runs the program with the arguments in SIM_ARGS"]
-    #[expect(clippy::disallowed_methods, reason = "test programs have a command line of their own")]
-    fn program() {
-        let arguments = std::env::var("SIM_ARGS").expect("SIM_ARGS has the arguments, as in `run node-failure`");
-        let outcome = super::run(std::iter::once("sim").chain(arguments.split_whitespace()).map(Into::into));
-        println!("status: {:?}", std::process::ExitCode::from(outcome));
-    }
 }

@@ -6,7 +6,8 @@ use std::sync::{Mutex, PoisonError};
 
 use clap::Args;
 use clustersim_base::text::printable;
-use clustersim_report::files::write_whole;
+use clustersim_report::files::write_scenario;
+use clustersim_scenario::secrets::plain_credentials;
 use clustersim_tools::minimize::{self, NotReduced, SearchProgress};
 use indicatif::ProgressBar;
 
@@ -75,7 +76,10 @@ impl Minimize {
         let bar = (!self.quiet && std::io::stderr().is_terminal()).then(ProgressBar::new_spinner);
         let folder = self.output.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let name = self.output.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-        let write = |text: &str| write_whole(folder, &name, |path| std::fs::write(path, text));
+        let write = |text: &str| {
+            super::files::warn_of_credentials(&name, plain_credentials(text));
+            write_scenario(folder, &name, text)
+        };
         let smallest = Mutex::new(None);
         let watch = |SearchProgress { part, runs, smaller }: SearchProgress| {
             bar.iter()

@@ -5,9 +5,12 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clustersim_base::Name;
 use clustersim_report::folder::Reserved;
-use clustersim_scenario::Loaded;
+use clustersim_report::{Report, ReportError, summary};
 use clustersim_scenario::compose::ComposeFiles;
+use clustersim_scenario::{InputError, Loaded, secrets};
+use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::record::audit::Audit;
 use clustersim_simulator::engine::{self, Options};
@@ -17,10 +20,10 @@ use clustersim_tools::sweep::slide::{self, WantedFigure};
 
 use super::advise::AdviseOptions;
 use super::compose::{ComposeOptions, shell_variable};
-use super::files::FileOptions;
+use super::files::{FileOptions, warn_of_credentials};
 use super::plain::{Loader, PlainOptions};
 use super::run_progress::{ProgressDetail, RunProgress};
-use super::{Outcome, print_coloured, print_errors, print_out, saved};
+use super::{Outcome, lacking, print_coloured, print_errors, print_out, saved};
 
 /// Simulate a scenario, and write its reports to a folder.
 ///
@@ -100,102 +103,40 @@ pub struct Run {
     compose: ComposeOptions,
 }
 
+/// An input that is ready to be simulated.
+struct Input<'a> {
+    plan: Plan,
+    resolved: String,
+    /// With `--advise`: the input as it was loaded, and the way to load it with changes.
+    advised: Option<(Loaded, Loader<'a>)>,
+    /// The warnings about workloads that are not simulated.
+    unsimulated: Vec<Name>,
+}
+
 impl Run {
     pub fn run(self) -> Outcome {
-        if let Err(outcome) = self.output.check() {
-            return outcome;
-        }
-        let figure = match self.figure.as_deref().map(WantedFigure::parse).transpose() {
-            Ok(figure) => figure,
-            Err(error) => return print_errors(&[error]),
-        };
-        let project = self.compose.find(self.scenario.as_deref());
-        let is_compose = project.is_some();
-        let (loaded, loader) = match self.load(project) {
-            Ok(loaded) => loaded,
-            Err(outcome) => return outcome,
-        };
-        if let (Some(_), Err(error)) = (&self.audit_log, loaded.needs_cluster("audit")) {
-            return print_errors(&[error]);
-        }
-        if let (true, Err(error)) = (self.advice.advise, loaded.needs_cluster("try with --advise")) {
-            return print_errors(&[error]);
-        }
-        let advised = loader.filter(|_| self.advice.advise).map(|loader| (loaded.clone(), loader));
-        if !self.quiet {
-            for warning in clustersim_scenario::warnings::lines(&loaded, self.verbose) {
-                eprintln!("warning: {warning}");
-            }
-        }
-        let unsimulated = unsimulated(&loaded);
-        // Manifests are expected to become available, which is unknown for these workloads.
-        let is_unsure = !unsimulated.is_empty()
-            && self.scenario.as_deref().is_some_and(clustersim_scenario::plain::names_manifests);
-        let mut plan = loaded.plan;
-        clustersim_whatif::judge::autoscaled::name_assumptions(&mut plan);
-        if let Some(until) = self.until.as_ref().filter(|_| !is_compose) {
-            match clustersim_scenario::units::parse_duration(until) {
-                Some(span) => plan.stop_after = Some(span),
-                None => {
-                    eprintln!(
-                        "error: --until: \"{until}\" is not a duration (expected a value such as \"90s\" or \"5m30s\")"
-                    );
-                    return Outcome::BadInput;
-                }
-            }
-        }
-        if let Err(outcome) = check_memory(&plan, self.force) {
-            return outcome;
-        }
+        self.try_run().unwrap_or_else(|outcome| outcome)
+    }
+
+    /// Each step prints its own errors.
+    fn try_run(&self) -> Result<Outcome, Outcome> {
+        self.output.check()?;
+        let figure = self.figure.as_deref().map(WantedFigure::parse).transpose();
+        let figure = figure.map_err(|error| print_errors(&[error]))?;
+        let Input { plan, resolved, advised, unsimulated } = self.load()?;
         let folder = self.folder(&plan.name, plan.seed);
-        if let Some(folder) = folder.as_deref().filter(|_| !self.quiet)
-            && let Some(warning) = clustersim_report::folder::replaces_another(folder, &loaded.resolved)
-        {
-            eprintln!("warning: {warning}");
+        let reserved = folder.as_deref().map(|folder| self.reserve(folder, &resolved)).transpose()?;
+        if let Some(folder) = self.audit_log.as_deref().and_then(Path::parent) {
+            clustersim_report::files::make_folder(folder).map_err(lacking)?;
         }
-        if folder.is_some() && !self.quiet {
-            warn_of_credentials(&loaded.resolved);
-        }
-        let reserved = match folder.as_deref().map(Reserved::new).transpose() {
-            Ok(reserved) => reserved,
-            Err(error) => {
-                eprintln!("error: {error}");
-                return Outcome::Lacking;
-            }
-        };
-        let of_log = self.audit_log.as_deref().and_then(Path::parent);
-        if let Some(Err(error)) = of_log.map(clustersim_report::files::make_folder) {
-            return super::lacking(error);
-        }
-        let options = Options {
-            codec: self.codec,
-            shuffle_ties: self.shuffle_ties,
-            check_full: self.check == "full",
-            exact: self.exact,
-        };
-        let shown = match (self.quiet, self.json) {
-            (true, _) => ProgressDetail::Nothing,
-            (false, true) => ProgressDetail::Notes,
-            (false, false) => ProgressDetail::BarAndNotes,
-        };
-        let (mut display, stop_after) = (RunProgress::new(plan.length(), shown), plan.stop_after);
-        let mut show = |progress| display.show(progress);
-        let (mut record, logged) = match &self.audit_log {
-            None => (sim::run(plan, options, &mut show), Ok(())),
-            Some(path) => {
-                let (record, audit) = sim::Run::new(plan, options).audited(&mut show);
-                let logged = write_audit(path, &audit, &record);
-                (record, logged)
-            }
-        };
-        display.finish();
+
+        let stop_after = plan.stop_after;
+        let (mut record, logged) = self.simulate(plan)?;
         record.inventory.unsimulated = unsimulated;
-        if let Some(reason) = record.docker.as_ref().and_then(|docker| docker.record.overrun()) {
-            eprintln!("error: {reason}");
-            return Outcome::BadInput;
-        }
         // A run that has broken an invariant is no measure for others.
-        if let Some((loaded, loader)) = advised.filter(|_| record.violations.is_empty()) {
+        if let Some((loaded, loader)) = advised
+            && record.violations.is_empty()
+        {
             let load = |more: &[String]| {
                 let mut loaded = loader(&[&self.set[..], more].concat()).ok()?;
                 loaded.plan.stop_after = stop_after;
@@ -203,51 +144,61 @@ impl Run {
             };
             record.advice = Some(self.advice.search(&loaded, &record, &load, !self.quiet));
         }
+
         // The process ends next. Freeing the record of a million pods would take seconds.
         let record = std::mem::ManuallyDrop::new(record);
-        let report = LazyCell::new(|| clustersim_report::Report::new(&record));
+        let report = LazyCell::new(|| Report::new(&record));
         if let (Some(folder), Some(reserved)) = (&folder, reserved) {
-            let drawn = figure.map(|figure| {
-                let scenario = &record.scenario;
-                let outcomes = [sweep::Outcome::from_record(&record)];
-                let run = slide::LaneGroup { label: String::new(), outcomes: &outcomes };
-                slide::draw(&figure, &format!("{}, seed {}", scenario.name, scenario.seed), &[run])
-            });
-            let scenario = clustersim_scenario::secrets::without_values(&loaded.resolved);
-            let written = clustersim_report::write_run(&report, &scenario, folder, self.output.select(&report))
-                .and_then(|()| slide::write(drawn, folder))
-                .and_then(|wrong| reserved.complete().map(|()| wrong));
-            if let Err(outcome) = saved(written) {
-                return outcome;
-            }
+            saved(self.write(&report, &resolved, figure, folder, reserved))?;
         }
-        if let Err(outcome) = saved(logged.map(|()| None)) {
-            return outcome;
-        }
-        if folder.is_some() && (self.quiet || self.json) {
-            eprint!("{}", self.output.note(&report));
-        }
+        logged.map_err(lacking)?;
         if self.quiet && !self.json {
-            print_out(&format!("digest {}\n", record.digest));
+            print_out(&summary::digest_line(&record));
         } else {
             self.print(&report, folder.as_deref());
         }
-        for violation in &record.violations {
-            eprintln!("error: a broken invariant: {violation}");
+        Ok(self.verdict(&record))
+    }
+
+    /// Reads the input, checks it against the options, and prints its warnings.
+    fn load(&self) -> Result<Input<'_>, Outcome> {
+        let project = self.compose.find(self.scenario.as_deref());
+        let is_compose = project.is_some();
+        let (loaded, loader) = self.read(project)?;
+        if self.audit_log.is_some() {
+            loaded.needs_cluster("audit").map_err(|error| print_errors(&[error]))?;
         }
-        if !record.held() {
-            Outcome::Failed
-        } else if is_unsure {
-            eprintln!("unsure: some workloads of the manifests are not simulated");
-            Outcome::Unsure
-        } else {
-            Outcome::Held
+        let mut advised = None;
+        if self.advice.advise {
+            loaded.needs_cluster("try with --advise").map_err(|error| print_errors(&[error]))?;
+            advised = loader.map(|loader| (loaded.clone(), loader));
         }
+        if !self.quiet {
+            for warning in clustersim_scenario::warnings::lines(&loaded, self.verbose) {
+                eprintln!("warning: {warning}");
+            }
+        }
+        let unsimulated = unsimulated(&loaded);
+        let Loaded { mut plan, resolved, .. } = loaded;
+        clustersim_whatif::judge::autoscaled::name_assumptions(&mut plan);
+        if let Some(until) = &self.until
+            && !is_compose
+        {
+            let Some(span) = clustersim_scenario::units::parse_duration(until) else {
+                eprintln!(
+                    "error: --until: \"{until}\" is not a duration (expected a value such as \"90s\" or \"5m30s\")"
+                );
+                return Err(Outcome::BadInput);
+            };
+            plan.stop_after = Some(span);
+        }
+        check_memory(&plan, self.force)?;
+        Ok(Input { plan, resolved, advised, unsimulated })
     }
 
     /// Loads the Compose project, or else the scenario or the manifests, which can be loaded again.
     /// Errors have been printed.
-    fn load(&self, project: Option<ComposeFiles>) -> Result<(Loaded, Option<Loader<'_>>), Outcome> {
+    fn read(&self, project: Option<ComposeFiles>) -> Result<(Loaded, Option<Loader<'_>>), Outcome> {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let refuse = |message: String| {
@@ -278,26 +229,107 @@ impl Run {
         Some(self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{name}-seed{seed}"))))
     }
 
-    fn print(&self, report: &clustersim_report::Report, folder: Option<&Path>) {
-        if self.json {
-            print_out(&clustersim_report::summary::json::json(report));
-        } else {
-            let mut text = clustersim_report::summary::text(report, colour(), self.verbose);
-            if let Some(folder) = folder
-                && let Some(place) = text.rfind("digest ")
-            {
-                text.insert_str(place, &self.output.places(report, folder));
+    /// Takes the folder before the run, and warns of what it will lose and hold.
+    fn reserve(&self, folder: &Path, resolved: &str) -> Result<Reserved, Outcome> {
+        if !self.quiet
+            && let Some(warning) = clustersim_report::folder::replaces_another(folder, resolved)
+        {
+            eprintln!("warning: {warning}");
+        }
+        warn_of_credentials("the run folder", secrets::plain_credentials(resolved));
+        Reserved::new(folder).map_err(lacking)
+    }
+
+    /// Also returns whether the audit log was written. The run is saved even if it was not.
+    fn simulate(&self, plan: Plan) -> Result<(Record, Result<(), ReportError>), Outcome> {
+        let options = Options {
+            codec: self.codec,
+            shuffle_ties: self.shuffle_ties,
+            check_full: self.check == "full",
+            exact: self.exact,
+        };
+        let shown = match (self.quiet, self.json) {
+            (true, _) => ProgressDetail::Nothing,
+            (false, true) => ProgressDetail::Notes,
+            (false, false) => ProgressDetail::BarAndNotes,
+        };
+        let mut display = RunProgress::new(plan.length(), shown);
+        let mut show = |progress| display.show(progress);
+        let (record, logged) = match &self.audit_log {
+            None => (sim::run(plan, options, &mut show), Ok(())),
+            Some(path) => {
+                let (record, audit) = sim::Run::new(plan, options).audited(&mut show);
+                let logged = write_audit(path, &audit, &record);
+                (record, logged)
             }
-            print_coloured(&text, colour());
+        };
+        display.finish();
+        if let Some(reason) = record.docker.as_ref().and_then(|docker| docker.record.overrun()) {
+            eprintln!("error: {reason}");
+            return Err(Outcome::BadInput);
+        }
+        Ok((record, logged))
+    }
+
+    /// Fills the run folder. `Ok` has an error if the run lacks the figure.
+    fn write(
+        &self,
+        report: &Report,
+        resolved: &str,
+        figure: Option<WantedFigure>,
+        folder: &Path,
+        reserved: Reserved,
+    ) -> Result<Option<InputError>, ReportError> {
+        let record = report.model.record;
+        let drawn = figure.map(|figure| {
+            let outcomes = [sweep::Outcome::from_record(record)];
+            let run = slide::LaneGroup { label: String::new(), outcomes: &outcomes };
+            slide::draw(&figure, &format!("{}, seed {}", record.scenario.name, record.scenario.seed), &[run])
+        });
+        clustersim_report::write_run(report, &secrets::without_values(resolved), folder, self.output.select(report))?;
+        let wrong_figure = slide::write(drawn, folder)?;
+        reserved.complete()?;
+        if self.quiet || self.json {
+            eprint!("{}", self.output.note(report));
+        }
+        Ok(wrong_figure)
+    }
+
+    fn print(&self, report: &Report, folder: Option<&Path>) {
+        if self.json {
+            return print_out(&summary::json::json(report));
+        }
+        let mut text = summary::body(report, colour(), self.verbose);
+        if let Some(folder) = folder {
+            text += &self.output.places(report, folder);
+        }
+        text += &summary::digest_line(report.model.record);
+        print_coloured(&text, colour());
+    }
+
+    fn verdict(&self, record: &Record) -> Outcome {
+        for violation in &record.violations {
+            eprintln!("error: a broken invariant: {violation}");
+        }
+        // Manifests are expected to become available, which is unknown for these workloads.
+        let is_unsure = !record.inventory.unsimulated.is_empty()
+            && self.scenario.as_deref().is_some_and(clustersim_scenario::plain::names_manifests);
+        if !record.held() {
+            Outcome::Failed
+        } else if is_unsure {
+            eprintln!("unsure: some workloads of the manifests are not simulated");
+            Outcome::Unsure
+        } else {
+            Outcome::Held
         }
     }
 }
 
 /// Prints an error if the plan needs more memory than the machine has, unless `is_forced`.
-pub(super) fn check_memory(plan: &engine::plan::Plan, is_forced: bool) -> Result<(), Outcome> {
+pub(super) fn check_memory(plan: &Plan, is_forced: bool) -> Result<(), Outcome> {
     let needed = engine::plan::memory::estimate(plan);
     match super::memory::available().filter(|available| needed > *available && !is_forced) {
-        Some(available) => Err(super::lacking(format!(
+        Some(available) => Err(lacking(format!(
             "this run needs about {} of memory, but only {} are available (--force runs it anyway)",
             mebibytes(needed),
             mebibytes(available)
@@ -307,22 +339,12 @@ pub(super) fn check_memory(plan: &engine::plan::Plan, is_forced: bool) -> Result
 }
 
 /// The warnings about workloads that are not simulated, without the paths of their files.
-pub(super) fn unsimulated(loaded: &clustersim_scenario::Loaded) -> Vec<clustersim_base::Name> {
+pub(super) fn unsimulated(loaded: &Loaded) -> Vec<Name> {
     let all = loaded.warnings.iter().filter(|it| matches!(it.concern, clustersim_manifest::Concern::Workload(_)));
     all.map(|warning| warning.message.as_str().into()).collect()
 }
 
-pub(super) fn warn_of_credentials(resolved: &str) {
-    let names = Vec::from_iter(clustersim_scenario::secrets::plain_credentials(resolved));
-    if !names.is_empty() {
-        eprintln!(
-            "warning: the run folder has the values of these variables, which may be secret: {}",
-            names.join(", ")
-        );
-    }
-}
-
-fn write_audit(path: &Path, audit: &Audit, record: &Record) -> Result<(), clustersim_report::ReportError> {
+fn write_audit(path: &Path, audit: &Audit, record: &Record) -> Result<(), ReportError> {
     clustersim_report::files::write_to(path, |file| clustersim_report::audit::write(audit, record, file))
 }
 

@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clustersim_base::Name;
 use clustersim_report::folder::Reserved;
+use clustersim_scenario::secrets::plain_credentials;
 use clustersim_scenario::{InputError, Loaded, served};
 use clustersim_serve::{Ended, Notice, Options, Pace, Speed};
 use clustersim_simulator::engine;
 
 use super::compose::{ComposeOptions, Selection, shell_variable};
-use super::files::FileOptions;
+use super::files::{FileOptions, warn_of_credentials};
 use super::plain::PlainOptions;
 use super::{Outcome, lacking, print_errors, print_out};
 
@@ -104,16 +105,17 @@ impl Serve {
         super::run::check_memory(&loaded.plan, self.force)?;
         let default = || Path::new("output").join(format!("{}-serve", loaded.plan.name));
         let folder = self.out.clone().unwrap_or_else(default);
-        if !self.quiet {
-            if let Some(warning) = clustersim_report::folder::replaces_another(&folder, &loaded.resolved) {
-                eprintln!("warning: {warning}");
-            }
-            super::run::warn_of_credentials(&loaded.resolved);
+        if !self.quiet
+            && let Some(warning) = clustersim_report::folder::replaces_another(&folder, &loaded.resolved)
+        {
+            eprintln!("warning: {warning}");
         }
+        warn_of_credentials("the run folder", plain_credentials(&loaded.resolved));
         if loaded.plan.docker.is_some() {
             clustersim_serve::check_socket_folder(&folder).map_err(lacking)?;
         }
         let reserved = Reserved::new(&folder).map_err(lacking)?;
+        super::crash::note_journal(&folder);
         let options = Options {
             port: self.port.unwrap_or(0),
             pace: Pace { speed: self.speed, is_paused: self.paused, skips_waits: self.skip_waits },
@@ -123,7 +125,7 @@ impl Serve {
             unsimulated,
             checks: engine::Options { check_full: self.check == "full", ..Default::default() },
         };
-        let Ended { record, earlier_failures, scenario, status, unsaved } =
+        let Ended { record, earlier_failures, scenario, status, unsaved, credentials } =
             clustersim_serve::serve(loaded, &options, &mut |notice| self.show(notice)).map_err(lacking)?;
         let report = clustersim_report::Report::new(&record);
         clustersim_report::write_run(&report, &scenario, &folder, self.output.select(&report))
@@ -134,6 +136,7 @@ impl Serve {
             eprint!("{}", clustersim_report::text::summary(&report, false));
             eprint!("{}", self.output.places(&report, &folder));
         }
+        warn_of_credentials("the journal", credentials);
         for failure in &earlier_failures {
             eprintln!("error: before a rewind, {failure}");
         }

@@ -8,14 +8,14 @@ use clustersim_base::text::printable_lines;
 /// Replaces the standard macro in this crate, so that no message can skip the escaping.
 macro_rules! eprint {
     ($($argument:tt)*) => {
-        std::eprint!("{}", $crate::terminal::escaped(&format!($($argument)*), false))
+        $crate::terminal::print_error(&format!($($argument)*))
     };
 }
 
 /// See `eprint`.
 macro_rules! eprintln {
     ($($argument:tt)*) => {
-        std::eprintln!("{}", $crate::terminal::escaped(&format!($($argument)*), false))
+        $crate::terminal::print_error(&(format!($($argument)*) + "\n"))
     };
 }
 
@@ -33,6 +33,11 @@ pub fn escaped(text: &str, colours: bool) -> String {
         shown.extend([if is_own { "\x1b" } else { "\\u001b" }, part]);
     }
     shown
+}
+
+/// Prints to standard error. The standard macro would panic if its reader has gone.
+pub fn print_error(text: &str) {
+    _ = std::io::stderr().write_all(escaped(text, false).as_bytes());
 }
 
 /// Prints text or JSON to standard output.

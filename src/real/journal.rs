@@ -4,6 +4,7 @@
 
 use std::fs::File;
 use std::io::{self, BufReader, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use clustersim_base::digest::Digester;
@@ -36,7 +37,8 @@ pub struct Journal {
 
 impl Journal {
     pub fn create(path: &Path, begin: &Line) -> io::Result<Journal> {
-        let mut file = File::create(path)?;
+        // The journal has the whole scenario, with the values of its Secrets.
+        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
         frame::write(&mut file, begin)?;
         Ok(Journal { file, effects: Vec::new() })
     }

@@ -4,6 +4,7 @@
 use std::fmt;
 use std::fs;
 use std::io;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 /// Why a report could not be written, or a record could not be read.
@@ -76,6 +77,26 @@ pub fn write_whole(dir: &Path, name: &str, write: impl FnOnce(&Path) -> io::Resu
             _ => ReportError::Write { path, source },
         }
     })
+}
+
+/// Writes a file that only its owner can read, as [`write_whole`] does.
+pub fn write_private(dir: &Path, name: &str, text: &str) -> Result<(), ReportError> {
+    write_whole(dir, name, |path| {
+        // The file of a killed process would keep its permissions.
+        _ = fs::remove_file(path);
+        let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+        io::Write::write_all(&mut file, text.as_bytes())
+    })
+}
+
+/// Writes a resolved scenario. If it has the lines of a journal, it is as private as the journal.
+pub fn write_scenario(dir: &Path, name: &str, text: &str) -> Result<(), ReportError> {
+    let has_lines = |scenario: serde_json::Value| scenario["served"]["lines"].get(0).is_some();
+    if text.contains("\"served\"") && text.parse().is_ok_and(has_lines) {
+        write_private(dir, name, text)
+    } else {
+        write_whole(dir, name, |path| fs::write(path, text))
+    }
 }
 
 /// Writes a file that the command line names, as [`write_whole`] does. A pipe, device or link, such

@@ -254,7 +254,7 @@ pub fn write_all(record: &Record, scenario_json: &str, dir: &Path, plots: bool) 
 /// Like [`write_all`], for the selected files.
 pub fn write_run(report: &Report, scenario_json: &str, dir: &Path, selection: Selection) -> Result<(), ReportError> {
     files::make_folder(dir)?;
-    files::write_whole(dir, "scenario.json", |path| std::fs::write(path, scenario_json))?;
+    files::write_scenario(dir, "scenario.json", scenario_json)?;
     save(report.model.record, &dir.join(saved::FILE))?;
     for table in exporters(false).iter().filter_map(|exporter| exporter.file().strip_suffix(".csv")) {
         files::remove(dir, &format!("{table}.parquet"))?;

@@ -19,7 +19,7 @@ use serde_json::Value;
 /// The name of the journal in the folder of a served run.
 pub const FILE: &str = "journal.jsonl";
 pub const HEADER: &str = r#"{"format":2}"#;
-/// Begins a line in which the values of a Secret are replaced.
+/// Begins a line in which confidential values are replaced.
 pub const MASKED: &str = r#"{"masked":true,"#;
 
 const PARTS: &[(&str, Part)] = &[

@@ -4,16 +4,20 @@
 //! pull secret. A stand-in keeps these three, so the saved scenario gives the same run. It is made
 //! of a counter and padding, and has nothing else from the value that could confirm a guess.
 
+mod credentials;
+#[doc(hidden)]
+pub mod docker;
 mod journal;
 
 use std::borrow::Cow;
 
+use clustersim_base::SortedMap;
 use clustersim_base::digest::Digester;
-use clustersim_base::{SortedMap, SortedSet};
 pub use clustersim_manifest::redact::is_read_annotation;
 use clustersim_manifest::{Entry, Node, Syntax, Value};
 use clustersim_objects::imported::{LAST_APPLIED, REDACTED};
 use clustersim_objects::print::look::from_base64;
+pub use credentials::plain_credentials;
 #[doc(hidden)]
 pub use journal::Masks;
 
@@ -41,31 +45,6 @@ fn with_stand_ins<'r>(resolved: &'r str, stand_ins: &mut StandIns) -> Cow<'r, st
         stand_ins.imported(object);
     }
     if stand_ins.replaced == 0 { resolved.into() } else { root.to_json_text().into() }
-}
-
-/// The variables of containers whose name suggests a credential, and whose value stands in a
-/// resolved scenario. These values are saved, since the names of pods depend on them.
-pub fn plain_credentials(resolved: &str) -> SortedSet<String> {
-    const ENDINGS: [&str; 7] = ["PASSWORD", "PASSWD", "SECRET", "TOKEN", "APIKEY", "API_KEY", "_ACCESS_KEY"];
-    let is_credential = |name: &str| {
-        let name = name.to_ascii_uppercase();
-        ENDINGS.iter().any(|end| name.ends_with(end)) || matches!(name.rsplit('_').next(), Some("PW" | "PASS"))
-    };
-    let mut names = SortedSet::new();
-    let root = resolved.contains("\"env\"").then(|| serde_json::from_str(resolved).ok()).flatten();
-    let mut open: Vec<serde_json::Value> = root.into_iter().collect();
-    while let Some(value) = open.pop() {
-        for variable in value["env"].as_array().into_iter().flatten() {
-            let has_value = variable["value"].as_str().is_some_and(|it| !it.is_empty() && it != REDACTED);
-            names.extend(variable["name"].as_str().filter(|name| has_value && is_credential(name)).map(str::to_owned));
-        }
-        match value {
-            serde_json::Value::Array(items) => open.extend(items),
-            serde_json::Value::Object(fields) => open.extend(fields.into_values()),
-            _ => {}
-        }
-    }
-    names
 }
 
 fn parsed(json: &str) -> Option<Node> {

@@ -1,18 +1,21 @@
 //! Writes the journal of a served run, and reads it again for a rewind.
 //!
-//! The journal has stand-ins for the values of Secrets. A rewind needs the real ones, so the
-//! original lines go to a second file, which has no name and ends with the process.
+//! The journal has stand-ins for the values of Secrets, and for the private values of Docker's
+//! clients. A rewind needs the real ones, so the original lines go to a second file, which has no
+//! name and ends with the process. Only the owner can read a journal.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration as WallDuration;
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, SortedSet};
 use clustersim_protocol::wire::api::Verb;
+use clustersim_report::files::write_private;
 use clustersim_scenario::journal::{self, Entry, HEADER, MASKED};
-use clustersim_scenario::secrets::Masks;
+use clustersim_scenario::secrets::docker::Concealer;
+use clustersim_scenario::secrets::{Masks, plain_credentials};
 
 use crate::clock::{WallTime, wall_now};
 
@@ -22,7 +25,9 @@ const FLUSH_PERIOD: WallDuration = WallDuration::from_millis(100);
 pub(crate) struct Journal {
     /// The journal, and the originals of its masked lines.
     files: [BufWriter<File>; 2],
+    folder: PathBuf,
     masks: Masks,
+    pub concealer: Concealer,
     next_flush: WallTime,
     /// The first write that failed. Nothing is written after it.
     pub error: Option<io::Error>,
@@ -30,16 +35,23 @@ pub(crate) struct Journal {
 
 impl Journal {
     pub fn create(folder: &Path, masks: Masks) -> io::Result<Journal> {
-        let create = |path: &Path, mode| {
+        let create = |path: &Path| {
             _ = fs::remove_file(path);
-            OpenOptions::new().read(true).append(true).create_new(true).mode(mode).open(path).map(BufWriter::new)
+            OpenOptions::new().read(true).append(true).create_new(true).mode(0o600).open(path).map(BufWriter::new)
         };
         let hidden = folder.join(".originals");
-        let mut files = [create(&folder.join(journal::FILE), 0o666)?, create(&hidden, 0o600)?];
+        let mut files = [create(&folder.join(journal::FILE))?, create(&hidden)?];
         fs::remove_file(hidden)?;
         writeln!(files[0], "{HEADER}")?;
         files[0].flush()?;
-        Ok(Journal { files, masks, next_flush: wall_now(), error: None })
+        Ok(Journal {
+            files,
+            folder: folder.to_owned(),
+            masks,
+            concealer: Concealer::default(),
+            next_flush: wall_now(),
+            error: None,
+        })
     }
 
     /// Adds a line. Returns false if journals have no line for this entry.
@@ -53,11 +65,11 @@ impl Journal {
                 .masks
                 .of_response(response, is_secret, &line)
                 .map(|it| Entry::Reply { call, reply: Ok(it), is_secret }),
-            _ => None,
+            other => concealed(other, &mut self.concealer),
         };
-        let masked = masked.and_then(|masked| masked.line(at));
+        let masked = masked.and_then(|masked| masked_line(at, &masked));
         self.attempt(&|[shared, originals]| match &masked {
-            Some(masked) => writeln!(shared, "{MASKED}{}", &masked[1..]).and_then(|()| writeln!(originals, "{line}")),
+            Some(masked) => writeln!(shared, "{masked}").and_then(|()| writeln!(originals, "{line}")),
             None => writeln!(shared, "{line}"),
         });
         true
@@ -80,10 +92,21 @@ impl Journal {
     /// The lines that the journal would have if it ended at this time.
     pub fn lines_until(&mut self, at: Duration) -> io::Result<Vec<String>> {
         let [shared, _] = self.reader()?.files;
-        let mut lines = [Ok(HEADER.to_owned())].into_iter().chain(shared.lines()).collect::<io::Result<Vec<_>>>()?;
-        let checksum = lines.iter().map(String::as_str).fold(0, journal::checksum);
-        lines.extend(Entry::End { checksum }.line(at));
-        Ok(lines)
+        Ok(completed(shared.lines().collect::<io::Result<_>>()?, at))
+    }
+
+    /// Ends the journal by replacing it with these complete lines.
+    pub fn replace(&mut self, lines: &[String]) -> io::Result<()> {
+        write_private(&self.folder, journal::FILE, &(lines.join("\n") + "\n")).map_err(io::Error::other)
+    }
+
+    /// The names of the credentials in the saved journal.
+    pub fn credentials(&self) -> io::Result<SortedSet<String>> {
+        let mut names = SortedSet::new();
+        for line in BufReader::new(File::open(self.folder.join(journal::FILE))?).lines() {
+            names.extend(plain_credentials(&line?));
+        }
+        Ok(names)
     }
 
     /// Writes the buffered lines, unless that was just done. Returns when to call this again.
@@ -127,6 +150,26 @@ impl Journal {
             self.error = write(&mut self.files).err();
         }
     }
+}
+
+/// The input of a Docker client with stand-ins. `None` if the entry needs none.
+pub(crate) fn concealed(entry: &Entry, concealer: &mut Concealer) -> Option<Entry> {
+    let Entry::Docker(host, connection, input) = entry else { return None };
+    let concealed = concealer.conceal(*connection, input);
+    (concealed != **input).then(|| Entry::Docker(*host, *connection, Box::new(concealed)))
+}
+
+/// The line of an entry that has stand-ins.
+pub(crate) fn masked_line(at: Duration, entry: &Entry) -> Option<String> {
+    Some(format!("{MASKED}{}", &entry.line(at)?[1..]))
+}
+
+/// Puts the header before the lines of entries, and the end behind them.
+pub(crate) fn completed(mut lines: Vec<String>, end: Duration) -> Vec<String> {
+    lines.insert(0, HEADER.to_owned());
+    let checksum = lines.iter().map(String::as_str).fold(0, journal::checksum);
+    lines.extend(Entry::End { checksum }.line(end));
+    lines
 }
 
 pub(crate) struct Reader {

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clustersim_apiserver::webhooks::outside::Registered;
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedSet};
 use clustersim_report::folder;
 use clustersim_scenario::secrets::Masks;
 use clustersim_scenario::{Loaded, served};
@@ -71,6 +71,8 @@ pub struct Ended {
     pub scenario: String,
     /// Why the journal is incomplete.
     pub unsaved: Option<io::Error>,
+    /// The names of the values in the journal that may be secret.
+    pub credentials: SortedSet<String>,
 }
 
 /// Serves a scenario from [`served::open`] until a signal, a request or the end of the command
@@ -121,12 +123,15 @@ fn serve_as<R: Simulation>(loaded: Loaded, options: &Options, notify: &mut dyn F
         io::Result::Ok(())
     })?;
     let mut session = Rc::into_inner(link.0).expect("all tasks have ended").session.into_inner();
-    session.end();
+    let credentials = session.end().unwrap_or_else(|error| {
+        session.journal.error.get_or_insert(error);
+        SortedSet::new()
+    });
     let unsaved = session.journal.error.map(cannot_write);
     let earlier_failures = session.earlier_failures.iter().cloned().collect();
     let mut record = session.run.finish();
     record.inventory.unsimulated = session.unsimulated;
-    Ok(Ended { record, earlier_failures, scenario, status: status.get(), unsaved })
+    Ok(Ended { record, earlier_failures, scenario, status: status.get(), unsaved, credentials })
 }
 
 /// Runs the simulation until the server stops. This is the main task, so a panic of the simulation

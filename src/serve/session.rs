@@ -6,11 +6,13 @@
 mod calls;
 mod cluster;
 pub(crate) mod drains;
+mod needed;
 mod pacing;
 mod rewind;
 mod simulation;
 mod token_secrets;
 
+use std::io;
 use std::ops::Range;
 
 pub(crate) use cluster::Pending;
@@ -148,10 +150,28 @@ impl<R: Simulation> Session<R> {
         Some(self.run.feed(self.now(), input))
     }
 
-    /// Ends the journal. The run then has the state with which its replay ends.
-    pub fn end(&mut self) {
+    /// The lines that the journal would have if the run ended now.
+    pub fn journal_lines(&mut self) -> io::Result<Vec<String>> {
+        match self.restore_needed_values()? {
+            Some(restored) => Ok(restored.lines),
+            None => self.journal.lines_until(self.elapsed()),
+        }
+    }
+
+    /// Ends the journal. The run then has the state with which its replay ends. Returns the names of
+    /// the values in the journal that may be secret.
+    pub fn end(&mut self) -> io::Result<SortedSet<String>> {
         self.run.complete_instant();
-        self.journal.end(self.elapsed());
+        let mut names = SortedSet::new();
+        match self.restore_needed_values()? {
+            Some(restored) => {
+                self.journal.replace(&restored.lines)?;
+                names.extend(restored.values.iter().map(|value| value.name()));
+            }
+            None => self.journal.end(self.elapsed()),
+        }
+        names.extend(self.journal.credentials()?);
+        Ok(names)
     }
 }
 

@@ -2,9 +2,10 @@
 //!
 //! A pull request is not trusted, so nothing in it chooses a program. `copies` makes plain copies
 //! of both sides without a checkout, which would run filters and hooks. `render` runs Helm and
-//! Kustomize on them without plugins.
+//! Kustomize on them without plugins, and `no_cluster` hides the user's cluster from all renderers.
 
 mod copies;
+mod no_cluster;
 mod render;
 
 use std::path::Path;
@@ -27,7 +28,8 @@ pub struct RenderOptions {
     #[arg(long, value_name = "NAME", requires = "since")]
     release: Option<String>,
     /// A shell command that prints the manifests. It runs in the folder PATH of a copy of each
-    /// side, as in --render 'helmfile -e prod template'.
+    /// side, as in --render 'helmfile -e prod template'. It can run code of the change. Its
+    /// kubeconfig reaches no cluster, unless it names one: 'KUBECONFIG=FILE COMMAND'.
     #[arg(long, value_name = "COMMAND", requires = "since", conflicts_with_all = ["values", "release"])]
     render: Option<String>,
 }
@@ -126,4 +128,44 @@ fn keep(new: &mut Node, others @ [again, old, old_again]: [&Node; 3]) -> bool {
         }
     }
     has_kept
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// The new value after [`keep`]. The renderings are two of the new side, then two of the old one.
+    fn kept(renderings: [serde_json::Value; 4]) -> serde_json::Value {
+        let [mut new, again, old, old_again] = renderings.map(|value| Node::from_json(&value));
+        keep(&mut new, [&again, &old, &old_again]);
+        new.to_json()
+    }
+
+    #[test]
+    fn only_a_value_that_is_random_on_both_sides_keeps_its_old_text() {
+        for (renderings, expected) in [
+            (["a", "b", "c", "d"], "c"),
+            (["a", "a", "c", "c"], "a"),
+            (["a", "a", "c", "d"], "a"),
+            (["a", "b", "c", "c"], "a"),
+        ] {
+            let secret = |value: &str| json!({ "data": { "keys": [value] } });
+            assert_eq!(kept(renderings.map(secret)), secret(expected), "{renderings:?}");
+        }
+    }
+
+    #[test]
+    fn a_changed_field_beside_a_random_one_stays() {
+        let secret = |(host, password)| json!({ "host": host, "password": password });
+        let renderings = [("new", "a"), ("new", "b"), ("old", "c"), ("old", "d")];
+        assert_eq!(kept(renderings.map(secret)), secret(("new", "c")));
+    }
+
+    #[test]
+    fn a_random_value_in_a_pod_template_stays() {
+        let workload = |value: &str| json!({ "template": { "roll": value, "spec": { "containers": [] } } });
+        assert_eq!(kept(["a", "b", "c", "d"].map(workload)), workload("a"));
+    }
 }

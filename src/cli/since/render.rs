@@ -14,7 +14,7 @@ use clustersim_whatif::change::input::{Document, Input};
 use clustersim_whatif::change::inputs;
 
 use super::copies::{Copies, Side};
-use super::{Failure, RenderOptions, is_same, wrong};
+use super::{Failure, RenderOptions, is_same, no_cluster, wrong};
 
 const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 const HELMFILES: [&str; 3] = ["helmfile.yaml", "helmfile.yaml.gotmpl", "helmfile.d"];
@@ -174,12 +174,12 @@ impl Renderer<'_> {
 
     /// A program that runs outside the copies, so that a relative folder in `PATH` finds none of
     /// their files. It gets no cluster and no plugins.
-    fn program(&self, name: &str) -> Command {
-        let (mut command, nothing) = (Command::new(name), self.copies.folder.join("nothing"));
-        command.current_dir(&self.copies.folder).env("KUBECONFIG", &nothing).env("HELM_PLUGINS", &nothing);
+    fn program(&self, name: &str) -> Result<Command, Failure> {
+        let mut command = no_cluster::command(name, &self.copies.folder)?;
+        command.current_dir(&self.copies.folder).env("HELM_PLUGINS", self.copies.folder.join("nothing"));
         // Kustomize fetches remote bases with Git.
         command.env("GIT_ALLOW_PROTOCOL", "https:http:ssh").env("GIT_ATTR_SOURCE", EMPTY_TREE);
-        command
+        Ok(command)
     }
 
     /// What a program has printed, if it has succeeded.
@@ -225,16 +225,17 @@ impl Renderer<'_> {
     fn run_command(&self, command: &str, path: &Path, input: &mut Input) -> Result<(), Failure> {
         let full = self.full(path);
         let folder = full.parent().filter(|_| !full.is_dir()).unwrap_or(&full);
-        let output = output(Command::new("/bin/sh").args(["-c", command]).current_dir(folder), "install a shell")?;
+        let mut shell = no_cluster::command("/bin/sh", &self.copies.folder)?;
+        let output = output(shell.args(["-c", command]).current_dir(folder), "install a shell")?;
         let complaint = complaint(&output);
         if output.status.code() == Some(127) {
             return Err(Failure::Lacking(format!("--render: {complaint}; install it, or add its folder to PATH")));
         }
-        let rendered = self.parse(path, &self.printed("--render", path, output)?, &|name| name.into())?;
+        let printed = self.printed("--render", path, output).map_err(no_cluster::explain)?;
+        let rendered = self.parse(path, &printed, &|name| name.into())?;
         if rendered.documents.is_empty() {
-            return Err(
-                wrong(&self.shown(path), format!("--render prints no manifests. {complaint}").trim_end()).into()
-            );
+            let error = wrong(&self.shown(path), format!("--render prints no manifests. {complaint}").trim_end());
+            return Err(no_cluster::explain(error.into()));
         }
         input.documents.extend(rendered.documents);
         input.warnings.extend(rendered.warnings);
@@ -251,8 +252,8 @@ impl Renderer<'_> {
             fs::create_dir_all(&outer).and_then(|()| fs::write(outer.join(KUSTOMIZATIONS[0]), text.to_string()));
         written.map_err(|error| Failure::Lacking(format!("a temporary file can't be written: {error}")))?;
         let hint = format!("{} needs kustomize or kubectl: install one of them, {OR_RENDER}", self.shown(path));
-        let output = output(self.program("kustomize").args(["build", "outer"]), &hint)
-            .or_else(|_| output(self.program("kubectl").args(["kustomize", "outer"]), &hint))?;
+        let output = output(self.program("kustomize")?.args(["build", "outer"]), &hint)
+            .or_else(|_| output(self.program("kubectl")?.args(["kustomize", "outer"]), &hint))?;
         let mut files: SortedMap<PathBuf, Vec<Document>> = SortedMap::new();
         for mut document in self.parse(path, &self.printed("kustomize", path, output)?, &|_| path.into())?.documents {
             let origin = document.text(ORIGIN).to_owned();
@@ -285,10 +286,10 @@ impl Renderer<'_> {
         if chart.text("type") == "library" && !is_named {
             return Ok(());
         } else if !self.add_dependencies(path, &chart) {
-            let output = output(self.program("helm").args(["dependency", "build"]).arg(&full), &hint)?;
+            let output = output(self.program("helm")?.args(["dependency", "build"]).arg(&full), &hint)?;
             self.printed("helm dependency build", path, output)?;
         }
-        let mut helm = self.program("helm");
+        let mut helm = self.program("helm")?;
         helm.args(["template", "--include-crds", "--kube-version", KubernetesVersion::V1_34.kubelet()]);
         helm.args(["--namespace", self.namespace.unwrap_or("default")]);
         // Without a cluster, Helm knows no kinds, and charts fall back to removed API versions.
@@ -347,4 +348,32 @@ fn without_origin(node: Node) -> Node {
     let mut tree = Pruned::new(node);
     tree.remove(&Vec::from_iter(parse_path(ORIGIN)));
     tree.root
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_complaint_ends_before_it_quotes_a_value() {
+        const CUT: &str = "... (run it to see the rest, which may be confidential)";
+        for (stderr, expected) in [
+            ("", String::new()),
+            ("fetching\nno such chart\n\n", "no such chart".to_owned()),
+            ("warning: old\nError: no such chart\nUse --debug", "Error: no such chart".to_owned()),
+            (
+                "Error: web.yaml:3\n  executing:\n  nil pointer\nmore",
+                "Error: web.yaml:3 executing: nil pointer".to_owned(),
+            ),
+            ("Error: cannot merge map[password:hunter2]", format!("Error: cannot merge {CUT}")),
+            ("error: cannot unmarshal `hunter2`", format!("error: cannot unmarshal {CUT}")),
+            (
+                "Error: recursed accumulation of path 'a': recursed accumulation of path 'b': gone",
+                "'b': gone".to_owned(),
+            ),
+        ] {
+            let output = Output { status: Default::default(), stdout: Vec::new(), stderr: stderr.into() };
+            assert_eq!(complaint(&output), expected);
+        }
+    }
 }

@@ -56,11 +56,17 @@ const SETTINGS: usize = 3;
 
 /// The whole summary. It ends in `digest <32 hex digits>` and a newline.
 pub fn summary(report: &Report, colours: bool) -> String {
-    text(report, colours, false)
+    body(report, colours, false) + &digest_line(report.model.record)
 }
 
-/// The same. With `verbose`, the summary of Docker hosts shows every container and event.
-pub fn text(report: &Report, colours: bool, verbose: bool) -> String {
+/// The last line of a summary.
+pub fn digest_line(record: &Record) -> String {
+    format!("digest {}\n", record.digest)
+}
+
+/// The summary without its last line. With `verbose`, that of Docker hosts shows every container and
+/// event.
+pub fn body(report: &Report, colours: bool, verbose: bool) -> String {
     let paint = Paint(colours);
     let model = &report.model;
     let record = model.record;
@@ -68,9 +74,7 @@ pub fn text(report: &Report, colours: bool, verbose: bool) -> String {
     let name = paint.with(BOLD, &printable(&scenario.name));
     let mut text = match record.kind() {
         RecordKind::Study(results) => format!("{name}  seed {}\n{}", scenario.seed, study::text(results)),
-        RecordKind::Docker(results) => {
-            return format!("{}digest {}\n", docker::text(report, results, &paint, verbose), record.digest);
-        }
+        RecordKind::Docker(results) => return docker::text(report, results, &paint, verbose),
         RecordKind::Cluster => cluster(report, &paint),
     };
     text.push_str(&trace::text(model));
@@ -107,7 +111,6 @@ pub fn text(report: &Report, colours: bool, verbose: bool) -> String {
             grouped(record.counts.revisions)
         ));
     }
-    text.push_str(&format!("digest {}\n", record.digest));
     text
 }
 

@@ -124,7 +124,10 @@ impl Lowering<'_> {
             inputs.push((self.start + at, input));
         }
         if !has_end {
-            let message = "the journal has no end, because its server was killed or still runs".to_owned();
+            let mut message = "the journal has no end, because its server was killed or still runs".to_owned();
+            if self.docker_hosts.is_some() && lines.iter().any(|line| line.starts_with(journal::MASKED)) {
+                message += "; it lacks the files, variables and input of its clients, so this run may differ";
+            }
             self.warn(Concern::Other, "served", message);
             last = last.max(self.duration);
         }

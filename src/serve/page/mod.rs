@@ -127,7 +127,7 @@ fn page<R: Simulation>(session: &Session<R>, inputs: &Inputs) -> Page {
 
 /// The saved scenario, with the lines of the journal in place of its file.
 fn scenario<R: Simulation>(session: &mut Session<R>) -> Result<String, Failure> {
-    let lines = session.journal.lines_until(session.elapsed());
+    let lines = session.journal_lines();
     let lines = lines.map_err(|error| Failure::new(409, "Conflict", format!("the journal is incomplete: {error}")))?;
     let mut scenario: Value = session.saved_scenario.parse().expect("a saved scenario is JSON");
     scenario["served"] = json!({ "without": scenario["served"]["without"], "lines": lines });
