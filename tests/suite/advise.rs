@@ -7,7 +7,8 @@ use std::process::Command;
 
 use clustersim_base::text::quoted;
 use clustersim_report::Report;
-use clustersim_tools::advise;
+use clustersim_simulator::engine::record::Record;
+use clustersim_tools::advise::{self, Measures};
 use clustersim_whatif::advice::site::Site;
 use clustersim_whatif::advice::suspects::{Sign, Suspects};
 use clustersim_whatif::advice::table;
@@ -60,25 +61,33 @@ fn the_fix_of_every_incident_is_found() {
     assert_eq!(for_each(&files, |file| missed(file.to_str().unwrap(), "")).concat(), "");
 }
 
-/// Runs the input again with the first `--set` line of its summary, and requires the promised
+/// Runs the program, and returns its summary, its record, and the harm in that record. A shell reads
+/// the arguments.
+fn measured(arguments: &str, base: Option<&Measures>) -> (String, Record, Measures) {
+    let folder = tempfile::tempdir().unwrap();
+    let command = format!("{} run {arguments} --no-plots --out {}", quoted(SIM), folder.path().display());
+    let output = Command::new("sh").args(["-c", &command]).output().unwrap();
+    assert!(status(&output) <= 1, "{command}: {}", complaints(&output));
+    let record = clustersim_report::read(&folder.path().join("record.bin.zst")).unwrap();
+    let plan = runs::load(folder.path().join("scenario.json").to_str().unwrap(), &[]).plan;
+    let measures = Measures::new(&Report::new(&record), &plan.timings, &plan.traffic, base);
+    (printed(&output).to_owned(), record, measures)
+}
+
+/// Runs the input again with the first `--set` line of its summary. Both runs must have the promised
 /// figures.
 fn assert_repeats(input: &str, place: &str) {
-    let folder = tempfile::tempdir().unwrap();
-    let command = format!("{} run {input} --advise --advise-runs 20 --out {}", quoted(SIM), folder.path().display());
-    let output = Command::new("sh").args(["-c", &command]).output().unwrap();
-    let flags = printed(&output).lines().find(|line| line.starts_with("    --set "));
-    let flags = flags.unwrap_or_else(|| panic!("{}{}", printed(&output), complaints(&output)));
+    let (summary, record, before) = measured(&format!("{input} --advise --advise-runs 20"), None);
+    let flags = summary.lines().find(|line| line.starts_with("    --set ")).expect(&summary);
     assert!(flags.contains(place), "{flags}");
-    let summary: Value = serde_json::from_slice(&fs::read(folder.path().join("summary.json")).unwrap()).unwrap();
-    let again = advice(&format!("{input} {flags} --advise-runs 12"));
-    for promised in summary["advice"]["remedies"][0]["better"].as_array().unwrap() {
-        let is_it = |it: &&Value| it["kind"] == promised["kind"] && it["subject"] == promised["subject"];
-        let left = again["harms"].as_array().unwrap().iter().find(is_it);
-        let after = promised["after"]["value"].as_f64().unwrap();
-        assert!(
-            left.map_or(after < promised["before"]["value"].as_f64().unwrap(), |it| it["value"] == after),
-            "{again:#}"
-        );
+    let (_, _, after) = measured(&format!("{input} {flags}"), Some(&before));
+    let promises = &record.advice.unwrap().remedies[0].better;
+    assert!(!promises.is_empty(), "{summary}");
+    for promised in promises {
+        let key = (promised.kind, promised.subject.clone());
+        let [before, after] = [&before, &after].map(|run| run.all.get(&key).map_or(0.0, |it| it.amount.value));
+        assert_eq!([before, after], [promised.before.value, promised.after.value], "{key:?}");
+        assert!(after < before, "{key:?}");
     }
 }
 

@@ -103,7 +103,7 @@ fn random_faults_of_the_cloud_keep_all_invariants_and_follow_the_seed() {
         { "at": "0s", "every": every, "powerLoss": { "randomNodes": 1 } },
         { "at": "0s", "every": every, "partition": { "from": { "zones": ["b"] } } },
     ]);
-    let digests = runs::for_seeds(runs::seeds(4), |seed| {
+    let digests = runs::for_seeds(4, |seed| {
         let sets = json!({
             "seed": seed, "duration": "25m", "cluster.nodes[0].spot": true, "faults": faults,
             "autoscaling.use": if seed % 2 == 0 { "karpenter" } else { "clusterAutoscaler" },

@@ -16,7 +16,7 @@ use clustersim_scenario::Source;
 use clustersim_simulator::engine::record::Record;
 use clustersim_tools::two_samples::compare;
 
-use crate::runs::{fault, for_seeds, seeds, simulate_plan};
+use crate::runs::{fault, for_seeds, simulate_plan};
 
 /// The result of one trial: the write outage in microseconds, and numbers of puts.
 #[derive(Clone, Copy, Debug)]
@@ -77,7 +77,7 @@ fn trial(record: &Record) -> Trial {
 #[track_caller]
 fn assert_as_recorded(mode: &str, fault: &str, figures: &[Figure]) {
     let text = include_str!("../etcd_failover/scenario.json").replace("\"kill\"", &format!("\"{fault}\""));
-    let trials = for_seeds(seeds(100), |seed| {
+    let trials = for_seeds(100, |seed| {
         let source =
             Source { file: "etcd-leader-failure.json".to_owned(), text: text.clone().into_bytes(), folder: None };
         // Faults come at all phases of a tick, as in the recording.

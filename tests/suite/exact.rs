@@ -12,7 +12,7 @@ use clustersim_simulator::host::sim;
 use serde_json::Value;
 
 use crate::program::{complaints, sim};
-use crate::runs::{for_each, for_seeds, load, seeds, simulate_plan};
+use crate::runs::{for_each, for_seeds, load, simulate_plan};
 use crate::swarm;
 
 /// The planted bugs that only the comparison finds.
@@ -117,7 +117,7 @@ fn shipped_scenarios_have_the_same_record() {
 
 #[test]
 fn random_plans_have_the_same_record() {
-    compare_random_plans(seeds(8));
+    compare_random_plans(8);
 }
 
 /// The shipped clusters take turns, so `SIM_SEEDS=4000` gives each of them about a hundred seeds.
@@ -126,7 +126,7 @@ fn random_plans_have_the_same_record() {
 fn a_hundred_seeds_have_the_same_record() {
     let names = clustersim_scenario::shipped().iter().map(|shipped| shipped.name);
     let clusters: Vec<&str> = names.filter(|name| !plan_of(name, &[]).nodes.is_empty()).collect();
-    for_seeds(seeds(100), |seed| {
+    for_seeds(100, |seed| {
         let set = format!("seed={seed}");
         let plan = plan_of(clusters[seed as usize % clusters.len()], &[&set]);
         counted(Plan { stop_after: Some(Duration::from_secs(3_600)), ..plan });
@@ -137,7 +137,7 @@ fn a_hundred_seeds_have_the_same_record() {
             counted(with_equal_timers(seed / 10));
         }
     });
-    compare_random_plans(seeds(100).div_ceil(2));
+    compare_random_plans(50);
 }
 
 #[test]

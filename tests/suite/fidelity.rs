@@ -10,7 +10,7 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::{Entry, Record};
 
-use crate::runs::{facts_after, fault, for_seeds, is_about, object_name, seeds, shipped, simulate, spread};
+use crate::runs::{facts_after, fault, for_seeds, is_about, object_name, shipped, simulate, spread};
 
 /// The default number of seeds for scenarios other than `node-failure`.
 const OTHERS: u64 = 10;
@@ -101,7 +101,7 @@ fn fault_at(seed: u64) -> String {
 /// The bounds come from 15 kills of a node on a real control plane.
 #[test]
 fn a_lost_node_is_detected_and_its_pods_are_replaced_as_fast_as_recorded() {
-    let recoveries = for_seeds(seeds(100), |seed| {
+    let recoveries = for_seeds(100, |seed| {
         let sets = ["traffic=[]", "expectations=[]", &fault_at(seed)];
         recovery(&simulate("node-failure", seed, &sets, Options::default()))
     });
@@ -140,7 +140,7 @@ fn assert_median_within(what: &str, spans: &[Duration], least: u64, most: u64) {
 /// takes it at the check after that.
 #[test]
 fn the_standby_manager_takes_over_as_fast_as_recorded() {
-    let spans = for_seeds(seeds(OTHERS), |seed| {
+    let spans = for_seeds(OTHERS, |seed| {
         let kill = r#"faults=[{"at":"2m","kill":["controller-manager-leader"]}]"#;
         let sets = ["duration=2m40s", "traffic=[]", "steps=[]", "expectations=[]", kill, &fault_at(seed)];
         let record = simulate("control-plane-loss", seed, &sets, Options::default());
@@ -159,7 +159,7 @@ fn the_standby_manager_takes_over_as_fast_as_recorded() {
 /// as much again; one election in a hundred has two split votes, and one in a thousand has three.
 #[test]
 fn etcd_elects_a_leader_as_fast_as_recorded() {
-    let spans = for_seeds(seeds(OTHERS), |seed| {
+    let spans = for_seeds(OTHERS, |seed| {
         let sets = ["duration=2m20s", "steps=[]", "traffic=[]", "expectations=[]", &fault_at(seed)];
         let record = simulate("etcd-leader-loss", seed, &sets, Options::default());
         let begun = fault(&record, 0).at;
@@ -176,7 +176,7 @@ fn etcd_elects_a_leader_as_fast_as_recorded() {
 /// its pods a second after its start-up, and the next relist, up to a second later, releases them.
 #[test]
 fn a_returning_node_is_ready_and_rid_of_its_old_pods_as_fast_as_recorded() {
-    let returns = for_seeds(seeds(OTHERS), |seed| {
+    let returns = for_seeds(OTHERS, |seed| {
         let loss = r#"faults=[{"at":"2m","for":"390s","powerLoss":{"nodes":["worker-3"]}}]"#;
         let record =
             simulate("node-failure", seed, &["duration=9m", "traffic=[]", "expectations=[]", loss], Options::default());
@@ -198,7 +198,7 @@ fn a_returning_node_is_ready_and_rid_of_its_old_pods_as_fast_as_recorded() {
 /// The controller taints one node per ten seconds and zone (`node-eviction-rate` 0.1/s).
 #[test]
 fn the_nodes_of_a_lost_zone_are_tainted_one_every_ten_seconds() {
-    let outages = for_seeds(seeds(OTHERS), |seed| {
+    let outages = for_seeds(OTHERS, |seed| {
         let record =
             simulate("zone-outage", seed, &["duration=5m", "traffic=[]", "expectations=[]"], Options::default());
         let begun = fault(&record, 0).at;
@@ -246,12 +246,12 @@ fn the_expectations_of_shipped_scenarios_hold_for_every_seed() {
     // These have a thousand nodes, or last a day or more.
     let is_large = |name: &str| matches!(name, "bench-cluster" | "bench-etcd" | "random-failures" | "autoscalers-day");
     let small = clustersim_scenario::shipped().iter().map(|shipped| shipped.name).filter(|name| !is_large(name));
-    let failed: Vec<String> = small.flat_map(|name| failed_expectations(name, seeds(OTHERS))).collect();
+    let failed: Vec<String> = small.flat_map(|name| failed_expectations(name, OTHERS)).collect();
     assert!(failed.is_empty(), "{} expectations failed:\n{}", failed.len(), failed.join("\n"));
 }
 
 #[test]
 #[ignore = "half a minute per seed, and `sim regress` simulates seed 1: .ci/full"]
 fn the_expectations_hold_for_a_week_of_random_failures() {
-    assert_eq!(failed_expectations("random-failures", seeds(2)), [""; 0]);
+    assert_eq!(failed_expectations("random-failures", 2), [""; 0]);
 }

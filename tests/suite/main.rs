@@ -51,9 +51,11 @@ mod openb;
 mod oracle;
 mod output;
 mod page;
+mod panics;
 mod paper;
 mod plain;
 mod planted;
+#[cfg(feature = "planted-bugs")]
 mod planted_messages;
 mod pulls;
 mod questions;

@@ -60,9 +60,14 @@ pub fn shipped(name: &'static str, seed: u64) -> Arc<Record> {
     run.get_or_init(|| Arc::new(simulate(name, seed, &[], Options::default()))).clone()
 }
 
-/// The seeds that `SIM_SEEDS` names, as `100..400` or `100` for 1 to 100, or else the usual ones.
-pub fn seeds_or(usual: std::ops::Range<u64>) -> Vec<u64> {
-    let Ok(range) = std::env::var("SIM_SEEDS") else { return usual.collect() };
+/// How much a test does: `thorough` with `SIM_THOROUGH=1`, which `.ci/run` sets, and else `quick`.
+pub fn effort<T>(quick: T, thorough: T) -> T {
+    if std::env::var_os("SIM_THOROUGH").is_some_and(|value| value == "1") { thorough } else { quick }
+}
+
+/// The seeds that `SIM_SEEDS` names, as `100..400` or `100` for 1 to 100, or else 1 to `usual`.
+pub fn seeds(usual: u64) -> Vec<u64> {
+    let range = std::env::var("SIM_SEEDS").unwrap_or_else(|_| usual.to_string());
     let number =
         |text: &str| text.parse().unwrap_or_else(|_| panic!("SIM_SEEDS={range} is neither a number nor FROM..TO"));
     match range.split_once("..") {
@@ -93,9 +98,9 @@ pub fn for_each<I: Sync, T: Send>(items: &[I], job: impl Fn(&I) -> T + Sync) -> 
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Runs `job` for the seeds 1 to `count` on all cores. The results are in the order of the seeds.
-pub fn for_seeds<T: Send>(count: u64, job: impl Fn(u64) -> T + Sync) -> Vec<T> {
-    for_each(&(1..=count).collect::<Vec<u64>>(), |seed| job(*seed))
+/// Runs `job` for each of the [`seeds`] on all cores. The results are in the order of the seeds.
+pub fn for_seeds<T: Send>(usual: u64, job: impl Fn(u64) -> T + Sync) -> Vec<T> {
+    for_each(&seeds(usual), |seed| job(*seed))
 }
 
 /// The fact that a fault began. Faults are numbered from 0.
@@ -133,14 +138,6 @@ pub fn chain_text(record: &Record, id: FactId) -> String {
         format!("  {:>9.3} s  {}  {:?}\n", at.as_secs_f64(), entry.fact.subject, entry.fact.what)
     };
     record.chain(id).iter().map(line).collect()
-}
-
-/// The number of seeds for a test: SIM_SEEDS from the environment, or the default.
-pub fn seeds(default: u64) -> u64 {
-    match std::env::var("SIM_SEEDS") {
-        Ok(text) => text.parse().unwrap_or_else(|_| panic!("SIM_SEEDS: \"{text}\" is not a number")),
-        Err(_) => default,
-    }
 }
 
 /// The number of spans with their minimum, median and maximum, as text.

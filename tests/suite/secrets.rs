@@ -1,9 +1,9 @@
 //! Files that people share hold no value of a Secret, and still give the same run.
 
+mod everywhere;
+
 use std::fs;
 use std::path::Path;
-
-use clustersim_objects::print::look::from_base64;
 
 use crate::program::{complaints, printed, sim, status};
 use crate::runs::for_each;
@@ -44,44 +44,6 @@ fn contents(folder: &Path) -> Vec<(String, String)> {
     }
     found.sort();
     found
-}
-
-/// Whether a text has a planted value, as it is or in Base64.
-fn has_value(text: &str) -> bool {
-    let is_planted =
-        |bytes: &[u8]| bytes.windows(5).any(|it| it.starts_with(b"ZQ") && it[2..].iter().all(u8::is_ascii_lowercase));
-    let mut words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !"+/".contains(letter));
-    words.any(|word| is_planted(word.as_bytes()) || is_planted(&from_base64(word)))
-}
-
-#[test]
-fn no_output_has_a_value_of_a_secret() {
-    assert!(has_value("a: WlFlbmNvZGVk") && has_value("a: ZQfirst"));
-    let commands: [&[&str]; 7] = [
-        &[
-            "run in/scenario.yaml --no-plots --out out/run --audit-log out/audit.jsonl",
-            "get out/run/scenario.json secrets --at 30s -o yaml",
-            "describe out/run/scenario.json secrets --at 3s",
-            "explain out/run secret/login",
-            "view out/run --no-open",
-        ],
-        &["run in/listed.yaml --no-plots --until 40s --out out/plain", "check in/scenario.yaml"],
-        &["sweep in/scenario.yaml --seeds 1..3 --out out/sweep"],
-        &["minimize in/scenario.yaml -o out/small.json --set steps=[] --set duration=5s"],
-        &["regress in/scenario.yaml --baselines out --bless --digest"],
-        &["whatif in/listed.yaml --seed 1 --until 1m --apply in/listed.yaml --out out/whatif --markdown out/a.md"],
-        &["whatif in/scenario.yaml --seed 1 --until 1m --apply in/listed.yaml --json --no-output --markdown out/a.md"],
-    ];
-    for_each(&commands, |lines| {
-        let folder = planted("ZQ");
-        let mut texts: Vec<_> =
-            lines.iter().map(|line| (line.to_string(), both_outputs(folder.path(), line))).collect();
-        texts.extend(contents(&folder.path().join("out")));
-        assert!(texts.len() > lines.len(), "{lines:?} writes files");
-        for (name, text) in texts {
-            assert_eq!(text.lines().find(|line| has_value(line)), None, "{name}");
-        }
-    });
 }
 
 #[test]

@@ -102,6 +102,42 @@ impl Repository {
 }
 
 #[test]
+fn a_render_command_gets_no_cluster_unless_it_names_one() {
+    let repository = Repository::new(&[]);
+    let seen_by = |prefix: &str| {
+        let render =
+            format!(r#"--render={prefix} sh -c '{{ cat "$KUBECONFIG"; echo "$HELM_KUBETOKEN"; }} >~/seen; exit 1'"#);
+        fs::write(repository.beside("no-cluster"), "of the user").unwrap();
+        let mut sim = repository.command("sim");
+        let output =
+            sim.env("HELM_KUBETOKEN", "of the user").args(["whatif", "--since=HEAD", WEB, &render]).output().unwrap();
+        assert!(status(&output) == 2 && complaints(&output).contains("reaches no cluster"), "{output:?}");
+        fs::read_to_string(repository.beside("seen")).unwrap()
+    };
+    let seen = seen_by("");
+    assert!(seen.contains("127.0.0.1:0") && !seen.contains("of the user"), "{seen}");
+    assert_eq!(seen_by("KUBECONFIG=~/no-cluster"), "of the user\n");
+}
+
+#[test]
+#[ignore = "needs SIM_RENDERERS"]
+fn kubectl_in_a_render_command_does_not_reach_the_cluster_of_the_user() {
+    let server = crate::serve::Server::start(&["--paused"]);
+    let repository = Repository::new(&["kubectl"]);
+    fs::copy(&server.kubeconfig, repository.beside("no-cluster")).unwrap();
+    let is_created = || server.get("/api/v1/namespaces").to_string().contains("hooked");
+    let hook = "kubectl create namespace hooked >&2";
+    repository.expect(&["--since=HEAD", WEB, &format!("--render={hook}")], 2, &["127.0.0.1:0", "reaches no cluster"]);
+    assert!(!is_created());
+    repository.expect(
+        &["--since=HEAD", WEB, &format!("--render=KUBECONFIG=~/no-cluster {hook}")],
+        2,
+        &["no manifests"],
+    );
+    assert!(is_created());
+}
+
+#[test]
 fn what_the_old_manifests_need_is_assumed_to_exist() {
     let repository = Repository::new(&[]);
     fs::copy(repository.file("needs/all.yaml"), repository.file("old.yaml")).unwrap();

@@ -21,7 +21,9 @@ pub fn sim_line(line: &str, more: &[&str]) -> Output {
 
 /// The answer as JSON. The exit status must agree with its verdict.
 pub fn ask(line: &str, more: &[&str]) -> Value {
-    let output = sim_line(&format!("whatif --json --no-output --seeds 1..={} {line}", seeds(1)), more);
+    let seeds = seeds(1);
+    let range = format!("{}..={}", seeds[0], seeds[seeds.len() - 1]);
+    let output = sim_line(&format!("whatif --json --no-output --seeds {range} {line}"), more);
     let answer: Value =
         serde_json::from_str(printed(&output)).unwrap_or_else(|_| panic!("{line}: {}", complaints(&output)));
     let statuses = json!({ "noHarmFound": 0, "harm": 1, "blocked": 1, "unsure": 4 });

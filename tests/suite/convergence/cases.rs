@@ -70,6 +70,7 @@ fn a_surging_daemon_set_keeps_creating_pods_on_a_node_with_disk_pressure() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "planted-bugs"), ignore = "needs --features planted-bugs, as in .ci/run")]
 fn a_stall_is_blamed_on_the_simulator_at_the_end_of_a_run_and_of_steady() {
     let (case, bug) = ("tests/stalls/pull-queue.json", "cluster.timings.plantedBug=pull-queue-stops");
     let words = "the kubelet of worker-1 should pull the image of Pod default/b, but nothing wakes it. This is a fault \

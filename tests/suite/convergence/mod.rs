@@ -8,6 +8,7 @@
 mod cases;
 mod client;
 mod generator;
+mod instants;
 mod settled;
 mod workloads;
 
@@ -20,13 +21,14 @@ use clustersim_protocol::wire::{Address, What};
 use clustersim_report::{Unexplained, unexplained};
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim::Run;
-use generator::Generated;
+use generator::{Dice, Generated};
 use serde_json::{Value, json};
 use settled::Objects;
 
-use crate::runs::{for_each, seeds_or};
+use crate::runs::{effort, for_each, seeds};
 
 /// The planted bugs that this module must find.
 pub const BUGS: [&str; 2] = ["change-during-sync-lost", "pull-queue-stops"];
@@ -35,6 +37,8 @@ pub const BUGS: [&str; 2] = ["change-during-sync-lost", "pull-queue-stops"];
 const STUCK_ONE_IN: usize = 500;
 /// One in so many seeds also has a client of `sim serve`. Such a run takes several times as long.
 const SERVED_ONE_IN: u64 = 8;
+/// One in so many of the other seeds also has a fault at the instant of a timer.
+const ON_TIMER_ONE_IN: u64 = 3;
 
 /// More objects than this mean that a controller creates them in a loop.
 const MOST_OBJECTS: usize = 2_000;
@@ -46,6 +50,9 @@ fn generate(seed: u64) -> Generated {
     let mut generated = generator::generate(seed);
     if seed.is_multiple_of(SERVED_ONE_IN) {
         generated.scenario["served"] = json!({});
+    } else if seed.is_multiple_of(ON_TIMER_ONE_IN) {
+        let mut dice = Dice::new(seed, "instants");
+        instants::add_fault(&mut generated.scenario, dice.between(generated.busy.0, generated.busy.1), &mut dice);
     }
     generated
 }
@@ -62,10 +69,14 @@ enum Fault {
     Unexplained(Vec<Unexplained>),
 }
 
+fn plan_of(scenario: &Value) -> Result<Plan, String> {
+    let source = Source { file: "random.json".into(), text: scenario.to_string().into(), folder: None };
+    Ok(clustersim_scenario::load(&source, &[]).map_err(|errors| errors[0].to_string())?.plan)
+}
+
 /// Simulates a scenario until it has converged.
 fn simulate(generated: &Generated) -> Result<Record, Fault> {
-    let source = Source { file: "random.json".into(), text: generated.scenario.to_string().into(), folder: None };
-    let plan = clustersim_scenario::load(&source, &[]).map_err(|errors| Fault::Broken(errors[0].to_string()))?.plan;
+    let plan = plan_of(&generated.scenario).map_err(Fault::Broken)?;
     let mut run = Run::new(plan.clone(), Options::default());
     let mut requests = Vec::new();
     match plan.served {
@@ -126,10 +137,10 @@ fn last_failure(run: &Run, objects: &Objects) -> Option<String> {
     })
 }
 
-fn save(seed: u64, scenario: &Value) -> PathBuf {
+fn save(scenario: &Value) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("convergence");
     std::fs::create_dir_all(&folder).unwrap();
-    let file = folder.join(format!("random-{seed}.json"));
+    let file = folder.join(format!("{}.json", scenario["name"].as_str().unwrap()));
     std::fs::write(&file, scenario.to_string()).unwrap();
     file
 }
@@ -137,10 +148,10 @@ fn save(seed: u64, scenario: &Value) -> PathBuf {
 #[test]
 #[expect(clippy::disallowed_methods, reason = "SIM_KEEP_SCENARIOS keeps the files")]
 fn random_scenarios_converge() {
-    let (seeds, keeps) = (seeds_or(1..151), std::env::var_os("SIM_KEEP_SCENARIOS").is_some());
+    let (seeds, keeps) = (seeds(effort(16, 150)), std::env::var_os("SIM_KEEP_SCENARIOS").is_some());
     let faults = for_each(&seeds, |seed| {
         let generated = generate(*seed);
-        let file = save(*seed, &generated.scenario);
+        let file = save(&generated.scenario);
         let fault = catch_unwind(AssertUnwindSafe(|| simulate(&generated).err()));
         let fault = fault.unwrap_or_else(|_| Some(Fault::Broken("a panic".to_owned())));
         match &fault {
@@ -157,6 +168,7 @@ fn random_scenarios_converge() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "planted-bugs"), ignore = "needs --features planted-bugs, as in .ci/run")]
 fn lost_wake_ups_that_are_planted_are_found() {
     for (bug, blamed) in BUGS.into_iter().zip(["controller should", "should pull the image"]) {
         let is_found = (1..100).any(|seed| {

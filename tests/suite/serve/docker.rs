@@ -31,7 +31,7 @@ fn answer(mut stream: UnixStream) -> (u16, Vec<u8>) {
     (String::from_utf8_lossy(&bytes[9..12]).parse().unwrap(), bytes.split_off(end + 4))
 }
 
-fn archive(files: &[(&str, &[u8])]) -> Vec<u8> {
+pub fn archive(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut archive = tar::Builder::new(Vec::new());
     for (path, bytes) in files {
         let mut header = tar::Header::new_gnu();
@@ -47,7 +47,16 @@ impl Server {
         Path::new(self.docker_host.strip_prefix("unix://").unwrap())
     }
 
-    fn engine(&self, request: &str, body: &[u8]) -> (u16, String) {
+    /// Attaches to a container, and sends it a text.
+    pub fn type_into(&self, container: &str, text: &str) {
+        let mut stream = open(self.socket(), &format!("POST /containers/{container}/attach?stream=1&stdin=1"), "", b"");
+        stream.read_exact(&mut [0; 12]).unwrap();
+        stream.write_all(text.as_bytes()).unwrap();
+        stream.shutdown(std::net::Shutdown::Write).unwrap();
+        stream.read_to_end(&mut Vec::new()).unwrap();
+    }
+
+    pub fn engine(&self, request: &str, body: &[u8]) -> (u16, String) {
         let (status, bytes) = answer(open(self.socket(), request, "", body));
         (status, String::from_utf8_lossy(&bytes).into_owned())
     }

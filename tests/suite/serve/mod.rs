@@ -3,7 +3,7 @@
 mod clock;
 mod conformance;
 mod definitions;
-mod docker;
+pub mod docker;
 mod docker_programs;
 mod guards;
 mod manifests;
