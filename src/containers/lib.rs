@@ -20,3 +20,4 @@
 pub mod build;
 pub mod compose;
 pub mod docker;
+pub mod shell;

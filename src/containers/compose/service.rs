@@ -8,14 +8,13 @@ use super::fields::Fields;
 use super::merge::{as_map, names_as_map};
 use super::ports::{self, Port};
 use super::project::{Dependency, Health, Service};
-use super::settings;
 use super::tree::{entries, items, scalar, wrong};
-use super::{volumes, words};
+use super::{settings, volumes, words};
 use crate::docker::host::Condition;
 use crate::docker::launch::Context;
-use crate::docker::shell::survey::Survey;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Limits, RestartPolicy};
+use crate::shell::survey::Survey;
 
 /// Reads a service. `network_names` has the name on the host for each network of the project.
 pub fn read(entry: &Entry, network_names: &SortedMap<String, String>, errors: &mut Errors) -> Service {

@@ -9,10 +9,10 @@ use crate::build::stages::SCRATCH;
 use crate::docker::host::{Act, Condition};
 use crate::docker::launch::Context;
 use crate::docker::program::{Conduct, Exit, Program, READY};
-use crate::docker::rehearsal::{Rehearsal, as_started, probe_source};
-use crate::docker::shell::survey::{Survey, is_no_program};
 use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Probe, RestartPolicy};
+use crate::shell::rehearsal::{Rehearsal, as_started, probe_source};
+use crate::shell::survey::{Survey, is_no_program};
 
 /// The software of a service.
 pub struct Software {

@@ -6,9 +6,9 @@ use clustersim_base::{SortedMap, SortedSet};
 
 use super::template::{Filled, Use, stand_in};
 use crate::docker::host::Act;
-use crate::docker::shell::tools;
 use crate::docker::signal::Signal;
 use crate::docker::spec::DockerVersion;
+use crate::shell::tools;
 
 /// The words after which a command begins, besides a shell's `-c`.
 const BEFORE_COMMANDS: [&str; 11] =

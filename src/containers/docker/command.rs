@@ -12,9 +12,9 @@ use super::images::command::{self as images, ImageCommand};
 use super::options;
 use super::query::Query;
 use super::resources::Resources;
-use super::shell::syntax;
 use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Grace, RestartPolicy};
+use crate::shell::syntax;
 
 /// A command line and what it asks for.
 #[derive(Clone, Debug, PartialEq)]

@@ -7,10 +7,10 @@ use clustersim_base::{Duration, Name, Time};
 use super::endpoints::Address;
 use super::health::Monitor;
 use super::network::Link;
-use super::sandbox::Sandbox;
 use super::spec::{ContainerSpec, DockerVersion, RestartPolicy};
 use super::state::{ContainerState, Health, Status};
 use super::story::Trail;
+use crate::shell::sandbox::Sandbox;
 
 /// The first wait before a restart, and the longest (moby `daemon/internal/restartmanager`).
 const FIRST_WAIT: Duration = Duration::from_millis(100);

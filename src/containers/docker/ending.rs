@@ -5,12 +5,12 @@ use clustersim_base::{Duration, Time};
 
 use super::engine::{Answer, Engine, Failure, Power, Timer};
 use super::host::What;
-use super::sandbox::FIRST;
 use super::signal::Signal;
 use super::spec::Grace;
 use super::state::Status;
 use super::steps::{Flow, Step};
 use super::timing::Phase;
+use crate::shell::sandbox::FIRST;
 
 /// What `docker stop` waits if neither the command nor the container says it (moby
 /// `container/container_unix.go`, DefaultStopTimeout).

@@ -24,10 +24,7 @@ use super::launch::check_anywhere;
 use super::network::Directory;
 use super::pace::Pace;
 use super::program::{Conduct, Program};
-use super::rehearsal::Rehearsal;
 use super::resources::Resources;
-use super::sandbox::{FIRST, Notice};
-use super::shell::survey::Survey;
 use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Grace, Image, RestartPolicy};
 use super::state::{EngineEvent, EventKind};
@@ -35,6 +32,9 @@ use super::steps::Step;
 use super::story::{FailedCommand, NoteId, Story};
 use super::subnets::{self, Network};
 use super::timing::{Phase, Timing};
+use crate::shell::rehearsal::Rehearsal;
+use crate::shell::sandbox::{FIRST, Notice};
+use crate::shell::survey::Survey;
 
 /// What the client says if no engine answers.
 pub const NO_ENGINE: &str =

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use clustersim_base::SortedMap;
 
 use super::engine::{Failure, FailureKind};
-use super::shell::interior::Interior;
-use super::shell::tools::{self, Effect};
 use super::spec::{FileKind, Image};
+use crate::shell::interior::Interior;
+use crate::shell::tools::{self, Effect};
 
 /// The engine adds this to every error that a path through a file causes (moby `daemon/errors.go`).
 pub const MOUNT_HINT: &str = "Are you trying to mount a directory onto a file (or vice-versa)? Check if the specified \

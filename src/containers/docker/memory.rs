@@ -4,7 +4,7 @@
 use clustersim_base::{Duration, Time};
 
 use super::engine::{Engine, Timer};
-use super::sandbox::FIRST;
+use crate::shell::sandbox::FIRST;
 
 /// How long after the end of a run its shim still forwards the message.
 const SHIM: Duration = Duration::from_millis(500);

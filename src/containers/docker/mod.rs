@@ -18,7 +18,6 @@ pub mod client;
 pub mod command;
 #[cfg(test)]
 mod command_tests;
-pub mod console;
 pub mod container;
 pub mod daemon;
 #[cfg(test)]
@@ -45,12 +44,9 @@ pub mod pace;
 pub mod program;
 pub mod publishing;
 pub mod query;
-pub mod rehearsal;
 pub mod resources;
 pub mod results;
-pub mod sandbox;
 mod served_commands;
-pub mod shell;
 pub mod signal;
 pub mod spec;
 mod starting;

@@ -3,8 +3,8 @@
 use clustersim_base::{Duration, Name, Time};
 
 use super::launch::{Context, only_reads_input};
-use super::shell::survey::Survey;
 use super::signal::Signal;
+use crate::shell::survey::Survey;
 
 /// From the start of an unknown server until it is ready, and of an unknown job until it ends.
 pub const READY: Duration = Duration::from_secs(2);

@@ -10,16 +10,16 @@ use super::engine::{Engine, Failure};
 use super::exec::Process;
 use super::launch::{Context, Lack, StartError, check_anywhere};
 use super::program::{Behaviour, Program};
-use super::shell::interior::Interior;
-use super::shell::interpreter::is_plain_shell;
-use super::shell::streams::Streams;
-use super::shell::survey::Survey;
-use super::shell::syntax::call;
-use super::shell::tools;
-use super::shell::utilities::is_tool;
 use super::spec::ContainerSpec;
 use crate::build::config::DEFAULT_PATH;
 use crate::build::files::{clean, is_within};
+use crate::shell::interior::Interior;
+use crate::shell::interpreter::is_plain_shell;
+use crate::shell::streams::Streams;
+use crate::shell::survey::Survey;
+use crate::shell::syntax::call;
+use crate::shell::tools;
+use crate::shell::utilities::is_tool;
 
 /// The tools of busybox that run until they are stopped. `nc` does so with `-l`.
 const SERVERS: [&str; 5] = ["crond", "httpd", "inetd", "syslogd", "top"];

@@ -8,8 +8,8 @@ use super::endpoints::{Binding, Endpoint};
 use super::images::usage::ImageUse;
 use super::options::Config;
 use super::program::Program;
-use super::shell::tools;
 use super::signal::Signal;
+use crate::shell::tools;
 
 /// The release of Docker Engine whose behaviour is simulated. `docs/reference/docker-hosts.md`
 /// lists the differences.
@@ -198,7 +198,7 @@ pub enum FileKind {
 }
 
 /// Folders that every image with a shell has, and files that the engine puts there.
-pub(super) const FOLDERS: [&str; 11] =
+pub(crate) const FOLDERS: [&str; 11] =
     ["/", "/bin", "/dev", "/etc", "/home", "/proc", "/root", "/sys", "/tmp", "/usr", "/var"];
 const DATA: [&str; 5] = ["/etc/group", "/etc/hostname", "/etc/hosts", "/etc/passwd", "/etc/resolv.conf"];
 

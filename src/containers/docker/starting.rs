@@ -6,11 +6,11 @@ use clustersim_base::{Duration, Time};
 use super::engine::{Answer, Engine, Failure, FailureKind, Power, Timer};
 use super::launch::check_user;
 use super::program::{BehaviourRun, Program};
-use super::rehearsal::as_started;
 use super::spec::DockerVersion;
 use super::steps::{Flow, Step};
 use super::story::Trail;
 use super::timing::Phase;
+use crate::shell::rehearsal::as_started;
 
 /// From the first instruction of process 1 to the `start` event.
 const LAUNCH: Duration = Duration::from_millis(5);

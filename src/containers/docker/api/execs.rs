@@ -13,7 +13,7 @@ use super::terminal::Typist;
 use super::wire::{Connection, Request};
 use crate::docker::engine::Engine;
 use crate::docker::exec::{NOT_STARTED, Process, Purpose};
-use crate::docker::sandbox::Stream;
+use crate::shell::sandbox::Stream;
 
 /// The number of ended execs that clients can still inspect.
 const KEPT: usize = 1000;

@@ -11,7 +11,7 @@ use super::volumes::{check_volume_name, mountpoint};
 use crate::build::files::clean;
 use crate::docker::engine::Engine;
 use crate::docker::images::usage::Mounted;
-use crate::docker::shell::tools::Files;
+use crate::shell::tools::Files;
 
 #[derive(Clone, Debug, PartialEq)]
 enum Source {

@@ -10,7 +10,7 @@ use super::wire::{Connection, Request};
 use crate::docker::engine::Engine;
 use crate::docker::inspect::NO_DATE;
 use crate::docker::program::Program;
-use crate::docker::sandbox::{FIRST, Listed};
+use crate::shell::sandbox::{FIRST, Listed};
 
 /// The time between two statistics.
 const PERIOD: Duration = Duration::from_secs(1);

@@ -15,8 +15,8 @@ use super::{Entry, Next, Served};
 use crate::docker::engine::Engine;
 use crate::docker::images::written::visible;
 use crate::docker::options::Config;
-use crate::docker::sandbox::{FIRST, Stream};
-use crate::docker::shell::streams::Streams;
+use crate::shell::sandbox::{FIRST, Stream};
+use crate::shell::streams::Streams;
 
 /// The most bytes that the log of a container keeps. A line counts [`LINE`] bytes more.
 const LONGEST_LOG: usize = 4 << 20;

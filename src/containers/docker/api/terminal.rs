@@ -7,8 +7,8 @@ use super::reply::ApiError;
 use super::streams::Attachable;
 use super::wire::{Connection, Input};
 use crate::docker::engine::Engine;
-use crate::docker::sandbox::{FIRST, Stream};
-use crate::docker::shell::streams::Streams;
+use crate::shell::sandbox::{FIRST, Stream};
+use crate::shell::streams::Streams;
 
 /// The longest line of a terminal, in bytes.
 const LONGEST_LINE: usize = 4095;

@@ -9,11 +9,11 @@ use serde_json::Value;
 use super::recording::{end, engine_end, list, text, time};
 use crate::docker::command::{Command, Verb};
 use crate::docker::query::Query;
-use crate::docker::sandbox::Sandbox;
-use crate::docker::shell::syntax::words;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{DockerVersion, Image};
 use crate::docker::timing::{Measured, Phase};
+use crate::shell::sandbox::Sandbox;
+use crate::shell::syntax::words;
 
 /// A recording only bounds the moment at which a request reached the engine or a process began.
 /// Each attempt puts it at this share of the possible time, in percent.

@@ -8,18 +8,17 @@ use super::command::VolumeCommand;
 use super::transfers::{TransferError, Transferred};
 use super::usage::{Mounted, PullPolicy};
 use super::words::{self, long, short};
-use super::written;
-use super::{HostImages, Job, Printed, Wait, from_daemon};
+use super::{HostImages, Job, Printed, Wait, from_daemon, written};
 use crate::build::DEFAULT_PLATFORM;
 use crate::build::config::{Config, DEFAULT_PATH, HealthConfig, Nothing};
 use crate::build::files::{Entry, Found, Layer, Snapshot, clean, digest_texts, is_within};
 use crate::build::store::{Use, chains};
 use crate::docker::engine::{Api, Engine, Failure};
 use crate::docker::program::Program;
-use crate::docker::shell::tools::Files;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{ContainerSpec, HealthCheck, Image};
 use crate::docker::template::{Data, align};
+use crate::shell::tools::Files;
 
 /// What a container got from its image.
 pub(super) struct Attached {

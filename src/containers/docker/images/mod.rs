@@ -22,7 +22,7 @@ pub mod transfers;
 pub mod usage;
 pub mod words;
 pub mod workdir;
-pub(super) mod written;
+pub(crate) mod written;
 
 use std::sync::Arc;
 

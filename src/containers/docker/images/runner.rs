@@ -10,8 +10,8 @@ use crate::build::files::{Layer, combine};
 use crate::build::runner::{Done, Execution, Runner};
 use crate::docker::launch::Context;
 use crate::docker::program::{Exit, is_simulated};
-use crate::docker::rehearsal::Rehearsal;
-use crate::docker::shell::tools;
+use crate::shell::rehearsal::Rehearsal;
+use crate::shell::tools;
 
 /// Tools that do the same in every image.
 const WRITERS: [&str; 8] = ["dd", "echo", "false", "printf", "seq", "sleep", "touch", "true"];

@@ -6,7 +6,7 @@
 use clustersim_base::{Digest, SortedMap};
 
 use crate::build::files::{Entry, Layer, Node, Snapshot, Tree, clean, digest_of, is_within};
-use crate::docker::shell::tools::Files;
+use crate::shell::tools::Files;
 
 /// The most files of an image that a script sees. Each container has a copy of the list.
 const MOST_FILES: usize = 10_000;

@@ -5,9 +5,9 @@ use clustersim_manifest::suggestion;
 
 use super::stack::{Stack, Towards};
 use crate::docker::flags::{Flag, Flags};
-use crate::docker::shell::syntax;
 use crate::docker::signal::Signal;
 use crate::docker::spec::Grace;
+use crate::shell::syntax;
 
 /// The most replicas that `--scale` can ask for.
 const MAX_REPLICAS: u32 = 1000;

@@ -6,7 +6,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Order};
 use clustersim_clients::network::names::{Meaning, Resolver};
 use clustersim_clients::network::ports::{Port, Protocol};
-use clustersim_containers::docker::shell::network::{Lookup, NoAddress, Reply};
+use clustersim_containers::shell::network::{Lookup, NoAddress, Reply};
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Kind, Pod, Service};
 use clustersim_protocol::wire::blockage::Blockage;

@@ -14,7 +14,7 @@ pub struct Streams {
     bytes: Cell<usize>,
     is_open: Cell<bool>,
     /// A command has to wait for more input.
-    pub(in crate::docker) starves: Cell<bool>,
+    pub(crate) starves: Cell<bool>,
 }
 
 impl Streams {

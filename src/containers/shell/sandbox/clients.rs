@@ -5,9 +5,9 @@ use std::rc::Rc;
 use clustersim_base::Time;
 
 use super::{FIRST, Job, Notice, Sandbox};
-use crate::docker::shell::interior::Inside;
-use crate::docker::shell::streams::Streams;
 use crate::docker::signal::Signal;
+use crate::shell::interior::Inside;
+use crate::shell::streams::Streams;
 
 /// An output of a process, with its number in the frames of the Engine API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

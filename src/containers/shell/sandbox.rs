@@ -13,16 +13,16 @@ use std::rc::Rc;
 use clustersim_base::{Duration, SortedMap, Time};
 
 pub use self::clients::{Listed, Stream};
-use super::launch::{Context, StartError};
-use super::program::{BehaviourRun, is_simulated};
-use super::shell::expand::Variables;
-use super::shell::interior::Inside;
-use super::shell::interpreter::{Shell, Turn};
-use super::shell::survey::Survey;
-use super::shell::syntax::{Node, Part, Simple, call};
-use super::shell::tools::{self, Effect, Files};
-use super::signal::{DefaultAction, Signal};
-use super::spec::{FileKind, Image, Probe};
+use super::expand::Variables;
+use super::interior::Inside;
+use super::interpreter::{Shell, Turn};
+use super::survey::Survey;
+use super::syntax::{Node, Part, Simple, call};
+use super::tools::{self, Effect, Files};
+use crate::docker::launch::{Context, StartError};
+use crate::docker::program::{BehaviourRun, is_simulated};
+use crate::docker::signal::{DefaultAction, Signal};
+use crate::docker::spec::{FileKind, Image, Probe};
 
 /// The number of the first process of a container.
 pub const FIRST: u32 = 1;
@@ -99,7 +99,7 @@ pub struct Sandbox {
     processes: SortedMap<u32, Process>,
     /// Processes that have something to do now.
     ready: VecDeque<u32>,
-    pub(super) files: Files,
+    pub(crate) files: Files,
     next: u32,
     frozen: bool,
     /// Signals that came while the container was paused.
@@ -110,14 +110,14 @@ pub struct Sandbox {
     /// The beginning of a line, by the process that the engine started.
     unfinished: SortedMap<u32, String>,
     /// Set if the context has an interior.
-    pub(super) inside: Option<Rc<Inside>>,
+    pub(crate) inside: Option<Rc<Inside>>,
     /// The processes that clients started.
     streams: SortedMap<u32, Rc<Inside>>,
     /// If set, it takes all output as it is, in place of notices.
-    pub(super) transcript: Option<String>,
+    pub(crate) transcript: Option<String>,
     /// With a transcript: `$?` at the start, and process 1 once it has ended as a shell.
-    pub(super) status: i32,
-    pub(super) ended: Option<Box<Shell>>,
+    pub(crate) status: i32,
+    pub(crate) ended: Option<Box<Shell>>,
 }
 
 impl Sandbox {

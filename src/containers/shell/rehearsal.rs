@@ -7,14 +7,14 @@ use std::rc::Rc;
 
 use clustersim_base::{Duration, SortedSet, Time};
 
-use super::launch::{Context, only_reads_input};
-use super::program::Exit;
+use super::interior::Inside;
 use super::sandbox::{FIRST, Notice, Sandbox};
-use super::shell::interior::Inside;
-use super::shell::survey::{Survey, is_no_program};
-use super::shell::tools::Files;
-use super::signal::Signal;
-use super::spec::{Image, Probe};
+use super::survey::{Survey, is_no_program};
+use super::tools::Files;
+use crate::docker::launch::{Context, only_reads_input};
+use crate::docker::program::Exit;
+use crate::docker::signal::Signal;
+use crate::docker::spec::{Image, Probe};
 
 /// The work of a short rehearsal, in commands: enough for about a thousand rounds of a loop.
 pub const SHORT: u64 = 20_000;
@@ -45,7 +45,7 @@ pub fn probe_source(test: &[String], files: &SortedSet<String>, context: &Contex
 
 /// One run of a command line.
 pub struct Rehearsal {
-    pub(super) sandbox: Sandbox,
+    pub(crate) sandbox: Sandbox,
     /// The time of the last step.
     pub age: Duration,
     pub end: Option<Exit>,
@@ -61,14 +61,14 @@ impl Rehearsal {
         Rehearsal::within(Rehearsal::sandbox(context, files), words, has_init)
     }
 
-    pub(super) fn sandbox(context: &Context, files: Files) -> Sandbox {
+    pub(crate) fn sandbox(context: &Context, files: Files) -> Sandbox {
         let mut sandbox = Sandbox::new(u64::MAX - 1);
         (sandbox.context, sandbox.files) = (context.clone(), files);
         sandbox.inside = context.interior.clone().map(|interior| Rc::new(Inside { interior, ..Inside::default() }));
         sandbox
     }
 
-    pub(super) fn within(mut sandbox: Sandbox, words: &[String], has_init: bool) -> Rehearsal {
+    pub(crate) fn within(mut sandbox: Sandbox, words: &[String], has_init: bool) -> Rehearsal {
         let failure = sandbox.start(Time::ZERO, words, &Image::default(), has_init).err();
         let end = failure.map(|error| Exit { after: Duration::ZERO, code: error.below_init().code });
         let mut rehearsal = Rehearsal { sandbox, age: Duration::ZERO, end, lines: Vec::new(), budget: SHORT };

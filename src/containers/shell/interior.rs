@@ -67,7 +67,7 @@ impl std::fmt::Debug for Inside {
 }
 
 impl Inside {
-    pub(in crate::docker) fn complain(&self, line: &str) {
+    pub(crate) fn complain(&self, line: &str) {
         let mut errors = self.errors.borrow_mut();
         if errors.len() < LONGEST {
             errors.extend([line, "\n"]);

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use clustersim_base::{Duration, Time};
 
-use super::launch::Context;
+use super::network::Network;
 use super::rehearsal::Rehearsal;
-use super::shell::network::Network;
-use super::shell::tools::Files;
+use super::tools::Files;
+use crate::docker::launch::Context;
 
 /// The work after which a command without any wait is given up, in commands.
 const MOST_WORK: u64 = 300_000;

@@ -1,10 +1,10 @@
 //! How a shell uses the [`Streams`] of a client: it reads its commands from them, and has `read`.
 
 use super::{After, Frame, Shell, Turn, Waits};
-use crate::docker::shell::code::compile;
-use crate::docker::shell::streams::Streams;
-use crate::docker::shell::syntax::is_unfinished;
 use crate::docker::signal::Signal;
+use crate::shell::code::compile;
+use crate::shell::streams::Streams;
+use crate::shell::syntax::is_unfinished;
 
 /// The longest command of several lines, in bytes.
 const LONGEST_COMMAND: usize = 16 << 10;
