@@ -1,7 +1,7 @@
 //! Turns a scenario into one that `sim serve` can serve.
 
 use clustersim_base::{Duration, Time};
-use clustersim_containers::docker::command::Verb;
+use clustersim_containers::docker::client::command::Verb;
 use clustersim_containers::docker::host::Act;
 use clustersim_manifest::InputError;
 use clustersim_objects::image_reference::{self, canonical};

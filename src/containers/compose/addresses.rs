@@ -10,7 +10,7 @@ use super::load::Loader;
 use super::project::{Resource, Service};
 use super::startup::{DAEMON, Startup};
 use super::tree::{entries_at, items, items_at, scalar};
-use crate::docker::endpoints::{Address, Block, Endpoint};
+use crate::docker::engine::endpoints::{Address, Block, Endpoint};
 use crate::docker::up::Moment;
 
 /// The networks that services use, by their key in the file.

@@ -13,9 +13,9 @@ use super::software::certain_failure;
 use super::tree::{entries_at, entries_mut, items, items_at, put_below, scalar, text};
 use super::variables::Scope;
 use super::{addresses, stand_ins, units, words};
-use crate::docker::endpoints::Endpoint;
-use crate::docker::options::refusal_of_service;
-use crate::docker::resources::Resources;
+use crate::docker::client::options::refusal_of_service;
+use crate::docker::engine::endpoints::Endpoint;
+use crate::docker::engine::resources::Resources;
 use crate::docker::up::Moment;
 
 /// The beginning of an error that Docker Compose got from the engine.

@@ -2,7 +2,7 @@
 
 use clustersim_base::{Duration, go_duration};
 
-use crate::docker::numbers;
+use crate::docker::client::numbers;
 
 /// Reads a duration such as `1m30s`, `1.5s` or `500ms`. Compose adds days and weeks to Go's units.
 pub fn duration(text: &str) -> Result<Duration, String> {

@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use super::api::{Connection, Input, Listener, Output};
 use super::client::Client;
-use super::command::{Command, Refusal};
+use super::client::command::{Command, Refusal};
+use super::engine::timing::{Calibration, Phase};
 use super::engine::{Engine, Power};
 use super::images::transfers::{Message, Shipped, TransferError, Transferred};
 use super::images::{Archive, ImagePlan, TagChange};
@@ -23,7 +24,6 @@ use super::signal::Signal;
 use super::spec::{DockerVersion, Image};
 use super::state::{ContainerState, EngineEvent};
 use super::story::{NoteId, Story};
-use super::timing::{Calibration, Phase};
 use super::up::{ComposeCommand, Up};
 pub use super::up::{Dependency, Service};
 use crate::compose::Project;
@@ -50,7 +50,7 @@ pub struct HostPlan {
     pub behaviours: BTreeMap<Name, Conduct>,
     /// Measured times, for repeating a real run.
     #[cfg(test)]
-    pub measured: super::timing::Measured,
+    pub measured: super::engine::timing::Measured,
     /// The latencies of a user's host, instead of the recorded ones.
     pub calibration: Option<Calibration>,
     /// The end of the run.

@@ -12,51 +12,21 @@
 //! ([`spec::DockerVersion`]).
 
 pub mod api;
-mod changing;
-mod checks;
 pub mod client;
-pub mod command;
-#[cfg(test)]
-mod command_tests;
-pub mod container;
-pub mod daemon;
 #[cfg(test)]
 mod docker_cases;
-mod ending;
-pub mod endpoints;
 pub mod engine;
-pub mod exec;
-pub mod flags;
-pub mod health;
 pub mod host;
 pub mod hosts;
 pub mod images;
-mod inspect;
 pub mod launch;
 pub mod life;
-pub mod listing;
-pub mod logs;
-mod memory;
-mod network;
-pub(crate) mod numbers;
-pub mod options;
-pub mod pace;
 pub mod program;
-pub mod publishing;
-pub mod query;
-pub mod resources;
 pub mod results;
-mod served_commands;
 pub mod signal;
 pub mod spec;
-mod starting;
 pub mod state;
-pub mod steps;
 pub mod story;
-mod subnets;
-pub mod template;
 #[cfg(test)]
 mod tests;
-pub mod timing;
 pub mod up;
-mod values;

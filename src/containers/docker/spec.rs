@@ -4,9 +4,9 @@ use clustersim_base::{Duration, Name, SortedMap};
 use serde::Serialize;
 
 use super::api::Asked;
-use super::endpoints::{Binding, Endpoint};
+use super::client::options::Config;
+use super::engine::endpoints::{Binding, Endpoint};
 use super::images::usage::ImageUse;
-use super::options::Config;
 use super::program::Program;
 use super::signal::Signal;
 use crate::shell::tools;

@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use serde::{Deserialize, Serialize};
 
+use super::engine::steps::Step;
 use super::engine::{Engine, Power};
 use super::program::{OnStop, Program, Without};
 use super::signal::Signal;
 use super::spec::RestartPolicy;
-use super::steps::Step;
 
 /// An index into [`Story::notes`].
 pub type NoteId = usize;

@@ -15,9 +15,9 @@ pub use self::command::{ComposeCommand, ComposeVerb};
 use self::operation::{End, Operation, Project};
 pub use self::stack::{Dependency, Moment, Service, Stack, Towards};
 use super::client::Printed;
+use super::engine::timing::Phase;
 use super::engine::{Answer, Engine, Failure};
 use super::host::{HostPlan, UpResult};
-use super::timing::Phase;
 
 /// The commands of Docker Compose that run.
 pub struct Up {

@@ -7,7 +7,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::text::per_mille_range;
 use clustersim_base::{Duration, Name, Order, SortedSet, Time};
 use clustersim_containers::compose::run;
-use clustersim_containers::docker::command::Verb;
+use clustersim_containers::docker::client::command::Verb;
 use clustersim_containers::docker::host::{Act, HostPlan, Machine, describe};
 use clustersim_containers::docker::hosts::on_host;
 use clustersim_containers::docker::program::{Conduct, Need};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
-use clustersim_containers::docker::command::Verb;
+use clustersim_containers::docker::client::command::Verb;
 use clustersim_containers::docker::host::Act;
 use clustersim_containers::docker::hosts::on_host;
 use clustersim_containers::docker::images::command::ImageCommand;

@@ -1,7 +1,7 @@
 //! Lowers `profile`: replaces the latencies of the plan by those that `sim calibrate` measured. The
 //! resolved scenario has the text of the profile instead of the file's name.
 
-use clustersim_containers::docker::timing::Calibration;
+use clustersim_containers::docker::engine::timing::Calibration;
 use clustersim_manifest::Node;
 use clustersim_simulator::engine::plan::profile::Profile;
 

@@ -12,7 +12,7 @@ use super::streams::{Attachable, Pipes, Reader, terminal_size};
 use super::terminal::Typist;
 use super::wire::{Connection, Request};
 use crate::docker::engine::Engine;
-use crate::docker::exec::{NOT_STARTED, Process, Purpose};
+use crate::docker::engine::exec::{NOT_STARTED, Process, Purpose};
 use crate::shell::sandbox::Stream;
 
 /// The number of ended execs that clients can still inspect.

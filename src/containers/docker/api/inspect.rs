@@ -8,11 +8,11 @@ use super::parameters::Filters;
 use super::reply::{ApiError, JSON, Reply, Routed};
 use super::wire::Request;
 use crate::compose::ports;
+use crate::docker::client::listing::{STATUSES, command_line, status};
+use crate::docker::client::publishing::Open;
 use crate::docker::client::status_word;
 use crate::docker::engine::Engine;
-use crate::docker::inspect::health_word;
-use crate::docker::listing::{STATUSES, command_line, status};
-use crate::docker::publishing::Open;
+use crate::docker::engine::inspect::health_word;
 
 const FILTERS: &str =
     "ancestor before exited expose health id is-task isolation label name network publish since status volume";

@@ -11,12 +11,12 @@ use super::reply::{ApiError, Reply, Routed};
 use super::system::NO_SWARM;
 use super::wire::{Connection, Request};
 use crate::build::files::digest_texts;
-use crate::docker::container::Container;
-use crate::docker::endpoints::{Address, Block, Endpoint};
+use crate::docker::engine::container::Container;
+use crate::docker::engine::endpoints::{Address, Block, Endpoint};
+use crate::docker::engine::subnets::{BUILT_IN, Network, Subnet};
 use crate::docker::engine::{Api, Engine, Failure};
 use crate::docker::images::words::long;
 use crate::docker::spec::ContainerSpec;
-use crate::docker::subnets::{BUILT_IN, Network, Subnet};
 
 fn is_built_in(name: &str) -> bool {
     BUILT_IN.iter().any(|(known, _)| *known == name)

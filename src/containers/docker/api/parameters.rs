@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::reply::{ApiError, JSON};
 use super::wire::Request;
-use crate::docker::numbers;
+use crate::docker::client::numbers;
 
 /// Labels, or other options with names.
 pub type Labels = SortedMap<String, String>;

@@ -8,7 +8,7 @@ use super::Next;
 use super::reply::{ApiError, Reply, Routed};
 use super::wire::{Connection, Request};
 use crate::docker::engine::Engine;
-use crate::docker::inspect::NO_DATE;
+use crate::docker::engine::inspect::NO_DATE;
 use crate::docker::program::Program;
 use crate::shell::sandbox::{FIRST, Listed};
 

@@ -12,9 +12,9 @@ use super::reply::{ApiError, Outbox, Reply, Routed};
 use super::terminal::{Keyboard, Typist};
 use super::wire::{Body, Connection, Request};
 use super::{Entry, Next, Served};
+use crate::docker::client::options::Config;
 use crate::docker::engine::Engine;
 use crate::docker::images::written::visible;
-use crate::docker::options::Config;
 use crate::shell::sandbox::{FIRST, Stream};
 use crate::shell::streams::Streams;
 

@@ -7,11 +7,11 @@ use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use serde_json::Value;
 
 use super::recording::{end, engine_end, list, text, time};
-use crate::docker::command::{Command, Verb};
-use crate::docker::query::Query;
+use crate::docker::client::command::{Command, Verb};
+use crate::docker::client::query::Query;
+use crate::docker::engine::timing::{Measured, Phase};
 use crate::docker::signal::Signal;
 use crate::docker::spec::{DockerVersion, Image};
-use crate::docker::timing::{Measured, Phase};
 use crate::shell::sandbox::Sandbox;
 use crate::shell::syntax::words;
 

@@ -15,7 +15,7 @@ use clustersim_test_support::upstream_cases::{exceptions, other_cases, read_case
 use recording::{list, text};
 use serde_json::Value;
 
-use super::container::RestartManager;
+use super::engine::container::RestartManager;
 use super::host::simulate;
 use super::spec::RestartPolicy;
 

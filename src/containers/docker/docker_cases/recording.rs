@@ -3,7 +3,7 @@
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use serde_json::Value;
 
-use crate::docker::command::{Command, Verb};
+use crate::docker::client::command::{Command, Verb};
 use crate::docker::host::{Act, HostPlan, Machine};
 use crate::docker::launch::Lack;
 use crate::docker::signal::Signal;

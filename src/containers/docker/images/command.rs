@@ -8,11 +8,11 @@ use clustersim_objects::schedule::duration;
 
 use super::workdir::normal_path;
 use crate::build::{self, Builder, Release};
-use crate::docker::command::{Options, Reader, Refusal, is_set, last};
-use crate::docker::flags::{Flag, Flags};
-use crate::docker::options::{all, pairs};
+use crate::docker::client::command::{Options, Reader, Refusal, is_set, last};
+use crate::docker::client::flags::{Flag, Flags};
+use crate::docker::client::options::{all, pairs};
+use crate::docker::client::template::Template;
 use crate::docker::spec::DockerVersion;
-use crate::docker::template::Template;
 
 /// A command about images. Paths are [`normal_path`]s.
 #[derive(Clone, Debug, PartialEq)]

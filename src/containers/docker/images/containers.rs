@@ -13,11 +13,11 @@ use crate::build::DEFAULT_PLATFORM;
 use crate::build::config::{Config, DEFAULT_PATH, HealthConfig, Nothing};
 use crate::build::files::{Entry, Found, Layer, Snapshot, clean, digest_texts, is_within};
 use crate::build::store::{Use, chains};
+use crate::docker::client::template::{Data, align};
 use crate::docker::engine::{Api, Engine, Failure};
 use crate::docker::program::Program;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{ContainerSpec, HealthCheck, Image};
-use crate::docker::template::{Data, align};
 use crate::shell::tools::Files;
 
 /// What a container got from its image.

@@ -8,8 +8,8 @@ use super::{Printed, from_daemon};
 use crate::build::DEFAULT_PLATFORM;
 use crate::build::config::{Config, Nothing};
 use crate::build::files::digest_texts;
+use crate::docker::client::template::{Data, Template};
 use crate::docker::engine::Engine;
-use crate::docker::template::{Data, Template};
 
 /// The version that the recorded engine writes into its images.
 const OLD_VERSION: &str = "20.10.24+dfsg1";

@@ -7,8 +7,8 @@ use serde_json::json;
 use super::command::{List, Style};
 use super::words::{self, cut, fits, formatted, long, short};
 use super::{HostImages, Made, from_daemon};
-use crate::docker::listing::roughly;
-use crate::docker::options::has_label;
+use crate::docker::client::listing::roughly;
+use crate::docker::client::options::has_label;
 
 const NONE: &str = "<none>";
 

@@ -8,9 +8,9 @@ use super::transfers::Message;
 use super::words::{self, long, short};
 use super::{HostImages, Job, Printed, Progress, Wait, from_daemon};
 use crate::build::store::{Conflict, Removed};
+use crate::docker::client::options::has_label;
 use crate::docker::engine::Engine;
-use crate::docker::options::has_label;
-use crate::docker::steps::Step;
+use crate::docker::engine::steps::Step;
 
 /// How often a prune looks whether its containers are gone.
 const LOOK: Duration = Duration::from_millis(5);

@@ -8,9 +8,9 @@ use super::listing::ago;
 use super::removing::listed;
 use super::words::{self, cut, formatted, short};
 use crate::build::store::chains;
+use crate::docker::client::listing::status;
+use crate::docker::client::template::align;
 use crate::docker::engine::Engine;
-use crate::docker::listing::status;
-use crate::docker::template::align;
 
 fn sum(sizes: impl IntoIterator<Item = u64>) -> u64 {
     sizes.into_iter().fold(0, u64::saturating_add)

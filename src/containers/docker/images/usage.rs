@@ -3,9 +3,9 @@
 
 use clustersim_base::Digest;
 
-use crate::docker::command::{Options, is_set, last};
+use crate::docker::client::command::{Options, is_set, last};
+use crate::docker::client::options::all;
 use crate::docker::launch::Mounts;
-use crate::docker::options::all;
 
 /// `--pull`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

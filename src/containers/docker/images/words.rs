@@ -4,7 +4,7 @@ use clustersim_base::{Digest, SortedSet};
 use serde_json::Value;
 
 use crate::build::files::combine;
-use crate::docker::template::{self, Data};
+use crate::docker::client::template::{self, Data};
 
 /// The first twelve digits of an id.
 pub fn short(id: Digest) -> String {

@@ -4,7 +4,7 @@ use clustersim_base::{Duration, Name};
 use clustersim_manifest::suggestion;
 
 use super::stack::{Stack, Towards};
-use crate::docker::flags::{Flag, Flags};
+use crate::docker::client::flags::{Flag, Flags};
 use crate::docker::signal::Signal;
 use crate::docker::spec::Grace;
 use crate::shell::syntax;
@@ -138,7 +138,7 @@ const VOLUMES: &[Flag] = &[("volumes", Some('v'), false)];
 const VERBS: [(&str, &[&[Flag]]); 12] = [
     ("create", &[CREATE, ORPHANS]),
     ("down", &[TIMEOUT, ORPHANS, VOLUMES, &[("rmi", None, true)]]),
-    ("exec", &[crate::docker::flags::EXEC, EXEC]),
+    ("exec", &[crate::docker::client::flags::EXEC, EXEC]),
     ("kill", &[ORPHANS, &[("signal", Some('s'), true)]]),
     ("pause", &[]),
     ("ps", &[PS]),

@@ -3,7 +3,7 @@
 
 use clustersim_base::Name;
 
-use crate::docker::container::Container;
+use crate::docker::engine::container::Container;
 use crate::docker::host::Condition;
 use crate::docker::state::{Health, Status};
 

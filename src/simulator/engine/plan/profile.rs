@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use clustersim_base::Duration;
-use clustersim_containers::docker::timing::Calibration;
+use clustersim_containers::docker::engine::timing::Calibration;
 use serde::{Deserialize, Serialize};
 
 use super::{Plan, Starts};

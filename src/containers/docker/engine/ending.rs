@@ -3,13 +3,13 @@
 
 use clustersim_base::{Duration, Time};
 
-use super::engine::{Answer, Engine, Failure, Power, Timer};
-use super::host::What;
-use super::signal::Signal;
-use super::spec::Grace;
-use super::state::Status;
 use super::steps::{Flow, Step};
 use super::timing::Phase;
+use super::{Answer, Engine, Failure, Power, Timer};
+use crate::docker::host::What;
+use crate::docker::signal::Signal;
+use crate::docker::spec::Grace;
+use crate::docker::state::Status;
 use crate::shell::sandbox::FIRST;
 
 /// What `docker stop` waits if neither the command nor the container says it (moby
@@ -17,7 +17,7 @@ use crate::shell::sandbox::FIRST;
 pub const DEFAULT_GRACE: Duration = Duration::from_secs(10);
 
 impl Engine {
-    pub(super) fn stop(
+    pub(in crate::docker) fn stop(
         &mut self,
         now: Time,
         number: u64,
@@ -40,7 +40,7 @@ impl Engine {
     }
 
     /// `docker restart`.
-    pub(super) fn stop_and_start(
+    pub(in crate::docker) fn stop_and_start(
         &mut self,
         number: u64,
         at: usize,
@@ -56,7 +56,14 @@ impl Engine {
         Flow::Next
     }
 
-    pub(super) fn signal(&mut self, now: Time, number: u64, at: usize, signal: Signal, must_run: bool) -> Flow {
+    pub(in crate::docker) fn signal(
+        &mut self,
+        now: Time,
+        number: u64,
+        at: usize,
+        signal: Signal,
+        must_run: bool,
+    ) -> Flow {
         let is_ending = self.power == Power::Ending;
         let container = &mut self.containers[at];
         if !container.state.running {
@@ -90,7 +97,7 @@ impl Engine {
         self.lock(at, Phase::Signal)
     }
 
-    pub(super) fn resume(&mut self, now: Time, at: usize) {
+    pub(in crate::docker) fn resume(&mut self, now: Time, at: usize) {
         let container = &mut self.containers[at];
         container.state.paused = false;
         container.sandbox.thaw(now);
@@ -100,7 +107,7 @@ impl Engine {
         self.read_notices(now, at);
     }
 
-    pub(super) fn await_stop(&mut self, now: Time, number: u64, at: usize, until: Time) -> Flow {
+    pub(in crate::docker) fn await_stop(&mut self, now: Time, number: u64, at: usize, until: Time) -> Flow {
         let state = &self.containers[at].state;
         if !state.running || state.restarting {
             return Flow::Next;
@@ -119,7 +126,7 @@ impl Engine {
         Flow::Parked
     }
 
-    pub(super) fn remove(&mut self, now: Time, number: u64, at: usize, force: bool) -> Flow {
+    pub(in crate::docker) fn remove(&mut self, now: Time, number: u64, at: usize, force: bool) -> Flow {
         let container = &mut self.containers[at];
         if container.state.running {
             if force {
@@ -149,7 +156,7 @@ impl Engine {
         self.lock(at, Phase::Remove)
     }
 
-    pub(super) fn removed(&mut self, now: Time, at: usize) -> Flow {
+    pub(in crate::docker) fn removed(&mut self, now: Time, at: usize) -> Flow {
         let container = &mut self.containers[at];
         container.state.dead = true;
         container.locked = false;
@@ -166,14 +173,14 @@ impl Engine {
     }
 
     /// Lets the operations fail that waited for a container that is gone.
-    pub(super) fn unlock_gone(&mut self, now: Time, at: usize) {
+    pub(in crate::docker) fn unlock_gone(&mut self, now: Time, at: usize) {
         for request in std::mem::take(&mut self.containers[at].queue) {
             self.advance(now, request);
         }
         self.wake_waiting(now, at);
     }
 
-    pub(super) fn handle_exit(&mut self, now: Time, number: u64, at: usize) -> Flow {
+    pub(in crate::docker) fn handle_exit(&mut self, now: Time, number: u64, at: usize) -> Flow {
         let is_ending = self.power == Power::Ending;
         let container = &mut self.containers[at];
         let Some((code, _)) = container.ended else { return Flow::Next };
@@ -192,7 +199,7 @@ impl Engine {
     }
 
     /// The new state of a container whose run has ended.
-    pub(super) fn settle(&mut self, now: Time, at: usize, restart: Option<Time>) -> Flow {
+    pub(in crate::docker) fn settle(&mut self, now: Time, at: usize, restart: Option<Time>) -> Flow {
         let container = &mut self.containers[at];
         let Some((code, ended)) = container.ended else { return Flow::Next };
         container.set_ended(code, ended, restart.is_some());

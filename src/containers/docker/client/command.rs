@@ -6,14 +6,14 @@ use clustersim_base::Name;
 use clustersim_base::words::plain_count;
 use clustersim_manifest::nearest;
 
-use super::exec::Process;
 use super::flags::{self, Flags, Given};
-use super::images::command::{self as images, ImageCommand};
 use super::options;
 use super::query::Query;
-use super::resources::Resources;
-use super::signal::Signal;
-use super::spec::{ContainerSpec, DockerVersion, Grace, RestartPolicy};
+use crate::docker::engine::exec::Process;
+use crate::docker::engine::resources::Resources;
+use crate::docker::images::command::{self as images, ImageCommand};
+use crate::docker::signal::Signal;
+use crate::docker::spec::{ContainerSpec, DockerVersion, Grace, RestartPolicy};
 use crate::shell::syntax;
 
 /// A command line and what it asks for.
@@ -162,7 +162,7 @@ impl Command {
     }
 }
 
-pub(super) struct Reader<'a> {
+pub(in crate::docker) struct Reader<'a> {
     pub verb: &'a str,
     pub version: DockerVersion,
     /// The command began with `docker container`.
@@ -171,21 +171,21 @@ pub(super) struct Reader<'a> {
 
 pub(crate) type Options = [(&'static str, String)];
 
-pub(super) fn last<'a>(options: &'a Options, name: &str) -> Option<&'a str> {
+pub(in crate::docker) fn last<'a>(options: &'a Options, name: &str) -> Option<&'a str> {
     options.iter().rev().find(|(given, _)| *given == name).map(|(_, value)| value.as_str())
 }
 
-pub(super) fn is_set(options: &Options, name: &str) -> bool {
+pub(in crate::docker) fn is_set(options: &Options, name: &str) -> bool {
     last(options, name).is_some_and(|value| value != "false")
 }
 
-pub(super) fn names(arguments: &[String]) -> Vec<Name> {
+pub(in crate::docker) fn names(arguments: &[String]) -> Vec<Name> {
     arguments.iter().map(|name| Name::new(name)).collect()
 }
 
 impl Reader<'_> {
     /// An error in the options.
-    pub(super) fn refuse(&self, text: impl fmt::Display) -> Refusal {
+    pub(in crate::docker) fn refuse(&self, text: impl fmt::Display) -> Refusal {
         let verb = self.verb;
         let text = match self.version {
             DockerVersion::V20_10 => format!("{text}\nSee 'docker {verb} --help'."),
@@ -195,19 +195,19 @@ impl Reader<'_> {
     }
 
     /// An error in the number of arguments.
-    pub(super) fn miscounted(&self, bound: &str, count: usize) -> Refusal {
+    pub(in crate::docker) fn miscounted(&self, bound: &str, count: usize) -> Refusal {
         let text = format!("\"docker {}\" requires {bound} {}.", self.verb, plain_count(count, "argument"));
         Refusal { code: 1, ..self.refuse(text) }
     }
 
     /// The container of a command that takes one.
-    pub(super) fn only(&self, arguments: &[String]) -> Result<Name, Refusal> {
+    pub(in crate::docker) fn only(&self, arguments: &[String]) -> Result<Name, Refusal> {
         let [container] = arguments else { return Err(self.miscounted("exactly", 1)) };
         Ok(Name::new(container))
     }
 
     /// An error that names the program, as the client does for `run` after it has read the options.
-    pub(super) fn conflict(&self, text: &str) -> Refusal {
+    pub(in crate::docker) fn conflict(&self, text: &str) -> Refusal {
         match self.verb {
             "run" | "create" => self.refuse(format!("docker: {text}")),
             _ => Refusal { code: 1, text: text.trim_end_matches('.').to_owned() },
@@ -215,7 +215,7 @@ impl Reader<'_> {
     }
 
     /// Separates options from arguments. `at_least` arguments must be there.
-    pub(super) fn read(&self, words: &[String], at_least: usize) -> Result<Given, Refusal> {
+    pub(in crate::docker) fn read(&self, words: &[String], at_least: usize) -> Result<Given, Refusal> {
         let (old, new): (&[_], &[_]) = match self.verb {
             "create" => (&[flags::CONTAINER], &[flags::CONTAINER_NEW]),
             "run" => (&[flags::CONTAINER, flags::RUN], &[flags::CONTAINER_NEW]),

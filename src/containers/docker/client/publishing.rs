@@ -7,14 +7,14 @@ use clustersim_base::words::grouped;
 use clustersim_base::{Name, Order, SortedMap};
 
 use super::command::{Options, Reader, Refusal, is_set};
-use super::container::Container;
-use super::endpoints::Binding;
-use super::engine::Engine;
 use super::numbers;
 use super::options::all;
-use super::spec::DockerVersion;
 use super::template::Data;
 use crate::compose::ports::{self, Port, Ports};
+use crate::docker::engine::Engine;
+use crate::docker::engine::container::Container;
+use crate::docker::engine::endpoints::Binding;
+use crate::docker::spec::DockerVersion;
 
 /// The most ports that one command publishes and exposes: all of TCP and UDP.
 const MOST_PORTS: usize = 131_072;
@@ -31,10 +31,10 @@ pub struct PortConfig {
 }
 
 /// A port of a running container, with the address and the port of the host if it is published.
-pub(super) type Open = (Port, Option<(String, u16)>);
+pub(in crate::docker) type Open = (Port, Option<(String, u16)>);
 
 impl Reader<'_> {
-    pub(super) fn ports(&self, options: &Options) -> Result<PortConfig, Refusal> {
+    pub(in crate::docker) fn ports(&self, options: &Options) -> Result<PortConfig, Refusal> {
         let refuse = |text: String| self.conflict(&format!("{text}."));
         let published = |text: &String| {
             ports::short(text).map_err(|why| match self.version {
@@ -105,12 +105,12 @@ impl PortConfig {
     }
 
     /// Adds ports that are not published.
-    pub(super) fn exposing(self, ports: Vec<Port>) -> PortConfig {
+    pub(in crate::docker) fn exposing(self, ports: Vec<Port>) -> PortConfig {
         PortConfig { exposed: ports.into_iter().map(Ports::from).collect(), ..self }
     }
 
     /// `HostConfig.PortBindings`.
-    pub(super) fn asked(&self) -> Data {
+    pub(in crate::docker) fn asked(&self) -> Data {
         port_map(self.published.iter().flat_map(Ports::each).map(|port| {
             let range = port.published.map(|(first, last)| span(first, last)).unwrap_or_default();
             (key(&port), Some(host_port(&port.host_ip, range)))
@@ -118,7 +118,7 @@ impl PortConfig {
     }
 
     /// `Config.ExposedPorts`.
-    pub(super) fn exposed(&self) -> Data {
+    pub(in crate::docker) fn exposed(&self) -> Data {
         let ports = self.published.iter().chain(&self.exposed).flat_map(Ports::each);
         Data::Map(ports.map(|port| (key(&port), Data::fields("struct {}", []))).collect())
     }
@@ -143,7 +143,7 @@ impl Container {
 impl Engine {
     /// The ports of the host that a starting container has to take. It gets the next ephemeral
     /// ones for the others.
-    pub(super) fn bindings(&mut self, at: usize) -> Vec<Binding> {
+    pub(in crate::docker) fn bindings(&mut self, at: usize) -> Vec<Binding> {
         let container = &mut self.containers[at];
         let (bindings, count) =
             (container.published().filter_map(|port| binding(&port)), container.published().count());
@@ -181,7 +181,7 @@ impl Engine {
             .collect()
     }
 
-    pub(super) fn open_ports(&self, at: usize) -> Vec<Open> {
+    pub(in crate::docker) fn open_ports(&self, at: usize) -> Vec<Open> {
         let container = &self.containers[at];
         if !container.visible().running || container.visible().restarting || !container.has_ports() {
             return Vec::new();
@@ -200,13 +200,13 @@ impl Engine {
     }
 
     /// `NetworkSettings.Ports`.
-    pub(super) fn inspected_ports(&self, at: usize) -> Data {
+    pub(in crate::docker) fn inspected_ports(&self, at: usize) -> Data {
         let place = |(address, number): (String, u16)| host_port(&address, number.to_string());
         port_map(self.open_ports(at).into_iter().map(|(port, taken)| (key(&port), taken.map(place))))
     }
 
     /// The lines of `docker port`, for all ports or for one such as `80/tcp`.
-    pub(super) fn port_lines(&self, at: usize, wanted: Option<&str>) -> Vec<String> {
+    pub(in crate::docker) fn port_lines(&self, at: usize, wanted: Option<&str>) -> Vec<String> {
         let line = |(port, place): Open| {
             let (address, number) = place?;
             match wanted {
@@ -219,7 +219,7 @@ impl Engine {
 
     /// The column of `docker ps` (docker/cli, `DisplayablePorts`). Neighbours that keep their
     /// numbers on the host form a range, and the other ports come last.
-    pub(super) fn port_words(&self, at: usize) -> String {
+    pub(in crate::docker) fn port_words(&self, at: usize) -> String {
         // An address and a protocol, with the first and the last port.
         let mut ranges: Vec<(Option<String>, String, u16, u16)> = Vec::new();
         let mut moved = Vec::new();

@@ -2,16 +2,17 @@
 
 use clustersim_base::Time;
 
-use super::engine::{Answer, Engine, Failure, Timer};
 use super::health::ProbeResult;
-use super::launch::{Context, check_anywhere, check_user};
-use super::signal::Signal;
-use super::spec::{DockerVersion, Image};
-use super::state::Status;
 use super::steps::Flow;
 use super::timing::Phase;
+use super::{Answer, Engine, Failure, Timer};
+use crate::docker::launch::{Context, check_anywhere, check_user};
+use crate::docker::signal::Signal;
+use crate::docker::spec::{DockerVersion, Image};
+use crate::docker::state::Status;
 
-pub(super) const NOT_STARTED: &str = "OCI runtime exec failed: exec failed: unable to start container process";
+pub(in crate::docker) const NOT_STARTED: &str =
+    "OCI runtime exec failed: exec failed: unable to start container process";
 /// The exit code in the log of a probe that timed out or could not start.
 const NO_RESULT: i32 = -1;
 
@@ -73,7 +74,14 @@ pub struct Exec {
 
 impl Engine {
     /// `docker exec`.
-    pub(super) fn exec(&mut self, now: Time, number: u64, at: usize, process: Process, detached: bool) -> Flow {
+    pub(in crate::docker) fn exec(
+        &mut self,
+        now: Time,
+        number: u64,
+        at: usize,
+        process: Process,
+        detached: bool,
+    ) -> Flow {
         match self.containers[at].status() {
             Status::Running => {
                 self.begin_exec(now, at, process, Purpose::Request { request: number, detached });
@@ -88,21 +96,21 @@ impl Engine {
         }
     }
 
-    pub(super) fn exec_event(&mut self, now: Time, at: usize, exec: u64, action: &str, words: &[String]) {
+    pub(in crate::docker) fn exec_event(&mut self, now: Time, at: usize, exec: u64, action: &str, words: &[String]) {
         // The engine writes a space between the program and its arguments, even without any.
         let is_old = self.wording(at) == DockerVersion::V20_10;
         let text = words.join(" ") + if words.len() == 1 && is_old { " " } else { "" };
         self.event(now, at, &format!("{action}: {text}"), &[("execID", self.served.exec_id(exec))]);
     }
 
-    pub(super) fn begin_exec(&mut self, now: Time, at: usize, asked: Process, purpose: Purpose) -> u64 {
+    pub(in crate::docker) fn begin_exec(&mut self, now: Time, at: usize, asked: Process, purpose: Purpose) -> u64 {
         let exec = self.number();
         self.exec_event(now, at, exec, "exec_create", &asked.words);
         self.start_exec(now, at, exec, asked, purpose);
         exec
     }
 
-    pub(super) fn start_exec(&mut self, now: Time, at: usize, exec: u64, asked: Process, purpose: Purpose) {
+    pub(in crate::docker) fn start_exec(&mut self, now: Time, at: usize, exec: u64, asked: Process, purpose: Purpose) {
         self.exec_event(now, at, exec, "exec_start", &asked.words);
         let begun = Exec {
             at,
@@ -120,7 +128,7 @@ impl Engine {
     }
 
     /// The process begins, unless the container has ended meanwhile.
-    pub(super) fn exec_ready(&mut self, now: Time, exec: u64) {
+    pub(in crate::docker) fn exec_ready(&mut self, now: Time, exec: u64) {
         let Some(Exec { at, asked, purpose, .. }) = self.execs.get(&exec) else { return };
         let (at, asked, purpose) = (*at, asked.clone(), *purpose);
         let is_probe = matches!(purpose, Purpose::Probe { .. });
@@ -170,7 +178,7 @@ impl Engine {
     }
 
     /// The number of the exec that a process belongs to.
-    pub(super) fn exec_of(&self, at: usize, process: u32) -> Option<u64> {
+    pub(in crate::docker) fn exec_of(&self, at: usize, process: u32) -> Option<u64> {
         self.execs.iter().find(|(_, exec)| exec.at == at && exec.process == Some(process)).map(|(number, _)| *number)
     }
 
@@ -192,7 +200,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn exec_printed(&mut self, at: usize, process: u32, line: &str) {
+    pub(in crate::docker) fn exec_printed(&mut self, at: usize, process: u32, line: &str) {
         let exec = self.exec_of(at, process).and_then(|number| self.execs.get_mut(&number));
         if let Some(exec) = exec.filter(|exec| !matches!(exec.purpose, Purpose::Client)) {
             exec.output.push_str(line);
@@ -201,7 +209,7 @@ impl Engine {
     }
 
     /// A process that an exec started has ended; the engine learns it a moment later.
-    pub(super) fn exec_process_ended(&mut self, now: Time, at: usize, process: u32, code: i32) {
+    pub(in crate::docker) fn exec_process_ended(&mut self, now: Time, at: usize, process: u32, code: i32) {
         let Some(exec) = self.exec_of(at, process) else { return };
         #[cfg(test)]
         if let Some(end) = self.execs[&exec].recorded_end {
@@ -211,7 +219,7 @@ impl Engine {
         self.at(learnt, Timer::ExecEnded { exec, code });
     }
 
-    pub(super) fn exec_ended(&mut self, now: Time, number: u64, code: i32) {
+    pub(in crate::docker) fn exec_ended(&mut self, now: Time, number: u64, code: i32) {
         let id = ("execID", self.served.exec_id(number));
         let Some(exec) = self.execs.remove(&number) else { return };
         self.event(now, exec.at, "exec_die", &[id, ("exitCode", code.to_string())]);
@@ -231,7 +239,7 @@ impl Engine {
     }
 
     /// Ends the probes that run in a container.
-    pub(super) fn end_probes(&mut self, now: Time, at: usize) {
+    pub(in crate::docker) fn end_probes(&mut self, now: Time, at: usize) {
         let probes =
             self.execs.iter().filter(|(_, exec)| exec.at == at && matches!(exec.purpose, Purpose::Probe { .. }));
         for exec in probes.map(|(number, _)| *number).collect::<Vec<_>>() {
@@ -240,7 +248,7 @@ impl Engine {
     }
 
     /// Ends a probe that takes too long.
-    pub(super) fn probe_timed_out(&mut self, now: Time, exec: u64) {
+    pub(in crate::docker) fn probe_timed_out(&mut self, now: Time, exec: u64) {
         let Some(exec) = self.execs.get_mut(&exec) else { return };
         exec.timed_out = true;
         if let Some(process) = exec.process {

@@ -2,13 +2,13 @@
 
 use clustersim_base::{Name, Time};
 
-use super::client::Printed;
+use super::Printed;
 use super::command::{Reader, Refusal, is_set, last, names};
-use super::engine::{Engine, NO_ENGINE, Power};
 use super::listing::Listing;
 use super::logs::LogView;
-use super::state::Status;
 use super::template::{Data, Template};
+use crate::docker::engine::{Engine, NO_ENGINE, Power};
+use crate::docker::state::Status;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Query {
@@ -45,7 +45,7 @@ impl Query {
 }
 
 impl Reader<'_> {
-    pub(super) fn query(&self, words: &[String]) -> Result<Query, Refusal> {
+    pub(in crate::docker) fn query(&self, words: &[String]) -> Result<Query, Refusal> {
         let (options, arguments) = self.read(words, usize::from(self.verb == "inspect"))?;
         Ok(match self.verb {
             "inspect" => {
@@ -75,7 +75,7 @@ impl Reader<'_> {
 }
 
 impl Engine {
-    pub(super) fn query(&self, now: Time, query: &Query) -> Printed {
+    pub(in crate::docker) fn query(&self, now: Time, query: &Query) -> Printed {
         let mut printed = Printed::default();
         match query {
             _ if self.power != Power::On => printed.fail(NO_ENGINE.to_owned()),
@@ -105,7 +105,7 @@ impl Engine {
     }
 
     /// The client's look at a container before it attaches to it.
-    pub(super) fn check_attach(&self, name: &str) -> Result<(), String> {
+    pub(in crate::docker) fn check_attach(&self, name: &str) -> Result<(), String> {
         if self.power != Power::On {
             return Err(NO_ENGINE.to_owned());
         }

@@ -24,7 +24,7 @@ const ULIMITS: [&str; 15] = [
 ];
 
 /// The client's reason to refuse the value of an option.
-pub(super) fn check(name: &str, text: &str) -> Result<(), String> {
+pub(in crate::docker) fn check(name: &str, text: &str) -> Result<(), String> {
     let unless = |is_valid: bool, why: String| if is_valid { Ok(()) } else { Err(why) };
     match name {
         "add-host" => host(text),
@@ -90,7 +90,7 @@ fn ulimit(text: &str) -> Result<(), String> {
 }
 
 /// Whether Go's `net.ParseMAC` reads it: `02:42:ac:11:00:02`, also with `-`, or `0242.ac11.0002`.
-pub(super) fn is_mac_address(text: &str) -> bool {
+pub(in crate::docker) fn is_mac_address(text: &str) -> bool {
     [(':', 2), ('-', 2), ('.', 4)].into_iter().any(|(separator, width)| {
         let is_group = |group: &str| group.len() == width && group.bytes().all(|digit| digit.is_ascii_hexdigit());
         text.split(separator).all(is_group) && matches!(text.split(separator).count() * width, 12 | 16 | 40)

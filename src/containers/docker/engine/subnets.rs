@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use clustersim_base::{Name, SortedMap, Time};
 use serde_json::Value;
 
+use super::Engine;
 use super::endpoints::{Address, Block, Endpoint};
-use super::engine::Engine;
 
 /// The networks that every host has, with their drivers.
 pub const BUILT_IN: [(&str, &str); 3] = [("bridge", "bridge"), ("host", "host"), ("none", "null")];
@@ -40,14 +40,14 @@ impl Subnet {
 }
 
 /// The networks of a new host.
-pub(super) fn built_in() -> SortedMap<Name, Network> {
+pub(in crate::docker) fn built_in() -> SortedMap<Name, Network> {
     BUILT_IN.iter().map(|(name, _)| (Name::new(name), Network::default())).collect()
 }
 
 impl Network {
     /// The places of a container, one for each family of addresses. `fixed` are those that it asks
     /// for.
-    pub(super) fn endpoints(&self, name: &Name, fixed: &[IpAddr]) -> Vec<Endpoint> {
+    pub(in crate::docker) fn endpoints(&self, name: &Name, fixed: &[IpAddr]) -> Vec<Endpoint> {
         let of_family = |is_v4: bool| {
             let subnets = self.subnets.iter().filter(|subnet| subnet.block.is_v4 == is_v4);
             let fixed: Vec<IpAddr> = fixed.iter().copied().filter(|address| address.is_ipv4() == is_v4).collect();
@@ -63,13 +63,13 @@ impl Network {
 
 impl Engine {
     /// Whether a network has an address of this block.
-    pub(super) fn is_taken(&self, block: &Block) -> bool {
+    pub(in crate::docker) fn is_taken(&self, block: &Block) -> bool {
         let mut subnets = self.networks.values().flat_map(|network| &network.subnets);
         subnets.any(|other| other.block.first <= block.last && block.first <= other.block.last)
     }
 
     /// The first free one of the engine's 31 default subnets (moby `libnetwork/ipamutils`).
-    pub(super) fn free_subnet(&self) -> Option<Subnet> {
+    pub(in crate::docker) fn free_subnet(&self) -> Option<Subnet> {
         let large = (17..32).map(|part| format!("172.{part}.0.0/16"));
         let all = large.chain((0..16).map(|part| format!("192.168.{}.0/20", part * 16)));
         let free = all.filter_map(|text| Block::parse(&text)).find(|block| !self.is_taken(block));
@@ -77,7 +77,7 @@ impl Engine {
     }
 
     /// Adds a network with the default settings. Returns false if there is one with this name.
-    pub(super) fn add_network(&mut self, now: Time, name: &Name) -> bool {
+    pub(in crate::docker) fn add_network(&mut self, now: Time, name: &Name) -> bool {
         let is_new = !self.networks.contains_key(name);
         if is_new && self.served.is_on && !name.starts_with("container:") {
             let (subnets, asked) = (self.free_subnet().into_iter().collect(), self.served.compose_network(name));

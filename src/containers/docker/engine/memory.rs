@@ -3,14 +3,14 @@
 
 use clustersim_base::{Duration, Time};
 
-use super::engine::{Engine, Timer};
+use super::{Engine, Timer};
 use crate::shell::sandbox::FIRST;
 
 /// How long after the end of a run its shim still forwards the message.
 const SHIM: Duration = Duration::from_millis(500);
 
 impl Engine {
-    pub(super) fn out_of_memory(&mut self, now: Time, at: usize, process: u32) {
+    pub(in crate::docker) fn out_of_memory(&mut self, now: Time, at: usize, process: u32) {
         let container = &mut self.containers[at];
         container.trail.out_of_memory |= process == FIRST;
         let (run, exits) = (container.runs, container.exits);
@@ -22,7 +22,7 @@ impl Engine {
     }
 
     /// A message that comes after the exit still gives an event, but no longer sets the flag.
-    pub(super) fn learn_out_of_memory(&mut self, now: Time, at: usize, exits: u32) {
+    pub(in crate::docker) fn learn_out_of_memory(&mut self, now: Time, at: usize, exits: u32) {
         let container = &mut self.containers[at];
         let is_in_time = container.exits == exits;
         container.out_of_memory |= is_in_time;

@@ -3,15 +3,15 @@
 
 use clustersim_base::{Duration, Time};
 
-use super::client::status_word;
 use super::command::{Options, Reader, Refusal, is_set, last};
-use super::container::Container;
-use super::engine::Engine;
-use super::images::words::cut;
-use super::inspect::health_word;
 use super::options::{all, has_label, number};
-use super::state::{Health, Status};
+use super::status_word;
 use super::template::{self, Data};
+use crate::docker::engine::Engine;
+use crate::docker::engine::container::Container;
+use crate::docker::engine::inspect::health_word;
+use crate::docker::images::words::cut;
+use crate::docker::state::{Health, Status};
 
 const TABLE: &str = "table {{.ID}}\t{{.Image}}\t{{.Command}}\t{{.RunningFor}}\t{{.Status}}\t{{.Ports}}\t{{.Names}}";
 const TITLES: [(&str, &str); 11] = [
@@ -27,7 +27,8 @@ const TITLES: [(&str, &str); 11] = [
     ("State", "STATE"),
     ("Status", "STATUS"),
 ];
-pub(super) const STATUSES: [&str; 7] = ["created", "running", "paused", "restarting", "removing", "exited", "dead"];
+pub(in crate::docker) const STATUSES: [&str; 7] =
+    ["created", "running", "paused", "restarting", "removing", "exited", "dead"];
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Listing {
@@ -54,7 +55,7 @@ enum Filter {
 }
 
 impl Reader<'_> {
-    pub(super) fn listing(&self, options: &Options) -> Result<Listing, Refusal> {
+    pub(in crate::docker) fn listing(&self, options: &Options) -> Result<Listing, Refusal> {
         let filters = all(options, "filter").iter().map(|text| self.filter(text)).collect::<Result<Vec<_>, _>>()?;
         let format = match last(options, "format") {
             None | Some("" | "table") if is_set(options, "quiet") => "{{.ID}}",
@@ -131,7 +132,7 @@ impl Listing {
 
 impl Engine {
     /// The lines of `docker ps`, with the newest container first.
-    pub(super) fn list(&self, now: Time, listing: &Listing) -> Result<Vec<String>, String> {
+    pub(in crate::docker) fn list(&self, now: Time, listing: &Listing) -> Result<Vec<String>, String> {
         let mut places = 0..self.containers.len();
         for (filter, name) in &listing.filters {
             let place =
@@ -150,7 +151,7 @@ impl Engine {
 }
 
 /// The command of a container, with quotes around each word that has a blank.
-pub(super) fn command_line(container: &Container) -> String {
+pub(in crate::docker) fn command_line(container: &Container) -> String {
     let quoted = |word: &String| if word.contains(' ') { format!("'{word}'") } else { word.clone() };
     container.words().iter().map(quoted).collect::<Vec<_>>().join(" ")
 }
@@ -183,7 +184,7 @@ fn row(engine: &Engine, at: usize, now: Time, truncates: bool) -> Data {
 }
 
 /// `Up 3 seconds (healthy)` (moby `container/state.go`, `String`).
-pub(super) fn status(container: &Container, now: Time) -> String {
+pub(in crate::docker) fn status(container: &Container, now: Time) -> String {
     let state = container.visible();
     let since = |time: Option<Time>| roughly(now.since(time.unwrap_or(now)));
     let (up, code, ended) = (since(state.started_at), state.exit_code, since(state.finished_at));

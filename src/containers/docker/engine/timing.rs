@@ -7,7 +7,7 @@
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, SortedMap, Stream, Time};
 
-use super::host::HostPlan;
+use crate::docker::host::HostPlan;
 
 /// A part of an operation that takes time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

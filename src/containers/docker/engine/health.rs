@@ -6,10 +6,10 @@ use std::collections::VecDeque;
 use clustersim_base::{Duration, Time};
 
 use super::container::Container;
-use super::engine::{Engine, Timer};
 use super::exec::{Process, Purpose};
-use super::spec::{DockerVersion, HealthCheck};
-use super::state::Health;
+use super::{Engine, Timer};
+use crate::docker::spec::{DockerVersion, HealthCheck};
+use crate::docker::state::Health;
 
 /// The probes of one container. They stop while it is paused, and when it ends.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ const KEPT_OUTPUT: usize = 4096;
 
 impl Monitor {
     /// The engine has ended: the probes stop, and the status stays.
-    pub(super) fn abandon(&mut self) {
+    pub(in crate::docker) fn abandon(&mut self) {
         self.is_open = false;
         self.generation += 1;
     }
@@ -51,7 +51,7 @@ fn wait(check: &HealthCheck, container: &Container, version: DockerVersion, now:
 
 impl Engine {
     /// Begins the probes of a container that has just started.
-    pub(super) fn begin_health(&mut self, now: Time, at: usize) {
+    pub(in crate::docker) fn begin_health(&mut self, now: Time, at: usize) {
         let container = &mut self.containers[at];
         if container.spec.health.is_some() {
             container.set_health(Health::Starting);
@@ -62,7 +62,7 @@ impl Engine {
     }
 
     /// Starts or stops the probes, depending on whether the container runs.
-    pub(super) fn update_health(&mut self, now: Time, at: usize) {
+    pub(in crate::docker) fn update_health(&mut self, now: Time, at: usize) {
         let container = &mut self.containers[at];
         let Some(check) = container.spec.health.clone().filter(|_| container.state.health.is_some()) else { return };
         let wanted = container.state.running && !container.state.paused && !container.state.restarting;
@@ -77,7 +77,7 @@ impl Engine {
     }
 
     /// Stops the probes. The status is unhealthy from then on, without an event.
-    pub(super) fn stop_health(&mut self, at: usize) {
+    pub(in crate::docker) fn stop_health(&mut self, at: usize) {
         let container = &mut self.containers[at];
         if container.health.is_open {
             container.health.is_open = false;
@@ -86,7 +86,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn probe(&mut self, now: Time, at: usize, generation: u32) {
+    pub(in crate::docker) fn probe(&mut self, now: Time, at: usize, generation: u32) {
         let container = &self.containers[at];
         // The engine holds the container's lock while it handles an exit, and then ends the probes.
         if container.health.generation != generation || !container.health.is_open || container.ended.is_some() {
@@ -103,7 +103,7 @@ impl Engine {
     }
 
     /// Counts the result of a probe. Only exit code 0 is a success.
-    pub(super) fn probed(&mut self, now: Time, at: usize, generation: u32, mut result: ProbeResult) {
+    pub(in crate::docker) fn probed(&mut self, now: Time, at: usize, generation: u32, mut result: ProbeResult) {
         let (success, began) = (result.code == 0, result.start);
         if let Some((cut, _)) = result.output.char_indices().find(|(place, _)| *place >= KEPT_OUTPUT) {
             result.output.replace_range(cut.., "...");

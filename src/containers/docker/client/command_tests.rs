@@ -3,8 +3,8 @@
 use clustersim_base::Time;
 
 use super::flags;
-use super::host::{Act, HostPlan, What, simulate};
-use super::spec::DockerVersion;
+use crate::docker::host::{Act, HostPlan, What, simulate};
+use crate::docker::spec::DockerVersion;
 
 /// Types a command every 3 s, and returns what each printed. Two runs must be equal.
 fn printed(lines: &[&str]) -> Vec<String> {

@@ -2,11 +2,11 @@
 
 use clustersim_base::{Duration, Name, Time};
 
-use super::engine::{Engine, Power, Timer};
-use super::host::What;
-use super::signal::Signal;
-use super::spec::DockerVersion;
 use super::steps::Step;
+use super::{Engine, Power, Timer};
+use crate::docker::host::What;
+use crate::docker::signal::Signal;
+use crate::docker::spec::DockerVersion;
 
 /// From the start of the engine until it starts containers, and until it answers.
 const RESTORE: Duration = Duration::from_millis(2200);
@@ -43,7 +43,7 @@ impl Engine {
     }
 
     /// Ends the engine when the last container has stopped.
-    pub(super) fn end_if_idle(&mut self, now: Time) {
+    pub(in crate::docker) fn end_if_idle(&mut self, now: Time) {
         let is_idle = |engine: &Engine| {
             engine.containers().all(|container| !container.state.running && !container.locked && !container.is_removing)
         };
@@ -110,7 +110,7 @@ impl Engine {
     }
 
     /// Takes stock of the containers, and starts those whose policy asks for it.
-    pub(super) fn restore(&mut self, now: Time) {
+    pub(in crate::docker) fn restore(&mut self, now: Time) {
         self.cause = self.start_cause;
         let is_first = self.power == Power::Off;
         self.power = Power::Starting;
@@ -161,7 +161,7 @@ impl Engine {
     }
 
     /// The engine answers once it has started the containers.
-    pub(super) fn become_ready(&mut self, now: Time) {
+    pub(in crate::docker) fn become_ready(&mut self, now: Time) {
         if self.containers().any(|container| container.is_starting && !container.state.restarting) {
             return self.at(now + LOOK, Timer::Ready);
         }

@@ -4,10 +4,10 @@
 use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 
-use super::engine::{Engine, Power, Timer};
-use super::host::{HostRecord, What};
-use super::spec::Probe;
-use super::state::Health;
+use super::{Engine, Power, Timer};
+use crate::docker::host::{HostRecord, What};
+use crate::docker::spec::Probe;
+use crate::docker::state::Health;
 
 /// The longest run: 100 years, as for clusters.
 pub const LONGEST_RUN: Duration = Duration::from_secs(36_525 * 86_400);
@@ -48,7 +48,7 @@ impl HostRecord {
 
 impl Engine {
     /// Notes when the processes of a container are due, and counts their work.
-    pub(super) fn schedule(&mut self, at: usize) {
+    pub(in crate::docker) fn schedule(&mut self, at: usize) {
         let sandbox = &mut self.containers[at].sandbox;
         let (deadline, work) = (sandbox.deadline(), std::mem::take(&mut sandbox.work));
         if deadline < Time::NEVER {
@@ -62,12 +62,12 @@ impl Engine {
     }
 
     /// When the next process may be due.
-    pub(super) fn next_process(&self) -> Time {
+    pub(in crate::docker) fn next_process(&self) -> Time {
         self.pace.due.first().map_or(Time::NEVER, |(due, _)| *due)
     }
 
     /// Lets the processes run that are due, in the order of their containers.
-    pub(super) fn wake_processes(&mut self, now: Time) {
+    pub(in crate::docker) fn wake_processes(&mut self, now: Time) {
         let mut due = SortedSet::new();
         while self.next_process() <= now {
             due.extend(self.pace.due.pop_first().map(|(_, at)| at));
@@ -81,7 +81,7 @@ impl Engine {
     }
 
     /// Plans the next probe, unless the check may rest and further probes would change nothing.
-    pub(super) fn plan_probe(&mut self, now: Time, at: usize, next: Time, success: bool) {
+    pub(in crate::docker) fn plan_probe(&mut self, now: Time, at: usize, next: Time, success: bool) {
         let container = &self.containers[at];
         let (generation, run) = (container.health.generation, container.sandbox.behaviour());
         let is_ready = run.is_none_or(|run| run.is_ready(now));
@@ -101,7 +101,7 @@ impl Engine {
     }
 
     /// Continues a resting health check in its rhythm, since its result may change.
-    pub(super) fn resume_probes(&mut self, now: Time, at: usize) {
+    pub(in crate::docker) fn resume_probes(&mut self, now: Time, at: usize) {
         if self.power != Power::Off
             && let Some((next, generation)) = self.pace.resting.remove(&at)
             && let Some(check) = &self.containers[at].spec.health
@@ -115,14 +115,14 @@ impl Engine {
     }
 
     /// Begins a new sample. The work that a command causes does not go on for the whole run.
-    pub(super) fn begin_sample(&mut self, now: Time) {
+    pub(in crate::docker) fn begin_sample(&mut self, now: Time) {
         self.pace.sample = (self.steps_taken(), now);
         self.pace.shares.clear();
     }
 
     /// Counts a step. Returns true, and records the reason, if the run would exceed [`MOST_STEPS`]
     /// by `until` at its current rate.
-    pub(super) fn is_overrun(&mut self, now: Time, until: Time) -> bool {
+    pub(in crate::docker) fn is_overrun(&mut self, now: Time, until: Time) -> bool {
         self.pace.steps += 1;
         // A served run has no planned end. Only the memory for its facts limits it.
         if self.served.is_on && self.facts.len() as u64 <= MOST_STEPS {

@@ -7,13 +7,13 @@ use std::collections::VecDeque;
 
 use clustersim_base::{Duration, Name, Time};
 
-use super::engine::{Answer, Api, Engine, Failure, Timer};
 use super::exec::Process;
 use super::resources::Resources;
-use super::signal::Signal;
-use super::spec::{Grace, RestartPolicy};
-use super::state::Status;
 use super::timing::Phase;
+use super::{Answer, Api, Engine, Failure, Timer};
+use crate::docker::signal::Signal;
+use crate::docker::spec::{Grace, RestartPolicy};
+use crate::docker::state::Status;
 
 #[derive(Clone, Debug)]
 pub enum Step {
@@ -81,7 +81,7 @@ pub enum Step {
 }
 
 /// How a request goes on after a step.
-pub(super) enum Flow {
+pub(in crate::docker) enum Flow {
     Next,
     After(Duration),
     /// The container is locked: try again when it is free.
@@ -92,7 +92,7 @@ pub(super) enum Flow {
 }
 
 impl Step {
-    pub(super) fn of_request(api: Api) -> VecDeque<Step> {
+    pub(in crate::docker) fn of_request(api: Api) -> VecDeque<Step> {
         let steps = match api {
             Api::Attach => vec![Step::Event("attach")],
             Api::Start => vec![Step::Start { by_hand: true }],
@@ -149,7 +149,7 @@ impl Step {
 
 impl Engine {
     /// Goes on with a request until it has to wait.
-    pub(super) fn advance(&mut self, now: Time, number: u64) {
+    pub(in crate::docker) fn advance(&mut self, now: Time, number: u64) {
         let Some(request) = self.requests.get_mut(&number) else { return };
         request.turn += 1;
         let turn = request.turn;
@@ -180,24 +180,24 @@ impl Engine {
     }
 
     /// Adds steps that come next.
-    pub(super) fn put_back<const N: usize>(&mut self, number: u64, steps: [Step; N]) {
+    pub(in crate::docker) fn put_back<const N: usize>(&mut self, number: u64, steps: [Step; N]) {
         if let Some(request) = self.requests.get_mut(&number) {
             steps.into_iter().rev().for_each(|step| request.steps.push_front(step));
         }
     }
 
-    pub(super) fn draw(&mut self, at: usize, phase: Phase) -> Duration {
+    pub(in crate::docker) fn draw(&mut self, at: usize, phase: Phase) -> Duration {
         let name = self.containers[at].spec.name.clone();
         self.timing.draw(&name, phase)
     }
 
-    pub(super) fn lock(&mut self, at: usize, phase: Phase) -> Flow {
+    pub(in crate::docker) fn lock(&mut self, at: usize, phase: Phase) -> Flow {
         self.containers[at].locked = true;
         Flow::After(self.draw(at, phase))
     }
 
     /// Frees a container and goes on with the operations that waited for it.
-    pub(super) fn unlock(&mut self, now: Time, at: usize) {
+    pub(in crate::docker) fn unlock(&mut self, now: Time, at: usize) {
         self.containers[at].locked = false;
         self.show(now, at);
         while !self.containers[at].locked
@@ -208,20 +208,20 @@ impl Engine {
     }
 
     /// Parks a request until the container's run ends.
-    pub(super) fn park(&mut self, number: u64, at: usize) -> u32 {
+    pub(in crate::docker) fn park(&mut self, number: u64, at: usize) -> u32 {
         let turn = self.requests.get(&number).map_or(0, |request| request.turn);
         self.containers[at].waiting.push((number, turn));
         turn
     }
 
-    pub(super) fn wake_waiting(&mut self, now: Time, at: usize) {
+    pub(in crate::docker) fn wake_waiting(&mut self, now: Time, at: usize) {
         for (request, turn) in std::mem::take(&mut self.containers[at].waiting) {
             self.advance_turn(now, request, turn);
         }
     }
 
     /// Goes on with a request if nothing else has done so since it was parked.
-    pub(super) fn advance_turn(&mut self, now: Time, number: u64, turn: u32) {
+    pub(in crate::docker) fn advance_turn(&mut self, now: Time, number: u64, turn: u32) {
         if self.requests.get(&number).is_some_and(|request| request.turn == turn) {
             self.advance(now, number);
         }
@@ -314,7 +314,7 @@ impl Engine {
     }
 
     /// An error that begins with the container's id.
-    pub(super) fn refuse(&self, at: usize, what: &str) -> Flow {
+    pub(in crate::docker) fn refuse(&self, at: usize, what: &str) -> Flow {
         Flow::End(Err(Failure::conflict(format!("Container {} {what}", self.containers[at].id))))
     }
 }

@@ -6,7 +6,7 @@ use clustersim_base::go_duration;
 
 /// Parses the value of an option that takes a number. `None` if the option takes none. Sizes are
 /// in bytes, durations in nanoseconds and CPUs in billionths.
-pub(super) fn of_option(name: &str, text: &str) -> Option<Result<i64, String>> {
+pub(in crate::docker) fn of_option(name: &str, text: &str) -> Option<Result<i64, String>> {
     Some(match name {
         "cpu-period" | "cpu-quota" | "cpu-rt-period" | "cpu-rt-runtime" | "cpu-shares" | "health-retries" | "last"
         | "memory-swappiness" | "oom-score-adj" | "pids-limit" | "stop-timeout" | "time" | "timeout" => integer(text),
@@ -19,7 +19,7 @@ pub(super) fn of_option(name: &str, text: &str) -> Option<Result<i64, String>> {
 }
 
 /// `strconv.ParseBool`.
-pub(super) fn boolean(text: &str) -> Result<bool, String> {
+pub(in crate::docker) fn boolean(text: &str) -> Result<bool, String> {
     match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
@@ -45,12 +45,12 @@ fn integer(text: &str) -> Result<i64, String> {
 }
 
 /// `strconv.ParseInt` with base 10.
-pub(super) fn decimal(text: &str) -> Result<i64, String> {
+pub(in crate::docker) fn decimal(text: &str) -> Result<i64, String> {
     text.parse().map_err(|error| go_error("ParseInt", text, &error))
 }
 
 /// `strconv.ParseUint` with 16 bits.
-pub(super) fn short(text: &str) -> Result<u16, String> {
+pub(in crate::docker) fn short(text: &str) -> Result<u16, String> {
     text.parse().map_err(|error| go_error("ParseUint", text, &error))
 }
 
@@ -75,14 +75,14 @@ pub(crate) fn bytes(text: &str) -> Result<f64, String> {
 }
 
 /// The size in an option. The recorded client takes neither `.5g` nor `1e9`.
-pub(super) fn size(text: &str) -> Result<i64, String> {
+pub(in crate::docker) fn size(text: &str) -> Result<i64, String> {
     let is_plain = text.starts_with(|first: char| first.is_ascii_digit()) && !text.contains(['e', 'E']);
     let size = bytes(text).ok().filter(|size| is_plain && *size < i64::MAX as f64);
     size.map(|size| size as i64).ok_or_else(|| format!("invalid size: '{text}'"))
 }
 
 /// `time.ParseDuration`.
-pub(super) fn duration(text: &str) -> Result<i64, String> {
+pub(in crate::docker) fn duration(text: &str) -> Result<i64, String> {
     let nanos = go_duration::nanos(text.strip_prefix(['-', '+']).unwrap_or(text), &[("μs", 1e3)])?;
     if nanos >= i64::MAX as f64 {
         return Err(format!("time: invalid duration \"{text}\""));

@@ -1,9 +1,28 @@
 //! Docker Engine as a state machine without I/O: requests of its API come in, facts and answers go
 //! out, and it says when it next has something to do.
 //!
-//! An operation on a container is a list of steps ([`super::steps`]). Steps that change the
+//! An operation on a container is a list of steps ([`steps`]). Steps that change the
 //! container hold its lock, as in moby; other operations wait for it. So a `stop` during a start
 //! takes effect when the start is complete.
+
+pub(super) mod changing;
+pub(super) mod checks;
+pub mod container;
+pub mod daemon;
+pub(super) mod ending;
+pub mod endpoints;
+pub mod exec;
+pub mod health;
+pub(super) mod inspect;
+pub(super) mod memory;
+pub(super) mod network;
+pub mod pace;
+pub mod resources;
+pub(super) mod served_commands;
+pub(super) mod starting;
+pub mod steps;
+pub(super) mod subnets;
+pub mod timing;
 
 use std::collections::BTreeMap;
 use std::collections::VecDeque;
@@ -14,27 +33,27 @@ use clustersim_objects::image_reference::is_bare;
 
 use super::api::{Connection, Due, Served};
 use super::client::Printed;
-use super::container::Container;
-use super::endpoints::Leases;
-use super::exec::{Exec, Process};
 use super::host::{HostFact, HostPlan, Machine, What};
 use super::images::HostImages;
 use super::images::written::visible;
 use super::launch::check_anywhere;
-use super::network::Directory;
-use super::pace::Pace;
 use super::program::{Conduct, Program};
-use super::resources::Resources;
 use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Grace, Image, RestartPolicy};
 use super::state::{EngineEvent, EventKind};
-use super::steps::Step;
 use super::story::{FailedCommand, NoteId, Story};
-use super::subnets::{self, Network};
-use super::timing::{Phase, Timing};
 use crate::shell::rehearsal::Rehearsal;
 use crate::shell::sandbox::{FIRST, Notice};
 use crate::shell::survey::Survey;
+use container::Container;
+use endpoints::Leases;
+use exec::{Exec, Process};
+use network::Directory;
+use pace::Pace;
+use resources::Resources;
+use steps::Step;
+use subnets::Network;
+use timing::{Phase, Timing};
 
 /// What the client says if no engine answers.
 pub const NO_ENGINE: &str =

@@ -7,13 +7,13 @@
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
 
 use super::container::Container;
-use super::engine::{Engine, Failure, Power};
-use super::host::What;
-use super::program::{BehaviourRun, Need, Program};
-use super::spec::DockerVersion;
-use super::state::EventKind;
 use super::steps::Flow;
-use super::story::NoteId;
+use super::{Engine, Failure, Power};
+use crate::docker::host::What;
+use crate::docker::program::{BehaviourRun, Need, Program};
+use crate::docker::spec::DockerVersion;
+use crate::docker::state::EventKind;
+use crate::docker::story::NoteId;
 
 /// The most containers that one sentence follows to the cause of a missing name.
 const LONGEST_CHAIN: usize = 5;
@@ -68,7 +68,7 @@ fn owner_name(container: &Container) -> Option<&str> {
 
 impl Engine {
     /// Enters a new container in the directory.
-    pub(super) fn enlist(&mut self, at: usize) {
+    pub(in crate::docker) fn enlist(&mut self, at: usize) {
         self.directory.ids.insert(self.containers[at].id.clone(), at);
         self.containers[at].link.owner = owner_name(&self.containers[at]).and_then(|name| self.find(name));
         for name in names(&self.containers[at]) {
@@ -80,13 +80,13 @@ impl Engine {
     }
 
     /// The containers that exist and whose ids begin like this.
-    pub(super) fn with_id<'a>(&'a self, start: &'a str) -> impl Iterator<Item = usize> {
+    pub(in crate::docker) fn with_id<'a>(&'a self, start: &'a str) -> impl Iterator<Item = usize> {
         let ids = self.directory.ids.range(start.to_owned()..).take_while(move |(id, _)| id.starts_with(start));
         ids.map(|(_, at)| *at).filter(|at| !self.containers[*at].is_gone)
     }
 
     /// Gives a container a further name in DNS.
-    pub(super) fn add_alias(&mut self, at: usize, alias: Name) {
+    pub(in crate::docker) fn add_alias(&mut self, at: usize, alias: Name) {
         if !self.containers[at].spec.aliases.contains(&alias) {
             self.directory.named.entry(alias.clone()).or_default().push(at);
             self.containers[at].spec.aliases.push(alias);
@@ -94,31 +94,31 @@ impl Engine {
     }
 
     /// Enters the new name of a container.
-    pub(super) fn enlist_name(&mut self, now: Time, at: usize) {
+    pub(in crate::docker) fn enlist_name(&mut self, now: Time, at: usize) {
         self.directory.named.entry(self.containers[at].spec.name.clone()).or_default().push(at);
         self.update_all_needs(now);
     }
 
     /// The containers with this name or alias on any network, including removed ones.
-    pub(super) fn named<'a>(&'a self, name: &'a str) -> impl Iterator<Item = usize> {
+    pub(in crate::docker) fn named<'a>(&'a self, name: &'a str) -> impl Iterator<Item = usize> {
         let listed = self.directory.named.get(name).into_iter().flatten().copied();
         listed.filter(move |at| names(&self.containers[*at]).any(|own| **own == *name))
     }
 
     /// Whether a container was created with the network of another one that has been removed.
-    pub(super) fn has_lost_its_network(&self, container: &Container) -> bool {
+    pub(in crate::docker) fn has_lost_its_network(&self, container: &Container) -> bool {
         container.link.owner.is_some_and(|owner| self.containers[owner].is_gone)
     }
 
     /// Whether the container whose network this one uses is starting. The engine waits for that.
-    pub(super) fn awaits_network(&self, at: usize) -> bool {
+    pub(in crate::docker) fn awaits_network(&self, at: usize) -> bool {
         self.containers[at].link.owner.is_some_and(|owner| self.containers[owner].is_starting)
     }
 
     /// Lets a starting container join the network namespace of another, if it has that mode (moby
     /// `getNetworkedContainer`). A Compose file may name a container outside its project, which is
     /// assumed to run.
-    pub(super) fn join_network(&mut self, at: usize) -> Result<(), Failure> {
+    pub(in crate::docker) fn join_network(&mut self, at: usize) -> Result<(), Failure> {
         let container = &self.containers[at];
         let Some(name) = owner_name(container) else { return Ok(()) };
         let missing = |name: &str| {
@@ -134,7 +134,7 @@ impl Engine {
             let why = "is restarting, wait until the container is running";
             return Err(Failure::conflict(format!("cannot join network namespace of container: Container {id} {why}")));
         } else if !state.running {
-            let status = super::client::status_word(state.status);
+            let status = crate::docker::client::status_word(state.status);
             return Err(Failure::conflict(match self.wording(at) {
                 DockerVersion::V20_10 => format!("cannot join network of a non running container: {id}"),
                 DockerVersion::Current => format!(
@@ -201,7 +201,7 @@ impl Engine {
 
     /// After a change of a container: notes which containers serve requests, and tells described
     /// programs which of those that they need are missing.
-    pub(super) fn update_needs(&mut self, now: Time, at: usize) {
+    pub(in crate::docker) fn update_needs(&mut self, now: Time, at: usize) {
         if self.update_presence(now, at) {
             self.follow_namespace(now, at);
         } else {
@@ -209,7 +209,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn update_all_needs(&mut self, now: Time) {
+    pub(in crate::docker) fn update_all_needs(&mut self, now: Time) {
         (0..self.containers.len()).for_each(|at| _ = self.update_presence(now, at));
         self.follow(now, (0..self.containers.len()).collect());
     }
@@ -315,7 +315,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn create_network(&mut self, now: Time, network: &Name) -> Result<(), Failure> {
+    pub(in crate::docker) fn create_network(&mut self, now: Time, network: &Name) -> Result<(), Failure> {
         if self.power != Power::On {
             Err(Failure::no_engine())
         } else if self.add_network(now, network) {
@@ -326,7 +326,7 @@ impl Engine {
     }
 
     /// `docker network connect`, or `disconnect`.
-    pub(super) fn change_network(&mut self, now: Time, at: usize, network: Name, connects: bool) -> Flow {
+    pub(in crate::docker) fn change_network(&mut self, now: Time, at: usize, network: Name, connects: bool) -> Flow {
         let fail = |text: String| Flow::End(Err(Failure::new(text)));
         if !self.networks.contains_key(&network) {
             return fail(format!("network {network} not found"));

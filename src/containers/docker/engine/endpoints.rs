@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use clustersim_base::{Name, SortedMap};
 
-use super::engine::{Engine, Failure};
-use super::spec::DockerVersion;
+use super::{Engine, Failure};
+use crate::docker::spec::DockerVersion;
 
 /// An address as a number. IPv4 addresses are mapped into IPv6.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -94,7 +94,7 @@ pub struct Leases {
 }
 
 impl Leases {
-    pub(super) fn forget_floors(&mut self) {
+    pub(in crate::docker) fn forget_floors(&mut self) {
         self.floors.clear();
     }
 }
@@ -114,7 +114,7 @@ fn overlap(one: Option<IpAddr>, other: Option<IpAddr>) -> bool {
 
 impl Engine {
     /// Gives a starting container its network, its addresses and its ports.
-    pub(super) fn take_endpoints(&mut self, at: usize) -> Result<(), Failure> {
+    pub(in crate::docker) fn take_endpoints(&mut self, at: usize) -> Result<(), Failure> {
         self.join_network(at)?;
         let bindings = self.bindings(at);
         self.containers[at].addresses.clear();
@@ -142,12 +142,12 @@ impl Engine {
 
     /// The release whose errors about networks a container gets. The release that the API names
     /// still has the words of 20.10.
-    pub(super) fn wording(&self, at: usize) -> DockerVersion {
+    pub(in crate::docker) fn wording(&self, at: usize) -> DockerVersion {
         if self.containers[at].spec.asked.is_some() { DockerVersion::V20_10 } else { self.version }
     }
 
     /// Notes that the addresses of a container may be free.
-    pub(super) fn release_addresses(&mut self, at: usize) {
+    pub(in crate::docker) fn release_addresses(&mut self, at: usize) {
         for (network, address) in &self.containers[at].addresses {
             for (first, floor) in self.leases.floors.get_mut(network).into_iter().flatten() {
                 *floor = (*floor).min(*address).max(*first);
@@ -156,7 +156,12 @@ impl Engine {
     }
 
     /// Gives a running container its addresses on a network that it joins, or takes them back.
-    pub(super) fn change_addresses(&mut self, at: usize, network: &Name, joins: bool) -> Result<(), Failure> {
+    pub(in crate::docker) fn change_addresses(
+        &mut self,
+        at: usize,
+        network: &Name,
+        joins: bool,
+    ) -> Result<(), Failure> {
         let holder = (at, self.containers[at].runs);
         if joins && self.holds(holder) {
             let endpoints = self.served_endpoints(at, network)?;
@@ -174,14 +179,14 @@ impl Engine {
     }
 
     /// The port that a running container took for one of its bindings.
-    pub(super) fn taken_port(&self, at: usize, binding: &Binding) -> Option<u16> {
+    pub(in crate::docker) fn taken_port(&self, at: usize, binding: &Binding) -> Option<u16> {
         let is_its =
             |lease: &PortLease| lease.holder == (at, self.containers[at].runs) && lease.protocol == binding.protocol;
         let mut leases = self.leases.ports.range(binding.ports.0..=binding.ports.1);
         leases.find(|(_, leases)| leases.iter().any(is_its)).map(|(port, _)| *port)
     }
 
-    pub(super) fn is_port_held(&self, port: u16) -> bool {
+    pub(in crate::docker) fn is_port_held(&self, port: u16) -> bool {
         self.leases.ports.get(&port).is_some_and(|leases| leases.iter().any(|lease| self.holds(lease.holder)))
     }
 

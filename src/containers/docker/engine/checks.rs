@@ -1,9 +1,9 @@
 //! The settings of a new container that Docker Engine or runc refuses on every Linux host.
 //! `docker run` and the services of Compose files both pass through [`refusal`].
 
-use super::command::{Options, last};
-use super::images::usage::{Mounted, mounted};
-use super::options::{all, number, pairs};
+use crate::docker::client::command::{Options, last};
+use crate::docker::client::options::{all, number, pairs};
+use crate::docker::images::usage::{Mounted, mounted};
 
 /// The capabilities of Linux without `CAP_` (`include/uapi/linux/capability.h`).
 const CAPABILITIES: &str = "AUDIT_CONTROL AUDIT_READ AUDIT_WRITE BLOCK_SUSPEND BPF CHECKPOINT_RESTORE CHOWN \
@@ -40,7 +40,7 @@ const OWN_SYSCTLS: &str = "fs.mqueue.* kernel.domainname kernel.msgmax kernel.ms
 const SECURITY_OPTIONS: &str = "apparmor disable label no-new-privileges seccomp systempaths writable-cgroups";
 
 /// The first reason to refuse a container with these options, in the words of the engine.
-pub(super) fn refusal(options: &Options) -> Option<String> {
+pub(in crate::docker) fn refusal(options: &Options) -> Option<String> {
     [network_conflict, invalid_value, invalid_mount, invalid_logging, invalid_privilege]
         .into_iter()
         .find_map(|check| check(options))
@@ -145,7 +145,7 @@ fn invalid_logging(options: &Options) -> Option<String> {
         "max-buffer-size" if !is_buffered => {
             Some("logger: max-buffer-size option is only supported with 'mode=non-blocking'".to_owned())
         }
-        "max-size" if !super::numbers::bytes(value).is_ok_and(|size| size > 0.0) => {
+        "max-size" if !crate::docker::client::numbers::bytes(value).is_ok_and(|size| size > 0.0) => {
             Some(format!("failed to initialize logging driver: invalid size: '{value}'"))
         }
         "max-file" if !value.parse().is_ok_and(|files: u32| files > 0) => {

@@ -7,9 +7,9 @@ use clustersim_base::{Duration, Name, Time};
 use super::endpoints::Address;
 use super::health::Monitor;
 use super::network::Link;
-use super::spec::{ContainerSpec, DockerVersion, RestartPolicy};
-use super::state::{ContainerState, Health, Status};
-use super::story::Trail;
+use crate::docker::spec::{ContainerSpec, DockerVersion, RestartPolicy};
+use crate::docker::state::{ContainerState, Health, Status};
+use crate::docker::story::Trail;
 use crate::shell::sandbox::Sandbox;
 
 /// The first wait before a restart, and the longest (moby `daemon/internal/restartmanager`).

@@ -4,9 +4,9 @@ use clustersim_base::time::unix_nanos;
 use clustersim_base::{Name, Time};
 
 use super::command::{Options, Refusal, is_set, last};
-use super::engine::Engine;
-use super::host::What;
 use super::numbers;
+use crate::docker::engine::Engine;
+use crate::docker::host::What;
 
 /// The lines to print, and their form.
 #[derive(Clone, Debug, PartialEq)]
@@ -43,7 +43,7 @@ impl Moment {
 }
 
 impl LogView {
-    pub(super) fn read(options: &Options) -> Result<LogView, Refusal> {
+    pub(in crate::docker) fn read(options: &Options) -> Result<LogView, Refusal> {
         let wrong = |text: String| Refusal { code: 1, text };
         let moment = |name: &str| {
             let parse = |text| {
@@ -62,7 +62,7 @@ impl LogView {
     }
 
     /// A line that was printed at this time.
-    pub(super) fn line(&self, at: Time, text: &str) -> String {
+    pub(in crate::docker) fn line(&self, at: Time, text: &str) -> String {
         if !self.has_times {
             return text.to_owned();
         }
@@ -73,7 +73,7 @@ impl LogView {
 impl Engine {
     /// The lines that a container printed since it was created, under all of its names. As in the
     /// engine, `--tail` applies before the times.
-    pub(super) fn logs(&self, now: Time, name: &Name, view: &LogView) -> Vec<String> {
+    pub(in crate::docker) fn logs(&self, now: Time, name: &Name, view: &LogView) -> Vec<String> {
         let (mut name, mut lines) = (name.as_str(), Vec::new());
         for fact in self.facts.iter().rev() {
             match &fact.what {

@@ -3,14 +3,14 @@
 use clustersim_base::{Name, Time};
 
 use super::container::RestartManager;
-use super::engine::{Engine, Failure, check_name};
-use super::host::What;
 use super::resources::Resources;
-use super::spec::RestartPolicy;
 use super::steps::Flow;
+use super::{Engine, Failure, check_name};
+use crate::docker::host::What;
+use crate::docker::spec::RestartPolicy;
 
 impl Engine {
-    pub(super) fn rename(&mut self, now: Time, at: usize, to: Name) -> Flow {
+    pub(in crate::docker) fn rename(&mut self, now: Time, at: usize, to: Name) -> Flow {
         let container = &self.containers[at];
         if container.spec.name == to {
             return Flow::End(Err(Failure::invalid("Renaming a container with the same name as its current name")));
@@ -43,7 +43,13 @@ impl Engine {
         Flow::Next
     }
 
-    pub(super) fn update(&mut self, now: Time, at: usize, policy: Option<RestartPolicy>, new: &Resources) -> Flow {
+    pub(in crate::docker) fn update(
+        &mut self,
+        now: Time,
+        at: usize,
+        policy: Option<RestartPolicy>,
+        new: &Resources,
+    ) -> Flow {
         if let Err(text) = new.check(self.machine.cpus, true) {
             return Flow::End(Err(Failure::invalid(text)));
         }
@@ -76,7 +82,7 @@ impl Engine {
 
     /// Gives a container a restart manager that continues the count, as after a start of the
     /// engine.
-    pub(super) fn renew_restarts(&mut self, at: usize) {
+    pub(in crate::docker) fn renew_restarts(&mut self, at: usize) {
         let container = &mut self.containers[at];
         container.restarts = RestartManager::new(container.spec.restart, container.state.restart_count);
     }

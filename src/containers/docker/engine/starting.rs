@@ -3,20 +3,20 @@
 
 use clustersim_base::{Duration, Time};
 
-use super::engine::{Answer, Engine, Failure, FailureKind, Power, Timer};
-use super::launch::check_user;
-use super::program::{BehaviourRun, Program};
-use super::spec::DockerVersion;
 use super::steps::{Flow, Step};
-use super::story::Trail;
 use super::timing::Phase;
+use super::{Answer, Engine, Failure, FailureKind, Power, Timer};
+use crate::docker::launch::check_user;
+use crate::docker::program::{BehaviourRun, Program};
+use crate::docker::spec::DockerVersion;
+use crate::docker::story::Trail;
 use crate::shell::rehearsal::as_started;
 
 /// From the first instruction of process 1 to the `start` event.
 const LAUNCH: Duration = Duration::from_millis(5);
 
 impl Engine {
-    pub(super) fn start(&mut self, number: u64, at: usize, by_hand: bool) -> Flow {
+    pub(in crate::docker) fn start(&mut self, number: u64, at: usize, by_hand: bool) -> Flow {
         if self.awaits_network(at) {
             self.put_back(number, [Step::Start { by_hand }]);
             return Flow::After(LAUNCH * 10);
@@ -44,7 +44,7 @@ impl Engine {
         self.lock(at, Phase::Connect)
     }
 
-    pub(super) fn connected(&mut self, now: Time, at: usize) -> Flow {
+    pub(in crate::docker) fn connected(&mut self, now: Time, at: usize) -> Flow {
         self.network_events(now, at, "connect");
         if let Err(failure) = self.take_endpoints(at) {
             return self.not_started(now, at, Failure { kind: FailureKind::Start(128), ..failure });
@@ -67,7 +67,7 @@ impl Engine {
         Flow::After(self.timing.draw_set_up(&name, starts).saturating_sub(LAUNCH))
     }
 
-    pub(super) fn launch(&mut self, now: Time, at: usize) -> Flow {
+    pub(in crate::docker) fn launch(&mut self, now: Time, at: usize) -> Flow {
         let cause = match self.version {
             DockerVersion::V20_10 => "failed to create shim task",
             DockerVersion::Current => "failed to create task for container: failed to create shim task",
@@ -112,7 +112,7 @@ impl Engine {
     }
 
     /// A start failed: the container keeps its status, and policies don't apply.
-    pub(super) fn not_started(&mut self, now: Time, at: usize, failure: Failure) -> Flow {
+    pub(in crate::docker) fn not_started(&mut self, now: Time, at: usize, failure: Failure) -> Flow {
         self.network_events(now, at, "disconnect");
         self.note_state(now, at, format!("could not start: {}", failure.text));
         let container = &mut self.containers[at];
@@ -136,7 +136,7 @@ impl Engine {
         Flow::End(Err(failure))
     }
 
-    pub(super) fn started(&mut self, now: Time, at: usize) -> Flow {
+    pub(in crate::docker) fn started(&mut self, now: Time, at: usize) -> Flow {
         let container = &mut self.containers[at];
         container.is_starting = false;
         container.is_kept = false;

@@ -3,19 +3,19 @@
 
 use clustersim_base::{Duration, Time};
 
-use super::client::status_word;
 use super::container::Container;
-use super::program::Program;
-use super::spec::{Grace, HealthCheck, RestartPolicy};
-use super::state::{ContainerState, Health};
-use super::template::Data;
+use crate::docker::client::status_word;
+use crate::docker::client::template::Data;
+use crate::docker::program::Program;
+use crate::docker::spec::{Grace, HealthCheck, RestartPolicy};
+use crate::docker::state::{ContainerState, Health};
 
 /// The lowest process id on the host that a container gets.
 const FIRST_PID: i64 = 1000;
 /// Go's zero time.
-pub(super) const NO_DATE: &str = "0001-01-01T00:00:00Z";
+pub(in crate::docker) const NO_DATE: &str = "0001-01-01T00:00:00Z";
 
-pub(super) fn health_word(health: Health) -> &'static str {
+pub(in crate::docker) fn health_word(health: Health) -> &'static str {
     match health {
         Health::Starting => "starting",
         Health::Healthy => "healthy",
@@ -30,12 +30,12 @@ fn stamp(time: Option<Time>, shift: Duration) -> Data {
 
 impl Container {
     /// The state that clients see. It does not change while an operation holds the lock.
-    pub(super) fn visible(&self) -> &ContainerState {
+    pub(in crate::docker) fn visible(&self) -> &ContainerState {
         self.shown.as_ref().unwrap_or(&self.state)
     }
 
     /// The command line. Empty for a described behaviour, unless a client gave one.
-    pub(super) fn words(&self) -> &[String] {
+    pub(in crate::docker) fn words(&self) -> &[String] {
         match &self.spec.program {
             Program::Command(words) => words,
             Program::Behaviour(_) => self.spec.asked.as_ref().map_or(&[], |asked| &asked.words),
@@ -43,11 +43,11 @@ impl Container {
     }
 
     /// The id of process 1 on the host. Each run of each container has another number.
-    pub(super) fn pid(&self) -> i64 {
+    pub(in crate::docker) fn pid(&self) -> i64 {
         FIRST_PID + i64::from_str_radix(&self.id[..5], 16).unwrap_or(0) + i64::from(self.runs)
     }
 
-    pub(super) fn inspected(&self, image: String, ports: Data, shift: Duration) -> Data {
+    pub(in crate::docker) fn inspected(&self, image: String, ports: Data, shift: Duration) -> Data {
         let networks =
             self.networks.iter().map(|name| (name.to_string(), Data::fields("network.EndpointSettings", [])));
         let networks = [("Ports", ports), ("Networks", Data::Map(networks.collect()))];

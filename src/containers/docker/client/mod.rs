@@ -1,15 +1,28 @@
 //! The `docker` command line: turns a command into requests, and answers into what it prints.
 
+pub mod command;
+#[cfg(test)]
+mod command_tests;
+pub mod flags;
+pub mod listing;
+pub mod logs;
+pub(crate) mod numbers;
+pub mod options;
+pub mod publishing;
+pub mod query;
+pub mod template;
+pub(super) mod values;
+
 use std::collections::VecDeque;
 
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
 
-use super::command::{Command, Verb};
 use super::engine::{Answer, Api, Engine, Failure, FailureKind};
 use super::host::What;
-use super::query::Query;
 use super::spec::{ContainerSpec, DockerVersion};
 use super::state::Status;
+use command::{Command, Verb};
+use query::Query;
 
 /// What a command prints, and its exit code.
 #[derive(Debug, Default)]

@@ -7,15 +7,16 @@ use std::fmt;
 use clustersim_base::{Duration, Name, SortedMap};
 
 use super::command::{Options, Reader, Refusal, is_set, last};
-use super::exec::Process;
-use super::images::usage::{self, ImageUse};
-use super::launch::{Context, Mounts};
-use super::program::Program;
 use super::publishing::PortConfig;
-use super::resources::Resources;
-use super::signal::Signal;
-use super::spec::{ContainerSpec, DockerVersion, Grace, HealthCheck, RestartPolicy};
-use super::{checks, numbers, values};
+use super::{numbers, values};
+use crate::docker::engine::checks;
+use crate::docker::engine::exec::Process;
+use crate::docker::engine::resources::Resources;
+use crate::docker::images::usage::{self, ImageUse};
+use crate::docker::launch::{Context, Mounts};
+use crate::docker::program::Program;
+use crate::docker::signal::Signal;
+use crate::docker::spec::{ContainerSpec, DockerVersion, Grace, HealthCheck, RestartPolicy};
 
 /// The options of a container that only its start and `docker inspect` read.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -54,23 +55,23 @@ impl Config {
 }
 
 /// The value of an option that takes a number. The reader of options has checked it.
-pub(super) fn number(options: &Options, name: &str) -> Option<i64> {
+pub(in crate::docker) fn number(options: &Options, name: &str) -> Option<i64> {
     numbers::of_option(name, last(options, name)?)?.ok()
 }
 
 /// The values of an option that may be repeated.
-pub(super) fn all(options: &Options, name: &str) -> Vec<String> {
+pub(in crate::docker) fn all(options: &Options, name: &str) -> Vec<String> {
     options.iter().filter(|(given, _)| *given == name).map(|(_, value)| value.clone()).collect()
 }
 
 /// The process of `docker exec`.
-pub(super) fn process(options: &Options, words: &[String]) -> Process {
+pub(in crate::docker) fn process(options: &Options, words: &[String]) -> Process {
     let value = |name| last(options, name).map(str::to_owned);
     Process { words: words.to_vec(), user: value("user"), workdir: value("workdir"), environment: all(options, "env") }
 }
 
 /// All values of an option, each as `NAME=VALUE`.
-pub(super) fn pairs(options: &Options, name: &str) -> Vec<(String, String)> {
+pub(in crate::docker) fn pairs(options: &Options, name: &str) -> Vec<(String, String)> {
     let split = |pair: String| match pair.split_once('=') {
         Some((name, value)) => (name.to_owned(), value.to_owned()),
         None => (pair, String::new()),
@@ -79,7 +80,7 @@ pub(super) fn pairs(options: &Options, name: &str) -> Vec<(String, String)> {
 }
 
 /// Whether labels have `KEY` or `KEY=VALUE`.
-pub(super) fn has_label(labels: &SortedMap<String, String>, wanted: &str) -> bool {
+pub(in crate::docker) fn has_label(labels: &SortedMap<String, String>, wanted: &str) -> bool {
     match wanted.split_once('=') {
         Some((key, value)) => labels.get(key).is_some_and(|own| own == value),
         None => labels.contains_key(wanted),
@@ -87,7 +88,7 @@ pub(super) fn has_label(labels: &SortedMap<String, String>, wanted: &str) -> boo
 }
 
 /// A time-out in seconds. A negative one never ends.
-pub(super) fn grace(options: &Options, name: &str) -> Option<Grace> {
+pub(in crate::docker) fn grace(options: &Options, name: &str) -> Option<Grace> {
     let span = |seconds| Grace::For(Duration::from_secs(1) * seconds);
     number(options, name).map(|seconds| u64::try_from(seconds).map_or(Grace::Forever, span))
 }
@@ -102,18 +103,18 @@ pub(crate) fn refusal_of_service(options: &Options) -> Option<String> {
 
 impl Reader<'_> {
     /// An error that the engine returns.
-    pub(super) fn rejected(&self, text: impl fmt::Display) -> Refusal {
+    pub(in crate::docker) fn rejected(&self, text: impl fmt::Display) -> Refusal {
         let text = format!("Error response from daemon: {text}");
         if self.verb == "run" { self.conflict(&format!("{text}.")) } else { Refusal { code: 1, text } }
     }
 
-    pub(super) fn signal(&self, text: &str) -> Result<Signal, Refusal> {
+    pub(in crate::docker) fn signal(&self, text: &str) -> Result<Signal, Refusal> {
         Signal::parse(text).ok_or_else(|| self.rejected(format!("Invalid signal: {text}")))
     }
 
     /// The signal of `docker kill`. The engine reads any number, and then looks whether Linux has
     /// such a signal.
-    pub(super) fn kill_signal(&self, options: &Options, container: &str) -> Result<Signal, Refusal> {
+    pub(in crate::docker) fn kill_signal(&self, options: &Options, container: &str) -> Result<Signal, Refusal> {
         let Some(text) = last(options, "signal").filter(|text| !text.is_empty()) else { return Ok(Signal::KILL) };
         match text.parse::<i64>() {
             Ok(number @ (..0 | 32 | 33 | 65..)) => Err(self.rejected(format!(
@@ -124,7 +125,7 @@ impl Reader<'_> {
         }
     }
 
-    pub(super) fn policy(&self, text: &str) -> Result<RestartPolicy, Refusal> {
+    pub(in crate::docker) fn policy(&self, text: &str) -> Result<RestartPolicy, Refusal> {
         let (name, count) = text.split_once(':').unwrap_or((text, "0"));
         if count.contains(':') {
             return Err(self.conflict("invalid restart policy format."));
@@ -212,7 +213,11 @@ impl Reader<'_> {
         })
     }
 
-    pub(super) fn container(&self, options: &Options, arguments: &[String]) -> Result<ContainerSpec, Refusal> {
+    pub(in crate::docker) fn container(
+        &self,
+        options: &Options,
+        arguments: &[String],
+    ) -> Result<ContainerSpec, Refusal> {
         let mut words = arguments[1..].to_vec();
         if let Some(entrypoint) = last(options, "entrypoint").filter(|path| !path.is_empty()) {
             words.insert(0, entrypoint.to_owned());

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use clustersim_base::{Duration, Time};
 
-use super::engine::{Engine, Failure};
 use super::exec::Process;
-use super::launch::{Context, Lack, StartError, check_anywhere};
-use super::program::{Behaviour, Program};
-use super::spec::ContainerSpec;
+use super::{Engine, Failure};
 use crate::build::config::DEFAULT_PATH;
 use crate::build::files::{clean, is_within};
+use crate::docker::launch::{Context, Lack, StartError, check_anywhere};
+use crate::docker::program::{Behaviour, Program};
+use crate::docker::spec::ContainerSpec;
 use crate::shell::interior::Interior;
 use crate::shell::interpreter::is_plain_shell;
 use crate::shell::streams::Streams;
@@ -37,7 +37,7 @@ const ACCOUNTS: [(&str, u64); 9] = [
 ];
 
 /// A program that cannot be started.
-pub(super) struct Missing {
+pub(in crate::docker) struct Missing {
     pub error: StartError,
     /// A real container lacks it too. Otherwise it may only be unknown to the simulation.
     pub is_certain: bool,
@@ -86,7 +86,7 @@ fn account(name: &str) -> Option<u64> {
 impl Engine {
     /// The program of a new container. Unknown software is assumed to run on, as in a scenario. An
     /// image that has only a system has no such software.
-    pub(super) fn program_of_client(&self, spec: &ContainerSpec, words: &[String]) -> Program {
+    pub(in crate::docker) fn program_of_client(&self, spec: &ContainerSpec, words: &[String]) -> Program {
         let command = Program::Command(words.to_vec());
         let is_server = |command: &Vec<&str>| match command[0].strip_prefix("/bin/").unwrap_or(command[0]) {
             "nc" => command.iter().any(|word| word.starts_with('-') && word.contains('l')),
@@ -112,7 +112,7 @@ impl Engine {
 
     /// Whether a health check needs no assumption: a client's container runs a simulated command,
     /// and the shell knows each program of the check.
-    pub(super) fn runs_in_full(&self, at: usize, words: &[String]) -> bool {
+    pub(in crate::docker) fn runs_in_full(&self, at: usize, words: &[String]) -> bool {
         let spec = &self.containers[at].spec;
         let is_assumed = |part: &str| tools::exists(part.rsplit('/').next().unwrap_or(part)) && !is_tool(part);
         spec.asked.is_some()
@@ -123,7 +123,7 @@ impl Engine {
     }
 
     /// Fails if a client's command does not begin with a program that is simulated.
-    pub(super) fn check_program(&self, at: usize, workdir: &str, words: &[String]) -> Result<(), Missing> {
+    pub(in crate::docker) fn check_program(&self, at: usize, workdir: &str, words: &[String]) -> Result<(), Missing> {
         check_anywhere(workdir, words).map_err(|error| Missing { error, is_certain: true })?;
         let (container, path) = (&self.containers[at], words.first().map_or("", String::as_str));
         let is_small = matches!(self.system_of(&container.spec).as_deref(), Some("alpine" | "busybox"));
@@ -141,7 +141,7 @@ impl Engine {
     }
 
     /// Fails if a client's container of busybox names a user that the image lacks.
-    pub(super) fn check_account(&self, at: usize, user: &str) -> Result<(), String> {
+    pub(in crate::docker) fn check_account(&self, at: usize, user: &str) -> Result<(), String> {
         let (spec, name) = (&self.containers[at].spec, user.split(':').next().unwrap_or_default());
         if !name.is_empty() && account(name).is_none() && self.system_of(spec).as_deref() == Some("busybox") {
             return Err(format!("unable to find user {name}: no matching entries in passwd file"));
@@ -150,7 +150,7 @@ impl Engine {
     }
 
     /// The variables, the user and the known files of a client's process.
-    pub(super) fn context_of_client(&self, at: usize, process: &Process, has_terminal: bool) -> Context {
+    pub(in crate::docker) fn context_of_client(&self, at: usize, process: &Process, has_terminal: bool) -> Context {
         let (id, spec) = (&self.containers[at].id, &self.containers[at].spec);
         let (config, hostname) = (&spec.config, spec.config.hostname.as_deref().unwrap_or(&id[..12]));
         let user = process.user.as_deref().or(spec.user.as_deref()).unwrap_or("root");
@@ -175,7 +175,12 @@ impl Engine {
     }
 
     /// Starts the command of a container that a client has created.
-    pub(super) fn launch_for_client(&mut self, now: Time, at: usize, words: &[String]) -> Result<(), Missing> {
+    pub(in crate::docker) fn launch_for_client(
+        &mut self,
+        now: Time,
+        at: usize,
+        words: &[String],
+    ) -> Result<(), Missing> {
         let spec = &self.containers[at].spec;
         let (init, streams) = (spec.init, self.served.input_of(at));
         // An init process starts, and then reports the error itself.
@@ -190,7 +195,13 @@ impl Engine {
     }
 
     /// Starts a further process for a client, and returns its number.
-    pub(super) fn exec_for_client(&mut self, now: Time, at: usize, process: &Process, streams: Rc<Streams>) -> u32 {
+    pub(in crate::docker) fn exec_for_client(
+        &mut self,
+        now: Time,
+        at: usize,
+        process: &Process,
+        streams: Rc<Streams>,
+    ) -> u32 {
         let context = self.context_of_client(at, process, streams.has_terminal);
         let sandbox = &mut self.containers[at].sandbox;
         sandbox.context = context;

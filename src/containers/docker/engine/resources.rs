@@ -1,9 +1,9 @@
 //! The resources that `docker run` and `update` ask for, and the engine's checks of them (moby
 //! `daemon/daemon_unix.go`, `verifyPlatformContainerResources`).
 
-use super::command::{Options, last};
-use super::options::number;
-use super::spec::Limits;
+use crate::docker::client::command::{Options, last};
+use crate::docker::client::options::number;
+use crate::docker::spec::Limits;
 
 /// `linuxMinMemory`.
 const LEAST_MEMORY: i64 = 6 << 20;
@@ -43,7 +43,7 @@ impl Resources {
     }
 
     /// The values that the simulation uses.
-    pub(super) fn limits(&self) -> Limits {
+    pub(in crate::docker) fn limits(&self) -> Limits {
         let set = |value: i64| u64::try_from(value).ok().filter(|value| *value > 0);
         Limits {
             milli_cpus: set(self.nano_cpus / 1_000_000),
@@ -53,7 +53,7 @@ impl Resources {
     }
 
     /// Fills in what is not set: the limits of a Compose service, and as much swap as memory.
-    pub(super) fn complete(&mut self, limits: Limits) {
+    pub(in crate::docker) fn complete(&mut self, limits: Limits) {
         let fill = |value: &mut i64, limit: Option<u64>, unit: i64| {
             if *value == 0 {
                 *value = i64::try_from(limit.unwrap_or(0)).unwrap_or(i64::MAX).saturating_mul(unit);
@@ -66,7 +66,7 @@ impl Resources {
     }
 
     /// The first reason for which an engine with this number of CPUs refuses them.
-    pub(super) fn check(&self, cpus: u32, is_update: bool) -> Result<(), String> {
+    pub(in crate::docker) fn check(&self, cpus: u32, is_update: bool) -> Result<(), String> {
         let Resources { memory, memory_swap: swap, memory_reservation: reserved, nano_cpus, .. } = *self;
         let range = format!("Range of CPUs is from 0.01 to {cpus}.00, as there are only {cpus} CPUs available");
         first_of(&[
@@ -95,7 +95,7 @@ impl Resources {
     }
 
     /// Why runc cannot write them to the cgroup of a container, which the engine does not check.
-    pub(super) fn refused_by_kernel(&self, id: &str) -> Option<String> {
+    pub(in crate::docker) fn refused_by_kernel(&self, id: &str) -> Option<String> {
         let quota = self.nano_cpus / 10_000;
         let file = format!("/sys/fs/cgroup/cpu/docker/{id}/cpu.cfs_quota_us");
         let refusal = first_of(&[
@@ -109,7 +109,7 @@ impl Resources {
 
     /// Takes the values that are set in `new` (moby `container/container_unix.go`,
     /// `UpdateContainer`).
-    pub(super) fn update(&mut self, new: &Resources) -> Result<(), String> {
+    pub(in crate::docker) fn update(&mut self, new: &Resources) -> Result<(), String> {
         for (wanted, name, set, other) in [
             (new.nano_cpus, "Nano CPUs", self.cpu_period, "CPU Period"),
             (new.nano_cpus, "Nano CPUs", self.cpu_quota, "CPU Quota"),
