@@ -69,7 +69,7 @@ pub enum HostEvent {
     Requested(Conn),
     /// A pod has finished its response to a request.
     Served(Conn, HttpResponse),
-    /// The job with this number may begin its calls (`host/sim/jobs.rs`).
+    /// The job with this number may begin its calls (`host/sim/requests/jobs.rs`).
     Job(u64),
     /// The probe for which this job makes calls has timed out.
     ProbeTimeout(u64),

@@ -6,7 +6,7 @@ use crate::engine::Queue;
 use crate::engine::plan::DiskFull;
 use crate::engine::run::event::LifeChange;
 use crate::host::sim::SimHost;
-use crate::host::sim::holds::Hold;
+use crate::host::sim::nodes::holds::Hold;
 
 impl Effect for DiskFull {
     fn begin(&self, host: &mut SimHost, change: Change<'_>) {

@@ -6,7 +6,7 @@ use crate::engine::Queue;
 use crate::engine::plan::{Flap, Link, Partition};
 use crate::engine::run::event::HostEvent;
 use crate::host::sim::SimHost;
-use crate::host::sim::holds::Hold;
+use crate::host::sim::nodes::holds::Hold;
 
 /// A partition that repeatedly begins and ends.
 pub struct Flapping {

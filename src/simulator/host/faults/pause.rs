@@ -2,7 +2,7 @@ use super::{Change, Effect};
 use crate::engine::plan::Pause;
 use crate::engine::run::event::LifeChange;
 use crate::host::sim::SimHost;
-use crate::host::sim::holds::Hold;
+use crate::host::sim::nodes::holds::Hold;
 
 impl Effect for Pause {
     fn begin(&self, host: &mut SimHost, change: Change<'_>) {

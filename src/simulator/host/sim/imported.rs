@@ -16,8 +16,8 @@ use clustersim_objects::{Kind, Node, Object, Phase, Pod, PodsByLabel, Stored};
 use clustersim_protocol::client::Cache;
 
 use super::SimHost;
-use super::holds::Hold;
 use super::initial::{store, stored};
+use super::nodes::holds::Hold;
 use crate::engine::plan::imported::Imported;
 use crate::engine::plan::{NodePlan, Plan};
 use crate::models::container_engine::{Past, block_of};

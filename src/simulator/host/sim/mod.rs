@@ -6,43 +6,16 @@
 //! queue. `host/faults` defines the effect of each fault. Invariant: a machine without power
 //! neither sends nor receives anything.
 
-mod blame;
-mod callers;
-mod clients;
-mod connections;
-mod counted;
-mod damaged_records;
-mod edges;
-mod externals;
-mod forecast;
-mod growth;
-pub(super) mod holds;
-mod imbalance;
 mod imported;
 mod initial;
-mod inspection;
-mod jobs;
-mod lifecycle;
-mod machines;
-mod needs;
-mod network;
-mod pod_network;
-mod processes;
-mod route;
+pub(super) mod nodes;
+mod requests;
 #[doc(hidden)]
 pub mod run;
-mod runtimes;
 mod scheduler_alone;
 mod served;
-mod serving;
-mod setbacks;
-mod shared_runtime;
-mod shutdown;
-mod silence;
 mod snapshot;
-mod starvation;
-mod storage;
-mod surroundings;
+mod transport;
 mod way;
 
 use clustersim_base::random::Seed;
@@ -58,17 +31,17 @@ use clustersim_protocol::wire::{
     Address, Boot, Conn, DiskOp, Effect, Fact, HttpResponse, Input, MachineId, Member, Message, NodeId, Provision,
     Server,
 };
-use connections::{Connections, EndState};
-use counted::Disturbed;
-use holds::{Hold, Holds};
+use nodes::holds::{Hold, Holds};
 #[doc(hidden)]
-pub use inspection::Reach;
-use machines::SimMachine;
-pub(super) use machines::Slowdown;
-use processes::Processes;
+pub use nodes::inspection::Reach;
+use nodes::machines::SimMachine;
+pub(super) use nodes::machines::Slowdown;
+use nodes::processes::Processes;
+use nodes::storage::Storage;
+use requests::counted::Disturbed;
 pub use run::Run;
 pub use run::{Progress, run};
-use storage::Storage;
+use transport::connections::{Connections, EndState};
 
 use crate::engine::cloud::{MachineChange, MachineTable};
 use crate::engine::plan::{Fault, NodePlan, Plan};
@@ -126,15 +99,15 @@ pub struct SimHost {
     pub(super) links: Links,
     pub(super) connections: Connections,
     /// Dials without an answer so far.
-    dialling: Map<Conn, network::Dialling>,
+    dialling: Map<Conn, transport::network::Dialling>,
     pub(super) storage: Storage,
     /// The container runtimes of the worker nodes.
-    pub(super) runtimes: runtimes::Runtimes,
+    pub(super) runtimes: nodes::runtimes::Runtimes,
     /// The machine of each block of pod addresses.
     blocks: Vec<MachineId>,
     /// The blocks with addresses of imported pods.
     imported_blocks: Set<u32>,
-    maker: growth::RuntimeMaker,
+    maker: nodes::growth::RuntimeMaker,
     /// The machines of imported pods. Their addresses are not from the blocks of their machines.
     imported_addresses: Map<PodIp, MachineId>,
     pub(super) registry: Registry,
@@ -158,7 +131,7 @@ pub struct SimHost {
     due_if_idle: Map<Conn, Time>,
     /// The attempts that failed because of too many requests, by service.
     overloads: SortedMap<Key, Overload>,
-    loads: imbalance::Loads,
+    loads: requests::imbalance::Loads,
     /// Random stream for the service times of pods.
     served: Stream,
     /// The active faults that fill disks, by fault number, and the facts that record them.
@@ -167,7 +140,7 @@ pub struct SimHost {
     pub(super) expired_certificates: SortedMap<u32, (crate::engine::plan::CertificateOf, Cause)>,
     /// The clients whose latest connection has met such a certificate, each with the fault.
     pub(super) failed_handshakes: Map<Address, Cause>,
-    starvations: starvation::Starvations,
+    starvations: nodes::starvation::Starvations,
     /// Why the network agent of a node has last ended.
     lost_agents: Map<MachineId, Cause>,
     /// The flapping partitions, by fault number.
@@ -177,14 +150,14 @@ pub struct SimHost {
     unanswered: Vec<Unanswered>,
     /// Why the last program at each pod address ended. Clients may go on sending requests there.
     ended_pods: Map<PodIp, Cause>,
-    setbacks: setbacks::Setbacks,
-    clients: clients::Clients,
-    answerers: Map<PodIp, std::sync::Arc<serving::Answerer>>,
-    callers: callers::Callers,
-    jobs: jobs::Jobs,
-    edges: edges::Edges,
-    pub(super) externals: externals::Externals,
-    counter: counted::Counter,
+    setbacks: requests::setbacks::Setbacks,
+    clients: requests::clients::Clients,
+    answerers: Map<PodIp, std::sync::Arc<requests::serving::Answerer>>,
+    callers: requests::callers::Callers,
+    jobs: requests::jobs::Jobs,
+    edges: requests::edges::Edges,
+    pub(super) externals: requests::externals::Externals,
+    counter: requests::counted::Counter,
     /// See [`Plan::request_sources`].
     request_sources: Vec<RequestSource>,
     /// The facts that the engine is still to record, each with its cause.
@@ -203,13 +176,13 @@ impl SimHost {
     /// `addresses` contains all processes with their machines.
     pub fn new(plan: std::sync::Arc<Plan>, addresses: &[(Address, MachineId)]) -> SimHost {
         let seed = Seed(plan.seed);
-        let places: Vec<Place> = plan.machines.iter().map(growth::place_of).collect();
-        let maker = growth::RuntimeMaker::new(&plan);
+        let places: Vec<Place> = plan.machines.iter().map(nodes::growth::place_of).collect();
+        let maker = nodes::growth::RuntimeMaker::new(&plan);
         let runtime = |(block, node): (usize, &NodePlan)| (node.machine, maker.make(&plan, node, block as u32));
         let mut workloads = Workloads::new(seed, plan.behaviours.clone());
         workloads.has_calls = plan.has_calls();
         SimHost {
-            machines: machines::all(&plan, seed),
+            machines: nodes::machines::all(&plan, seed),
             processes: Processes::new(
                 addresses.iter().map(|(address, machine)| (*address, SimProcess::on(*machine))).collect(),
             ),
@@ -217,7 +190,7 @@ impl SimHost {
             connections: Connections::new(plan.machines.len()),
             dialling: Map::default(),
             storage: Storage::new(seed.stream("power loss"), seed.stream("damaged records")),
-            runtimes: runtimes::Runtimes::new(plan.machines.len(), plan.nodes.iter().enumerate().map(runtime)),
+            runtimes: nodes::runtimes::Runtimes::new(plan.machines.len(), plan.nodes.iter().enumerate().map(runtime)),
             blocks: plan.nodes.iter().map(|node| node.machine).collect(),
             registry: Registry::new(
                 maker.images.clone(),
@@ -236,25 +209,25 @@ impl SimHost {
             shortages: SortedMap::new(),
             due_if_idle: Map::default(),
             overloads: SortedMap::new(),
-            loads: imbalance::Loads::default(),
+            loads: requests::imbalance::Loads::default(),
             served: seed.stream("requests served"),
             full_disks: SortedMap::new(),
             expired_certificates: SortedMap::new(),
             failed_handshakes: Map::default(),
-            starvations: starvation::Starvations::default(),
+            starvations: nodes::starvation::Starvations::default(),
             lost_agents: Map::default(),
             flaps: SortedMap::new(),
             registry_faults: SortedMap::new(),
             unanswered: Vec::new(),
             ended_pods: Map::default(),
-            setbacks: setbacks::Setbacks::default(),
-            clients: clients::Clients::new(&plan),
+            setbacks: requests::setbacks::Setbacks::default(),
+            clients: requests::clients::Clients::new(&plan),
             answerers: Map::default(),
-            callers: callers::Callers::default(),
-            jobs: jobs::Jobs::default(),
-            edges: edges::Edges::new(plan.start),
-            externals: externals::Externals::new(&plan),
-            counter: counted::Counter::new(&plan),
+            callers: requests::callers::Callers::default(),
+            jobs: requests::jobs::Jobs::default(),
+            edges: requests::edges::Edges::new(plan.start),
+            externals: requests::externals::Externals::new(&plan),
+            counter: requests::counted::Counter::new(&plan),
             request_sources: plan.request_sources(),
             facts: Vec::new(),
             next_server: [0; 2],
@@ -557,7 +530,7 @@ impl Host for SimHost {
         cause: Cause,
         queue: &mut Queue,
     ) {
-        let (id, hold) = (table.node(node).machine, machines::NOT_PROVISIONED);
+        let (id, hold) = (table.node(node).machine, nodes::machines::NOT_PROVISIONED);
         match change {
             MachineChange::Add => self.add_machine(now, table, node),
             MachineChange::Start => self.power_on(now, hold, id, cause, queue),
@@ -573,8 +546,8 @@ impl Host for SimHost {
             HostEvent::DialAgain(conn) => self.dial_again(now, conn, queue),
             HostEvent::Requested(conn) => self.requested(now, conn, cause, queue),
             HostEvent::Served(conn, response) => self.served(now, conn, response, cause, queue),
-            HostEvent::Job(job) => self.begin_job(now, jobs::JobId(job), None, queue),
-            HostEvent::ProbeTimeout(job) => self.probe_timed_out(now, jobs::JobId(job), queue),
+            HostEvent::Job(job) => self.begin_job(now, requests::jobs::JobId(job), None, queue),
+            HostEvent::ProbeTimeout(job) => self.probe_timed_out(now, requests::jobs::JobId(job), queue),
             // The engine asks for the disturbed clients after each event of the host.
             HostEvent::Disturbed => {}
             HostEvent::Serving(machine) => self.wake_servers(now, machine, queue),

@@ -11,6 +11,7 @@ mod ingress;
 mod limits;
 mod objects;
 mod questions;
+pub(super) mod route;
 mod service;
 
 use std::sync::Arc;
@@ -32,7 +33,7 @@ pub(super) use service::Arrival;
 use service::{Dialled, Entrance};
 
 use super::SimHost;
-use super::clients::{Client, Destination};
+use super::requests::clients::{Client, Destination};
 use crate::engine::plan::{NodePlan, Plan, Url};
 
 /// The port of a call to a host outside the cluster, if the scenario names none.

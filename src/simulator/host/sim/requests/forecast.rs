@@ -11,9 +11,9 @@ use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::{Address, MachineId};
 
-use super::SimHost;
 use super::callers::Owner;
 use super::edges::EdgeId;
+use crate::host::sim::SimHost;
 use crate::models::distribution::Distribution;
 use crate::models::network::RETRANSMISSION;
 use crate::models::server::Capacity;
@@ -29,13 +29,13 @@ const CALM: Duration = Duration::from_secs(2);
 
 /// A time in seconds: its mean, and by how much a time practically never exceeds the mean.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Estimate {
+pub(in crate::host::sim) struct Estimate {
     pub mean: f64,
     pub spread: f64,
 }
 
 /// The requests of one client, and the pods that share them.
-pub(super) struct Leg {
+pub(in crate::host::sim) struct Leg {
     pub client: Address,
     pub edge: Option<EdgeId>,
     per_request: f64,
@@ -54,7 +54,7 @@ pub(super) struct Leg {
 }
 
 /// A pod or an outside host that answers requests.
-pub(super) struct Station {
+pub(in crate::host::sim) struct Station {
     pub pod: PodIp,
     machine: MachineId,
     service_time: Distribution,
@@ -72,7 +72,7 @@ pub(super) struct Station {
 
 /// All stations that some clients reach. A station comes after those that it calls.
 #[derive(Default)]
-pub(super) struct Survey {
+pub(in crate::host::sim) struct Survey {
     pub stations: Vec<Station>,
     /// By pod and entry of the traffic. `None` while the calls of the station are followed.
     positions: Map<(PodIp, Option<usize>), Option<usize>>,
@@ -80,7 +80,7 @@ pub(super) struct Survey {
 
 impl SimHost {
     /// Follows the requests of a client, and adds the stations that they reach.
-    pub(super) fn survey(&mut self, now: Time, address: Address, survey: &mut Survey) -> Leg {
+    pub(in crate::host::sim) fn survey(&mut self, now: Time, address: Address, survey: &mut Survey) -> Leg {
         let client = self.clients.get(address).expect("only clients that exist are surveyed");
         let (here, from, source, to) = (client.machine, client.pod, client.source, client.to.clone());
         let call = client.caller.as_ref().map(|caller| (caller.edge, caller.call.clone()));
@@ -185,7 +185,7 @@ impl SimHost {
 
     /// Computes the times of all stations at these requests per second, and marks those that are
     /// too busy or whose calls may time out.
-    pub(super) fn estimate(&self, survey: &mut Survey, rates: &[f64]) {
+    pub(in crate::host::sim) fn estimate(&self, survey: &mut Survey, rates: &[f64]) {
         let (mut of_pods, mut of_machines) = (Map::<PodIp, f64>::default(), Map::<MachineId, f64>::default());
         for (station, rate) in survey.stations.iter().zip(rates) {
             let Some(capacity) = station.capacity else { continue };

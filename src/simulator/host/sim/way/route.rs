@@ -7,13 +7,13 @@ use clustersim_protocol::wire::calls::Callee;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Conn, MachineId};
 
-use super::SimHost;
-use super::clients::{Client, Destination};
-use super::network::Dialling;
-use super::way::{Arrival, Sender, Stop};
+use super::{Arrival, Sender, Stop};
+use crate::host::sim::SimHost;
+use crate::host::sim::requests::clients::{Client, Destination};
+use crate::host::sim::transport::network::Dialling;
 
 /// Where a new connection goes.
-pub(super) enum Way {
+pub(in crate::host::sim) enum Way {
     /// `cause` is the cause of the rules that have chosen the pod.
     To {
         pod: PodIp,
@@ -33,7 +33,7 @@ pub(super) enum Way {
 }
 
 /// A way on which every new connection arrives at once.
-pub(super) struct ClearWay {
+pub(in crate::host::sim) struct ClearWay {
     /// The pods that share the connections equally.
     pub pods: Vec<PodIp>,
     /// Further Services that the way needs. It may end with any change of their pods.
@@ -42,7 +42,7 @@ pub(super) struct ClearWay {
 
 impl SimHost {
     /// Decides about a new connection of the client `dial.from`.
-    pub(super) fn find_way(&mut self, now: Time, conn: Conn, dial: &mut Dialling) -> Way {
+    pub(in crate::host::sim) fn find_way(&mut self, now: Time, conn: Conn, dial: &mut Dialling) -> Way {
         let client = self.clients.get(dial.from).expect("only a client that exists dials");
         let (from, to) = (Sender { machine: client.machine, pod: client.pod, is_external: false }, client.to.clone());
         // The proxy's rules are not consulted again when TCP repeats the SYN of a pod.
@@ -62,7 +62,7 @@ impl SimHost {
     }
 
     /// The endpoints that are left if a client chooses among the addresses itself.
-    pub(super) fn own_choice(&self, now: Time, client: &Client, pods: &[PodIp]) -> Option<Vec<PodIp>> {
+    pub(in crate::host::sim) fn own_choice(&self, now: Time, client: &Client, pods: &[PodIp]) -> Option<Vec<PodIp>> {
         let outliers = client.outliers.as_ref().filter(|it| it.ejects_any(now));
         (outliers.is_some() || client.to.pod.is_some()).then(|| {
             let mut pods = pods.iter().copied().filter(|pod| self.is_meant(&client.to, *pod)).collect();
@@ -73,7 +73,7 @@ impl SimHost {
 
     /// The pods that new connections from a machine, or from a pod on it, reach without fail until
     /// [`SimHost::stop_counting`] is called. The caller checks the pods and the links to them.
-    pub(super) fn clear_way(
+    pub(in crate::host::sim) fn clear_way(
         &mut self,
         now: Time,
         (machine, pod): (MachineId, Option<PodIp>),
@@ -97,7 +97,7 @@ impl SimHost {
     }
 
     /// The pods that share the connections to a destination once all nodes have the latest rules.
-    pub(super) fn pods_behind(&mut self, to: &Destination) -> Vec<PodIp> {
+    pub(in crate::host::sim) fn pods_behind(&mut self, to: &Destination) -> Vec<PodIp> {
         self.follow_endpoints();
         match &to.callee {
             Callee::Service(service) if self.counter.is_gone(service) => Vec::new(),

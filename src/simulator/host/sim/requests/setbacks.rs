@@ -9,11 +9,11 @@ use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, Conn, MachineId};
 
-use super::SimHost;
-use super::network::Dialling;
+use crate::host::sim::SimHost;
+use crate::host::sim::transport::network::Dialling;
 
 #[derive(Default)]
-pub(super) struct Setbacks {
+pub(in crate::host::sim) struct Setbacks {
     /// The latest one of each client with each cause. Those of timeouts are kept apart.
     latest: Map<(Address, Cause, bool), Setback>,
     /// The pod whose container has ended last at each address.
@@ -53,19 +53,19 @@ impl Setbacks {
 }
 
 impl SimHost {
-    pub(super) fn pod_at(&self, machine: MachineId, address: Address) -> Name {
+    pub(in crate::host::sim) fn pod_at(&self, machine: MachineId, address: Address) -> Name {
         let Address::Pod(ip) = address else { return Name::default() };
         let pod = self.runtimes.get(&machine).and_then(|runtime| runtime.pod_at(ip));
         pod.or_else(|| self.setbacks.last_pods.get(&ip)).cloned().unwrap_or_default()
     }
 
     /// The program at `pod`, an address on `machine`, has ended with a connection of the client.
-    pub(super) fn note_reset(&mut self, client: Address, cause: Cause, machine: MachineId, pod: Address) {
+    pub(in crate::host::sim) fn note_reset(&mut self, client: Address, cause: Cause, machine: MachineId, pod: Address) {
         self.setbacks.note(client, cause, Setback::NotListening { pod: self.pod_at(machine, pod) });
     }
 
     /// A dial is refused. The client learns of it at the end of `way`.
-    pub(super) fn note_refusal(
+    pub(in crate::host::sim) fn note_refusal(
         &mut self,
         way: Range<Time>,
         (conn, dial): (Conn, &Dialling),
@@ -81,7 +81,7 @@ impl SimHost {
     }
 
     /// A client gives up the request on this connection. Returns the cause.
-    pub(super) fn note_timeout(&mut self, now: Time, client: Address, request: Conn) -> Cause {
+    pub(in crate::host::sim) fn note_timeout(&mut self, now: Time, client: Address, request: Conn) -> Cause {
         let (cause, setback) = if self.workloads.has_calls() || self.setbacks.held_up.contains_key(&request) {
             self.blame_timeout(now, client, request)
         } else {
@@ -99,7 +99,7 @@ impl SimHost {
     }
 
     /// The setback of a request that its pod has left unanswered.
-    pub(super) fn timed_out(&mut self, now: Time, client: Address, request: Conn) -> Setback {
+    pub(in crate::host::sim) fn timed_out(&mut self, now: Time, client: Address, request: Conn) -> Setback {
         let peer = self.connections.get(request).map(|it| (it.ends[1].machine, it.ends[1].address));
         let pod = peer.map(|(machine, address)| self.pod_at(machine, address));
         let refused_by = || self.setbacks.refusals.iter().rfind(|it| it.1 == request).map(|it| it.3.clone());

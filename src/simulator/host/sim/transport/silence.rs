@@ -4,12 +4,12 @@
 use clustersim_base::{Cause, Duration, Order, Time};
 use clustersim_protocol::wire::{Address, CloseReason, Conn, Input, MachineId, Message};
 
-use super::SimHost;
 use super::connections::{EndState, Side};
-use super::holds::Hold;
 use super::network::HEALTH_CHECK;
 use crate::engine::Queue;
 use crate::engine::run::event::{Event, HostEvent, push};
+use crate::host::sim::SimHost;
+use crate::host::sim::nodes::holds::Hold;
 use crate::models::network::{RETRANSMISSION, next_retransmission};
 
 /// When TCP retransmits data that was written at `since` into a link that works again from `now`
@@ -37,7 +37,7 @@ impl SimHost {
 
     /// Handles a keep-alive check that is due. Closes the connection if the peer has been silent
     /// for too long.
-    pub(super) fn check_keep_alive(&mut self, now: Time, conn: Conn, side: Side, queue: &mut Queue) {
+    pub(in crate::host::sim) fn check_keep_alive(&mut self, now: Time, conn: Conn, side: Side, queue: &mut Queue) {
         let Some(connection) = self.connections.get(conn) else { return };
         let (end, peer) = (&connection.ends[side], &connection.ends[1 - side]);
         let (to, here, there, with, state) = (end.address, end.machine, peer.machine, peer.address, peer.state);
@@ -74,7 +74,7 @@ impl SimHost {
 
     /// Closes the connection if the other machine has not acknowledged this end's data in time. The
     /// kernel of a stopped process still acknowledges data.
-    pub(super) fn check_unacknowledged(&mut self, now: Time, conn: Conn, side: Side, queue: &mut Queue) {
+    pub(in crate::host::sim) fn check_unacknowledged(&mut self, now: Time, conn: Conn, side: Side, queue: &mut Queue) {
         let Some(connection) = self.connections.get(conn) else { return };
         let end = &connection.ends[side];
         let (here, there) = (end.machine, connection.ends[1 - side].machine);

@@ -7,7 +7,7 @@ use clustersim_objects::{Container, Key, Kind, Pod};
 use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_protocol::wire::{Address, NodeId};
 
-use super::Run;
+use crate::host::sim::Run;
 use crate::models::script::{PlainCommand, Script};
 use crate::models::workload::Behaviour;
 

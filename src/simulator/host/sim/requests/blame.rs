@@ -7,9 +7,9 @@ use clustersim_protocol::wire::calls::FailedCall;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, Conn, MachineId};
 
-use super::SimHost;
 use super::jobs::{JobId, Purpose};
 use crate::engine::plan::DEEPEST;
+use crate::host::sim::SimHost;
 
 /// What a waiting request is blamed on.
 struct Blame {
@@ -21,14 +21,14 @@ struct Blame {
 
 impl SimHost {
     /// Why a client gives up the request on this connection.
-    pub(super) fn blame_timeout(&mut self, now: Time, client: Address, conn: Conn) -> (Cause, Setback) {
+    pub(in crate::host::sim) fn blame_timeout(&mut self, now: Time, client: Address, conn: Conn) -> (Cause, Setback) {
         let patience = self.clients.get(client).map_or(Duration::ZERO, |client| client.timeout);
         let Blame { cause, setback, .. } = self.blame(now, (conn, client), patience, 0);
         (cause, setback)
     }
 
     /// Why the oldest call of a pod's client has no answer.
-    pub(super) fn blame_caller(&mut self, now: Time, caller: Address) -> (Cause, Setback) {
+    pub(in crate::host::sim) fn blame_caller(&mut self, now: Time, caller: Address) -> (Cause, Setback) {
         match self.clients.caller(caller).and_then(|it| it.requester.gives_up(Time::NEVER)) {
             Some(conn) => self.blame_timeout(now, caller, conn),
             None => (Cause::NONE, Setback::TimedOut { pod: Name::default(), from: Name::default(), is_busy: false }),
@@ -36,12 +36,17 @@ impl SimHost {
     }
 
     /// The call that fills the queue of a pod, if there is one.
-    pub(super) fn blame_calls_of(&mut self, now: Time, pod: PodIp, patience: Duration) -> Option<(Cause, Setback)> {
+    pub(in crate::host::sim) fn blame_calls_of(
+        &mut self,
+        now: Time,
+        pod: PodIp,
+        patience: Duration,
+    ) -> Option<(Cause, Setback)> {
         self.blame_calls(now, pod, patience, 0).map(|blame| (blame.cause, blame.setback))
     }
 
     /// The fault that has given the pod another behaviour.
-    pub(super) fn changed_by(&self, machine: MachineId, pod: PodIp) -> Cause {
+    pub(in crate::host::sim) fn changed_by(&self, machine: MachineId, pod: PodIp) -> Cause {
         let identity = self.runtimes.get(&machine).and_then(|runtime| runtime.identity_at(pod));
         identity.map_or(Cause::NONE, |identity| self.workloads.changed_by(identity))
     }

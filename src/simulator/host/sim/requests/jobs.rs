@@ -13,7 +13,6 @@ use clustersim_protocol::wire::calls::FailedCall;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, Conn, HttpResponse, MachineId};
 
-use super::SimHost;
 use super::callers::Owner;
 use super::edges::EdgeId;
 use super::needs::{Check, WaitingProbe};
@@ -21,16 +20,17 @@ use super::serving::Answerer;
 use crate::engine::Queue;
 use crate::engine::plan::{Call, DEEPEST};
 use crate::engine::run::event::{Event, HostEvent};
+use crate::host::sim::SimHost;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub(super) struct JobId(pub u64);
+pub(in crate::host::sim) struct JobId(pub u64);
 
 /// Why a call has failed: the cause of its deepest call, and the chain.
-pub(super) type CallFailure = (Cause, Box<FailedCall>);
+pub(in crate::host::sim) type CallFailure = (Cause, Box<FailedCall>);
 
 /// The calls above a request. It makes none of them again, so that a cycle of calls ends.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Trail {
+pub(in crate::host::sim) struct Trail {
     edges: [EdgeId; DEEPEST],
     length: usize,
 }
@@ -52,7 +52,7 @@ impl Trail {
     }
 }
 
-pub(super) enum Purpose {
+pub(in crate::host::sim) enum Purpose {
     Request {
         conn: Conn,
         /// The entry of the plan's traffic, if its client has sent the request.
@@ -65,7 +65,7 @@ pub(super) enum Purpose {
     Check(Box<Check>),
 }
 
-pub(super) struct Job {
+pub(in crate::host::sim) struct Job {
     pub owner: Owner,
     pub purpose: Purpose,
     calls: Arc<[Arc<Call>]>,
@@ -84,7 +84,7 @@ impl Job {
 }
 
 #[derive(Default)]
-pub(super) struct Jobs {
+pub(in crate::host::sim) struct Jobs {
     pub all: Map<JobId, Box<Job>>,
     made: u64,
 }
@@ -99,7 +99,7 @@ impl Jobs {
 
 impl SimHost {
     /// Makes a job of a request to a pod, if its container has more to do than to answer.
-    pub(super) fn admit(
+    pub(in crate::host::sim) fn admit(
         &mut self,
         (conn, client): (Conn, Address),
         (machine, pod): (MachineId, PodIp),
@@ -125,7 +125,7 @@ impl SimHost {
 
     /// A request has had its service time, or a check is due. `slot`: the request holds one of this
     /// pod.
-    pub(super) fn begin_job(&mut self, now: Time, id: JobId, slot: Option<PodIp>, queue: &mut Queue) {
+    pub(in crate::host::sim) fn begin_job(&mut self, now: Time, id: JobId, slot: Option<PodIp>, queue: &mut Queue) {
         let Some(job) = self.jobs.all.get_mut(&id) else {
             return slot.into_iter().for_each(|pod| self.free_slot(now, pod, now, queue));
         };
@@ -148,7 +148,13 @@ impl SimHost {
     }
 
     /// Goes on with a job after one of its calls.
-    pub(super) fn call_ended(&mut self, now: Time, id: JobId, mut failure: Option<CallFailure>, queue: &mut Queue) {
+    pub(in crate::host::sim) fn call_ended(
+        &mut self,
+        now: Time,
+        id: JobId,
+        mut failure: Option<CallFailure>,
+        queue: &mut Queue,
+    ) {
         while let Some(job) = self.jobs.all.get_mut(&id) {
             if failure.is_some() && !job.calls[job.begun - 1].is_optional {
                 return self.finish_job(now, id, failure, queue);
@@ -182,7 +188,13 @@ impl SimHost {
         }
     }
 
-    pub(super) fn finish_job(&mut self, now: Time, id: JobId, failure: Option<CallFailure>, queue: &mut Queue) {
+    pub(in crate::host::sim) fn finish_job(
+        &mut self,
+        now: Time,
+        id: JobId,
+        failure: Option<CallFailure>,
+        queue: &mut Queue,
+    ) {
         let Some(job) = self.jobs.all.get_mut(&id) else { return };
         (job.begun, job.repeats, job.caller) = (0, 0, None);
         match job.purpose {
@@ -210,7 +222,7 @@ impl SimHost {
 
     /// Drops the jobs of a machine's containers that no longer run. A probe stays until its
     /// timeout, because the kubelet waits for it.
-    pub(super) fn end_jobs(&mut self, now: Time, machine: MachineId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn end_jobs(&mut self, now: Time, machine: MachineId, queue: &mut Queue) {
         let (runtime, powered) = (&self.runtimes[&machine], self.machines[machine.0 as usize].powered);
         let has_ended = |job: &Job| {
             job.owner.machine == machine

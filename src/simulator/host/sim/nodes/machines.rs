@@ -55,7 +55,7 @@ impl SimMachine {
     }
 
     /// Makes this the machine of a worker node.
-    pub(super) fn host_node(&mut self, id: NodeId, node: &plan::NodePlan) {
+    pub(in crate::host::sim) fn host_node(&mut self, id: NodeId, node: &plan::NodePlan) {
         self.kubelet = Some(Address::Kubelet(id));
         if node.joins_later {
             (self.powered, self.boot) = (false, Incarnation(0));
@@ -63,7 +63,7 @@ impl SimMachine {
         }
     }
 
-    pub(super) fn new(machine: &plan::Machine, start: Time, seed: Seed) -> SimMachine {
+    pub(in crate::host::sim) fn new(machine: &plan::Machine, start: Time, seed: Seed) -> SimMachine {
         let mut disk = Disk::new(machine.fsync.clone(), seed.stream(&format!("disk {}", machine.name)));
         if let Some(pattern) = &machine.stalls {
             disk = disk.with_stalls(pattern.clone(), start, seed.stream(&format!("disk stalls {}", machine.name)));

@@ -13,7 +13,7 @@ use std::ops::{Deref, DerefMut};
 use clustersim_base::{Cause, Duration, Map, Order, Time};
 use clustersim_protocol::wire::{Address, CloseReason, Conn, KeepAlive, MachineId, Message};
 
-use super::callers::FIRST_CONN;
+use crate::host::sim::requests::callers::FIRST_CONN;
 use crate::models::network::Link;
 
 /// One side of a connection: 0 is the side that dialled, 1 the side that accepted.

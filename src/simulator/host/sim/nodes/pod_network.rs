@@ -5,12 +5,12 @@ use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::{ContainerOp, PodIdentity, RuntimeError};
 
-use super::SimHost;
+use crate::host::sim::SimHost;
 
 impl SimHost {
     /// Refuses the operation if it asks for a sandbox that can't get a network. Returns whether it
     /// did.
-    pub(super) fn refuses_sandbox(
+    pub(in crate::host::sim) fn refuses_sandbox(
         &mut self,
         now: Time,
         machine: MachineId,
@@ -52,14 +52,14 @@ impl SimHost {
     }
 
     /// A pod of a dump does not run on its node. It may be the node's network agent.
-    pub(super) fn note_missing_pod(&mut self, machine: MachineId, pod: &PodIdentity) {
+    pub(in crate::host::sim) fn note_missing_pod(&mut self, machine: MachineId, pod: &PodIdentity) {
         if self.is_agent(pod) {
             self.lost_agents.insert(machine, Cause::NONE);
         }
     }
 
     /// A container of the pod at this address ends. The pod may be the node's network agent.
-    pub(super) fn note_end_of_agent(&mut self, machine: MachineId, pod: PodIp, cause: Cause) {
+    pub(in crate::host::sim) fn note_end_of_agent(&mut self, machine: MachineId, pod: PodIp, cause: Cause) {
         let is_agent = || self.runtimes[&machine].identity_at(pod).is_some_and(|it| self.is_agent(it));
         if !self.plan.pod_network.agents.is_empty() && is_agent() {
             self.lost_agents.insert(machine, cause);

@@ -9,14 +9,17 @@ use crate::models::container_engine::ContainerEngine;
 pub struct Runtimes(Vec<Option<ContainerEngine>>);
 
 impl Runtimes {
-    pub(super) fn new(machines: usize, runtimes: impl Iterator<Item = (MachineId, ContainerEngine)>) -> Runtimes {
+    pub(in crate::host::sim) fn new(
+        machines: usize,
+        runtimes: impl Iterator<Item = (MachineId, ContainerEngine)>,
+    ) -> Runtimes {
         let mut all: Vec<_> = (0..machines).map(|_| None).collect();
         runtimes.for_each(|(machine, runtime)| all[machine.0 as usize] = Some(runtime));
         Runtimes(all)
     }
 
     /// Adds the runtime of the next machine.
-    pub(super) fn push(&mut self, runtime: ContainerEngine) {
+    pub(in crate::host::sim) fn push(&mut self, runtime: ContainerEngine) {
         self.0.push(Some(runtime));
     }
 

@@ -8,7 +8,7 @@ use clustersim_objects::pod::surroundings::Sources;
 use clustersim_objects::{Container, ContainerState, Key, Kind, Pod, Service};
 use clustersim_protocol::wire::container::ContainerId;
 
-use super::Run;
+use crate::host::sim::Run;
 
 impl Run {
     /// What an attempt of a container has started with: without the values of Secrets, and with

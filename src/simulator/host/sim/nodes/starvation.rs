@@ -9,12 +9,12 @@ use clustersim_base::words::span;
 use clustersim_base::{Cause, Duration, Map, Name, Time};
 use clustersim_protocol::wire::{Lack, MachineId, What};
 
-use super::SimHost;
-use super::counted::Disturbed;
 use crate::engine::Queue;
 use crate::engine::plan::{Fault, Pause, Processes, SlowMachine};
 use crate::engine::run::event::HostEvent;
 use crate::host::faults::{Change, effect};
+use crate::host::sim::SimHost;
+use crate::host::sim::requests::counted::Disturbed;
 use crate::models::container_engine::starvation::Culprit;
 
 /// Stands for the number of a fault while a node is starved.
@@ -26,7 +26,7 @@ const PERIOD: Duration = Duration::from_secs(5);
 const RESPITE: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
-pub(super) struct Starvations {
+pub(in crate::host::sim) struct Starvations {
     nodes: Map<MachineId, Node>,
     has_happened: bool,
 }
@@ -45,7 +45,7 @@ struct Node {
 
 impl SimHost {
     /// Queues a look at a node whose containers have changed, if it may starve.
-    pub(super) fn watch_starvation(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn watch_starvation(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
         let Some(runtime) = self.runtimes.get(&id) else { return };
         let is_starved = || self.starvations.nodes.get(&id).is_some_and(|node| node.starved.is_some());
         if runtime.lacks_memory(now).is_some() && !is_starved() {
@@ -56,7 +56,7 @@ impl SimHost {
     }
 
     /// The fact that records the starvation of a machine, while it lasts.
-    pub(super) fn starved_by(&self, id: MachineId) -> Option<Cause> {
+    pub(in crate::host::sim) fn starved_by(&self, id: MachineId) -> Option<Cause> {
         self.machines[id.0 as usize].slowed.iter().find(|it| it.fault == STARVED).map(|it| it.cause)
     }
 
@@ -80,7 +80,7 @@ impl SimHost {
     }
 
     /// Decides whether a node begins or ceases to starve now.
-    pub(super) fn change_of_starvation(&mut self, now: Time, id: MachineId) -> Option<(What, Cause)> {
+    pub(in crate::host::sim) fn change_of_starvation(&mut self, now: Time, id: MachineId) -> Option<(What, Cause)> {
         let is_frozen = self.machine(id).frozen.is_some();
         let node = self.starvations.nodes.get(&id).filter(|node| node.check_at == Some(now) && !is_frozen)?;
         let (cause, rests) = (node.cause, node.relieved_at.is_some_and(|at| now < at + RESPITE));
@@ -102,7 +102,13 @@ impl SimHost {
     }
 
     /// Carries out that decision, if `recorded` reports one, and plans the next look.
-    pub(super) fn follow_starvation(&mut self, now: Time, id: MachineId, recorded: Cause, queue: &mut Queue) {
+    pub(in crate::host::sim) fn follow_starvation(
+        &mut self,
+        now: Time,
+        id: MachineId,
+        recorded: Cause,
+        queue: &mut Queue,
+    ) {
         let Some(node) = self.starvations.nodes.get_mut(&id).filter(|node| node.check_at == Some(now)) else { return };
         (node.check_at, node.cause) = (None, recorded.or(node.cause));
         let starved = node.starved;
@@ -132,7 +138,7 @@ impl SimHost {
     }
 
     /// What the run has assumed about starved nodes, if it had any.
-    pub(super) fn assumption_of_starvation(&self) -> Option<Name> {
+    pub(in crate::host::sim) fn assumption_of_starvation(&self) -> Option<Name> {
         let settings = self.plan.starvation.as_ref().filter(|_| self.starvations.has_happened)?;
         let mean = span(Duration::from_secs(settings.lasts.mean().as_secs()));
         let speed = settings.speed_milli as f64 / 10.0;

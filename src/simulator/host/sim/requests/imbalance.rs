@@ -15,7 +15,7 @@ const FACTOR: u64 = 10;
 
 /// The requests of each pod since they were last compared.
 #[derive(Default)]
-pub(super) struct Loads {
+pub(in crate::host::sim) struct Loads {
     requests: Map<PodIp, u64>,
     /// When the pods of each Service were last compared, and which ones it had.
     compared: Map<Key, (Time, Vec<PodIp>)>,

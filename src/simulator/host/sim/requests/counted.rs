@@ -19,13 +19,13 @@ use clustersim_protocol::wire::container::ContainerOp;
 use clustersim_protocol::wire::fact::Fact;
 use clustersim_protocol::wire::{Address, EndpointChange, MachineId};
 
-use super::SimHost;
 use super::edges::EdgeId;
 use super::forecast::{Leg, Station, Survey};
 use crate::engine::Queue;
 use crate::engine::plan::{Network, Plan, Predicate};
 use crate::engine::run::event::HostEvent;
 use crate::engine::run::host::RequestCounter;
+use crate::host::sim::SimHost;
 
 /// Counting ends at least a second before a planned fault, step or exit, so that the requests that
 /// it hits are under way. The decision is made once a second.
@@ -75,7 +75,7 @@ struct State {
     next_review: Time,
 }
 
-pub(super) struct Counter {
+pub(in crate::host::sim) struct Counter {
     /// By the number of the client. Empty if none is countable.
     clients: Vec<State>,
     /// The clients whose counting must end now.
@@ -169,7 +169,13 @@ impl SimHost {
     }
 
     /// A kubelet asks its container runtime for an operation, which may end or limit a pod.
-    pub(super) fn container_asked(&mut self, now: Time, machine: MachineId, op: &ContainerOp, queue: &mut Queue) {
+    pub(in crate::host::sim) fn container_asked(
+        &mut self,
+        now: Time,
+        machine: MachineId,
+        op: &ContainerOp,
+        queue: &mut Queue,
+    ) {
         let pod = match op {
             ContainerOp::Stop { container, .. } | ContainerOp::Resize { container, .. } => &container.pod,
             ContainerOp::StopSandbox { pod } => pod,
@@ -180,7 +186,7 @@ impl SimHost {
         }
     }
 
-    pub(super) fn endpoints_changed(&mut self, now: Time, change: &EndpointChange, queue: &mut Queue) {
+    pub(in crate::host::sim) fn endpoints_changed(&mut self, now: Time, change: &EndpointChange, queue: &mut Queue) {
         if self.counter.clients.is_empty() {
             return;
         }

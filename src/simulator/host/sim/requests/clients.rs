@@ -10,13 +10,13 @@ use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::calls::Callee;
 use clustersim_protocol::wire::{Address, MachineId};
 
-use super::SimHost;
 use super::callers::Caller;
 use crate::engine::plan::{Plan, Url};
+use crate::host::sim::SimHost;
 
 /// Where a client sends its requests.
 #[derive(Clone, Debug)]
-pub(super) struct Destination {
+pub(in crate::host::sim) struct Destination {
     /// The name that the application uses.
     pub host: Name,
     pub port: Option<u16>,
@@ -27,7 +27,7 @@ pub(super) struct Destination {
     pub url: Option<Url>,
 }
 
-pub(super) struct Client {
+pub(in crate::host::sim) struct Client {
     pub machine: MachineId,
     /// The pod that makes the calls.
     pub pod: Option<PodIp>,
@@ -42,7 +42,7 @@ pub(super) struct Client {
     pub caller: Option<Box<Caller>>,
 }
 
-pub(super) struct Clients {
+pub(in crate::host::sim) struct Clients {
     pub of_traffic: Vec<Client>,
     /// `None` once the container has ended.
     pub of_pods: Vec<Option<Client>>,
@@ -101,7 +101,7 @@ impl Clients {
 
 impl SimHost {
     /// The machine of a process that is up, or of a pod that makes calls.
-    pub(super) fn machine_of_dialler(&self, address: Address) -> Option<MachineId> {
+    pub(in crate::host::sim) fn machine_of_dialler(&self, address: Address) -> Option<MachineId> {
         match self.processes.get(&address) {
             Some(process) => process.up.then_some(process.machine),
             None => self.clients.get(address).map(|client| client.machine),
@@ -110,7 +110,7 @@ impl SimHost {
 
     /// Gives a countable client new draws that depend only on the time. Its request then meets the
     /// same pod whether or not earlier ones were counted.
-    pub(super) fn renew_draws(&mut self, now: Time, address: Address) {
+    pub(in crate::host::sim) fn renew_draws(&mut self, now: Time, address: Address) {
         let (Address::Traffic(number), Some(client)) = (address, self.clients.get_mut(address)) else { return };
         if client.source.is_some_and(|source| self.plan.traffic[source].is_countable) {
             let seed = Seed(stable_hash(&(self.plan.seed, number, now.nanos())));
@@ -120,7 +120,7 @@ impl SimHost {
 
     /// Tells the outlier detection of a client how an attempt at a pod has ended. Returns whether
     /// the client avoids the pod now.
-    pub(super) fn judge_pod(&mut self, now: Time, address: Address, pod: PodIp, is_ok: bool) -> bool {
+    pub(in crate::host::sim) fn judge_pod(&mut self, now: Time, address: Address, pod: PodIp, is_ok: bool) -> bool {
         if self.clients.get(address).is_none_or(|client| client.outliers.is_none()) {
             return false;
         }

@@ -12,12 +12,12 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, Hindrance, MachineId};
 
-use super::SimHost;
 use super::callers::Owner;
 use super::jobs::{CallFailure, Job, JobId, Purpose, Trail};
 use crate::engine::Queue;
 use crate::engine::plan::{Call, Need, NeedUse, Needed};
 use crate::engine::run::event::{Event, HostEvent};
+use crate::host::sim::SimHost;
 use crate::models::container_engine::Probe;
 
 /// The pause between two checks of a need (our choice).
@@ -28,14 +28,14 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 const FIRST_LIST: Duration = Duration::from_secs(1);
 
 /// A probe whose answer waits for calls.
-pub(super) struct WaitingProbe {
+pub(in crate::host::sim) struct WaitingProbe {
     asked: Incarnation,
     cause: Cause,
     probe: Probe,
 }
 
 /// A container that asks again and again for one thing that it needs.
-pub(super) struct Check {
+pub(in crate::host::sim) struct Check {
     container: ContainerId,
     need: Need,
     /// At the start: what it asks for afterwards, the next one last. `None` while it runs.
@@ -62,7 +62,7 @@ impl SimHost {
     }
 
     /// Takes over an operation if it is a probe that needs something. Returns whether it did.
-    pub(super) fn probe_needs(
+    pub(in crate::host::sim) fn probe_needs(
         &mut self,
         now: Time,
         (machine, asked): (MachineId, Incarnation),
@@ -90,7 +90,7 @@ impl SimHost {
     }
 
     /// The kubelet no longer waits for a probe.
-    pub(super) fn probe_timed_out(&mut self, now: Time, id: JobId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn probe_timed_out(&mut self, now: Time, id: JobId, queue: &mut Queue) {
         let Some((machine, caller)) = self.jobs.all.get(&id).map(|job| (job.owner.machine, job.caller)) else { return };
         if !self.runs(machine) {
             return self.postpone(machine, Event::Host(HostEvent::ProbeTimeout(id.0)), Cause::NONE);
@@ -103,7 +103,13 @@ impl SimHost {
         self.answer_probe(now, id, failure, queue);
     }
 
-    pub(super) fn answer_probe(&mut self, now: Time, id: JobId, failure: Option<CallFailure>, queue: &mut Queue) {
+    pub(in crate::host::sim) fn answer_probe(
+        &mut self,
+        now: Time,
+        id: JobId,
+        failure: Option<CallFailure>,
+        queue: &mut Queue,
+    ) {
         let Some(job) = self.jobs.all.remove(&id) else { return };
         let (machine, Purpose::Probe(waiting)) = (job.owner.machine, job.purpose) else { return };
         let WaitingProbe { asked, cause, mut probe } = *waiting;
@@ -116,7 +122,7 @@ impl SimHost {
     }
 
     /// Begins the checks of the containers that run from the start.
-    pub(super) fn check_first_containers(&mut self, queue: &mut Queue) {
+    pub(in crate::host::sim) fn check_first_containers(&mut self, queue: &mut Queue) {
         let runtimes = self.runtimes.iter().filter(|_| self.workloads.has_calls());
         let running = runtimes.flat_map(|(machine, it)| it.running_containers().map(move |id| (machine, id.clone())));
         for (machine, id) in running.collect::<Vec<_>>() {
@@ -125,7 +131,13 @@ impl SimHost {
     }
 
     /// Begins the checks of a container that has started, or that has ended its wait.
-    pub(super) fn begin_checks(&mut self, now: Time, machine: MachineId, id: &ContainerId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn begin_checks(
+        &mut self,
+        now: Time,
+        machine: MachineId,
+        id: &ContainerId,
+        queue: &mut Queue,
+    ) {
         if self.runtimes[&machine].is_waiting(id) {
             let then = self.needs_for(machine, id, NeedUse::Start).into_iter().rev().collect();
             return self.wait_for(now, machine, id, then, queue);
@@ -164,7 +176,7 @@ impl SimHost {
     }
 
     /// Checks on a container of the same pod.
-    pub(super) fn check_container(&mut self, now: Time, id: JobId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn check_container(&mut self, now: Time, id: JobId, queue: &mut Queue) {
         let Some(Job { owner, purpose: Purpose::Check(check), .. }) = self.jobs.all.get(&id).map(|job| &**job) else {
             return;
         };
@@ -187,7 +199,13 @@ impl SimHost {
     }
 
     /// One question of a check has ended.
-    pub(super) fn checked(&mut self, now: Time, id: JobId, failure: Option<CallFailure>, queue: &mut Queue) {
+    pub(in crate::host::sim) fn checked(
+        &mut self,
+        now: Time,
+        id: JobId,
+        failure: Option<CallFailure>,
+        queue: &mut Queue,
+    ) {
         let Some(Job { owner, purpose: Purpose::Check(check), .. }) = self.jobs.all.get_mut(&id).map(|job| &mut **job)
         else {
             return;

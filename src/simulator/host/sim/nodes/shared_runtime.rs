@@ -5,9 +5,9 @@
 use clustersim_base::{Cause, Time};
 use clustersim_protocol::wire::MachineId;
 
-use super::SimHost;
 use crate::engine::Queue;
 use crate::engine::run::event::HostEvent;
+use crate::host::sim::SimHost;
 
 impl SimHost {
     /// Passes the new operations of a machine's container runtime to the shared daemon.
@@ -24,7 +24,7 @@ impl SimHost {
         self.arm_shared_runtime(queue);
     }
 
-    pub(super) fn wake_shared_runtime(&mut self, now: Time, queue: &mut Queue) {
+    pub(in crate::host::sim) fn wake_shared_runtime(&mut self, now: Time, queue: &mut Queue) {
         // An earlier wake-up has replaced this one, as in `wake_registry`.
         if now < self.shared_runtime_armed {
             return;

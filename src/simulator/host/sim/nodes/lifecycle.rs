@@ -7,17 +7,17 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Order, Time};
 use clustersim_protocol::wire::{Address, MachineId};
 
-use super::SimHost;
-use super::counted::Disturbed;
 use super::holds::Hold;
 use crate::engine::plan::Registry;
 use crate::engine::run::event::{HostEvent, LifeChange};
 use crate::engine::{Host, Queue};
 use crate::host::faults::Change;
+use crate::host::sim::SimHost;
+use crate::host::sim::requests::counted::Disturbed;
 use crate::models::registry::Trouble;
 
 impl SimHost {
-    pub(in crate::host) fn process(&mut self, address: Address) -> &mut super::SimProcess {
+    pub(in crate::host) fn process(&mut self, address: Address) -> &mut crate::host::sim::SimProcess {
         self.processes.get_mut(&address).expect("faults hit processes of the plan")
     }
 
@@ -149,7 +149,9 @@ impl SimHost {
             self.queue_keep_alives(now, conn, queue);
         }
         if let Address::Api(server) = address {
-            let at = now + super::network::HEALTH_CHECK * super::network::HEALTH_FALLS;
+            let at = now
+                + crate::host::sim::transport::network::HEALTH_CHECK
+                    * crate::host::sim::transport::network::HEALTH_FALLS;
             SimHost::push_host(queue, at, HostEvent::HealthChecked(server), cause);
         }
     }

@@ -8,9 +8,9 @@ use clustersim_protocol::wire::usage::Resource;
 use clustersim_protocol::wire::{Address, NodeId};
 
 use super::machines::SimMachine;
-use super::{SimHost, SimProcess};
 use crate::engine::cloud::MachineTable;
 use crate::engine::plan::{self, Images, NodePlan, Plan, Runtime};
+use crate::host::sim::{SimHost, SimProcess};
 use crate::models::container_engine::ContainerEngine;
 use crate::models::image_store::ImageStore;
 use crate::models::memory::UsageLimits;
@@ -68,7 +68,7 @@ pub fn place_of(machine: &plan::Machine) -> Place {
 
 impl SimHost {
     /// Adds the newest machine of the table. It is off.
-    pub(super) fn add_machine(&mut self, now: Time, table: &MachineTable, id: NodeId) {
+    pub(in crate::host::sim) fn add_machine(&mut self, now: Time, table: &MachineTable, id: NodeId) {
         let node = table.node(id);
         let planned = table.machine(node.machine);
         assert_eq!(node.machine.0 as usize, self.machines.len(), "machines are added in the order of their ids");
@@ -85,7 +85,7 @@ impl SimHost {
     }
 
     /// Gives a node the next block of pod addresses that no imported pod uses.
-    pub(super) fn take_block(&mut self, node: &NodePlan) -> u32 {
+    pub(in crate::host::sim) fn take_block(&mut self, node: &NodePlan) -> u32 {
         let free = (self.blocks.len() as u32..1 << 16).find(|block| !self.imported_blocks.contains(block));
         // Without a free one, the last block is shared.
         let block = free.unwrap_or(u16::MAX.into());

@@ -10,20 +10,20 @@ use clustersim_protocol::wire::{
 };
 
 use super::connections::{Connection, EndState, Side};
-use super::holds::Hold;
-use super::route::Way;
-use super::way::Progress;
-use super::{SimHost, Unanswered};
 use crate::engine::Queue;
 use crate::engine::plan::Heartbeats;
 use crate::engine::run::event::{Event, HostEvent, push};
+use crate::host::sim::nodes::holds::Hold;
+use crate::host::sim::way::Progress;
+use crate::host::sim::way::route::Way;
+use crate::host::sim::{SimHost, Unanswered};
 use crate::models::container_engine::block_of;
 use crate::models::network::{Link, SYN_RETRANSMISSION};
 
 /// A dial without an answer so far.
 #[derive(Clone, Copy)]
 pub struct Dialling {
-    pub(super) from: Address,
+    pub(in crate::host::sim) from: Address,
     to: Address,
     keep_alive: KeepAlive,
     began: Time,
@@ -31,10 +31,10 @@ pub struct Dialling {
     /// [`Cause::HEARTBEAT`] if the connection is for the heartbeats of a node.
     cause: Cause,
     /// The fault because of which the last try had no answer.
-    pub(super) silence: Cause,
+    pub(in crate::host::sim) silence: Cause,
     /// The pod to which the last try of a client went.
-    pub(super) chosen: Option<(PodIp, MachineId)>,
-    pub(super) progress: Progress,
+    pub(in crate::host::sim) chosen: Option<(PodIp, MachineId)>,
+    pub(in crate::host::sim) progress: Progress,
 }
 
 impl Dialling {
@@ -48,8 +48,8 @@ impl Dialling {
 const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The load balancer checks each API server every 2 s, and removes it after 3 failures (the
 /// defaults of HAProxy's `inter` and `fall`).
-pub(super) const HEALTH_CHECK: Duration = Duration::from_secs(2);
-pub(super) const HEALTH_FALLS: u64 = 3;
+pub(in crate::host::sim) const HEALTH_CHECK: Duration = Duration::from_secs(2);
+pub(in crate::host::sim) const HEALTH_FALLS: u64 = 3;
 
 /// Whether a heartbeat of a node may have to wait behind a message between these processes.
 fn delays_heartbeats(from: Address, to: Address) -> bool {
@@ -57,7 +57,7 @@ fn delays_heartbeats(from: Address, to: Address) -> bool {
 }
 
 impl SimHost {
-    pub(super) fn net(&mut self, now: Time, from: Address, cause: Cause, op: NetOp, queue: &mut Queue) {
+    pub(in crate::host::sim) fn net(&mut self, now: Time, from: Address, cause: Cause, op: NetOp, queue: &mut Queue) {
         match op {
             NetOp::Dial(conn, to, keep_alive) => {
                 let (silence, chosen, progress) = (Cause::NONE, None, Progress::default());
@@ -80,7 +80,7 @@ impl SimHost {
     }
 
     /// Repeats a dial, unless it was given up.
-    pub(super) fn dial_again(&mut self, now: Time, conn: Conn, queue: &mut Queue) {
+    pub(in crate::host::sim) fn dial_again(&mut self, now: Time, conn: Conn, queue: &mut Queue) {
         if let Some(dial) = self.dialling.remove(&conn) {
             self.setbacks.held_up.remove(&conn);
             self.dial(now, conn, dial, queue);
@@ -182,14 +182,14 @@ impl SimHost {
     }
 
     /// Why the program at a pod's address does not serve.
-    pub(super) fn stopped_serving_by(&self, machine: MachineId, ip: PodIp) -> Cause {
+    pub(in crate::host::sim) fn stopped_serving_by(&self, machine: MachineId, ip: PodIp) -> Cause {
         let pod = self.runtimes.get(&machine).and_then(|engine| engine.identity_at(ip));
         let fault = pod.and_then(|pod| self.workloads.unready_by(pod));
         fault.or_else(|| self.ended_pods.get(&ip).copied()).unwrap_or_default()
     }
 
     /// Whether an effect is a heartbeat of a node that must not delay anything else.
-    pub(super) fn weighs_nothing(&self, cause: Cause) -> bool {
+    pub(in crate::host::sim) fn weighs_nothing(&self, cause: Cause) -> bool {
         cause.is_heartbeat() && self.plan.heartbeats == Heartbeats::Light
     }
 
@@ -220,7 +220,7 @@ impl SimHost {
         }
     }
 
-    pub(super) fn pod(&self, ip: PodIp) -> Option<(Address, MachineId)> {
+    pub(in crate::host::sim) fn pod(&self, ip: PodIp) -> Option<(Address, MachineId)> {
         let machine = self.imported_addresses.get(&ip).or_else(|| self.blocks.get(block_of(ip)? as usize));
         let machine = machine.or_else(|| self.externals.at(ip).map(|_| &self.externals.machine))?;
         Some((Address::Pod(ip), *machine))
@@ -228,7 +228,7 @@ impl SimHost {
 
     /// The fault because of which a request of this client has no answer. If its own connection
     /// does not say it, the oldest one that does counts.
-    pub(super) fn silence_before(&self, client: Address, request: Conn) -> Cause {
+    pub(in crate::host::sim) fn silence_before(&self, client: Address, request: Conn) -> Cause {
         let own = match self.dialling.get(&request) {
             Some(dial) => dial.silence,
             None => self.connections.silence_of(request),
@@ -248,7 +248,7 @@ impl SimHost {
     }
 
     /// The fault that prevents packets between two machines from being answered, if there is one.
-    pub(super) fn machine_unreachable(&self, here: MachineId, there: MachineId) -> Option<Cause> {
+    pub(in crate::host::sim) fn machine_unreachable(&self, here: MachineId, there: MachineId) -> Option<Cause> {
         if !self.runs(there) {
             return Some(self.machines[there.0 as usize].holds.stopped_by());
         }
@@ -259,7 +259,7 @@ impl SimHost {
     /// are not heartbeats, and a process receives them. Returns when and where the message arrives,
     /// or `None`, without any effect, for all others.
     #[inline]
-    pub(super) fn plain_arrival(
+    pub(in crate::host::sim) fn plain_arrival(
         &mut self,
         now: Time,
         from: Address,
@@ -286,7 +286,7 @@ impl SimHost {
     }
 
     #[inline(never)]
-    pub(super) fn write_message(
+    pub(in crate::host::sim) fn write_message(
         &mut self,
         now: Time,
         from: Address,
@@ -349,7 +349,7 @@ impl SimHost {
     /// A light heartbeat of a node takes no time, and later messages don't wait for it. On its way
     /// to etcd's leader, it doesn't wait for earlier ones either. If the link of its kubelet is
     /// slow, it has delays there, from random draws of its own.
-    pub(super) fn send(
+    pub(in crate::host::sim) fn send(
         &mut self,
         now: Time,
         conn: Conn,
@@ -415,7 +415,14 @@ impl SimHost {
     }
 
     /// Sends a pod's finished response to a request.
-    pub(super) fn served(&mut self, now: Time, conn: Conn, response: HttpResponse, cause: Cause, queue: &mut Queue) {
+    pub(in crate::host::sim) fn served(
+        &mut self,
+        now: Time,
+        conn: Conn,
+        response: HttpResponse,
+        cause: Cause,
+        queue: &mut Queue,
+    ) {
         let Some(connection) = self.connections.get(conn) else { return };
         let (here, there, to) = (connection.ends[1].machine, connection.ends[0].machine, connection.ends[0].address);
         if connection.ends[1].state != EndState::Open || connection.ends[0].state != EndState::Open {
@@ -444,7 +451,7 @@ impl SimHost {
     }
 
     /// Resumes the unfinished responses of a machine's pods after a freeze.
-    pub(super) fn finish_answers(&mut self, now: Time, machine: MachineId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn finish_answers(&mut self, now: Time, machine: MachineId, queue: &mut Queue) {
         let (here, others) =
             std::mem::take(&mut self.unanswered).into_iter().partition(|answer| answer.machine == machine);
         self.unanswered = others;
@@ -471,7 +478,12 @@ impl SimHost {
 
     /// The fault that prevents a process from reading a message, if there is one. It may affect the
     /// machine, the link or the process itself.
-    pub(super) fn process_unreachable(&self, here: MachineId, there: MachineId, to: Address) -> Option<Cause> {
+    pub(in crate::host::sim) fn process_unreachable(
+        &self,
+        here: MachineId,
+        there: MachineId,
+        to: Address,
+    ) -> Option<Cause> {
         if !self.runs(there) {
             return Some(self.machines[there.0 as usize].holds.stopped_by());
         }
@@ -498,7 +510,7 @@ impl SimHost {
 
     /// Informs the peer that the end at `side` is closed, if the peer can be reached. The notice
     /// arrives after all earlier messages.
-    pub(super) fn close_peer(
+    pub(in crate::host::sim) fn close_peer(
         &mut self,
         now: Time,
         conn: Conn,
@@ -537,7 +549,7 @@ impl SimHost {
     }
 
     /// Sends the notice that the connection is closed to the end at `peer`.
-    pub(super) fn send_close(
+    pub(in crate::host::sim) fn send_close(
         &mut self,
         now: Time,
         conn: Conn,
@@ -558,7 +570,7 @@ impl SimHost {
 
     /// Closes the connections of a process that ended. If its machine has power, the kernel resets
     /// them.
-    pub(super) fn end_connections_of(
+    pub(in crate::host::sim) fn end_connections_of(
         &mut self,
         now: Time,
         address: Address,
@@ -582,7 +594,13 @@ impl SimHost {
     }
 
     /// Resets the connections of pods on this machine that no longer serve requests.
-    pub(super) fn reset_dead_pods(&mut self, now: Time, machine: MachineId, cause: Cause, queue: &mut Queue) {
+    pub(in crate::host::sim) fn reset_dead_pods(
+        &mut self,
+        now: Time,
+        machine: MachineId,
+        cause: Cause,
+        queue: &mut Queue,
+    ) {
         for address in self.connections.pods_on(machine) {
             let Address::Pod(ip) = address else { continue };
             if self.runtimes[&machine].serving(ip, now, &self.workloads).is_none() {
@@ -613,7 +631,7 @@ impl SimHost {
     }
 
     /// A health check has noticed a change of this API server.
-    pub(super) fn check_health(&mut self, server: Server) {
+    pub(in crate::host::sim) fn check_health(&mut self, server: Server) {
         let server = Address::Api(server);
         let process = &self.processes[&server];
         let sees = process.healthy && process.up && !process.holds.any(Hold::Still) && self.runs(process.machine);

@@ -4,8 +4,8 @@ use std::ops::Index;
 
 use clustersim_protocol::wire::Address;
 
-use super::SimProcess;
 use crate::engine::run::Directory;
+use crate::host::sim::SimProcess;
 
 /// All processes. Pods, services and the load balancer are not processes, so their addresses are
 /// not found here.
@@ -16,12 +16,12 @@ pub struct Processes {
 
 impl Processes {
     /// `all` must be in the order that [`Directory::new`] requires.
-    pub(super) fn new(all: Vec<(Address, SimProcess)>) -> Processes {
+    pub(in crate::host::sim) fn new(all: Vec<(Address, SimProcess)>) -> Processes {
         let addresses: Vec<Address> = all.iter().map(|(address, _)| *address).collect();
         Processes { directory: Directory::new(&addresses), all }
     }
 
-    pub(super) fn push(&mut self, address: Address, process: SimProcess) {
+    pub(in crate::host::sim) fn push(&mut self, address: Address, process: SimProcess) {
         self.directory.add(address, self.all.len());
         self.all.push((address, process));
     }
@@ -32,12 +32,12 @@ impl Processes {
         (found == address).then_some(process)
     }
 
-    pub(super) fn get_mut(&mut self, address: &Address) -> Option<&mut SimProcess> {
+    pub(in crate::host::sim) fn get_mut(&mut self, address: &Address) -> Option<&mut SimProcess> {
         let (found, process) = self.all.get_mut(self.directory.index(*address))?;
         (found == address).then_some(process)
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&Address, &SimProcess)> {
+    pub(in crate::host::sim) fn iter(&self) -> impl Iterator<Item = (&Address, &SimProcess)> {
         self.all.iter().map(|(address, process)| (address, process))
     }
 }

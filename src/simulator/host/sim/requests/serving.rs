@@ -11,13 +11,13 @@ use clustersim_protocol::wire::container::ContainerOp;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, Conn, HttpResponse, MachineId};
 
-use super::SimHost;
-use super::connections::EndState;
 use super::jobs::JobId;
 use crate::engine::Queue;
 use crate::engine::plan::{Call, Traffic};
 use crate::engine::record::Overload;
 use crate::engine::run::event::HostEvent;
+use crate::host::sim::SimHost;
+use crate::host::sim::transport::connections::EndState;
 use crate::models::container_engine::Probe;
 use crate::models::distribution::Distribution;
 use crate::models::server::{Capacity, Request, Turn};
@@ -27,7 +27,7 @@ use crate::models::server::{Capacity, Request, Turn};
 const MUCH_MORE_MILLI: u64 = 1_200;
 
 /// How a pod handles requests. Each request reads this several times, so the host keeps it.
-pub(super) struct Answerer {
+pub(in crate::host::sim) struct Answerer {
     /// The name under which the behaviour of its container is described.
     pub container: Name,
     pub service_time: Distribution,
@@ -43,7 +43,7 @@ pub(super) struct Answerer {
 impl SimHost {
     /// How the pod at this address handles requests, even if its machine is frozen. `None` if no
     /// container serves.
-    pub(super) fn answerer(&mut self, now: Time, machine: MachineId, ip: PodIp) -> Option<Arc<Answerer>> {
+    pub(in crate::host::sim) fn answerer(&mut self, now: Time, machine: MachineId, ip: PodIp) -> Option<Arc<Answerer>> {
         let runtime = self.runtimes.get(&machine)?;
         let holds = |known: &&Arc<Answerer>| known.holds.0 == runtime.version() && known.holds.1.contains(&now);
         if let Some(known) = self.answerers.get(&ip).filter(holds) {
@@ -64,7 +64,7 @@ impl SimHost {
     }
 
     /// A request of a client is on its `way` to a pod.
-    pub(super) fn send_request(
+    pub(in crate::host::sim) fn send_request(
         &mut self,
         way: Range<Time>,
         (conn, client): (Conn, Address),
@@ -95,7 +95,7 @@ impl SimHost {
     }
 
     /// A request that has held a slot of a pod `since` then has ended its calls.
-    pub(super) fn free_slot(&mut self, now: Time, pod: PodIp, since: Time, queue: &mut Queue) {
+    pub(in crate::host::sim) fn free_slot(&mut self, now: Time, pod: PodIp, since: Time, queue: &mut Queue) {
         if let Some((_, machine)) = self.pod(pod) {
             self.machine(machine).servers.free(now, pod, since);
             self.arm_servers(machine, queue);
@@ -103,7 +103,7 @@ impl SimHost {
     }
 
     /// A request has arrived at a pod whose capacity is limited.
-    pub(super) fn requested(&mut self, now: Time, conn: Conn, cause: Cause, queue: &mut Queue) {
+    pub(in crate::host::sim) fn requested(&mut self, now: Time, conn: Conn, cause: Cause, queue: &mut Queue) {
         let Some(connection) = self.connections.get(conn) else { return };
         let (id, Address::Pod(ip)) = (connection.ends[1].machine, connection.ends[1].address) else { return };
         let client = connection.ends[0].address;
@@ -139,7 +139,12 @@ impl SimHost {
 
     /// If the operation is a probe that waits among the requests of its container: the probe with
     /// its turn, and why the pod is too busy for it.
-    pub(super) fn queued_probe(&mut self, now: Time, id: MachineId, op: &ContainerOp) -> Option<(Probe, Cause)> {
+    pub(in crate::host::sim) fn queued_probe(
+        &mut self,
+        now: Time,
+        id: MachineId,
+        op: &ContainerOp,
+    ) -> Option<(Probe, Cause)> {
         let ContainerOp::Probe { container, probe, timeout, is_request: true } = op else { return None };
         let runtime = self.runtimes.get(&id).filter(|_| self.workloads.has_limits())?;
         let (probed, ip) = runtime.receiver(container)?;
@@ -162,7 +167,7 @@ impl SimHost {
     }
 
     /// A client closes a connection. If its request is still at the pod, it has timed out.
-    pub(super) fn abandoned(&mut self, now: Time, conn: Conn) {
+    pub(in crate::host::sim) fn abandoned(&mut self, now: Time, conn: Conn) {
         if self.due_if_idle.remove(&conn).is_some_and(|due| due < now)
             && self.connections.silence_of(conn).is_none()
             && let Some(overload) = self.overload(now, conn)
@@ -194,7 +199,7 @@ impl SimHost {
     }
 
     /// Responses of pods on this machine may be finished.
-    pub(super) fn wake_servers(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn wake_servers(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
         // An earlier wake-up has replaced this one, as in `wake_registry`.
         if self.machine(id).servers_armed > now {
             return;
@@ -220,7 +225,7 @@ impl SimHost {
     }
 
     /// Forgets the requests of pods that no longer serve.
-    pub(super) fn end_requests(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn end_requests(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
         let (runtime, workloads) = (&self.runtimes[&id], &self.workloads);
         let serves = |ip| runtime.serving_once_resumed(ip, now, workloads).is_some();
         self.machines[id.0 as usize].servers.retain(now, serves);
@@ -248,7 +253,7 @@ impl SimHost {
     }
 
     /// Why a pod takes long for a request: its machine is slow, or it has more load than earlier.
-    pub(super) fn overload_before(&mut self, request: Conn) -> Cause {
+    pub(in crate::host::sim) fn overload_before(&mut self, request: Conn) -> Cause {
         let Some(pod) = self.connections.get(request).map(|connection| &connection.ends[1]) else { return Cause::NONE };
         let (id, Address::Pod(ip)) = (pod.machine, pod.address) else { return Cause::NONE };
         let load = if self.workloads.has_limits() { self.cause_of_load(ip) } else { Cause::NONE };
@@ -282,7 +287,7 @@ impl SimHost {
 
     /// The services whose pods got much more load during the run although their capacity is
     /// unknown, each as a sentence.
-    pub(super) fn unknown_capacities(&self, end: Time) -> Vec<Name> {
+    pub(in crate::host::sim) fn unknown_capacities(&self, end: Time) -> Vec<Name> {
         let mut services: SortedMap<Key, Vec<&Traffic>> = SortedMap::new();
         for source in self.plan.traffic.iter().filter(|source| !source.has_capacity) {
             services.entry(source.service.clone()).or_default().push(source);

@@ -6,11 +6,11 @@ use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, Conn, HttpResponse, MachineId};
 
-use super::SimHost;
-use super::route::Way;
 use crate::engine::Queue;
 use crate::engine::plan::{Down, ExternalTrouble, Plan};
 use crate::engine::run::event::HostEvent;
+use crate::host::sim::SimHost;
+use crate::host::sim::way::route::Way;
 use crate::models::distribution::Distribution;
 
 /// The first address: 198.18.0.0/15 is reserved for tests (RFC 2544).
@@ -19,14 +19,14 @@ const FIRST: u32 = u32::from_be_bytes([198, 18, 0, 1]);
 pub(in crate::host) struct Externals {
     /// The names and usual latencies, in the order of the names and of the addresses.
     hosts: Vec<(Name, Distribution)>,
-    pub(super) machine: MachineId,
+    pub(in crate::host::sim) machine: MachineId,
     /// The active faults by their numbers. The last one of a host counts.
     pub troubles: SortedMap<u32, (ExternalTrouble, Cause)>,
 }
 
 impl Externals {
     /// The plan must have been prepared: its last machine is `outside`.
-    pub(super) fn new(plan: &Plan) -> Externals {
+    pub(in crate::host::sim) fn new(plan: &Plan) -> Externals {
         Externals {
             hosts: plan.external.iter().map(|(host, latency)| (host.clone(), latency.clone())).collect(),
             machine: MachineId(plan.machines.len().saturating_sub(1) as u32),
@@ -34,22 +34,22 @@ impl Externals {
         }
     }
 
-    pub(super) fn address_of(&self, host: &Name) -> Option<PodIp> {
+    pub(in crate::host::sim) fn address_of(&self, host: &Name) -> Option<PodIp> {
         self.hosts.binary_search_by(|(name, _)| name.cmp(host)).ok().map(|index| PodIp(FIRST + index as u32))
     }
 
     /// The name and the usual latency of the host with this address.
-    pub(super) fn at(&self, address: PodIp) -> Option<&(Name, Distribution)> {
+    pub(in crate::host::sim) fn at(&self, address: PodIp) -> Option<&(Name, Distribution)> {
         self.hosts.get(address.0.checked_sub(FIRST)? as usize)
     }
 
-    pub(super) fn trouble(&self, host: &Name) -> Option<&(ExternalTrouble, Cause)> {
+    pub(in crate::host::sim) fn trouble(&self, host: &Name) -> Option<&(ExternalTrouble, Cause)> {
         self.troubles.values().rev().find(|(trouble, _)| trouble.on.0 == *host)
     }
 }
 
 impl SimHost {
-    pub(super) fn way_to_external(&self, host: &Name) -> Way {
+    pub(in crate::host::sim) fn way_to_external(&self, host: &Name) -> Way {
         let Some(pod) = self.externals.address_of(host) else {
             return Way::Refused { cause: Cause::NONE, setback: Setback::UnknownHost };
         };
@@ -66,7 +66,13 @@ impl SimHost {
     }
 
     /// A request of `client` arrives at an outside host at the time `at`.
-    pub(super) fn reach_external(&mut self, at: Time, (conn, client): (Conn, Address), ip: PodIp, queue: &mut Queue) {
+    pub(in crate::host::sim) fn reach_external(
+        &mut self,
+        at: Time,
+        (conn, client): (Conn, Address),
+        ip: PodIp,
+        queue: &mut Queue,
+    ) {
         let Some((host, usual)) = self.externals.at(ip) else { return };
         let (trouble, cause) = self.externals.trouble(host).map(|(trouble, cause)| (trouble, *cause)).unzip();
         let takes = trouble.and_then(|it| it.latency.as_ref()).unwrap_or(usual).sample(&mut self.served);

@@ -13,24 +13,24 @@ use clustersim_protocol::wire::calls::{Callee, Hop};
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, Conn, HttpResponse, Input, KeepAlive, MachineId, Message, NetOp};
 
-use super::SimHost;
 use super::clients::{Client, Destination};
 use super::edges::EdgeId;
 use super::jobs::JobId;
 use crate::engine::plan::Call;
 use crate::engine::run::event::{Event, QueuedEvent};
 use crate::engine::{Host, Queue};
+use crate::host::sim::SimHost;
 
 /// A running container.
 #[derive(Clone, Debug)]
-pub(super) struct Owner {
+pub(in crate::host::sim) struct Owner {
     pub machine: MachineId,
     pub pod: PodIp,
     /// The name under which its behaviour is described.
     pub container: Name,
 }
 
-pub(super) struct Caller {
+pub(in crate::host::sim) struct Caller {
     container: Name,
     pub call: Arc<Call>,
     pub edge: EdgeId,
@@ -61,7 +61,7 @@ struct Operations {
 }
 
 /// The first number of the connections of pods. Actors count theirs from 1.
-pub(super) const FIRST_CONN: u64 = 1 << 48;
+pub(in crate::host::sim) const FIRST_CONN: u64 = 1 << 48;
 
 impl Sockets for Operations {
     fn dial(&mut self) -> Conn {
@@ -82,7 +82,7 @@ impl Sockets for Operations {
 }
 
 #[derive(Default)]
-pub(super) struct Callers {
+pub(in crate::host::sim) struct Callers {
     by_pod: Map<PodIp, Vec<Address>>,
     by_machine: Map<MachineId, Vec<Address>>,
     operations: Operations,
@@ -98,7 +98,7 @@ impl Callers {
 
 impl SimHost {
     /// The client with which a container makes a call. `None` if its pod is gone.
-    pub(super) fn caller_for(&mut self, owner: &Owner, call: &Arc<Call>) -> Option<Address> {
+    pub(in crate::host::sim) fn caller_for(&mut self, owner: &Owner, call: &Arc<Call>) -> Option<Address> {
         let is_it = |it: &Caller| Arc::ptr_eq(&it.call, call) && it.container == owner.container;
         let mut known = self.callers.of_pod(owner.pod).iter().copied();
         known.find(|address| self.clients.caller(*address).is_some_and(is_it)).or_else(|| self.add_caller(owner, call))
@@ -143,7 +143,7 @@ impl SimHost {
     }
 
     /// Counts the request on this connection as a call to the backend that its route has chosen.
-    pub(super) fn note_backend(&mut self, client: Address, conn: Conn, backend: Key) {
+    pub(in crate::host::sim) fn note_backend(&mut self, client: Address, conn: Conn, backend: Key) {
         let Some(caller) = self.clients.caller_mut(client) else { return };
         let Some(request) = caller.requester.request_on(conn) else { return };
         let hop = Hop { callee: Callee::Service(backend), ..self.edges.get(caller.edge).hop.clone() };
@@ -151,14 +151,14 @@ impl SimHost {
     }
 
     /// Begins a call. [`SimHost::call_ended`] gets its result.
-    pub(super) fn send_call(&mut self, now: Time, address: Address, job: JobId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn send_call(&mut self, now: Time, address: Address, job: JobId, queue: &mut Queue) {
         let Some(caller) = self.clients.caller_mut(address) else { return };
         caller.requester.send(now, job.0, &mut self.callers.operations);
         self.perform_operations(now, address, queue);
     }
 
     /// Passes an input to the client in a pod.
-    pub(super) fn step_caller(
+    pub(in crate::host::sim) fn step_caller(
         &mut self,
         now: Time,
         (number, input): (u32, Input<HttpResponse>),
@@ -228,11 +228,11 @@ impl SimHost {
     }
 
     /// Keeps an event of a pod until its frozen machine resumes.
-    pub(super) fn postpone(&mut self, machine: MachineId, event: Event, cause: Cause) {
+    pub(in crate::host::sim) fn postpone(&mut self, machine: MachineId, event: Event, cause: Cause) {
         self.callers.postponed.push((machine, QueuedEvent::any(event, cause)));
     }
 
-    pub(super) fn resume_callers(&mut self, now: Time, machine: MachineId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn resume_callers(&mut self, now: Time, machine: MachineId, queue: &mut Queue) {
         for (_, event) in self.callers.postponed.extract_if(.., |(frozen, _)| *frozen == machine) {
             queue.push(now, event);
         }
@@ -240,7 +240,14 @@ impl SimHost {
 
     /// Ends the calls of a machine's containers that no longer run. `resets`: its kernel closes
     /// their connections.
-    pub(super) fn end_callers(&mut self, now: Time, machine: MachineId, resets: bool, cause: Cause, queue: &mut Queue) {
+    pub(in crate::host::sim) fn end_callers(
+        &mut self,
+        now: Time,
+        machine: MachineId,
+        resets: bool,
+        cause: Cause,
+        queue: &mut Queue,
+    ) {
         if !self.workloads.has_calls() {
             return;
         }

@@ -10,7 +10,7 @@ const HEALTHY: Duration = Duration::from_secs(10);
 
 /// The position of an [`Edge`] in [`Edges`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-pub(super) struct EdgeId(u32);
+pub(in crate::host::sim) struct EdgeId(u32);
 
 impl EdgeId {
     /// The id of no edge.
@@ -24,7 +24,7 @@ struct Successes {
     time: Duration,
 }
 
-pub(super) struct Edge {
+pub(in crate::host::sim) struct Edge {
     pub hop: Hop,
     pub last_failure: Option<Time>,
     /// The whole seconds since the last fact: their beginning and their counts.
@@ -97,7 +97,7 @@ impl Edge {
 }
 
 #[derive(Default)]
-pub(super) struct Edges {
+pub(in crate::host::sim) struct Edges {
     all: Vec<Edge>,
     ids: Map<Hop, EdgeId>,
     /// When the current second began.

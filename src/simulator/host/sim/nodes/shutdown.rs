@@ -4,9 +4,9 @@ use clustersim_base::{Cause, Duration, Time};
 use clustersim_protocol::wire::container::ContainerEvent;
 use clustersim_protocol::wire::{Input, MachineId};
 
-use super::SimHost;
 use crate::engine::Queue;
 use crate::engine::run::event::HostEvent;
+use crate::host::sim::SimHost;
 
 /// A shutdown that waits for the kubelet.
 #[derive(Clone, Copy, Debug)]
@@ -46,14 +46,14 @@ impl SimHost {
     }
 
     /// The longest time for this shutdown is over.
-    pub(super) fn end_shutdown(&mut self, now: Time, fault: u32, id: MachineId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn end_shutdown(&mut self, now: Time, fault: u32, id: MachineId, queue: &mut Queue) {
         if self.machine(id).shutdown.is_some_and(|shutdown| shutdown.fault == fault) {
             self.finish_shutdown(now, id, queue);
         }
     }
 
     /// Turns the machine off if it is shutting down, and boots it later.
-    pub(super) fn finish_shutdown(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+    pub(in crate::host::sim) fn finish_shutdown(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
         if let Some(Shutdown { fault, takes, cause }) = self.machine(id).shutdown.take() {
             self.power_off(now, fault, id, true, cause, queue);
             if takes != Duration::MAX {

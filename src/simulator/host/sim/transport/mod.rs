@@ -1,0 +1,5 @@
+//! Connections between processes, and the messages on them.
+
+pub(super) mod connections;
+pub(super) mod network;
+pub(super) mod silence;
