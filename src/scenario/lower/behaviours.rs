@@ -13,8 +13,8 @@ use clustersim_simulator::models::distribution::Distribution;
 use clustersim_simulator::models::script::PlainCommand;
 use clustersim_simulator::models::workload::{JOB_RUNS_FOR, TERMINATED};
 
-use super::doubts::containers;
 use super::references::of_one;
+use super::warnings::doubts::containers;
 use super::{Lowering, at};
 use crate::file;
 use crate::units::Amount;

@@ -11,7 +11,7 @@ use clustersim_simulator::models::image_manifest::{ANY_PLATFORM, Blob, ImageInde
 use clustersim_simulator::models::images::ImageCatalog;
 use serde_json::{Value, json};
 
-use super::doubts::containers;
+use super::warnings::doubts::containers;
 use super::{Lowering, at};
 use crate::file::{Image, ImageLayer, Images};
 

@@ -1,63 +1,40 @@
 //! Lowers the types of the scenario file to a [`Plan`]: resolves references, and checks times and
 //! limits. An error doesn't stop this. It goes to [`Lowering::error`] with the path of its field.
 
-mod admission;
-mod autoscalers;
 mod behaviours;
 mod builds;
-mod calls;
 mod cloud;
 mod cluster;
-mod commands;
-mod compose;
-mod dangling;
 mod docker;
-mod docker_files;
-mod docker_hosts;
-mod doubts;
-mod etcd;
 mod expectation_words;
 mod expectations;
 pub(super) mod faults;
 mod gates;
-mod graph;
 mod images;
-mod implied;
-mod imported;
-mod kubelet;
 mod maintenance;
-mod node_groups;
-mod node_needs;
-mod node_pools;
-mod policies;
-mod policy;
 mod profile;
-mod pull_secrets;
 mod random_faults;
 mod references;
 mod registries;
-mod scheduler;
 mod served;
 mod steps;
 mod study;
 mod table;
-mod topology;
 mod trace;
 mod trace_workload;
 mod traffic;
-mod unplaceable;
-mod way;
+mod warnings;
 mod workload;
 mod written_out;
 
 use std::sync::Arc;
 
+use cluster::topology::Topology;
 use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_manifest::{Concern, Entry, Errors, InputError, Node, Path, Syntax, Warning, parse_path, short};
 use clustersim_objects::{Key, Kind, Object, ServedKinds};
 use clustersim_simulator::engine::plan::{self, Plan};
 use clustersim_simulator::models::distribution::Distribution;
-use topology::Topology;
 pub use workload::GIVEN_NAMESPACES;
 
 use super::file::Scenario;
@@ -181,7 +158,7 @@ pub struct Lowering<'a> {
     /// The number of objects with fields that have no effect.
     partly_modelled: usize,
     /// All versions of all NodePools, the oldest first.
-    pool_versions: Vec<node_pools::PoolVersion>,
+    pool_versions: Vec<cloud::node_pools::PoolVersion>,
     /// The same for node classes, and those with which the run begins.
     class_versions: Vec<clustersim_autoscalers::karpenter::NodeClass>,
     first_classes: Vec<clustersim_autoscalers::karpenter::NodeClass>,

@@ -8,7 +8,7 @@ use clustersim_simulator::models::distribution::Distribution;
 use clustersim_simulator::models::images::{ImageCatalog, MirrorPlan, RateLimit, ServerPlan};
 use clustersim_simulator::models::presets;
 
-use super::doubts::containers;
+use super::warnings::doubts::containers;
 use super::{Lowering, at};
 use crate::file::{self, WhichRegistry};
 

@@ -10,7 +10,8 @@ use clustersim_objects::{Edition, Key, ServedKinds};
 use clustersim_simulator::engine::plan::{OutsideInput, Plan, Served};
 use serde_json::{Value, json};
 
-use super::{Lowering, MAX_DURATION, implied};
+use super::cluster::implied;
+use super::{Lowering, MAX_DURATION};
 use crate::file;
 use crate::journal::{self, Entry};
 

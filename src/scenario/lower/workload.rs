@@ -12,7 +12,7 @@ use clustersim_objects::pod::Reference;
 use clustersim_objects::validation::{self, Violation};
 use clustersim_objects::{Key, Kind, Object, PodSpec};
 
-use super::doubts::containers;
+use super::warnings::doubts::containers;
 use super::{Lowering, MAX_PODS, at, short};
 use crate::file::{self, Scenario};
 use crate::manifests::{Destination, Manifests, Strictness};
@@ -137,7 +137,7 @@ impl Lowering<'_> {
         let read = crate::manifests::objects_of(&mut kinds, destination, written, &mut errors);
         (self.used_kinds, self.errors) = (kinds, errors);
         let mut placed = Manifests { warnings: read.warnings, ..Manifests::default() };
-        super::node_pools::correct_warnings(&mut placed.warnings);
+        super::cloud::node_pools::correct_warnings(&mut placed.warnings);
         // Static pods have other names in the API: see `mirror_pod`.
         let is_static = path_of_document.starts_with("cluster");
         for (object, (path, place)) in read.objects.into_iter().zip(read.places) {

@@ -9,7 +9,7 @@
 //! ([`FreeResources`]). The study ([`study`](super::study)) places whole traces with it, and the
 //! simulated scheduler scores nodes with it ([`plugins`](super::plugins)). To add one, write a file
 //! in this module, add it to [`POLICIES`], and add its name to the scenario format: a variant of
-//! `file::Policy` and its arm in `lower/policy.rs`.
+//! `file::Policy` and its arm in `lower/cluster/policy.rs`.
 //!
 //! Floating-point numbers are only used where the study's formulas have them, in the same order of
 //! operations. Scores are truncated to integers, so a difference in the last bit could change the

@@ -2,6 +2,8 @@
 
 mod assumed;
 mod expectations;
+pub(super) mod node_groups;
+pub(super) mod node_pools;
 mod prices;
 
 mod types;

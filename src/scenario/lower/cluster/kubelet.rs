@@ -6,8 +6,8 @@ use std::sync::Arc;
 use clustersim_kubelet::shutdown;
 use clustersim_objects::{Key, Object, Pod};
 
-use super::{Lowering, at};
 use crate::file;
+use crate::lower::{Lowering, at};
 
 impl Lowering<'_> {
     /// The static pods of a node group, with the defaults of their specs.

@@ -9,9 +9,9 @@ use clustersim_objects::autoscaler::{Metric, MetricKind, ResourceMetric};
 use clustersim_objects::{Container, HorizontalPodAutoscaler, Key, Kind, Quantity, Resource};
 use clustersim_simulator::engine::plan::{self, NamedSource};
 
-use super::references::of_one;
-use super::{Lowering, at};
 use crate::file;
+use crate::lower::references::of_one;
+use crate::lower::{Lowering, at};
 
 impl Lowering<'_> {
     pub fn metrics(&mut self, written: &SortedMap<String, file::NamedMetric>) -> BTreeMap<Name, NamedSource> {

@@ -8,11 +8,11 @@ use clustersim_manifest::Concern;
 use clustersim_objects::{Key, Reference};
 use clustersim_simulator::engine::plan::Plan;
 
-use super::Lowering;
+use crate::lower::Lowering;
 
 impl Lowering<'_> {
     /// Warns of the manifests and pods that a policy refuses, and names what is assumed.
-    pub(super) fn predict_denials(&mut self, plan: &Plan, premises: &Premises) {
+    pub(in crate::lower) fn predict_denials(&mut self, plan: &Plan, premises: &Premises) {
         if plan.manifests().all(|object| object.kind() != BINDING) {
             return;
         }

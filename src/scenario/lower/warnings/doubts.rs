@@ -1,5 +1,5 @@
 //! Collects warnings about settings that a cluster accepts, but that are probably mistakes: those
-//! of [`idle`](super::idle) and [`unplaceable`](super::unplaceable), and amounts that can't be
+//! of [`idle`](crate::lower::idle) and [`unplaceable`](super::unplaceable), and amounts that can't be
 //! meant.
 
 use std::sync::Arc;
@@ -11,17 +11,17 @@ use clustersim_simulator::engine::plan::Step;
 use clustersim_simulator::models::images::ImageCatalog;
 
 use super::unplaceable::many_cores;
-use super::{Lowering, at};
 use crate::file;
+use crate::lower::{Lowering, at};
 
 /// More warnings of a kind than this are only counted.
 const MOST: usize = 10;
 
 /// 1 MiB, the smallest plausible amount of memory.
-pub(super) const LITTLE_MEMORY: i64 = 1 << 20;
+pub(in crate::lower) const LITTLE_MEMORY: i64 = 1 << 20;
 
 /// A probable mistake in an object's manifest.
-pub(super) struct Doubt {
+pub(in crate::lower) struct Doubt {
     pub key: Key,
     pub concern: Concern,
     pub message: String,

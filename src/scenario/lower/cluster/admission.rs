@@ -11,8 +11,8 @@ use clustersim_protocol::wire::api::Reason;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::plan::imported::Imported;
 
-use super::{Lowering, at};
 use crate::file;
+use crate::lower::{Lowering, at};
 
 /// The statuses with which a webhook can deny a request.
 const DENIALS: [Reason; 4] = [Reason::BadRequest, Reason::Forbidden, Reason::Invalid, Reason::TooManyRequests];
@@ -155,7 +155,7 @@ impl Lowering<'_> {
     }
 
     /// A remark at the manifest of an object.
-    pub(super) fn about(&self, key: &Key, concern: Concern, message: String) -> Warning {
+    pub(in crate::lower) fn about(&self, key: &Key, concern: Concern, message: String) -> Warning {
         let (file, place) = self.places.get(key).cloned().unwrap_or_else(|| self.place("imported"));
         Warning { concern, file, place, path: String::new(), message }
     }

@@ -14,8 +14,8 @@ use clustersim_objects::{Labels, Node, Object, Shared};
 use clustersim_protocol::wire::scaling::Owner;
 use clustersim_simulator::engine::plan::NodePlan;
 
-use super::{Lowering, MAX_NODES, at, short};
 use crate::file::{self, ScaledGroup};
+use crate::lower::{Lowering, MAX_NODES, at, short};
 use crate::units::Span;
 
 const PATH: &str = "autoscaling.clusterAutoscaler";

@@ -1,5 +1,9 @@
 //! Lowers a scenario with a Docker host instead of a cluster.
 
+pub(super) mod compose;
+pub(super) mod files;
+pub(super) mod hosts;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -19,10 +23,10 @@ use clustersim_manifest::{Concern, short, suggestion};
 use clustersim_simulator::docker::{Command, DockerPlan, HostFault, typed_on};
 use clustersim_simulator::engine::plan::{Ends, Expectation, Plan, Predicate, When};
 
-use super::docker_hosts::{Typed, split_host};
 use super::faults::reboot;
-use super::{Lowering, at, compose};
+use super::{Lowering, at};
 use crate::file::{self, DockerContainer, DockerHost, DockerState, Scenario};
+use hosts::{Typed, split_host};
 
 /// The most entries of each list of a scenario. The time of a run grows with their square.
 const MAX_ENTRIES: usize = 5000;

@@ -19,9 +19,9 @@ use clustersim_protocol::wire::scaling::{Owner, Removal};
 use clustersim_simulator::engine::plan::Assumed;
 use serde_json::Value;
 
-use super::cloud::Types;
-use super::{Lowering, at, short};
+use super::Types;
 use crate::file::{Karpenter, MinValuesPolicy, PreferencePolicy};
+use crate::lower::{Lowering, at, short};
 
 const FIELD: &str = "autoscaling.karpenter";
 
@@ -234,7 +234,7 @@ impl Lowering<'_> {
             ));
         }
         if setup.classes.iter().any(|class| matches!(class.sizing.system, System::Windows(_))) {
-            all.push(super::cloud::WINDOWS_PRICES.to_owned());
+            all.push(super::WINDOWS_PRICES.to_owned());
         }
         all
     }

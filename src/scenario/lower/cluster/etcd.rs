@@ -5,8 +5,8 @@ use clustersim_protocol::wire::address::Member;
 use clustersim_simulator::engine::plan::etcdctl::{Action, Step};
 use clustersim_simulator::engine::plan::{EtcdLoad, Mix, Pace, Predicate};
 
-use super::{Lowering, at, short};
 use crate::file;
+use crate::lower::{Lowering, at, short};
 use crate::units::format_duration;
 
 /// The most clients of etcd in all groups.

@@ -4,13 +4,13 @@ use clustersim_base::{Duration, Name, SortedSet};
 use clustersim_objects::{Edition, Key, Kind};
 use clustersim_simulator::engine::plan::{self, Containers, Plan, SystemPart};
 
-use super::faults::slow_machine::milli;
-use super::{Lowering, at, short};
 use crate::file;
+use crate::lower::faults::slow_machine::milli;
+use crate::lower::{Lowering, at, short};
 
 impl Lowering<'_> {
     /// Completes a plan that has its nodes and manifests.
-    pub(super) fn node_needs(&mut self, cluster: &file::Cluster, plan: &mut Plan) {
+    pub(in crate::lower) fn node_needs(&mut self, cluster: &file::Cluster, plan: &mut Plan) {
         // The journals of the first edition were recorded without both.
         if plan.served.as_ref().is_none_or(|served| served.edition >= Edition::Second) {
             plan.starvation = self.starvation(&cluster.starvation);

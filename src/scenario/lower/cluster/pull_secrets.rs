@@ -10,7 +10,7 @@ use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::models::registry::credentials::Credentials;
 use serde_json::Value;
 
-use super::Lowering;
+use crate::lower::Lowering;
 
 impl Lowering<'_> {
     pub fn credentials(&mut self, plan: &Plan, strict: bool) -> Credentials {

@@ -11,9 +11,9 @@ use clustersim_objects::service::selects;
 use clustersim_objects::{Key, Kind, LabelIndex, Labels, Object, Reference};
 use clustersim_simulator::engine::plan::{Action, FaultPlan, LookupOf, Step};
 
-use super::Lowering;
 use super::doubts::Doubt;
 use crate::file;
+use crate::lower::Lowering;
 
 /// Labels that controllers add to the pods that they create.
 const OF_CONTROLLERS: [&str; 9] = [
@@ -29,7 +29,7 @@ const OF_CONTROLLERS: [&str; 9] = [
 ];
 
 /// The pods and workloads of a scenario, with an index of the labels of their pods.
-pub(super) struct PodOwners {
+pub(in crate::lower) struct PodOwners {
     objects: Vec<Arc<Object>>,
     index: LabelIndex<usize>,
 }
@@ -51,7 +51,7 @@ impl PodOwners {
 
 impl Lowering<'_> {
     /// Services and disruption budgets whose selectors match no pod of the scenario.
-    pub(super) fn idle_selectors(&self) -> Vec<Doubt> {
+    pub(in crate::lower) fn idle_selectors(&self) -> Vec<Doubt> {
         let pods = LazyCell::new(|| pod_labels(self.objects.values().map(|object| &**object)));
         let owners = LazyCell::new(|| PodOwners::new(&self.objects));
         let mut found = Vec::new();
@@ -85,7 +85,7 @@ impl Lowering<'_> {
     }
 
     /// Services that lead to a port which no container has.
-    pub(super) fn missing_ports(&self) -> Vec<Doubt> {
+    pub(in crate::lower) fn missing_ports(&self) -> Vec<Doubt> {
         let owners = LazyCell::new(|| PodOwners::new(&self.objects));
         let services = self.written_objects().filter_map(|(key, object)| Some((key.clone(), object.as_service()?)));
         let missing = services.filter_map(|(key, service)| {
@@ -95,7 +95,7 @@ impl Lowering<'_> {
     }
 
     /// Autoscalers of workloads that don't exist.
-    pub(super) fn missing_targets(&self) -> Vec<Doubt> {
+    pub(in crate::lower) fn missing_targets(&self) -> Vec<Doubt> {
         let mut found = Vec::new();
         for (key, object) in self.written_objects() {
             let Some(autoscaler) = object.as_horizontal_pod_autoscaler() else { continue };
@@ -116,7 +116,7 @@ impl Lowering<'_> {
 
     /// Warns about faults on the nodes of workloads whose pods get no node. `first` has the number
     /// of the first planned fault for each written one.
-    pub(super) fn idle_faults(&mut self, faults: &[FaultPlan], first: &[usize], unplaced: &SortedSet<Key>) {
+    pub(in crate::lower) fn idle_faults(&mut self, faults: &[FaultPlan], first: &[usize], unplaced: &SortedSet<Key>) {
         for (index, number) in first.iter().enumerate() {
             let Some(fault) = faults.get(*number) else { continue };
             let Some(lookup) = &fault.lookup else { continue };
@@ -132,7 +132,12 @@ impl Lowering<'_> {
     /// Warns about steps that set an image or a size that the workload already has. `steps` are
     /// those of `written` that kubectl performs, in the same order. `first` has the objects as they
     /// are before the steps.
-    pub(super) fn idle_steps(&mut self, written: &[file::Step], steps: &[Step], first: &SortedMap<Key, Arc<Object>>) {
+    pub(in crate::lower) fn idle_steps(
+        &mut self,
+        written: &[file::Step],
+        steps: &[Step],
+        first: &SortedMap<Key, Arc<Object>>,
+    ) {
         let of_kubectl = |step: &file::Step| Lowering::kubectl_fields(step).iter().any(|(_, is_given)| *is_given);
         let numbers = written.iter().enumerate().filter(|(_, step)| of_kubectl(step)).map(|(number, _)| number);
         let mut in_time: Vec<(usize, &Step)> = numbers.zip(steps).collect();

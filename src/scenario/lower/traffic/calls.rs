@@ -12,8 +12,8 @@ use clustersim_simulator::engine::plan::{self, NeedUse, Needed, service_of_host}
 use clustersim_simulator::models::distribution::Distribution;
 use clustersim_simulator::models::presets;
 
-use super::{Lowering, at};
 use crate::file;
+use crate::lower::{Lowering, at};
 
 impl Lowering<'_> {
     pub fn call(&mut self, written: &file::Call, path: &str) -> Arc<plan::Call> {
@@ -54,7 +54,7 @@ impl Lowering<'_> {
     }
 
     /// `path` is that of the object with the field `outlierDetection`. The defaults are Envoy's.
-    pub(super) fn outliers(
+    pub(in crate::lower) fn outliers(
         &mut self,
         written: Option<&file::OutlierDetection>,
         path: &str,
@@ -105,7 +105,7 @@ impl Lowering<'_> {
     }
 
     /// Lowers `external`, and checks all that refers to hosts. `behaviours` are the lowered ones.
-    pub(super) fn external(
+    pub(in crate::lower) fn external(
         &mut self,
         scenario: &file::Scenario,
         behaviours: &BTreeMap<Name, plan::Behaviour>,

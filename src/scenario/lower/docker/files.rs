@@ -12,9 +12,9 @@ use clustersim_containers::docker::images::workdir::{WorkFile, ignore_files, nor
 use clustersim_manifest::{Concern, short};
 use serde_json::{Value, json};
 
-use super::docker_hosts::Typed;
-use super::{Lowering, at};
+use super::hosts::Typed;
 use crate::file::{DockerFile, DockerHost, Scenario};
+use crate::lower::{Lowering, at};
 
 const FILES: &str = "docker.files";
 /// The most bytes of all files together, and of a layer. Sums of them cannot overflow.

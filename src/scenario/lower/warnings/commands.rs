@@ -9,8 +9,8 @@ use clustersim_objects::{Container, Reference};
 use clustersim_simulator::engine::plan::Behaviour;
 use clustersim_simulator::models::script::{Duty, Script, duties};
 
-use super::Lowering;
-use super::references::of_one;
+use crate::lower::Lowering;
+use crate::lower::references::of_one;
 
 const UNKNOWN: &str = "the commands of {} are not simulated: containers are assumed to run until they are stopped, \
                        and init containers to succeed";

@@ -1,6 +1,19 @@
 //! Lowers `cluster`: machines, network, disks, images and the container runtime. Defaults that
 //! belong to no component are in `models::presets`.
 
+pub(super) mod admission;
+pub(super) mod autoscalers;
+pub(super) mod etcd;
+pub(super) mod implied;
+pub(super) mod imported;
+pub(super) mod kubelet;
+pub(super) mod node_needs;
+pub(super) mod policies;
+pub(super) mod policy;
+pub(super) mod pull_secrets;
+pub(super) mod scheduler;
+pub(super) mod topology;
+
 use std::collections::BTreeMap;
 
 use clustersim_base::{Duration, Name, SortedMap, SortedSet};
@@ -13,9 +26,9 @@ use clustersim_simulator::models::disk::StallPattern;
 use clustersim_simulator::models::distribution::Distribution;
 use clustersim_simulator::models::presets;
 
-use super::topology::NodeEntry;
 use super::{Lowering, MAX_NODES, at, is_label, short};
 use crate::file::{self, Cluster, Disk, NodeGroup};
+use topology::NodeEntry;
 
 /// The valid form of a label's value, and of the name in a label's key, for error messages.
 pub const LABEL: &str = "up to 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends";

@@ -10,8 +10,8 @@ use clustersim_containers::docker::up::{ComposeCommand, Stack};
 use clustersim_manifest::Node;
 use clustersim_simulator::docker::Command;
 
-use super::Lowering;
 use crate::file::{DockerHost, Scenario};
+use crate::lower::Lowering;
 
 const PATH: &str = "docker.compose";
 

@@ -11,10 +11,10 @@ use clustersim_simulator::engine::plan::Timings;
 use clustersim_simulator::engine::plan::imported::Imported;
 use serde_json::Value;
 
-use super::cluster::{DEFAULT_REGION, Parts, Spot};
-use super::doubts::{LITTLE_MEMORY, containers};
-use super::{Lowering, short};
+use super::{DEFAULT_REGION, Parts, Spot};
 use crate::file;
+use crate::lower::warnings::doubts::{LITTLE_MEMORY, containers};
+use crate::lower::{Lowering, short};
 
 /// The most nodes: each needs a block of pod addresses beside those that the dump uses.
 const MAX_NODES: usize = 20_000;

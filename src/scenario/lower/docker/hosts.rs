@@ -16,9 +16,9 @@ use clustersim_simulator::docker::{HostFault, SharedImages};
 use clustersim_simulator::engine::plan;
 use clustersim_simulator::models::registry::Trouble;
 
-use super::docker_files::MAX_SIZE;
-use super::{Lowering, at};
+use super::files::MAX_SIZE;
 use crate::file::{self, DockerHost, DockerImageClaim, Images, Scenario, StepCost};
+use crate::lower::{Lowering, at};
 
 const MAX_HOSTS: usize = 100;
 /// The most commands about images. Each looks at all images of its host.

@@ -13,9 +13,9 @@ use clustersim_simulator::models::distribution::Distribution;
 use clustersim_simulator::network::ports::{Protocol, service_port};
 use clustersim_simulator::network::routes::{Route, choose, routes_of};
 
-use super::references::of_one;
-use super::{Lowering, at, short};
 use crate::file;
+use crate::lower::references::of_one;
+use crate::lower::{Lowering, at, short};
 
 /// The shortest time between two health checks (our choice).
 const SHORTEST_INTERVAL: Duration = Duration::from_millis(100);
@@ -92,7 +92,7 @@ impl Lowering<'_> {
         let rest = text.strip_prefix("https://").or(text.strip_prefix("http://")).unwrap_or(text);
         let (host, wanted) = rest.find('/').map_or((rest, "/"), |at| rest.split_at(at));
         let (host, wanted) = (host.to_ascii_lowercase(), wanted.split(['?', '#']).next().unwrap_or("/"));
-        if !host.split('.').all(super::is_label) {
+        if !host.split('.').all(crate::lower::is_label) {
             let message = format!("\"{}\" is not the name of a host", short(&host));
             self.error(path, message, |error| error.expecting("a host and a path, as in \"shop.example.com/cart\""));
             return None;
@@ -138,7 +138,7 @@ impl Lowering<'_> {
             self.warn(Concern::Other, "networking.dns.capacity", message);
         }
         for (index, domain) in written.node_searches.iter().enumerate() {
-            if index >= MOST_SEARCHES || !domain.split('.').all(super::is_label) {
+            if index >= MOST_SEARCHES || !domain.split('.').all(crate::lower::is_label) {
                 let message = format!("\"{}\" can't be a search domain", short(domain));
                 let expected = format!("up to {MOST_SEARCHES} domains such as \"ec2.internal\"");
                 self.error(&format!("networking.dns.nodeSearches[{index}]"), message, |error| {

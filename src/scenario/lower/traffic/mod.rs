@@ -1,5 +1,9 @@
 //! Lowers `traffic`: the clients of Services.
 
+pub(super) mod calls;
+pub(super) mod graph;
+pub(super) mod way;
+
 use std::collections::BTreeMap;
 
 use clustersim_base::{Duration, Name, Time};
@@ -9,8 +13,8 @@ use clustersim_simulator::engine::plan::{
     self, Behaviour, Expectation, Predicate, Retries, ServiceLevel, Users, quantile_name,
 };
 
-use super::dangling::PodOwners;
 use super::references::of_one;
+use super::warnings::dangling::PodOwners;
 use super::{Lowering, at, short};
 use crate::file;
 use crate::units::format_duration;

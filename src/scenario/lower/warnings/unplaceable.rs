@@ -17,8 +17,8 @@ use clustersim_scheduler::{Config, Filters, PodInfo, ProfileConfig, Profiles, Sn
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::{Action, Step};
 
-use super::Lowering;
 use super::doubts::{Doubt, containers};
+use crate::lower::Lowering;
 
 /// 100 cores. Whoever writes `cpu: 100` or more usually means thousandths.
 const MANY_CORES_MILLI: i64 = 100_000;
@@ -28,7 +28,7 @@ const CHECKS: [PluginId; 3] = [PluginId::NodeAffinity, PluginId::TaintToleration
 
 impl Lowering<'_> {
     /// Pods that fit on no node. If steps change the nodes, their labels and taints are unknown.
-    pub(super) fn unfit_pods(&self, steps: &[Step], scheduler: &Config) -> Vec<Doubt> {
+    pub(in crate::lower) fn unfit_pods(&self, steps: &[Step], scheduler: &Config) -> Vec<Doubt> {
         let changes_nodes = steps.iter().any(|step| match &step.action {
             Action::Patch { key, .. } => key.kind() == Kind::Node,
             Action::Apply(objects) => objects.iter().any(|object| object.as_node().is_some()),
@@ -73,7 +73,7 @@ impl Lowering<'_> {
     }
 
     /// Claims that nothing provides a volume for, and pods that use a claim which doesn't exist.
-    pub(super) fn unbound_claims(&self) -> Vec<Doubt> {
+    pub(in crate::lower) fn unbound_claims(&self) -> Vec<Doubt> {
         let classes: Vec<&StorageClass> =
             self.objects.values().filter_map(|object| object.as_storage_class()).collect();
         let has_default = StorageClass::default_of(classes.iter().copied()).is_some();
@@ -223,7 +223,7 @@ fn too_large(spec: &PodSpec, nodes: &[&NodeShape], of_all: bool) -> String {
 }
 
 /// Amounts of CPU that are too large to be meant, although a node may have them.
-pub(super) fn many_cores(spec: &PodSpec) -> Option<String> {
+pub(in crate::lower) fn many_cores(spec: &PodSpec) -> Option<String> {
     containers(spec).find_map(|container| {
         // Without a request, the pod requests as much, and fits on no node.
         container.resources.requests.get("cpu")?;

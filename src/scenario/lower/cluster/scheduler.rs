@@ -9,8 +9,8 @@ use clustersim_scheduler::plugins::{Ignored, PluginId, Strategy, WeightedResourc
 use clustersim_scheduler::{Arguments, CandidateLimits, Config, DEFAULT_SCHEDULER, FILTERS, ProfileConfig, SCORES};
 use serde::de::DeserializeOwned;
 
-use super::{Lowering, at};
 use crate::file::scheduler::*;
+use crate::lower::{Lowering, at};
 use crate::units::format_duration;
 use crate::{located, validator};
 

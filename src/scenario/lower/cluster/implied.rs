@@ -7,7 +7,7 @@ use clustersim_simulator::engine::plan::Plan;
 use serde_json::{Value, json};
 
 /// A default StorageClass, unless the cluster is imported or its scenario deals with volumes.
-pub(super) fn storage_class(plan: &Plan) -> Option<Object> {
+pub(in crate::lower) fn storage_class(plan: &Plan) -> Option<Object> {
     let has_volumes = plan.timings.apiserver.kinds.iter().any(|kind| kind.is_of_volumes());
     let class = json!({
         "metadata": { "name": "standard", "annotations": { DEFAULT_CLASS: "true" } },
@@ -19,7 +19,7 @@ pub(super) fn storage_class(plan: &Plan) -> Option<Object> {
 
 /// A definition for each custom kind that has objects and no definition. It accepts all fields, and
 /// serves the versions of these objects.
-pub(super) fn definitions(plan: &Plan) -> Vec<Object> {
+pub(in crate::lower) fn definitions(plan: &Plan) -> Vec<Object> {
     let mut versions: SortedMap<Kind, SortedSet<&str>> = SortedMap::new();
     for object in plan.manifests().filter(|object| object.kind().is_custom()) {
         if let Object::Data(data) = object {
@@ -45,7 +45,7 @@ pub(super) fn definitions(plan: &Plan) -> Vec<Object> {
 
 /// The ConfigMaps and Secrets that are assumed to exist: those that the scenario's own pods refer
 /// to and that it lacks. Those of a dump may lack their keys, too.
-pub(super) fn references(plan: &Plan) -> SortedSet<Key> {
+pub(in crate::lower) fn references(plan: &Plan) -> SortedSet<Key> {
     let given: SortedSet<Key> = plan.manifests().map(Object::key).filter(|_| plan.imported.is_none()).collect();
     let of_pods = plan.manifests().filter(|_| !plan.timings.kubelet.strict_references).flat_map(|object| {
         let references = object.pod_spec().map(|spec| spec.references()).unwrap_or_default();

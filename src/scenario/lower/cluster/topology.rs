@@ -7,10 +7,10 @@ use clustersim_simulator::engine::plan::{
     Area, Choice, Fault, Leader, Lookup, LookupOf, Machine, Machines, NodePlan, Processes,
 };
 
-use super::faults::Draft;
-use super::workload::workloads_and_pods;
-use super::{Lowering, at, short};
 use crate::file::Places;
+use crate::lower::faults::Draft;
+use crate::lower::workload::workloads_and_pods;
+use crate::lower::{Lowering, at, short};
 
 /// The machines of the cluster, by role and by name.
 #[derive(Default)]

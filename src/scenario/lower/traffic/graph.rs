@@ -11,13 +11,13 @@ use clustersim_protocol::wire::container::ProbeKind;
 use clustersim_simulator::engine::plan::{self, Behaviour, NeedUse, Needed};
 use serde_json::{Value, json};
 
-use super::Lowering;
-use super::references::of_one;
-use super::workload::workloads_and_pods;
 use crate::file::{self, During};
 use crate::graph::hosts::{Host, Sign};
 use crate::graph::prometheus::{self, Measurements};
 use crate::graph::{Application, Call, Graph, Necessity};
+use crate::lower::Lowering;
+use crate::lower::references::of_one;
+use crate::lower::workload::workloads_and_pods;
 use crate::units::format_duration;
 use crate::validator;
 

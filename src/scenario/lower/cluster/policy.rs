@@ -11,8 +11,8 @@ use clustersim_scheduler::policies::{
 };
 use clustersim_scheduler::{Part, PlacementPolicy, SCORES, demand_of_spec};
 
-use super::{Lowering, at};
 use crate::file;
+use crate::lower::{Lowering, at};
 
 /// The maximum number of expected pods that a policy gets. More pods would hardly add new kinds of
 /// requests.
