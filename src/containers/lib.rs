@@ -1,5 +1,5 @@
 //! Containers without Kubernetes: image builds ([`build`]), a Docker host ([`docker`]), and Compose
-//! files that run on it ([`compose`]).
+//! files that run on it ([`compose`]). The [`shell`] simulates commands for these, and for pods.
 //!
 //! A Compose file takes this way:
 //!

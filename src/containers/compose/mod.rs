@@ -101,7 +101,8 @@ pub fn is_project(file: &str, bytes: &[u8]) -> bool {
     const SECTIONS: [&str; 2] = ["services", "include"];
     const OF_SCENARIOS: [&str; 3] = ["cluster", "workload", "docker"];
     let text = clustersim_manifest::text(file, bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes));
-    let lines = || text.split(['\n', '\r']);
+    // Every input passes here. Without optimisation, a search for one character is far faster.
+    let lines = || text.split('\n').flat_map(|line| line.split('\r'));
     let is_content = |line: &&str| !line.trim_start().is_empty() && !line.trim_start().starts_with(['#', '-', '%']);
     let margin = lines().find(is_content).map_or("", |line| &line[..line.len() - line.trim_start().len()]);
     let has_line = |key: &&str| {

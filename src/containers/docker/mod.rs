@@ -3,10 +3,9 @@
 //!
 //! [`host::simulate`] simulates a whole host and is the way in. It connects the [`engine`], a state
 //! machine without I/O, with the command line ([`client`]) and with `docker compose up` ([`up`]).
-//! What a container's processes do is in [`sandbox`]: a command that a small [`shell`] simulates,
-//! or a described behaviour ([`program`]). A [`rehearsal`] runs a command without a host. A host
-//! may manage its [`images`], and [`hosts`] joins the records of several hosts. Real clients reach
-//! the same engine through its [`api`].
+//! A container runs a command that the small [shell](crate::shell) simulates, or a described
+//! behaviour ([`program`]). A host may manage its [`images`], and [`hosts`] joins the records of
+//! several hosts. Real clients reach the same engine through its [`api`].
 //!
 //! The engine behaves as a recorded one does, or as Docker's current documentation says
 //! ([`spec::DockerVersion`]).

@@ -1,7 +1,6 @@
 //! The description of a container: what `docker create` is given.
 
 use clustersim_base::{Duration, Name, SortedMap};
-use serde::Serialize;
 
 use super::api::Asked;
 use super::client::options::Config;
@@ -13,7 +12,7 @@ use crate::shell::tools;
 
 /// The release of Docker Engine whose behaviour is simulated. `docs/reference/docker-hosts.md`
 /// lists the differences.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum DockerVersion {
     /// Debian's 20.10.24, as recorded in `tests/docker-cases`.
     V20_10,
@@ -108,7 +107,7 @@ pub enum Grace {
 }
 
 /// `--restart`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum RestartPolicy {
     #[default]
     No,

@@ -5,7 +5,8 @@
 //! wakes it. [`syntax`] reads a script, [`code`] turns it into steps that can be interrupted,
 //! [`expand`] expands words, and [`tools`] has the commands that are no part of the shell.
 //! [`survey`] finds out what a script can do, without running it. In a container whose files
-//! are known ([`interior`]), further tools report them.
+//! are known ([`interior`]), further tools report them. A [`rehearsal`] runs a command without a
+//! host, and a [`console`] those of a user.
 
 pub mod code;
 pub mod console;

@@ -78,7 +78,7 @@ pub enum Input {
 
 /// What the engine does. An answer is a head, any number of bytes, and then `End` or `Cut`. A cut
 /// may also come instead of the head.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// The server sends it at once: clients of `wait` and `events` rely on that.
     Head(Head),
@@ -90,7 +90,7 @@ pub enum Output {
 
 /// The status and the headers of an answer. The server adds `Content-Length` or
 /// `Transfer-Encoding`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Head {
     pub status: u16,
     pub headers: Vec<(String, String)>,
@@ -98,7 +98,7 @@ pub struct Head {
 }
 
 /// How the bytes after a head are sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Body {
     /// This many bytes follow at once. The server drops them if the method is HEAD.
     Sized(usize),
@@ -109,7 +109,7 @@ pub enum Body {
 }
 
 /// What a new client finds at the socket's path.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Listener {
     Accepting,
     /// The engine was killed. Its file stays, and connections are refused.

@@ -1,8 +1,8 @@
 //! Counts the requests of clients while none of them can fail, and records the facts of the host.
 //!
-//! The host decides when the counting of a client begins and ends (`host/sim/requests/counted.rs`). In
-//! between, the client causes no events: at each second it draws the beginnings of its requests as
-//! usual, and the host draws how long each has taken.
+//! The host decides when the counting of a client begins and ends (`host/sim/requests/counted.rs`).
+//! In between, the client causes no events: at each second it draws the beginnings of its requests
+//! as usual, and the host draws how long each has taken.
 
 use clustersim_base::Cause;
 use clustersim_protocol::wire::Address;

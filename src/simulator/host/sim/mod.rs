@@ -1,10 +1,10 @@
 //! The simulated host: jumps through time and models network, disks, cores and containers.
 //!
-//! [`connections`] contains the streams between processes, [`machines`] the state of each machine
-//! (power, disk, cores), and [`storage`] the logs of processes. The models themselves are in
-//! `models`. This file passes the effects of actors to them, and adds their results to the event
-//! queue. `host/faults` defines the effect of each fault. Invariant: a machine without power
-//! neither sends nor receives anything.
+//! [`transport`] has the connections between processes, [`nodes`] the machines, [`requests`] the
+//! requests to pods, and [`way`] their network path. The models themselves are in `models`. This
+//! file passes the effects of actors to them, and adds their results to the event queue.
+//! `host/faults` defines the effect of each fault. Invariant: a machine without power neither sends
+//! nor receives anything.
 
 mod imported;
 mod initial;
