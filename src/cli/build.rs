@@ -1,5 +1,7 @@
 //! `sim build`: says what `docker build` would do.
 
+mod credentials;
+
 use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, Args};
@@ -9,6 +11,7 @@ use clustersim_containers::build::question::{Answer, Change, Question};
 use clustersim_containers::build::{Builder, DEFAULT_PLATFORM, Options, Release};
 use clustersim_scenario::units::parse_duration;
 
+use self::credentials::Credentials;
 use super::{Outcome, print_errors, print_out};
 
 /// Show what `docker build` would do, without a container engine: steps, layers, sizes and the
@@ -188,7 +191,10 @@ impl Build {
                 Err(errors) => return print_errors(&errors),
             }
         }
-        let answer = joined(answers);
+        let mut answer = joined(answers);
+        let given = question.options.arguments.iter().map(|(name, value)| (name, value));
+        let changed = question.changed_arguments.iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
+        Credentials::among(given.chain(changed)).conceal(&mut answer);
         print_out(&if self.json { format!("{:#}\n", answer.json) } else { answer.text });
         Outcome::Held
     }

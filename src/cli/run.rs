@@ -128,6 +128,7 @@ impl Run {
         let reserved = folder.as_deref().map(|folder| self.reserve(folder, &resolved)).transpose()?;
         if let Some(folder) = self.audit_log.as_deref().and_then(Path::parent) {
             clustersim_report::files::make_folder(folder).map_err(lacking)?;
+            warn_of_credentials("the audit log", secrets::plain_credentials(&resolved));
         }
 
         let stop_after = plan.stop_after;

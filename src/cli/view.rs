@@ -6,9 +6,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use clap::Args;
+use clustersim_containers::docker::host::What;
 use clustersim_report::files::{write_to, write_whole};
 use clustersim_report::page::{FILE, Interest, Page};
 use clustersim_report::{Report, folder, saved};
+use clustersim_scenario::secrets::plain_credentials;
+use clustersim_simulator::engine::record::Record;
 
 use super::{Outcome, lacking, print_out};
 
@@ -44,7 +47,7 @@ impl View {
         let changed = |file: &Path| file.metadata().and_then(|it| it.modified()).ok();
         let is_of_whatif = !record.exists() || changed(&self.run.join(super::whatif::JSON_FILE)) > changed(&record);
         let of_record = || {
-            let record = clustersim_report::read(&record);
+            let record = clustersim_report::read(&record).inspect(warn_of_docker_credentials);
             record.map(|record| Page::new(&Report::new(&record), Interest::default()).html().into_bytes())
         };
         let html = match std::fs::read(&own).ok().filter(|_| is_of_whatif).map_or_else(of_record, Ok) {
@@ -72,6 +75,21 @@ impl View {
         }
         Outcome::Held
     }
+}
+
+/// The page of a Docker host quotes its commands. That of a cluster has no values of settings.
+fn warn_of_docker_credentials(record: &Record) {
+    let Some(docker) = &record.docker else { return };
+    let mut commands = clustersim_base::SortedSet::new();
+    for fact in &docker.record.facts {
+        if let What::Answer { command, .. } = &fact.what {
+            commands.insert(command.as_str());
+        } else if let What::Event(event) = &fact.what {
+            commands.insert(event.action.as_str());
+        }
+    }
+    let json = serde_json::json!({ "a command": Vec::from_iter(commands).join("\n") });
+    super::files::warn_of_credentials("the page", plain_credentials(&json.to_string()));
 }
 
 /// The line that announces a page.

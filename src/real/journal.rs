@@ -37,7 +37,7 @@ pub struct Journal {
 
 impl Journal {
     pub fn create(path: &Path, begin: &Line) -> io::Result<Journal> {
-        // The journal has the whole scenario, with the values of its Secrets.
+        // The journal has the whole scenario, with the variables of its containers.
         let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
         frame::write(&mut file, begin)?;
         Ok(Journal { file, effects: Vec::new() })

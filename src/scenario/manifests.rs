@@ -3,8 +3,8 @@
 //! once, with their places, and the fields without effect. A valid manifest stays as it is written:
 //! it gets its defaults and passes admission in `apiserver`.
 //!
-//! The checks compile a second deserializer for every type of object. That is why this module is not
-//! in the optimised crate `manifest`.
+//! The checks compile a second deserializer for every type of object. That is why this module is
+//! not in the optimised crate `manifest`.
 
 use std::sync::Arc;
 

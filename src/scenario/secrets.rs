@@ -21,6 +21,8 @@ pub use credentials::plain_credentials;
 #[doc(hidden)]
 pub use journal::Masks;
 
+use crate::{InputError, Loaded, Source};
+
 /// Becomes a number in the copies of a manifest, which changes the size of a value.
 const COPY: &str = "{copy}";
 /// The digits of a stand-in, which are valid in Base64. Its zero is `x`.
@@ -30,6 +32,13 @@ const DIGITS: &[u8] = b"x123456789abcdefghijklmnopqrstuvwyzABCDEFGHIJKLMNOPQRSTU
 /// values of its Secrets. It is borrowed if it has no such values.
 pub fn without_values(resolved: &str) -> Cow<'_, str> {
     with_stand_ins(resolved, &mut StandIns::default())
+}
+
+/// The same scenario with stand-ins, also in its plan. A real run writes its objects to disk, and
+/// the folder of a sweep has a digest of its scenario, which could confirm a guess.
+pub fn reloaded_without_values(source: &Source, loaded: Loaded) -> Result<Loaded, Vec<InputError>> {
+    let Cow::Owned(text) = without_values(&loaded.resolved) else { return Ok(loaded) };
+    crate::load(&Source { file: source.file.clone(), text: text.into_bytes(), folder: source.folder.clone() }, &[])
 }
 
 fn with_stand_ins<'r>(resolved: &'r str, stand_ins: &mut StandIns) -> Cow<'r, str> {

@@ -104,7 +104,11 @@ impl Journal {
     pub fn credentials(&self) -> io::Result<SortedSet<String>> {
         let mut names = SortedSet::new();
         for line in BufReader::new(File::open(self.folder.join(journal::FILE))?).lines() {
-            names.extend(plain_credentials(&line?));
+            let line = line?;
+            // Most lines are reads, which have no inner object.
+            if line.rfind('{') > Some(0) {
+                names.extend(plain_credentials(&line));
+            }
         }
         Ok(names)
     }

@@ -158,15 +158,15 @@ impl<R: Simulation> Session<R> {
         }
     }
 
-    /// Ends the journal. The run then has the state with which its replay ends. Returns the names of
-    /// the values in the journal that may be secret.
+    /// Ends the journal. The run then has the state with which its replay ends. Returns the names
+    /// of the values in the journal that may be secret.
     pub fn end(&mut self) -> io::Result<SortedSet<String>> {
         self.run.complete_instant();
         let mut names = SortedSet::new();
         match self.restore_needed_values()? {
             Some(restored) => {
                 self.journal.replace(&restored.lines)?;
-                names.extend(restored.values.iter().map(|value| value.name()));
+                names.extend(restored.values.iter().filter(|value| value.deserves_warning()).map(|value| value.name()));
             }
             None => self.journal.end(self.elapsed()),
         }

@@ -136,7 +136,8 @@ mod tests {
 
     use super::*;
 
-    /// The new value after [`keep`]. The renderings are two of the new side, then two of the old one.
+    /// The new value after [`keep`]. The renderings are two of the new side, then two of the old
+    /// one.
     fn kept(renderings: [serde_json::Value; 4]) -> serde_json::Value {
         let [mut new, again, old, old_again] = renderings.map(|value| Node::from_json(&value));
         keep(&mut new, [&again, &old, &old_again]);

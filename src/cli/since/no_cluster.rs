@@ -9,8 +9,8 @@ use super::Failure;
 
 const FILE: &str = "kubeconfig";
 
-/// With an empty or missing kubeconfig, clients would try `localhost:8080`, or the cluster of the pod
-/// in which they run. So this one names a server, on a port on which nothing can listen.
+/// With an empty or missing kubeconfig, clients would try `localhost:8080`, or the cluster of the
+/// pod in which they run. So this one names a server, on a port on which nothing can listen.
 const KUBECONFIG: &str = "\
 apiVersion: v1
 kind: Config
@@ -19,7 +19,8 @@ contexts: [{ name: no-cluster, context: { cluster: no-cluster } }]
 clusters: [{ name: no-cluster, cluster: { server: 'http://127.0.0.1:0' } }]
 ";
 
-/// The variables that lead client-go, Helm, helmfile or Terraform to a cluster without `KUBECONFIG`.
+/// The variables that lead client-go, Helm, helmfile or Terraform to a cluster without
+/// `KUBECONFIG`.
 const OVERRIDES: [&str; 10] = [
     "HELM_KUBEAPISERVER",
     "HELM_KUBECAFILE",
@@ -53,8 +54,7 @@ pub fn explain(mut failure: Failure) -> Failure {
                 "{}. The command gets a kubeconfig that reaches no cluster; if it needs one, name it: \
                  --render 'KUBECONFIG=FILE COMMAND'",
                 error.message.trim_end_matches('.')
-            )
-            .into();
+            );
         }
     }
     failure

@@ -16,11 +16,13 @@ use super::credentials::credential_in;
 
 /// The engine refuses these routes without reading their bodies.
 const REFUSED: [&str; 5] = ["/configs", "/plugins", "/secrets", "/services", "/swarm"];
+/// Any value in these maps may be confidential, whatever its name.
+const FREE_SETTINGS: [&str; 2] = ["buildargs", "labels"];
 
 /// A value from a client that may be confidential. Equal values of several requests are one.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Private {
-    /// A variable, a build argument, or another field that looks like a credential.
+    /// A variable, a build argument, a label, or another field that looks like a credential.
     Setting { name: String, value: String },
     /// The text of an uploaded file.
     File { path: String, digest: String },
@@ -29,6 +31,11 @@ pub enum Private {
 }
 
 impl Private {
+    /// False for the labels that Docker Compose gives its images.
+    pub fn deserves_warning(&self) -> bool {
+        !matches!(self, Private::Setting { name, .. } if name.starts_with("com.docker.compose."))
+    }
+
     /// Its name in a warning.
     pub fn name(&self) -> String {
         match self {
@@ -121,9 +128,9 @@ impl Concealer {
 
     fn field(&mut self, key: &str, value: &mut Value) {
         match value {
-            Value::Object(arguments) if key == "buildargs" => {
-                for (name, argument) in arguments {
-                    if let Value::String(text) = argument {
+            Value::Object(settings) if FREE_SETTINGS.iter().any(|name| key.eq_ignore_ascii_case(name)) => {
+                for (name, setting) in settings {
+                    if let Value::String(text) = setting {
                         *text = self.setting(name, text);
                     }
                 }
@@ -162,7 +169,8 @@ impl Concealer {
             if is_private && self.hide(Private::File { path: file.path.clone(), digest: digest.clone() }).is_some() {
                 file.text = None;
             }
-            // A digest could confirm a guessed password. `docker cp` reads none, and unpacks nothing.
+            // A digest could confirm a guessed password. `docker cp` reads none, and unpacks
+            // nothing.
             if request.method == "PUT" {
                 digest.clear();
                 file.inner = None;
@@ -210,6 +218,7 @@ mod tests {
                 create(&json!({ "HostConfig": { "LogConfig": { "Config": { "splunk-token": "hunter2" } } } })),
                 "splunk-token",
             ),
+            (create(&json!({ "Labels": { "users": "ada:hunter2" } })), "users"),
             (create(&json!({ "DriverOpts": { "o": "username=ada,password=hunter2" } })), "password"),
             (post("/build", json!({ "query": [["buildargs", r#"{"ANY": "hunter2"}"#]] })), "ANY"),
             (post("/build", json!({ "query": [["remote", "https://ada:hunter2@a.example"]] })), "a URL in remote"),
@@ -232,7 +241,7 @@ mod tests {
 
     #[test]
     fn an_ordinary_request_stays_as_it_is() {
-        let input = create(&json!({ "Image": "busybox", "Cmd": ["sh", "-c", "sleep 1"], "Labels": { "app": "web" } }));
+        let input = create(&json!({ "Image": "busybox", "Cmd": ["sh", "-c", "sleep 1"], "Labels": {} }));
         assert_eq!(Concealer::default().conceal(Connection(1), &input), input);
     }
 }

@@ -1,12 +1,10 @@
 //! The runs of a sweep, from the arguments of the command line.
 
-use std::borrow::Cow;
-
 use clustersim_base::Digest;
 use clustersim_base::digest::Digester;
 use clustersim_base::text::quoted;
 use clustersim_manifest::{Errors, InputError};
-use clustersim_scenario::{Loaded, Source, Warning};
+use clustersim_scenario::{Source, Warning};
 use clustersim_simulator::engine::plan::Plan;
 use serde::{Deserialize, Serialize};
 
@@ -247,14 +245,6 @@ impl Sweep {
     }
 }
 
-/// The same scenario with stand-ins for the values of Secrets. The folder of a sweep has a digest
-/// of its scenario, which could otherwise confirm a guess.
-fn without_secrets(source: &Source, loaded: Loaded) -> Result<Loaded, Vec<InputError>> {
-    let Cow::Owned(text) = clustersim_scenario::secrets::without_values(&loaded.resolved) else { return Ok(loaded) };
-    let (file, folder) = (source.file.clone(), source.folder.clone());
-    clustersim_scenario::load(&Source { file, text: text.into_bytes(), folder }, &[])
-}
-
 /// All combinations of the varied values.
 fn variations(source: &Source, vary: &[Vary], sets: &[String]) -> Result<Vec<Variation>, Vec<InputError>> {
     let mut combinations: Vec<Vec<String>> = vec![Vec::new()];
@@ -270,7 +260,9 @@ fn variations(source: &Source, vary: &[Vary], sets: &[String]) -> Result<Vec<Var
     for values in combinations {
         let mut all = sets.to_vec();
         all.extend(vary.iter().zip(&values).map(|(vary, value)| format!("{}={value}", vary.path)));
-        match clustersim_scenario::load(source, &all).and_then(|loaded| without_secrets(source, loaded)) {
+        match clustersim_scenario::load(source, &all)
+            .and_then(|loaded| clustersim_scenario::secrets::reloaded_without_values(source, loaded))
+        {
             Ok(loaded) => {
                 let mut content = Digester::default();
                 content.bytes(loaded.resolved.as_bytes());

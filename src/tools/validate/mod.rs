@@ -154,7 +154,9 @@ pub fn validate(
     let load = |seed: usize| {
         let mut sets = sets.to_vec();
         sets.push(format!("seed={seed}"));
-        clustersim_scenario::load(source, &sets).map_err(ValidationError::Input)
+        clustersim_scenario::load(source, &sets)
+            .and_then(|loaded| clustersim_scenario::secrets::reloaded_without_values(source, loaded))
+            .map_err(ValidationError::Input)
     };
     let first = load(1)?;
     let unsupported = supervisor::unsupported(&first.plan);

@@ -1,6 +1,6 @@
 //! Plants marked secrets in every kind of input, runs every verb that takes it, and searches all
-//! output. A value that begins with `ZQ` must be in no output. One that begins with `YK` decides the
-//! run, so it may be saved, but only by a command that names it in a warning.
+//! output. A value that begins with `ZQ` must be in no output. One that begins with `YK` decides
+//! the run, so it may be saved, but only by a command that names it in a warning.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -25,17 +25,23 @@ const KEPT: [(&str, &str); 5] = [
     ("YKscript", "the file start.sh"),
 ];
 
+/// The files that may have them. Tables, summaries and pages may not.
+const KEEPERS: [&str; 4] = ["scenario.json", "journal.jsonl", "record.bin.zst", "audit.jsonl"];
+
 /// These verbs read no file that could have a user's secret.
 const WITHOUT_INPUT: [&str; 7] = ["bench", "calibrate", "completions", "ctl", "list", "new", "schema"];
 
 /// The commands for a run folder. `OUT` is a new folder for each command.
-const OF_RUN: &[&str] =
-    &["report run --no-plots", "view run --no-open --out OUT/page.html", "compare run run --no-plots --out OUT"];
+const OF_RUN: &[&str] = &[
+    "report run --no-plots",
+    "view run --no-open --out OUT/page.html",
+    "compare run run/scenario.json --seed 2 --no-plots --out OUT",
+];
 /// The commands for each input that can be run. `IN` is the input.
 const OF_ANY: &[&str] = &[
     "check IN",
-    "run IN --until 30s --no-plots --out run",
-    "run IN --until 30s --json --no-output",
+    "run IN --until 50s --no-plots --out run",
+    "run IN --until 50s --json --no-output",
     "serve IN --paused --speed max --no-plots --out OUT -- true",
 ];
 const OF_SCENARIO: &[&str] = &[
@@ -43,7 +49,6 @@ const OF_SCENARIO: &[&str] = &[
     "sweep IN --seeds 1..2 --shard 0/1 --out shards",
     "merge shards --no-plots --out OUT",
     "regress IN --baselines OUT --bless --digest --junit OUT/junit.xml",
-    "compare IN run --no-plots --out OUT",
 ];
 const OF_CLUSTER: &[&str] = &[
     "graph IN --graph traces.json -o OUT/graph.yaml",
@@ -64,7 +69,7 @@ const INPUTS: [(&str, &[&[&str]]); 7] = [
             &[
                 "run IN --no-output --audit-log OUT/audit.jsonl",
                 "get run/scenario.json secrets --at 30s -o yaml",
-                "describe IN secrets --at 3s",
+                "describe run/scenario.json secrets --at 3s",
                 "explain run secret/login",
                 "minimize IN -o OUT/small.json --set steps=[] --set duration=5s",
             ],
@@ -93,14 +98,14 @@ const INPUTS: [(&str, &[&[&str]]); 7] = [
             &[
                 "import IN --mask -o OUT/masked.yaml",
                 "import IN -o cluster.yaml",
-                "run cluster.yaml --until 30s --no-plots --out run",
+                "run cluster.yaml --until 50s --no-plots --out run",
                 "get cluster.yaml all -A --at 1s -o yaml",
                 "serve IN --paused --no-plots --out OUT -- true",
             ],
             OF_RUN,
         ],
     ),
-    ("compose", &[OF_ANY, OF_RUN, OF_SCENARIO, &["explain IN web", "explain run cache --json"]]),
+    ("compose/compose.yaml", &[OF_ANY, OF_RUN, OF_SCENARIO, &["explain IN web", "explain run cache --json"]]),
     (
         "compose/app",
         &[&["build IN --build-arg TOKEN=ZQtyped", "build IN --build-arg TOKEN=ZQtyped --change secrets.yml --json"]],
@@ -127,9 +132,13 @@ fn leaks(command: &str, stdout: &str, stderr: &str, files: &[(String, String)]) 
         }
         for (value, name) in KEPT {
             let is_named = stderr.lines().any(|line| line.contains("may be secret") && line.contains(name));
-            if text.contains(value) && (!is_named || !["scenario.json", "journal.jsonl"].contains(&place)) {
+            if text.contains(value) && !(is_named && KEEPERS.contains(&place)) {
                 found += &format!("{command}: {place}: {value}\n");
             }
+        }
+        // The reports of a Docker host quote the steps of its scenario.
+        if text.contains("YKstep") && place != "stdout" && !stderr.contains("may be secret: STEP_TOKEN") {
+            found += &format!("{command}: {place}: YKstep\n");
         }
     }
     found
@@ -258,7 +267,9 @@ fn a_validation_leaks_no_secret() {
     let secret = r#"workload[+].manifest={"apiVersion":"v1","kind":"Secret","metadata":{"name":"a"},"stringData":{"a":"ZQreal"}}"#;
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("in.json"), crate::runs::load("validate-smoke", &[secret]).resolved).unwrap();
-    let command = "validate in.json --runtime process --links transport --seeds 2 --repeat 1 --out out";
+    fs::copy("tests/released/0.1.0/profile.json", folder.path().join("profile.json")).unwrap();
+    let command =
+        "validate in.json --profile profile.json --runtime process --links transport --seeds 2 --repeat 1 --out out";
     let output = sim(folder.path(), &Vec::from_iter(command.split(' ')));
     let files = contents(&folder.path().join("out"));
     assert!(!files.is_empty(), "{}", complaints(&output));

@@ -192,6 +192,24 @@ fn the_journal_has_no_credentials_and_no_large_files() {
 }
 
 #[test]
+fn the_journal_gets_a_needed_value_only_at_its_end() {
+    let server = Server::start(&["--docker", "--paused", "--no-plots"]);
+    let body = json!({"Image": "busybox", "Cmd": ["sh", "-c", "exit $CODE"], "Env": ["CODE=7", "OTHER=8"]});
+    server.engine("POST /containers/create?name=job", body.to_string().as_bytes());
+    server.engine("POST /containers/job/start", b"");
+    server.ctl(&["advance", "10s"]);
+    // The download also writes the buffered lines.
+    assert!(server.get("/sim/page/scenario").to_string().contains("CODE=7"));
+    let early = crate::program::sim(server.kubeconfig.parent().unwrap(), &["run", "scenario.json", "--no-output"]);
+    assert!(crate::program::complaints(&early).contains("so this run may differ"), "{early:?}");
+    let stopped = server.stop();
+    let journal = fs::read_to_string(stopped.file("journal.jsonl")).unwrap();
+    assert!(journal.contains("CODE=7") && !journal.contains("OTHER=8"), "{journal}");
+    assert!(stopped.stderr.contains("may be secret: CODE\n"), "{}", stopped.stderr);
+    stopped.assert_replays();
+}
+
+#[test]
 fn another_server_loads_a_saved_image() {
     let [first, second] = [(); 2].map(|()| Server::start(&["--docker", "--paused"]));
     let context = archive(&[

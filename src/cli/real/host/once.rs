@@ -4,6 +4,7 @@
 use clustersim_real::control::Lag;
 use clustersim_real::interrupt;
 use clustersim_real::supervisor;
+use clustersim_scenario::secrets;
 
 use super::options;
 use crate::real::Real;
@@ -11,10 +12,9 @@ use crate::{Outcome, print_errors, print_out};
 
 impl Real {
     pub fn run(self) -> Outcome {
-        let loaded = match clustersim_scenario::find(&self.scenario)
-            .map_err(|error| vec![error])
-            .and_then(|source| clustersim_scenario::load(&source, &self.set))
-        {
+        let loaded = match clustersim_scenario::find(&self.scenario).map_err(|error| vec![error]).and_then(|source| {
+            secrets::reloaded_without_values(&source, clustersim_scenario::load(&source, &self.set)?)
+        }) {
             Ok(loaded) => loaded,
             Err(errors) => return print_errors(&errors),
         };
@@ -23,7 +23,9 @@ impl Real {
             Ok(options) => options,
             Err(outcome) => return outcome,
         };
-        let scenario = clustersim_scenario::secrets::without_values(&loaded.resolved);
+        if self.out.is_some() {
+            crate::files::warn_of_credentials("the output folder", secrets::plain_credentials(&loaded.resolved));
+        }
         let outcome = match supervisor::run(&loaded.resolved, loaded.plan, &options, &mut |_| {}) {
             Ok(outcome) => outcome,
             Err(error) => {
@@ -33,7 +35,7 @@ impl Real {
         };
         if let Some(out) = &self.out
             && let Err(error) = clustersim_report::files::make_folder(out)
-                .and_then(|()| clustersim_report::write_all(&outcome.record, &scenario, out, false))
+                .and_then(|()| clustersim_report::write_all(&outcome.record, &loaded.resolved, out, false))
         {
             eprintln!("error: {error}");
             return Outcome::Lacking;

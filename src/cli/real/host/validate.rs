@@ -5,7 +5,7 @@ use std::path::Path;
 use clustersim_base::Duration;
 use clustersim_real::supervisor::Options;
 use clustersim_real::{calibrate, interrupt};
-use clustersim_scenario::Loaded;
+use clustersim_scenario::{Loaded, secrets};
 use clustersim_tools::validate::{self, Profile, ValidationError, ValidationOptions, ValidationProgress, table};
 
 use super::options;
@@ -28,6 +28,9 @@ impl Validate {
             Ok(options) => options,
             Err(outcome) => return outcome,
         };
+        if self.out.is_some() {
+            crate::files::warn_of_credentials("the output folder", secrets::plain_credentials(&loaded.resolved));
+        }
         let profile = match &self.profile {
             Some(path) => read(path).map(Some),
             None if loaded.plan.runtime.sharing.is_some() => Ok(None),
