@@ -33,7 +33,13 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: bash .ci/run
+        env:
+          # These need root.
+          SIM_ALLOWED_SKIPS: docker-engine namespaces netem
 
   # Real runs need Linux, so their tests don't run here.
   macos:
@@ -44,7 +50,7 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: cargo test --locked --no-fail-fast
+      - run: cargo test --release --locked --no-fail-fast
 
   archives:
     if: github.ref_type == 'tag'

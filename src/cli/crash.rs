@@ -1,5 +1,5 @@
-//! The message after a panic. No input should cause one, so the message says that the fault is ours,
-//! and how to repeat it. The exit status stays Rust's 101.
+//! The message after a panic. No input should cause one, so the message says that the fault is
+//! ours, and how to repeat it. The exit status stays Rust's 101.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::ffi::OsString;

@@ -72,7 +72,7 @@ mod tests {
     use crate::Outcome;
 
     fn manual(folder: &std::path::Path) -> Outcome {
-        crate::run(["sim".into(), "manual".into(), "--date=2026-01-31".into(), folder.into()])
+        crate::run(&["sim".into(), "manual".into(), "--date=2026-01-31".into(), folder.into()])
     }
 
     #[test]

@@ -253,7 +253,7 @@ mod tests {
                     paths.push(if path.is_empty() { name } else { format!("{path}.{name}") });
                 }
             }
-            describe_field(&path).unwrap();
+            meaning(&root, &path).unwrap();
             seen += 1;
         }
         assert!(seen > 150, "{seen} fields");

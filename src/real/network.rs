@@ -542,7 +542,7 @@ filter add dev eth0 parent 1: protocol ip u32 match ip dst 10.77.200.3/32 flowid
     }
 
     #[test]
-    #[ignore = "needs root, for network namespaces"]
+    #[ignore = "namespaces: needs root, for network namespaces"]
     fn machines_reach_each_other_unless_their_link_is_cut() {
         let mut network = KernelNetwork::make(&addresses()).expect("root can create a network");
         let pair = |from, to| (MachineId(from), MachineId(to));
@@ -564,7 +564,7 @@ filter add dev eth0 parent 1: protocol ip u32 match ip dst 10.77.200.3/32 flowid
     }
 
     #[test]
-    #[ignore = "needs root, and a kernel with netem"]
+    #[ignore = "netem: needs root, and a kernel with netem"]
     fn netem_delays_one_direction_of_a_link() {
         let mut network = KernelNetwork::make(&addresses()).expect("root can create a network");
         let late = slow(Distribution::Constant(Duration::from_millis(400)), 0.0);

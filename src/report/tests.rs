@@ -435,7 +435,7 @@ fn an_instant_before_the_start_is_the_start() {
 /// Writes pictures for a person to look at: `cargo test --lib report::tests::pictures_to_look_at --
 /// --ignored` puts them into `output/`.
 #[test]
-#[ignore = "leaves pictures to look at"]
+#[ignore = "figures: leaves pictures to look at"]
 fn pictures_to_look_at() {
     let output = clustersim_test_support::repository().join("output");
     for (name, record) in

@@ -12,7 +12,7 @@ import { chromium } from "playwright-core";
 /** @typedef {import("playwright-core").Page} Tab */
 
 export const repository = fileURLToPath(new URL("../..", import.meta.url));
-export const program = process.env.SIM ?? join(repository, "target/debug/sim");
+export const program = process.env.SIM ?? join(repository, "target/release/sim");
 const scratch = mkdtempSync(join(tmpdir(), "sim-page-"));
 const executablePath = process.env.SIM_CHROMIUM ?? execFileSync("which", ["chromium"], { encoding: "utf8" }).trim();
 const browser = await chromium.launch({ executablePath, args: ["--disable-gpu"] });

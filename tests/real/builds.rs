@@ -122,7 +122,7 @@ fn differences(case: &str, classic: bool, base: &str) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs a static busybox, and a Docker Engine of its own, since it leaves images: .ci/full runs it"]
+#[ignore = "real-builds: needs a static busybox, and a Docker Engine of its own, since it leaves images"]
 fn real_builds_have_the_predicted_cache_hits_layers_and_configuration() {
     let folder = tempfile::tempdir().unwrap();
     fs::copy("/bin/busybox", folder.path().join("busybox")).unwrap();

@@ -43,6 +43,7 @@ fn seconds(text: &str) -> f64 {
 }
 
 #[test]
+#[ignore = "real-time: waits for a real cluster"]
 fn a_cluster_starts_and_replaying_each_journal_gives_the_same_effects() {
     let _alone = alone();
     let folder = tempfile::tempdir().expect("a folder");
@@ -99,6 +100,7 @@ fn a_cluster_starts_and_replaying_each_journal_gives_the_same_effects() {
 }
 
 #[test]
+#[ignore = "real-time: waits for a real cluster"]
 fn the_pods_of_a_node_that_loses_power_are_replaced() {
     let _alone = alone();
     let folder = tempfile::tempdir().expect("a folder");
@@ -119,12 +121,13 @@ fn the_pods_of_a_node_that_loses_power_are_replaced() {
 }
 
 #[test]
-#[ignore = "needs root, for network namespaces"]
+#[ignore = "namespaces: needs root, for network namespaces"]
 fn a_partition_by_the_kernel_is_detected_and_heals() {
     assert_partition_is_detected_and_heals("kernel", "cut by veth");
 }
 
 #[test]
+#[ignore = "real-time: waits for a real cluster"]
 fn partitions_by_the_transport_are_detected_and_heal() {
     assert_partition_is_detected_and_heals("transport", "cut by our own transport (as asked for)");
 }
@@ -154,6 +157,7 @@ fn assert_partition_is_detected_and_heals(links: &str, means: &str) {
 }
 
 #[test]
+#[ignore = "real-time: waits for a real cluster"]
 fn pods_answer_while_the_runtime_of_their_node_is_paused_and_exits_are_reported_when_it_resumes() {
     let _alone = alone();
     let folder = tempfile::tempdir().expect("a folder");
@@ -214,6 +218,7 @@ fn wait(span: Duration) {
 }
 
 #[test]
+#[ignore = "real-time: waits for a real cluster"]
 fn killing_the_supervisor_ends_all_processes_even_frozen_ones() {
     let _alone = alone();
     let mut run = Command::new(env!("CARGO_BIN_EXE_sim"))
@@ -254,7 +259,7 @@ fn docker() -> DockerEngine {
 }
 
 #[test]
-#[ignore = "needs a Docker Engine"]
+#[ignore = "docker-engine: needs a Docker Engine"]
 fn docker_containers_start_restart_after_a_crash_and_are_removed_at_the_end() {
     let _alone = alone();
     let engine = docker();
@@ -372,6 +377,7 @@ fn kill_at(millis: u64, runtime: &str, engine: Option<&DockerEngine>) {
 }
 
 #[test]
+#[ignore = "real-time: waits for a real cluster"]
 fn clean_removes_everything_of_a_run_killed_at_a_random_time() {
     let _alone = alone();
     let mut stream = Seed(1).stream("instants");
@@ -381,7 +387,7 @@ fn clean_removes_everything_of_a_run_killed_at_a_random_time() {
 }
 
 #[test]
-#[ignore = "needs a Docker Engine"]
+#[ignore = "docker-engine: needs a Docker Engine"]
 fn clean_removes_everything_of_a_docker_run_killed_at_a_random_time() {
     let _alone = alone();
     let engine = docker();
@@ -392,7 +398,7 @@ fn clean_removes_everything_of_a_docker_run_killed_at_a_random_time() {
 }
 
 #[test]
-#[ignore = "needs a Docker Engine"]
+#[ignore = "docker-engine: needs a Docker Engine"]
 fn a_run_removes_what_a_killed_run_with_another_runtime_left() {
     let _alone = alone();
     let engine = docker();

@@ -99,7 +99,7 @@ fn several_servers_never_exceed_a_quota_and_the_usage_is_that_of_the_pods() {
     let loaded =
         clustersim_scenario::load(&source(&workload, &json!([])), &sets).unwrap_or_else(|errors| panic!("{errors:?}"));
     let mut run = Run::new(loaded.plan, Options::default());
-    run.engine.run_until(run.end());
+    run.run_until(run.end());
     let objects = run.engine.actors.observer().objects();
     let pods: Vec<_> = objects.values().filter_map(|stored| stored.object.as_pod()).collect();
     assert_eq!(pods.len(), 7);

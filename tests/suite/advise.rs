@@ -53,7 +53,7 @@ fn the_fix_of_an_incident_is_among_the_first_changes_that_are_tried() {
 }
 
 #[test]
-#[ignore = "takes a minute"]
+#[ignore = "answers: takes a minute"]
 fn the_fix_of_every_incident_is_found() {
     let mut files: Vec<PathBuf> =
         fs::read_dir("tests/advice/incidents").unwrap().map(|it| it.unwrap().path()).collect();
@@ -61,8 +61,8 @@ fn the_fix_of_every_incident_is_found() {
     assert_eq!(for_each(&files, |file| missed(file.to_str().unwrap(), "")).concat(), "");
 }
 
-/// Runs the program, and returns its summary, its record, and the harm in that record. A shell reads
-/// the arguments.
+/// Runs the program, and returns its summary, its record, and the harm in that record. A shell
+/// reads the arguments.
 fn measured(arguments: &str, base: Option<&Measures>) -> (String, Record, Measures) {
     let folder = tempfile::tempdir().unwrap();
     let command = format!("{} run {arguments} --no-plots --out {}", quoted(SIM), folder.path().display());
@@ -74,8 +74,8 @@ fn measured(arguments: &str, base: Option<&Measures>) -> (String, Record, Measur
     (printed(&output).to_owned(), record, measures)
 }
 
-/// Runs the input again with the first `--set` line of its summary. Both runs must have the promised
-/// figures.
+/// Runs the input again with the first `--set` line of its summary. Both runs must have the
+/// promised figures.
 fn assert_repeats(input: &str, place: &str) {
     let (summary, record, before) = measured(&format!("{input} --advise --advise-runs 20"), None);
     let flags = summary.lines().find(|line| line.starts_with("    --set ")).expect(&summary);

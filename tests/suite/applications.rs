@@ -364,7 +364,7 @@ fn a_misspelt_host_is_found_although_the_import_has_removed_the_old_value() {
 }
 
 #[test]
-#[ignore = "simulates calls, and searches for advice"]
+#[ignore = "answers: simulates calls, and searches for advice"]
 fn calls_of_behaviours_are_required_and_give_failed_requests_their_cause() {
     let calls = r#"--set behaviours={"frontend":{"calls":[{"host":"adservice"}]}}"#;
     let answer = Folder::new().ask(&format!("shop.yaml {calls} --scale deployment/adservice=0"));

@@ -299,6 +299,7 @@ fn init_containers_and_hooks_take_the_time_of_their_commands() {
 }
 
 #[test]
+#[ignore = "slow: simulates twelve hours"]
 fn an_endless_loop_costs_no_events_and_equal_runs_are_equal() {
     let run = |script: &str| {
         let probe = json!({ "livenessProbe": { "exec": { "command": ["cat", "/healthy"] } } });

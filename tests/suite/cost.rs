@@ -46,6 +46,7 @@ fn ten_idle_minutes_of_a_node_stay_within_their_limits() {
 }
 
 #[test]
+#[ignore = "slow: simulates large clusters"]
 fn no_count_grows_faster_than_linearly() {
     let sizes = "pods,nodes,steps,objects,etcd-clients,watchers,time,workloads,node-groups,node-pools";
     let output = std::process::Command::new(SIM).args(["bench", "--growth", sizes]).output().unwrap();

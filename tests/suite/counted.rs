@@ -11,7 +11,7 @@ use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
 
 use crate::calls::{application, calling, load, requests};
-use crate::runs::{self, for_each, for_seeds};
+use crate::runs::{self, effort, for_each, for_seeds};
 
 /// The record with counted requests, and that of `--exact`.
 fn both(plan: &Plan) -> [Record; 2] {
@@ -58,8 +58,9 @@ fn the_same_test_requests_fail_whether_or_not_the_others_are_counted() {
     assert!(sent > 5_000 && events < sent * 3 / 2, "{events} events for {sent} requests, which have three each");
 }
 
-/// Five services with random calls and capacities, and one random trouble at 30 s.
-fn random_application(seed: u64) -> Value {
+/// Five services with random calls and capacities, and one random trouble at 30 s. Some calls keep
+/// so many connections.
+fn random_application(seed: u64, kept: u32) -> Value {
     let mut stream = Seed(seed).stream("application");
     let mut pick = |values: Value| values[stream.index(values.as_array().map_or(1, Vec::len))].clone();
     let names = ["a", "b", "c", "d", "e", "db.example"];
@@ -67,7 +68,7 @@ fn random_application(seed: u64) -> Value {
         .map(|number| {
             let mut call = |host: &str| {
                 json!({
-                    "host": host, "optional": pick(json!([false, false, true])), "keepAlive": pick(json!([0, 4])),
+                    "host": host, "optional": pick(json!([false, false, true])), "keepAlive": pick(json!([0, kept])),
                     "timeout": pick(json!(["800ms", "15s"])), "perRequest": pick(json!([1, 1, 0.5])),
                     "retries": pick(json!([null, { "attempts": 2, "budget": "20%" }]))
                 })
@@ -96,15 +97,27 @@ fn random_application(seed: u64) -> Value {
     scenario
 }
 
+/// The failures differ only by chance. Each count is a sum of draws, so its deviation is about its
+/// root.
 #[test]
-fn applications_fail_alike_whether_or_not_requests_are_counted() {
-    let saved = for_seeds(16, |seed| {
-        let plan = load(&random_application(seed)).unwrap_or_else(|error| panic!("{error}")).plan;
+fn as_many_requests_of_applications_fail_whether_or_not_the_others_are_counted() {
+    compare_applications(0, |fewer, more| more - fewer <= 4 * (2 * fewer).isqrt());
+}
+
+/// A few kept connections meet other pods in each run, and decide about many requests.
+#[test]
+fn with_kept_connections_the_failures_have_the_same_order_of_magnitude() {
+    compare_applications(4, |fewer, more| more <= 3 * fewer);
+}
+
+fn compare_applications(kept: u32, are_alike: fn(u64, u64) -> bool) {
+    let saved = for_seeds(effort(8, 16), |seed| {
+        let plan = load(&random_application(seed, kept)).unwrap_or_else(|error| panic!("{error}")).plan;
         let [counted, exact] = both(&plan);
         assert_eq!(counted.violations, exact.violations);
         assert_eq!(requests(&counted, 0, 29), requests(&exact, 0, 29), "seed {seed}");
         let ((sent, one), (same, other)) = (requests(&counted, 0, 85), requests(&exact, 0, 85));
-        println!("seed {seed}: {one} {other}");
+        assert!(are_alike(one.min(other), one.max(other)), "seed {seed}: {one} and {other} failed");
         assert_eq!(sent, same, "seed {seed}");
         assert_eq!(sim::run(plan, Options::default(), &mut |_| {}), counted, "the same seed gives the same record");
         counted.counts.events * 10 < exact.counts.events * 9

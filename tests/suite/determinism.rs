@@ -12,7 +12,7 @@ use clustersim_base::Duration;
 use clustersim_simulator::engine::Options;
 
 use crate::program::SIM;
-use crate::runs::{self, for_each, for_seeds, simulate};
+use crate::runs::{self, effort, for_each, for_seeds, sample, simulate};
 
 /// The output of a run: its files by name, and what it printed.
 #[derive(PartialEq)]
@@ -65,7 +65,7 @@ fn lengths() -> Vec<(&'static str, String)> {
 
 #[test]
 fn every_shipped_scenario_gives_the_same_bytes_in_two_processes_one_with_the_codec() {
-    for_each(&lengths(), |(name, length)| {
+    for_each(&sample(&lengths(), 6), |(name, length)| {
         let plain = run(SIM, &[name, "--until", length]);
         // The scheduler alone and a Docker host have files of their own.
         let result = match ["allocation.csv", "docker-events.csv"].map(|file| plain.files.contains_key(file)) {
@@ -91,7 +91,7 @@ fn each_kind_of_workload_gives_the_same_bytes_in_two_processes_one_with_the_code
 }
 
 #[test]
-#[ignore = "needs another build of the program in SIM_OTHER"]
+#[ignore = "other-build: needs another build of the program in SIM_OTHER"]
 fn another_build_of_the_program_gives_the_same_bytes() {
     #[expect(clippy::disallowed_methods, reason = "SIM_OTHER names another build of the program")]
     let other = &std::env::var("SIM_OTHER").expect("SIM_OTHER names another build of the program");
@@ -122,7 +122,7 @@ fn both_digests_depend_on_the_seed_and_not_on_the_codec() {
 #[test]
 fn expectations_hold_for_any_order_of_simultaneous_events() {
     for name in ["node-failure", "etcd-leader-loss", "rolling-update"] {
-        let failed = for_seeds(5, |ties| {
+        let failed = for_seeds(effort(2, 5), |ties| {
             let record =
                 simulate(name, 1, &[], Options { shuffle_ties: Some(ties), check_full: true, ..Options::default() });
             let failed = record.expectations.iter().filter(|verdict| !verdict.held);

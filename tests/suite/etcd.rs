@@ -325,7 +325,7 @@ fn a_member_that_is_woken_late_sends_a_new_watch_its_history() {
 /// Measures the stores of three members with a million keys and five million revisions:
 /// `cargo test --release --test suite figures_of_a_large_store -- --ignored --nocapture`.
 #[test]
-#[ignore = "a measurement that needs 2 GiB"]
+#[ignore = "figures: a measurement that needs 2 GiB"]
 #[cfg(target_os = "linux")]
 fn figures_of_a_large_store() {
     use clustersim_etcd::store::Store;

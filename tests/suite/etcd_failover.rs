@@ -117,6 +117,7 @@ fn killing_the_leader_of_etcd_interrupts_writes_as_long_as_recorded() {
 /// that clients sent it meanwhile. In the recording, every put of the last two seconds before it
 /// resumed was answered.
 #[test]
+#[ignore = "slow: needs a hundred seeds"]
 fn stopping_the_leader_of_etcd_interrupts_writes_as_long_as_recorded() {
     assert_as_recorded("sigstop", "pause", &FIGURES);
 }

@@ -12,7 +12,7 @@ use clustersim_simulator::host::sim;
 use serde_json::Value;
 
 use crate::program::{complaints, sim};
-use crate::runs::{for_each, for_seeds, load, simulate_plan};
+use crate::runs::{effort, for_each, for_seeds, load, sample, simulate_plan};
 use crate::swarm;
 
 /// The planted bugs that only the comparison finds.
@@ -111,18 +111,19 @@ fn compare_random_plans(count: u64) {
 }
 
 #[test]
+#[ignore = "slow: simulates all scenarios twice"]
 fn shipped_scenarios_have_the_same_record() {
     compare_shipped(2, Duration::from_secs(420));
 }
 
 #[test]
 fn random_plans_have_the_same_record() {
-    compare_random_plans(8);
+    compare_random_plans(effort(4, 8));
 }
 
 /// The shipped clusters take turns, so `SIM_SEEDS=4000` gives each of them about a hundred seeds.
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "exact: takes minutes"]
 fn a_hundred_seeds_have_the_same_record() {
     let names = clustersim_scenario::shipped().iter().map(|shipped| shipped.name);
     let clusters: Vec<&str> = names.filter(|name| !plan_of(name, &[]).nodes.is_empty()).collect();
@@ -218,12 +219,13 @@ fn under_load(sets: &[&str]) -> Plan {
 #[test]
 fn renewals_are_counted_under_sustained_load() {
     let variants = ["cluster.controlPlane.etcd=1", "cluster.controlPlane.etcd=3", "cluster.network.loss=0.2%"];
-    for_each(&variants, |set| assert!(counted(under_load(&[set])) > 700, "{set}"));
+    for_each(&sample(&variants, 3), |set| assert!(counted(under_load(&[set])) > 700, "{set}"));
 }
 
 /// Without faults, etcd keeps no history, and the API servers send no bookmarks. Lost segments make
 /// followers and watches late.
 #[test]
+#[ignore = "slow: simulates thousands of pods"]
 fn watches_that_are_renewed_under_load_give_the_same_record() {
     let sets = ["faults=[]", "workload[0].copies=300", "duration=8m", "cluster.disk=nvme", "cluster.network.loss=0.2%"];
     assert!(counted(under_load(&sets)) > 4_000);

@@ -1,7 +1,7 @@
 //! Durations in simulated runs lie within bounds that were recorded from real clusters or follow
 //! from their source.
 //!
-//! By default, tests simulate 10 seeds, or 100 of `node-failure`.
+//! In `.ci/run`, tests simulate 10 seeds, or 100 of `node-failure`.
 //! `SIM_SEEDS=100 cargo test --release --test suite fidelity` simulates 100 of each.
 
 use clustersim_base::{Duration, Time};
@@ -10,7 +10,7 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::{Entry, Record};
 
-use crate::runs::{facts_after, fault, for_seeds, is_about, object_name, shipped, simulate, spread};
+use crate::runs::{effort, facts_after, fault, for_seeds, is_about, object_name, shipped, simulate, spread};
 
 /// The default number of seeds for scenarios other than `node-failure`.
 const OTHERS: u64 = 10;
@@ -101,7 +101,7 @@ fn fault_at(seed: u64) -> String {
 /// The bounds come from 15 kills of a node on a real control plane.
 #[test]
 fn a_lost_node_is_detected_and_its_pods_are_replaced_as_fast_as_recorded() {
-    let recoveries = for_seeds(100, |seed| {
+    let recoveries = for_seeds(effort(10, 100), |seed| {
         let sets = ["traffic=[]", "expectations=[]", &fault_at(seed)];
         recovery(&simulate("node-failure", seed, &sets, Options::default()))
     });
@@ -246,12 +246,12 @@ fn the_expectations_of_shipped_scenarios_hold_for_every_seed() {
     // These have a thousand nodes, or last a day or more.
     let is_large = |name: &str| matches!(name, "bench-cluster" | "bench-etcd" | "random-failures" | "autoscalers-day");
     let small = clustersim_scenario::shipped().iter().map(|shipped| shipped.name).filter(|name| !is_large(name));
-    let failed: Vec<String> = small.flat_map(|name| failed_expectations(name, OTHERS)).collect();
+    let failed: Vec<String> = small.flat_map(|name| failed_expectations(name, effort(1, OTHERS))).collect();
     assert!(failed.is_empty(), "{} expectations failed:\n{}", failed.len(), failed.join("\n"));
 }
 
 #[test]
-#[ignore = "half a minute per seed, and `sim regress` simulates seed 1: .ci/full"]
+#[ignore = "week: half a minute per seed, and `sim regress` simulates seed 1"]
 fn the_expectations_hold_for_a_week_of_random_failures() {
     assert_eq!(failed_expectations("random-failures", 2), [""; 0]);
 }

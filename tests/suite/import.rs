@@ -65,7 +65,7 @@ fn start(cluster: &Cluster, sets: &[String]) -> Run {
 
 /// All objects at this second of the run.
 fn at(run: &mut Run, second: u64) -> BTreeMap<Key, Object> {
-    run.engine.run_until(run.plan.start + Duration::from_secs(second));
+    run.run_until(run.plan.start + Duration::from_secs(second));
     assert_eq!(run.engine.recorder.violations, [""; 0]);
     run.engine
         .actors

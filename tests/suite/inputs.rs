@@ -235,7 +235,7 @@ fn a_period_of_zero_switches_compaction_off() {
         let set = format!("cluster.timings.apiServer.compactionInterval={interval}");
         let plan = load_text(SMALL, &[set]).unwrap().plan;
         let mut run = clustersim_simulator::host::sim::Run::new(plan, Default::default());
-        run.engine.run_until(clustersim_base::Time::from_secs(12));
+        run.run_until(clustersim_base::Time::from_secs(12));
         let members = run.engine.actors.etcd_members();
         members.iter().filter_map(|(_, member)| member.store()).map(|store| store.compacted().0).max().unwrap()
     };

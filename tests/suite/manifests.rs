@@ -78,7 +78,7 @@ fn special_forms_are_accepted_if_kubectl_applies_them() {
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL"]
+#[ignore = "kubectl: needs SIM_KUBECTL"]
 fn a_real_kubectl_reads_the_special_forms_as_recorded() {
     let folder = tempfile::tempdir().unwrap();
     for Form { name, objects, text, .. } in forms() {
@@ -88,7 +88,7 @@ fn a_real_kubectl_reads_the_special_forms_as_recorded() {
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL"]
+#[ignore = "kubectl: needs SIM_KUBECTL"]
 fn a_real_kubectl_reads_random_scalars_as_sim_does() {
     const PARTS: [&str; 20] =
         ["0", "0", "1", "7", "9", "12", "_", ".", "+", "-", "e", "E", "x", "o", "b", "F", ":", "y", "n", "on"];

@@ -87,7 +87,7 @@ fn the_seed_draws_the_same_order_of_pods_as_in_the_study() {
 }
 
 #[test]
-#[ignore = "sixty runs: cargo test --release --test suite openb:: -- --ignored"]
+#[ignore = "figures: sixty runs"]
 fn fifty_runs_give_the_published_results_and_random_placement_the_published_mean() {
     let published = published();
     let (mut identical, mut sums) = (BTreeMap::new(), vec![(0i64, 0i64); 131]);

@@ -127,7 +127,7 @@ mod with_planted_bugs {
     }
 
     #[test]
-    #[ignore = "minutes in release: cargo test --release --features planted-bugs --test suite planted:: -- --ignored --nocapture"]
+    #[ignore = "planted: takes minutes"]
     fn finding_each_bug_takes_the_listed_number_of_seeds() {
         let text = read();
         let measured: Vec<String> = lines(&text)

@@ -15,7 +15,7 @@ fn first_violation(name: &str, sets: &[&str], plant: impl FnMut(&mut Message) ->
     let mut run = Run::new(plan, Options { check_full: true, ..Options::default() });
     run.engine.planted = Planted(Some(Box::new(plant)));
     let end = run.end();
-    run.engine.run_until(end);
+    run.run_until(end);
     run.engine.recorder.violations.first().map(ToString::to_string).unwrap_or_default()
 }
 

@@ -5,9 +5,15 @@ use std::process::{Command, Output};
 
 pub const SIM: &str = env!("CARGO_BIN_EXE_sim");
 
-/// Runs `sim` in a folder, without access to the developer's cluster.
+/// Runs `sim` in a folder, without access to the developer's cluster or served Docker host.
 pub fn sim(folder: impl AsRef<Path>, arguments: &[&str]) -> Output {
-    Command::new(SIM).args(arguments).current_dir(folder).env_remove("KUBECONFIG").output().unwrap()
+    Command::new(SIM)
+        .args(arguments)
+        .current_dir(folder)
+        .env_remove("KUBECONFIG")
+        .env_remove("DOCKER_HOST")
+        .output()
+        .unwrap()
 }
 
 /// The program in a folder, without variables that would change its output or let it keep a cache.

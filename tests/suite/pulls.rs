@@ -9,7 +9,7 @@ use clustersim_whatif::judge::Risk;
 use serde_json::{Value, json};
 
 use crate::program::{complaints, printed, status};
-use crate::runs::for_each;
+use crate::runs::{for_each, sample};
 use crate::whatif::{ask, list, sim_line};
 
 const CLUSTER: &str = "pulls/argo.json --complete";
@@ -65,10 +65,9 @@ fn edited(mut objects: Vec<Value>, edits: &Value) -> Vec<Value> {
     objects
 }
 
-/// Asks every `step`-th case of a file.
-fn check_cases(file: &str, step: usize) {
+fn check_cases(file: &str) {
     let (repository, cases) = (read("repository.yaml"), read(file).remove(0));
-    let cases: Vec<&Value> = list(&cases).iter().step_by(step).collect();
+    let cases = sample(list(&cases), 12);
     let wrong = for_each(&cases, |case| {
         let (folder, old) = (tempfile::tempdir().unwrap(), edited(repository.clone(), &case["both"]));
         let new = write(folder.path(), "new.json", &edited(old.clone(), &case["set"]));
@@ -84,16 +83,9 @@ fn check_cases(file: &str, step: usize) {
 }
 
 #[test]
-fn a_sample_of_the_breaking_and_the_harmless_pull_requests_is_judged_right() {
-    check_cases("breaking.yaml", 12);
-    check_cases("harmless.yaml", 12);
-}
-
-#[test]
-#[ignore = "takes a minute"]
-fn all_breaking_pull_requests_are_found_and_all_harmless_ones_pass() {
-    check_cases("breaking.yaml", 1);
-    check_cases("harmless.yaml", 1);
+fn breaking_pull_requests_are_found_and_harmless_ones_pass() {
+    check_cases("breaking.yaml");
+    check_cases("harmless.yaml");
 }
 
 #[test]

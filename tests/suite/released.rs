@@ -217,7 +217,7 @@ fn check_quick_commands(release: Release) {
 
 #[test]
 #[cfg(target_os = "linux")]
-#[ignore = "runs benchmarks and a real cluster, for half a minute"]
+#[ignore = "manual: runs benchmarks and a real cluster, for half a minute"]
 fn every_output_of_the_slow_commands_still_exists() {
     for release in [SECOND, THIRD, FOURTH] {
         Outputs::of(release).check(&release.listed("slow-commands.txt"));

@@ -51,7 +51,7 @@ fn a_cluster_that_starts_running_changes_nothing_but_heartbeats() {
             before.iter().filter_map(|stored| stored.object.as_pod()).all(|pod| pod.is_ready()),
             "{name}: a pod is not ready"
         );
-        run.engine.run_until(run.plan.start + clustersim_base::Duration::from_secs(120));
+        run.run_until(run.plan.start + clustersim_base::Duration::from_secs(120));
         let after = objects(&run.engine);
         let (before, after) = (without_heartbeats(&before), without_heartbeats(&after));
         for (one, other) in before.iter().zip(&after) {
@@ -64,7 +64,7 @@ fn a_cluster_that_starts_running_changes_nothing_but_heartbeats() {
 #[test]
 fn a_cluster_that_starts_running_recovers_from_a_lost_node() {
     let mut run = start("bench-cluster", &["cluster.nodes[0].count=6", "workload[0].copies=6"]);
-    run.engine.run_until(run.end());
+    run.run_until(run.end());
     let record = run.finish();
     assert!(record.violations.is_empty(), "{:?}", record.violations);
     assert!(record.expectations.iter().all(|verdict| verdict.held), "{:?}", record.expectations);

@@ -65,6 +65,11 @@ pub fn effort<T>(quick: T, thorough: T) -> T {
     if std::env::var_os("SIM_THOROUGH").is_some_and(|value| value == "1") { thorough } else { quick }
 }
 
+/// One in so many of the cases. A [thorough](effort) test gets all.
+pub fn sample<T>(cases: &[T], one_in: usize) -> Vec<&T> {
+    cases.iter().step_by(effort(one_in, 1)).collect()
+}
+
 /// The seeds that `SIM_SEEDS` names, as `100..400` or `100` for 1 to 100, or else 1 to `usual`.
 pub fn seeds(usual: u64) -> Vec<u64> {
     let range = std::env::var("SIM_SEEDS").unwrap_or_else(|_| usual.to_string());

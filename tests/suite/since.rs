@@ -120,7 +120,7 @@ fn a_render_command_gets_no_cluster_unless_it_names_one() {
 }
 
 #[test]
-#[ignore = "needs SIM_RENDERERS"]
+#[ignore = "renderers: needs SIM_RENDERERS"]
 fn kubectl_in_a_render_command_does_not_reach_the_cluster_of_the_user() {
     let server = crate::serve::Server::start(&["--paused"]);
     let repository = Repository::new(&["kubectl"]);
@@ -315,7 +315,7 @@ fn the_action_fetches_the_base_and_writes_the_summary() {
 }
 
 #[test]
-#[ignore = "needs SIM_RENDERERS"]
+#[ignore = "renderers: needs SIM_RENDERERS"]
 fn actionlint_accepts_the_action_in_the_workflow_of_the_guide() {
     let (repository, guide) =
         (Repository::new(&["actionlint"]), fs::read_to_string("docs/guides/pull-requests.md").unwrap());
@@ -331,7 +331,7 @@ fn actionlint_accepts_the_action_in_the_workflow_of_the_guide() {
 }
 
 #[test]
-#[ignore = "needs SIM_RENDERERS"]
+#[ignore = "renderers: needs SIM_RENDERERS"]
 fn kustomizations_are_rendered_without_plugins() {
     for program in ["kustomize", "kubectl"] {
         let (repository, prod) = (Repository::new(&[program]), ["--since=HEAD", "overlays/prod"]);
@@ -361,7 +361,7 @@ fn kustomizations_are_rendered_without_plugins() {
 }
 
 #[test]
-#[ignore = "needs SIM_RENDERERS"]
+#[ignore = "renderers: needs SIM_RENDERERS"]
 fn charts_are_rendered_with_the_values_and_dependencies_of_each_side() {
     let repository = Repository::new(&["helm"]);
     let chart = ["--since=HEAD", "charts/shop", "--values=charts/prod.yaml", "--release=prod", "-n=shop"];
@@ -380,7 +380,7 @@ fn charts_are_rendered_with_the_values_and_dependencies_of_each_side() {
 }
 
 #[test]
-#[ignore = "needs SIM_RENDERERS"]
+#[ignore = "renderers: needs SIM_RENDERERS"]
 fn a_helmfile_needs_the_command_of_the_guide() {
     let repository = Repository::new(&["helm", "helmfile"]);
     let release = "{ name: prod, namespace: shop, chart: charts/shop, values: [charts/prod.yaml] }";

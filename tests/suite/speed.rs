@@ -118,7 +118,7 @@ fn plan_tries_no_second_seed_for_too_few_nodes() {
 }
 
 #[test]
-#[ignore = "takes a minute"]
+#[ignore = "figures: takes a minute"]
 fn no_command_takes_far_more_than_linear_time() {
     let output = sim(".", &["bench", "--growth", "check,import,run,explain,whatif,plan,list"]);
     assert!(status(&output) == 0 && printed(&output).matches("  ok\n").count() == 7, "{output:?}");

@@ -11,7 +11,7 @@ use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
 
-use crate::runs::{for_each, seeds};
+use crate::runs::{effort, for_each, seeds};
 
 /// All faults end before this time, in milliseconds. The rest of the ten minutes is for recovery:
 /// the pods of a lost node stay for up to 300 s, a lease is taken over within 20 s, and a crashed
@@ -20,7 +20,7 @@ const QUIET_FROM_MILLIS: u64 = 359_000;
 
 #[test]
 fn a_cluster_recovers_from_random_faults() {
-    assert_recovery(&seeds(30), scenario_of);
+    assert_recovery(&seeds(effort(8, 30)), scenario_of);
 }
 
 #[test]

@@ -54,7 +54,7 @@ fn run(manifest: &Value, initial: &str, steps: &Value, seconds: u64) -> Run {
     let warnings = clustersim_scenario::warnings::lines(&loaded, true).concat();
     assert!(!warnings.contains("not modelled"), "{warnings}");
     let mut run = Run::new(loaded.plan, Options { check_full: true, ..Options::default() });
-    run.engine.run_until(Time::from_secs(seconds));
+    run.run_until(Time::from_secs(seconds));
     assert_eq!(run.engine.recorder.violations, [""; 0], "{manifest}");
     run
 }

@@ -13,8 +13,7 @@ const CODE_LINES_MAX: usize = 650;
 const COMMENT_WIDTH: usize = 100;
 
 /// The allowed entries of the top level, besides those that begin with a dot.
-const TOP_LEVEL: [&str; 14] = [
-    "deny.toml",
+const TOP_LEVEL: [&str; 13] = [
     "deploy",
     "Cargo.toml",
     "Cargo.lock",
@@ -129,6 +128,39 @@ fn every_crate_is_tested_and_described() {
         assert!(architecture.contains(&format!("| `{}` |", folder.display())), "the manual lacks {}", names[0]);
         let has_tests = rust_files(&folder).iter().any(|file| read(file).contains("#[test]"));
         assert!(!has_tests || !read(folder.join("Cargo.toml")).contains("\ntest = false"), "{}", names[0]);
+    }
+}
+
+/// The function `ignored` of `.ci/common` finds the tests of a group by their reasons.
+#[test]
+fn a_script_runs_each_ignored_test() {
+    let scripts = read(".ci/run") + &read(".ci/full");
+    let words: Vec<&str> =
+        scripts.lines().filter(|line| !line.trim().starts_with('#')).flat_map(str::split_whitespace).collect();
+    for file in source_files().into_iter().chain(test_files()) {
+        for line in read(&file).lines().map(str::trim).filter(|line| line.starts_with("#[ignore")) {
+            let group = line.split_once(':').and_then(|(start, _)| start.strip_prefix("#[ignore = \""));
+            let is_run = group.is_some_and(|group| words.windows(2).any(|pair| pair == ["ignored", group]));
+            assert!(is_run, "{}: {line} must begin with a group that .ci/run or .ci/full runs", file.display());
+        }
+    }
+}
+
+#[test]
+fn the_last_line_of_a_script_names_what_failed_and_what_was_skipped() {
+    for (script, status, last_line) in [
+        ("check true", 0, "all passed"),
+        ("check false; check true", 1, "FAILED: false"),
+        ("skip helm why", 0, "passed; SKIPPED: helm"),
+        ("CI=true; skip helm why", 1, "FAILED: helm is not in SIM_ALLOWED_SKIPS; SKIPPED: helm"),
+        ("CI=true SIM_ALLOWED_SKIPS='a helm'; skip helm why", 0, "passed; SKIPPED: helm"),
+        ("check ignored no-such-group", 1, "FAILED: ignored no-such-group"),
+    ] {
+        let mut bash = Command::new("bash");
+        bash.arg("-c").arg(format!("set -eo pipefail; source .ci/common; {script}; conclude"));
+        let output = bash.env_remove("CI").env_remove("SIM_ALLOWED_SKIPS").output().unwrap();
+        assert_eq!(crate::program::printed(&output).lines().last(), Some(last_line), "{script}");
+        assert_eq!(output.status.code(), Some(status), "{script}");
     }
 }
 

@@ -7,7 +7,7 @@ use clustersim_manifest::Syntax;
 use serde_json::{Value, json};
 
 use crate::program::{complaints, printed, status};
-use crate::runs::for_each;
+use crate::runs::{effort, for_each, sample};
 use crate::whatif::{ask, ask_stored, assert_first, list, sim_line};
 
 fn read(name: &str) -> Value {
@@ -31,7 +31,7 @@ fn write(folder: &Path, name: &str, objects: &[Value]) -> String {
 
 #[test]
 fn the_listed_changes_get_their_verdicts() {
-    let wrong = for_each(list(&read("verdicts.yaml")), |case| {
+    let wrong = for_each(&sample(list(&read("verdicts.yaml")), 3), |case| {
         let (folder, mut objects, mut web) = (tempfile::tempdir().unwrap(), list(&case["objects"]).to_vec(), web());
         let parts =
             [("spec", "/spec"), ("pod", "/spec/template/spec"), ("container", "/spec/template/spec/containers/0")];
@@ -51,7 +51,7 @@ fn the_listed_changes_get_their_verdicts() {
             && !list(&case["never"]).iter().any(|text| has(&answer, text));
         if is_right { String::new() } else { format!("{case}\n{answer}\n\n") }
     });
-    assert!(wrong.len() > 30 && wrong.concat().is_empty(), "{}", wrong.concat());
+    assert!(wrong.len() > effort(10, 30) && wrong.concat().is_empty(), "{}", wrong.concat());
 }
 
 #[test]

@@ -282,7 +282,7 @@ fn pods_get_the_overhead_and_the_scheduling_of_their_runtime_class() {
     let plan =
         load(&[class.clone(), deployment("web", 1, json!({ "runtimeClassName": "kata" }))], json!({})).unwrap().plan;
     let mut run = Run::new(plan, Options::default());
-    run.engine.run_until(Time::from_secs(40));
+    run.run_until(Time::from_secs(40));
     let pods = run.engine.actors.observer().objects().values().filter_map(|stored| stored.object.as_pod());
     let tolerating = pods.filter(|pod| pod.spec.tolerations.iter().any(|it| it.key == "sandbox"));
     let mut nodes: Vec<_> = tolerating.map(|pod| pod.node.as_deref()).collect();

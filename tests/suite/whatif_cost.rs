@@ -49,10 +49,10 @@ fn heartbeats_are_counted_after_the_last_added_fault_without_changing_a_fact() {
     let simulate = |announced: Option<usize>| {
         let mut run = Run::new(plan.clone(), Options::default());
         announced.into_iter().for_each(|faults| run.count_heartbeats(faults));
-        run.engine.run_until(Time::from_secs(33));
+        run.run_until(Time::from_secs(33));
         let counted_before = run.engine.counting.counted();
         run.add_fault(fault.clone());
-        run.engine.run_until(Time::from_secs(420));
+        run.run_until(Time::from_secs(420));
         let counting = &run.engine.counting;
         ((counted_before > 0, counting.counted() > 50, counting.is_void()), run.finish().digest)
     };

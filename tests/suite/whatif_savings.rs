@@ -78,7 +78,7 @@ fn the_measures_are_ranked_and_their_total_is_no_sum() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "answers: takes many seconds"]
 fn all_outputs_have_the_table_and_a_seed_gives_the_same_bytes() {
     let folder = TempDir::new().unwrap();
     let (out, markdown) = (folder.path().display().to_string(), folder.path().join("report.md"));
@@ -168,7 +168,7 @@ fn requests_follow_the_highest_usage_or_the_recommendation() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "answers: takes many seconds"]
 fn unknown_limits_and_prices_are_no_saving_of_nothing() {
     let output = sim_line(&format!("whatif {GROUPS} --savings --complete --seed 1 --no-output"), &[]);
     let configured = printed(&output).lines().find(|line| line.contains("as configured")).unwrap();
@@ -201,7 +201,7 @@ fn a_move_to_karpenter_stops_paying_for_the_drained_nodes() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "answers: takes many seconds"]
 fn new_spot_nodes_are_interrupted() {
     let pool = fs::read_to_string(Path::new(CWD).join(POOL)).unwrap().replace("[on-demand]", "[spot]");
     let (_folder, path) = folder(&|_| {}, &[("pool.yaml", &pool)]);

@@ -170,7 +170,7 @@ fn each_kind_of_workload_works_in_scenarios_and_reports() {
         let loaded = runs::load_source(&scenario(settings), &[]);
         let mut run = Run::new(loaded.plan, Options::default());
         let deleted = run.plan.start + DELETED;
-        run.engine.run_until(deleted);
+        run.run_until(deleted);
         for kind in kinds() {
             let key = Key::new(kind, "default", &name(kind));
             let stored = run.engine.actors.observer().get(&key).expect("the workload is not deleted yet");
@@ -178,7 +178,7 @@ fn each_kind_of_workload_works_in_scenarios_and_reports() {
             assert_eq!(workload.available, workload.replicas, "{start}: the status of {key}");
             assert!(stored.object.meta().generation > 1, "{start}: {key} has changed");
         }
-        run.engine.run_until(run.end());
+        run.run_until(run.end());
         let record = run.finish();
         assert_eq!(record.violations.len() + record.unfinished.len(), 0, "{start}: {record:?}");
         for verdict in &record.expectations {

@@ -64,8 +64,8 @@ pub fn digest_line(record: &Record) -> String {
     format!("digest {}\n", record.digest)
 }
 
-/// The summary without its last line. With `verbose`, that of Docker hosts shows every container and
-/// event.
+/// The summary without its last line. With `verbose`, that of Docker hosts shows every container
+/// and event.
 pub fn body(report: &Report, colours: bool, verbose: bool) -> String {
     let paint = Paint(colours);
     let model = &report.model;

@@ -12,8 +12,8 @@ pub fn created(kind: Kind, manifest: Value) -> Option<Object> {
     violations(&object).is_empty().then_some(object)
 }
 
-/// The object of an edited manifest. `None` if the edit has made it invalid. The old object may have
-/// violations of its own, for example where an import has removed values.
+/// The object of an edited manifest. `None` if the edit has made it invalid. The old object may
+/// have violations of its own, for example where an import has removed values.
 pub fn edited(old: &Object, manifest: Value) -> Option<Object> {
     let new = Object::from_json_as(old.kind(), manifest).ok()?;
     let mut added = violations(&new);

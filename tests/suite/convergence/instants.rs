@@ -1,5 +1,5 @@
-//! Faults at the very instant of a timer. A drawn time never meets one, but the round times of users
-//! do, and a component may then take a step on a machine that has just stopped.
+//! Faults at the very instant of a timer. A drawn time never meets one, but the round times of
+//! users do, and a component may then take a step on a machine that has just stopped.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -11,7 +11,7 @@ use clustersim_simulator::host::sim::Run;
 use serde_json::{Value, json};
 
 use super::generator::{Dice, LASTING_NODES};
-use super::{advance, plan_of, save};
+use super::{advance, keeps_scenarios, plan_of, save};
 use crate::runs::{effort, for_each, load, seeds};
 
 /// A later timer is not waited for.
@@ -79,6 +79,9 @@ fn faults_at_the_instants_of_timers_break_nothing() {
             advance(&mut run, end)
         };
         let failure = catch_unwind(AssertUnwindSafe(simulate)).unwrap_or_else(|_| Err("a panic".to_owned())).err();
+        if keeps_scenarios() {
+            save(&scenario);
+        }
         failure.map(|why| format!("{}: {why}\n", save(&scenario).display()))
     });
     let failures: String = failures.into_iter().flatten().collect();

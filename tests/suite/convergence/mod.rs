@@ -145,10 +145,14 @@ fn save(scenario: &Value) -> PathBuf {
     file
 }
 
-#[test]
 #[expect(clippy::disallowed_methods, reason = "SIM_KEEP_SCENARIOS keeps the files")]
+fn keeps_scenarios() -> bool {
+    std::env::var_os("SIM_KEEP_SCENARIOS").is_some()
+}
+
+#[test]
 fn random_scenarios_converge() {
-    let (seeds, keeps) = (seeds(effort(16, 150)), std::env::var_os("SIM_KEEP_SCENARIOS").is_some());
+    let seeds = seeds(effort(16, 150));
     let faults = for_each(&seeds, |seed| {
         let generated = generate(*seed);
         let file = save(&generated.scenario);
@@ -156,7 +160,7 @@ fn random_scenarios_converge() {
         let fault = fault.unwrap_or_else(|_| Some(Fault::Broken("a panic".to_owned())));
         match &fault {
             Some(fault) => println!("{}: {fault:#?}", file.display()),
-            None if keeps => {}
+            None if keeps_scenarios() => {}
             None => std::fs::remove_file(&file).unwrap(),
         }
         fault

@@ -150,7 +150,7 @@ fn the_other_pages_work() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "manual: takes many seconds"]
 fn slow_commands_print_what_the_pages_show() {
     check_pages(|_| true, Pace::Slow);
 }

@@ -61,7 +61,7 @@ fn run_script(name: &str, script: &Script) -> Result<(Timeline, Record), String>
     let (mut now, mut seen) = (start, Revision(0));
     while now < end {
         now = (now + RESOLUTION).min(end);
-        run.engine.run_until(now);
+        run.run_until(now);
         let stores = run.engine.actors.etcd_members().into_iter().filter_map(|(_, member)| member.store());
         let Some(store) = stores.max_by_key(|store| store.revision()).filter(|store| store.revision() > seen) else {
             continue;

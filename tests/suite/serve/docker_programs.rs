@@ -5,7 +5,7 @@
 use super::programs::passes;
 
 #[test]
-#[ignore = "needs python3"]
+#[ignore = "real-time: needs python3"]
 fn the_recorded_cases_pass() {
     let runner = r#"python3 tests/serve/docker/conform.py "$DOCKER_HOST" --registry registry.example --jobs 8 --words"#;
     let printed = passes(&["--docker"], &["sh", "-c", runner]);
@@ -13,19 +13,19 @@ fn the_recorded_cases_pass() {
 }
 
 #[test]
-#[ignore = "needs docker"]
+#[ignore = "docker-client: needs docker"]
 fn the_client_builds_pushes_pulls_and_runs() {
     passes(&["tests/serve/docker/hosts.json", "--speed", "10"], &["bash", "tests/serve/docker/client.sh"]);
 }
 
 #[test]
-#[ignore = "needs docker and docker-compose"]
+#[ignore = "docker-programs: needs docker and docker-compose"]
 fn compose_brings_a_project_up_and_down() {
     passes(&["--docker", "--speed", "10"], &["bash", "tests/serve/docker/compose.sh"]);
 }
 
 #[test]
-#[ignore = "needs docker-py"]
+#[ignore = "docker-programs: needs docker-py"]
 fn docker_py_runs_builds_and_follows_events() {
     passes(&["--docker"], &["python3", "tests/serve/docker/test_python.py"]);
 }

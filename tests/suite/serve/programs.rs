@@ -97,62 +97,62 @@ fn the_manual_shows_the_examples_as_they_are() {
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL"]
+#[ignore = "kubectl: needs SIM_KUBECTL"]
 fn kubectl_prints_what_the_manual_shows() {
     session_passes("## Lose a node");
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL, and a python with the package kubernetes in SIM_PROGRAMS"]
+#[ignore = "clients: needs SIM_KUBECTL, and a python with the package kubernetes in SIM_PROGRAMS"]
 fn the_scheduler_of_the_manual_spreads_pods() {
     session_passes("## Write a scheduler");
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL"]
+#[ignore = "kubectl: needs SIM_KUBECTL"]
 fn kubectl_manages_a_deployment() {
     passes(&["--skip-waits"], &["bash", "tests/serve/kubectl.sh"]);
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL, and python in SIM_PROGRAMS"]
+#[ignore = "kubectl: needs SIM_KUBECTL, and python in SIM_PROGRAMS"]
 fn kubectl_runs_commands_in_containers() {
     passes(&["--skip-waits"], &["bash", "tests/serve/exec.sh"]);
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL, and helm in SIM_PROGRAMS"]
+#[ignore = "clients: needs SIM_KUBECTL, and helm in SIM_PROGRAMS"]
 fn helm_installs_upgrades_rolls_back_and_uninstalls() {
     passes(&["--skip-waits"], &["bash", "tests/serve/helm.sh"]);
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL, and k9s and python in SIM_PROGRAMS"]
+#[ignore = "clients: needs SIM_KUBECTL, and k9s and python in SIM_PROGRAMS"]
 fn k9s_shows_pods_and_nodes() {
     passes(&["--skip-waits"], &["python", "tests/serve/test_k9s.py"]);
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL, and a python with the package kubernetes in SIM_PROGRAMS"]
+#[ignore = "clients: needs SIM_KUBECTL, and a python with the package kubernetes in SIM_PROGRAMS"]
 fn the_python_client_reads_writes_and_watches() {
     passes(&["--skip-waits"], &["python", "tests/serve/test_client.py"]);
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL, and kopf in SIM_PROGRAMS"]
+#[ignore = "clients: needs SIM_KUBECTL, and kopf in SIM_PROGRAMS"]
 fn an_operator_manages_its_custom_resource() {
     passes(&["--skip-waits"], &["bash", "tests/serve/examples/site_test.sh"]);
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL, and kube-scheduler in SIM_PROGRAMS"]
+#[ignore = "clients: needs SIM_KUBECTL, and kube-scheduler in SIM_PROGRAMS"]
 fn kube_scheduler_binds_and_preempts() {
     passes(&["--without", "scheduler", "--speed", "3"], &["bash", "tests/serve/scheduler.sh"]);
 }
 
 /// `tests/upstream-types/real_server.py` has recorded the answers.
 #[test]
-#[ignore = "needs SIM_KUBECTL, python3 and openssl"]
+#[ignore = "clients: needs SIM_KUBECTL, python3 and openssl"]
 fn roles_tokens_and_webhooks_answer_in_the_words_of_a_real_server() {
     for name in ["access", "webhooks"] {
         let script = format!("python3 tests/serve/{name}.py | diff tests/serve/{name}.txt -");
@@ -161,7 +161,7 @@ fn roles_tokens_and_webhooks_answer_in_the_words_of_a_real_server() {
 }
 
 #[test]
-#[ignore = "needs SIM_KUBECTL, openssl, and kopf in SIM_PROGRAMS"]
+#[ignore = "clients: needs SIM_KUBECTL, openssl, and kopf in SIM_PROGRAMS"]
 fn an_operator_with_webhooks_passes_with_its_role_and_fails_without_a_verb() {
     let test = ["bash", "tests/serve/operator/test.sh"];
     passes(&["--skip-waits"], &test);
