@@ -59,7 +59,7 @@ fn the_same_test_requests_fail_whether_or_not_the_others_are_counted() {
 }
 
 /// Five services with random calls and capacities, and one random trouble at 30 s. Some calls keep
-/// so many connections.
+/// `kept` connections.
 fn random_application(seed: u64, kept: u32) -> Value {
     let mut stream = Seed(seed).stream("application");
     let mut pick = |values: Value| values[stream.index(values.as_array().map_or(1, Vec::len))].clone();

@@ -65,7 +65,7 @@ pub fn effort<T>(quick: T, thorough: T) -> T {
     if std::env::var_os("SIM_THOROUGH").is_some_and(|value| value == "1") { thorough } else { quick }
 }
 
-/// One in so many of the cases. A [thorough](effort) test gets all.
+/// Returns every `one_in`-th case, or all cases if the test is [thorough](effort).
 pub fn sample<T>(cases: &[T], one_in: usize) -> Vec<&T> {
     cases.iter().step_by(effort(one_in, 1)).collect()
 }

@@ -17,7 +17,7 @@ use crate::runs::{effort, for_each, load, seeds};
 /// A later timer is not waited for.
 const HORIZON: Duration = Duration::from_secs(10);
 
-/// Adds a short fault that begins at a timer of its target, soon after so many milliseconds.
+/// Adds a short fault that begins at its target's next timer. `after` is in milliseconds.
 pub fn add_fault(scenario: &mut Value, after: u64, dice: &mut Dice) {
     let mut run = Run::new(plan_of(scenario).unwrap(), Options::default());
     run.run_until(run.plan.start + Duration::from_millis(after));

@@ -37,7 +37,7 @@ pub const BUGS: [&str; 2] = ["change-during-sync-lost", "pull-queue-stops"];
 const STUCK_ONE_IN: usize = 500;
 /// One in so many seeds also has a client of `sim serve`. Such a run takes several times as long.
 const SERVED_ONE_IN: u64 = 8;
-/// One in so many of the other seeds also has a fault at the instant of a timer.
+/// A seed that is a multiple of this number gets a fault at a timer, unless its run is served.
 const ON_TIMER_ONE_IN: u64 = 3;
 
 /// More objects than this mean that a controller creates them in a loop.
