@@ -98,9 +98,6 @@ pub fn advise(
         };
         let controls: Vec<(usize, Measures)> = controls.par_iter().filter_map(control).collect();
         let trial = |change: &Change, number: usize| {
-            if !change.keeps_imports_valid(&sites) {
-                return None;
-            }
             let restarted = Vec::from_iter(change.restarts(&sites).filter(|_| number == 0));
             let controls = restarted.iter().map(|site| controls.iter().find(|it| it.0 == *site));
             let controls = controls.collect::<Option<Vec<_>>>()?;

@@ -2,11 +2,9 @@
 
 use clustersim_base::Duration;
 use clustersim_manifest::{Node, Path, indexed, parse_path};
-use clustersim_objects::{Key, Kind, Object, Quantity};
+use clustersim_objects::{Key, Kind, Quantity};
 use clustersim_scenario::units::{format_duration, parse_duration, parse_quantity};
 use serde_json::Value;
-
-use crate::change::made;
 
 /// The kind of the site that has the settings of the scenario itself.
 pub(super) const SCENARIO: &str = "scenario";
@@ -142,16 +140,6 @@ impl Edit {
 impl Change {
     pub fn settings(&self, sites: &[Site]) -> Vec<String> {
         self.edits.iter().map(|edit| edit.setting(sites)).collect()
-    }
-
-    /// Whether the imported objects stay valid. The loading of a scenario checks only manifests.
-    pub fn keeps_imports_valid(&self, sites: &[Site]) -> bool {
-        let after_edits = |site: usize| {
-            let old = Object::from_json(sites[site].json.clone()).ok()?;
-            made::edited(&old, edited(&sites[site].json, site, &self.edits)?)
-        };
-        let mut changed = self.edits.iter().filter_map(|edit| edit.site);
-        changed.all(|site| !sites[site].is_imported || after_edits(site).is_some())
     }
 
     /// The imported workloads whose pods the change replaces. That alone may move them away from a
