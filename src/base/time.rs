@@ -4,7 +4,7 @@
 //! of a scenario. A run with the default therefore starts at `Time::ZERO`, and a `Time` can be
 //! written as an RFC 3339 time stamp without knowing the run. Reports subtract the run's start.
 
-use std::fmt;
+use std::fmt::{self, Write};
 use std::ops::{Add, AddAssign, Mul, Sub};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -98,9 +98,16 @@ pub fn rfc3339(unix_nanos: i128, decimals: usize) -> String {
     let seconds = unix_nanos.div_euclid(1_000_000_000) as i64;
     let ((year, month, day), clock) = (civil_from_days(seconds.div_euclid(86_400)), seconds.rem_euclid(86_400));
     let (hour, minute, second) = (clock / 3600, clock / 60 % 60, clock % 60);
-    let fraction = format!(".{:09}", unix_nanos.rem_euclid(1_000_000_000));
-    let fraction = if decimals == 0 { "" } else { &fraction[..=decimals] };
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}Z")
+    // An object has many times, and `format!` is slow at padding.
+    let mut text = String::with_capacity(30);
+    write!(text, "{year:04}").expect("a String takes any text");
+    for (separator, number) in [('-', month), ('-', day), ('T', hour), (':', minute), (':', second)] {
+        text.extend([separator, char::from(b'0' + (number / 10) as u8), char::from(b'0' + (number % 10) as u8)]);
+    }
+    if decimals > 0 {
+        text += &format!(".{:09}", unix_nanos.rem_euclid(1_000_000_000))[..=decimals];
+    }
+    text + "Z"
 }
 
 /// Converts an RFC 3339 time of any year, ending in `Z` or an offset, to nanoseconds since
