@@ -48,6 +48,9 @@ pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoA
     let (mut trial, mut remedies) = (experiment.trial(), Vec::new());
     let mut next = finding.remedy.clone();
     while let Some(remedy) = next.take().filter(|it| !remedies.contains(it) && remedies.len() < MOST_STEPS) {
+        if is_refused(&mut trial.plan, &remedy) {
+            break;
+        }
         if !follow(&mut trial, &remedy) {
             // Advice that can't be simulated stays, also as the last of several steps.
             if !remedies.is_empty() {
@@ -75,6 +78,11 @@ pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoA
 /// Tries the advice for all further findings, together in one run.
 pub fn try_others(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoAnswer> {
     let (mut trial, mut followed, seed) = (experiment.trial(), Vec::new(), answer.shown_seed);
+    for finding in answer.findings.iter_mut().skip(1) {
+        if finding.remedy.as_ref().is_some_and(|remedy| is_refused(&mut trial.plan, remedy)) {
+            finding.instead = None;
+        }
+    }
     let is_harm = |finding: &&Finding| finding.class.verdict() <= Verdict::Harm && finding.seeds.contains(&seed);
     for remedy in answer.findings.iter().filter(is_harm).filter_map(|finding| finding.remedy.as_ref()) {
         if !followed.contains(remedy) && follow(&mut trial, remedy) {
@@ -192,15 +200,22 @@ fn objects_mut(plan: &mut Plan) -> impl Iterator<Item = &mut Arc<Object>> {
 
 /// Makes the [`settings`] in the cluster, and in each manifest. Returns whether any object changes.
 pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
-    let edited = |object: &Object| {
-        let settings = Some(settings(remedy, object)).filter(|settings| !settings.is_empty())?;
-        let mut manifest = Node::from_json(&object.to_json());
-        for (path, value) in settings {
-            clustersim_manifest::set(&mut manifest, &parse_path(&path).ok()?, Node::from_json(&value)).ok()?;
-        }
-        made::edited(object, manifest.to_json())
-    };
-    objects_mut(plan).filter_map(|object| edited(object).map(|new| *object = Arc::new(new))).count() > 0
+    objects_mut(plan).filter_map(|object| edited(object, remedy).map(|new| *object = Arc::new(new))).count() > 0
+}
+
+/// The object with the remedy. `None` if the remedy is not about it, or makes it invalid.
+fn edited(object: &Object, remedy: &Remedy) -> Option<Object> {
+    let settings = Some(settings(remedy, object)).filter(|settings| !settings.is_empty())?;
+    let mut manifest = Node::from_json(&object.to_json());
+    for (path, value) in settings {
+        clustersim_manifest::set(&mut manifest, &parse_path(&path).ok()?, Node::from_json(&value)).ok()?;
+    }
+    made::edited(object, manifest.to_json())
+}
+
+/// Whether an API server would refuse an object with this remedy.
+fn is_refused(plan: &mut Plan, remedy: &Remedy) -> bool {
+    objects_mut(plan).any(|object| !settings(remedy, object).is_empty() && edited(object, remedy).is_none())
 }
 
 /// Returns false if the workload needs a budget, and can't get a valid one.
