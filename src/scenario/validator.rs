@@ -161,7 +161,10 @@ impl<'a> Walker<'a> {
                         if self.errors.is_full() { error } else { error.suggesting(&entry.key, known.clone()) };
                     if error.suggestion.is_none() && !self.errors.is_full() {
                         // The field may belong to another object.
-                        error.suggestion = path_of(self.schema, &entry.key).map(Into::into);
+                        match path_of(self.schema, &entry.key) {
+                            Some(path) if path == *entry.key => error.message += ": it belongs at the top level",
+                            path => error.suggestion = path.map(Into::into),
+                        }
                     }
                     if error.suggestion.is_none() && !self.errors.is_full() {
                         let names = known.filter(|name| !name.starts_with('$')).collect::<Vec<_>>();

@@ -1,5 +1,5 @@
 //! Collects warnings about settings that a cluster accepts, but that are probably mistakes: those
-//! of [`idle`](crate::lower::idle) and [`unplaceable`](super::unplaceable), and amounts that can't be
+//! of [`dangling`](super::dangling) and [`unplaceable`](super::unplaceable), and amounts that can't be
 //! meant.
 
 use std::sync::Arc;
