@@ -81,12 +81,15 @@ pub fn write_whole(dir: &Path, name: &str, write: impl FnOnce(&Path) -> io::Resu
 
 /// Writes a file that only its owner can read, as [`write_whole`] does.
 pub fn write_private(dir: &Path, name: &str, text: &str) -> Result<(), ReportError> {
-    write_whole(dir, name, |path| {
-        // The file of a killed process would keep its permissions.
-        _ = fs::remove_file(path);
-        let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-        io::Write::write_all(&mut file, text.as_bytes())
-    })
+    write_whole(dir, name, |path| create_private(path, text))
+}
+
+/// Makes a new file that only its owner can read, in place of any old one.
+pub fn create_private(path: &Path, text: &str) -> io::Result<()> {
+    // An old file may have other permissions, or be open in another process.
+    _ = fs::remove_file(path);
+    let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    io::Write::write_all(&mut file, text.as_bytes())
 }
 
 /// Writes a resolved scenario. If it has the lines of a journal, it is as private as the journal.

@@ -3,9 +3,8 @@
 
 use std::cell::Cell;
 use std::ffi::OsString;
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
@@ -125,7 +124,7 @@ fn serve_as<R: Simulation>(loaded: Loaded, options: &Options, notify: &mut dyn F
     let mut session = Rc::into_inner(link.0).expect("all tasks have ended").session.into_inner();
     let credentials = session.end().unwrap_or_else(|error| {
         session.journal.error.get_or_insert(error);
-        SortedSet::new()
+        session.journal.credentials().unwrap_or_default()
     });
     let unsaved = session.journal.error.map(cannot_write);
     let earlier_failures = session.earlier_failures.iter().cloned().collect();
@@ -221,10 +220,7 @@ pub(crate) struct PrivateFile(pub PathBuf);
 
 impl PrivateFile {
     pub fn write(path: PathBuf, text: &str) -> io::Result<PrivateFile> {
-        // The file of a killed server may have other permissions, or be open in another process.
-        _ = fs::remove_file(&path);
-        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path);
-        let written = file.and_then(|mut file| file.write_all(text.as_bytes()));
+        let written = clustersim_report::files::create_private(&path, text);
         let private = PrivateFile(path);
         written.map_err(|error| about(&format!("cannot write {}", private.0.display()), error))?;
         Ok(private)

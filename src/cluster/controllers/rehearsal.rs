@@ -73,11 +73,16 @@ fn list_as_changes(kinds: &[Kind], cache: &Cache, observe: &mut dyn FnMut(&Chang
 }
 
 /// [`sync`] without the type of its controller.
-type Sync<'a, I> = dyn FnMut(&I, Time, &mut Items<I>) -> Option<Verb> + 'a;
+type SyncItem<'a, I> = dyn FnMut(&I, Time, &mut Items<I>) -> Option<Verb> + 'a;
 
 /// Syncs the items, and then those that these syncs have queued.
 #[inline(never)]
-fn sync_all<I: WorkItem>(items: Items<I>, is_settled: &dyn Fn(&I) -> bool, now: Time, sync: &mut Sync<I>) -> Vec<Verb> {
+fn sync_all<I: WorkItem>(
+    items: Items<I>,
+    is_settled: &dyn Fn(&I) -> bool,
+    now: Time,
+    sync: &mut SyncItem<I>,
+) -> Vec<Verb> {
     let first: SortedSet<I> = items.due.into_iter().map(|(item, ..)| item).collect();
     let mut writes = Vec::new();
     let mut queued = Items::default();
