@@ -65,7 +65,10 @@ pub fn names_manifests(named: &str) -> bool {
     };
     match named {
         "-" => true,
-        _ => path.is_file() && read_file(named, path).is_ok_and(|text| has_manifests(&text)),
+        _ => {
+            path.is_file()
+                && read_file(named, path).is_ok_and(|text| begins_with_manifest(named, &text) || has_manifests(&text))
+        }
     }
 }
 
@@ -439,4 +442,12 @@ fn known_work(object: &Object) -> Option<Duration> {
     // The Job controller waits at most ten minutes before a retry.
     let retries = if has_flaw(object) { job.backoff_limit.unwrap_or(6) } else { 0 };
     Some((one * rounds + (one + Duration::from_secs(600)) * retries).min(LONGEST))
+}
+
+/// Whether the first of several documents is a manifest. The rest of a long file needs no parsing
+/// then.
+fn begins_with_manifest(named: &str, text: &[u8]) -> bool {
+    let Some((first, _)) = str::from_utf8(text).ok().and_then(|text| text.split_once("\n---\n")) else { return false };
+    clustersim_manifest::parse_manifests(named, first.as_bytes())
+        .is_ok_and(|stream| stream.documents.iter().any(is_manifest))
 }
