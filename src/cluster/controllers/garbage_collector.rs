@@ -262,7 +262,14 @@ impl Controller for GarbageCollector {
         }
         due.order_by(|one, other| (one.key.kind(), &one.key).cmp(&(other.key.kind(), &other.key)));
         for stored in due {
-            items.add_because(stored.key.clone(), clustersim_base::Duration::ZERO, stored.because());
+            // An owner that waits for its dependents is the cause of their deletion.
+            let meta = stored.object.meta();
+            let mut owners = meta
+                .owner_references
+                .iter()
+                .filter_map(|owner| cache.get(&owner_key(&self.kinds, owner, &meta.namespace)?));
+            let origin = owners.find(|owner| waits_in_foreground(owner.object.meta())).unwrap_or(stored);
+            items.add_because(stored.key.clone(), clustersim_base::Duration::ZERO, origin.because());
         }
     }
 
