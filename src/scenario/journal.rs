@@ -18,7 +18,8 @@ use serde_json::Value;
 
 /// The name of the journal in the folder of a served run.
 pub const FILE: &str = "journal.jsonl";
-pub const HEADER: &str = r#"{"format":2}"#;
+/// `rules` must grow whenever the same inputs give a served cluster other revisions or times.
+pub const HEADER: &str = r#"{"format":2,"rules":2}"#;
 /// Begins a line in which confidential values are replaced.
 pub const MASKED: &str = r#"{"masked":true,"#;
 
@@ -73,6 +74,11 @@ pub fn edition(header: &str) -> Option<Edition> {
         2 => Some(Edition::Second),
         _ => None,
     }
+}
+
+/// Whether a journal with this first line was recorded with the rules of this program.
+pub fn has_current_rules(header: &str) -> bool {
+    json(header).ok() == json(HEADER).ok()
 }
 
 /// Adds a line to the checksum of the lines before it, which begins at 0.

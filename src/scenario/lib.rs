@@ -19,6 +19,7 @@ pub mod file;
 #[doc(hidden)]
 pub mod graph;
 mod gzip;
+mod hindsight;
 #[doc(hidden)]
 pub mod journal;
 #[doc(hidden)]

@@ -33,6 +33,10 @@ pub struct Outside {
     open: SortedMap<u64, Open>,
     deadlines: Agenda,
     answers: Vec<ApiResponse>,
+    /// The fact of the latest write that has one.
+    pub last_write: Cause,
+    /// The requests in `inbox` that a replay has marked.
+    marks: SortedMap<u64, ReplayMark>,
 }
 
 #[derive(Default, Clone, Copy)]
@@ -41,6 +45,15 @@ enum Link {
     Idle,
     Dialing(Conn),
     Open(Conn),
+}
+
+/// How the replay of a journal keeps the old outcome of a write.
+#[derive(Clone, Copy)]
+pub enum ReplayMark {
+    /// The write is recorded, but sent as a dry run.
+    Refused,
+    /// The write is sent again. It is already recorded, with this fact.
+    Repeated(Cause),
 }
 
 /// A request without its last answer.
@@ -57,6 +70,11 @@ impl Outside {
         self.count
     }
 
+    /// Marks a request that was just taken.
+    pub fn mark(&mut self, id: u64, mark: ReplayMark) {
+        self.marks.insert(id, mark);
+    }
+
     /// Removes and returns the answers and watch events so far, in order.
     pub fn take_answers(&mut self) -> Vec<ApiResponse> {
         std::mem::take(&mut self.answers)
@@ -71,7 +89,7 @@ impl Outside {
         self.open.iter().filter(|(_, open)| open.is_watch).map(|(id, _)| *id).collect()
     }
 
-    fn begin(&mut self, now: Time, ApiRequest { id, verb }: ApiRequest, out: &mut Outbox) {
+    fn begin(&mut self, now: Time, ApiRequest { id, mut verb }: ApiRequest, out: &mut Outbox) {
         out.because(Cause::NONE);
         if let Verb::CancelWatch { watch } = verb {
             let is_unsent = self.unsent.contains_key(&watch);
@@ -80,10 +98,16 @@ impl Outside {
             }
             return;
         }
-        if let Verb::Submit(submission) = &verb
+        let mark = self.marks.remove(&id);
+        if let Some(ReplayMark::Repeated(cause)) = mark {
+            out.because(cause);
+        } else if let Verb::Submit(submission) = &verb
             && let Some(text) = intent(submission)
         {
-            out.record(Fact::new(Subject::Actor(Address::Outside), What::decided(text)));
+            self.last_write = out.record(Fact::new(Subject::Actor(Address::Outside), What::decided(text)));
+        }
+        if let (Some(ReplayMark::Refused), Verb::Submit(submission)) = (mark, &mut verb) {
+            submission.is_dry_run = true;
         }
         let deadline = now + TIMEOUT;
         self.open.insert(id, Open { is_watch: matches!(verb, Verb::Watch { .. }), deadline });
@@ -191,7 +215,7 @@ impl Actor for Outside {
 
 /// The text of the fact that causes a write: `kubectl asked to create Deployment default/web`.
 /// `None` for dry runs, Leases and Events, which would only fill the record.
-fn intent(Submission { key, part, change, manager, is_dry_run, .. }: &Submission) -> Option<String> {
+pub fn intent(Submission { key, part, change, manager, is_dry_run, .. }: &Submission) -> Option<String> {
     let kind = key.kind();
     if *is_dry_run || kind == Kind::Lease || (kind.name(), kind.group()) == ("Event", "") {
         return None;

@@ -19,4 +19,8 @@ pub struct Served {
     /// The lines of a journal, instead of its file.
     #[serde(default)]
     pub lines: Vec<String>,
+    /// Written by the replay of a journal of another version: what the record of that run says
+    /// about the outcomes of the writes.
+    #[serde(default)]
+    pub hindsight: Option<String>,
 }

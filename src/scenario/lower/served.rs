@@ -1,12 +1,14 @@
 //! Lowers the field `served`.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use clustersim_base::digest::stable_hash;
 use clustersim_base::{Duration, Name};
 use clustersim_manifest::{Concern, Errors, InputError, Node, Place};
 use clustersim_objects::{Edition, Key, ServedKinds};
+use clustersim_report::saved;
 use clustersim_simulator::engine::plan::{OutsideInput, Plan, Served};
 use serde_json::{Value, json};
 
@@ -54,7 +56,11 @@ impl Lowering<'_> {
     pub(super) fn journal(&mut self, written: &file::Served) -> Served {
         let Some(name) = &written.journal else {
             let lines: Vec<&str> = written.lines.iter().map(String::as_str).collect();
-            return if lines.is_empty() { Served::default() } else { self.inputs("served.lines", &lines) };
+            return if lines.is_empty() {
+                Served::default()
+            } else {
+                self.recorded_run("served.lines", &lines, written, None)
+            };
         };
         if !written.lines.is_empty() {
             let message = "both \"journal\" and \"lines\" are given".to_owned();
@@ -64,7 +70,7 @@ impl Lowering<'_> {
         // A journal may be larger than other input files.
         let is_file = std::fs::metadata(&path).map(|found| found.is_file());
         let bytes =
-            is_file.and_then(|is| if is { std::fs::read(path) } else { Err(io::Error::other("it is no file")) });
+            is_file.and_then(|is| if is { std::fs::read(&path) } else { Err(io::Error::other("it is no file")) });
         let bytes =
             bytes.map_err(|error| self.error("served.journal", format!("{shown} cannot be read: {error}"), |it| it));
         let Ok(bytes) = bytes else { return Served::default() };
@@ -73,7 +79,31 @@ impl Lowering<'_> {
         let text = String::from_utf8_lossy(&bytes[..whole]);
         let lines: Vec<&str> = text.lines().collect();
         self.resolve_field("served", &json!({ "without": written.without, "lines": lines }));
-        self.inputs(&shown, &lines)
+        self.recorded_run(&shown, &lines, written, Some(&path.with_file_name(saved::FILE)))
+    }
+
+    /// The inputs of a journal, and their old outcomes if another version has recorded it.
+    fn recorded_run(&mut self, shown: &str, lines: &[&str], written: &file::Served, record: Option<&Path>) -> Served {
+        let served = self.inputs(shown, lines);
+        if self.docker_hosts.is_some() || served.inputs.is_empty() || journal::has_current_rules(lines[0]) {
+            return served;
+        }
+        let saved = written.hindsight.as_ref().and_then(|text| serde_json::from_str(text).ok());
+        let hindsight = saved.unwrap_or_else(|| {
+            let record = record.and_then(|path| saved::read(path).ok());
+            crate::hindsight::collect(&served.inputs, record.as_ref())
+        });
+        if hindsight.has_record {
+            self.resolve_field("served.hindsight", &json!(hindsight).to_string().into());
+        } else {
+            let message = format!(
+                "another version recorded the journal, and the {} of that run is not beside it, \
+                 so a write may have another outcome",
+                saved::FILE
+            );
+            self.warn(Concern::Other, "served", message);
+        }
+        Served { hindsight: Some(Arc::new(hindsight)), ..served }
     }
 
     fn inputs(&mut self, shown: &str, lines: &[&str]) -> Served {
@@ -132,7 +162,7 @@ impl Lowering<'_> {
             self.warn(Concern::Other, "served", message);
             last = last.max(self.duration);
         }
-        Served { inputs: inputs.into(), end: Some(self.start + last), edition, read_behaviour: None }
+        Served { inputs: inputs.into(), end: Some(self.start + last), edition, ..Served::default() }
     }
 
     /// Lowers a fault as if the run began after `at`. The result does not depend on other faults,

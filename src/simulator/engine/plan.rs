@@ -4,6 +4,8 @@
 pub(crate) mod calls;
 pub(crate) mod faults;
 #[doc(hidden)]
+pub mod hindsight;
+#[doc(hidden)]
 pub mod imported;
 #[doc(hidden)]
 pub mod memory;

@@ -1,6 +1,7 @@
 //! The routes of `sim serve` still answer, and its journals can still be replayed.
 
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 use super::{FOURTH, Release, THIRD, missing_keys, text};
 use crate::serve::Server;
@@ -61,4 +62,39 @@ fn a_journal_of_format_2_repeats_the_containers_of_a_docker_host() {
     for row in table(&FOURTH.path("runs/served-docker")).lines() {
         assert!(now.lines().any(|now| now.starts_with(row)), "{row}: {now}");
     }
+}
+
+/// `tests/serve/racing_client.py` made these journals. Pods now start at other times, with other
+/// names and revisions.
+#[test]
+fn each_write_of_an_old_journal_keeps_its_outcome() {
+    let mut wrong = String::new();
+    for folder in std::fs::read_dir(FOURTH.path("journals")).unwrap() {
+        let folder = folder.unwrap().path();
+        let loaded = crate::runs::load(folder.join("scenario.json").to_str().unwrap(), &[]);
+        let mut run = clustersim_simulator::host::sim::Run::new(loaded.plan, Default::default());
+        run.engine.actors.observer.collect_changes();
+        run.run_until(run.end());
+        let changes = run.engine.actors.observer.take_changes().objects;
+        let now = BTreeSet::from_iter(
+            changes.iter().filter_map(|stored| Some(stored.object.meta().annotation("write")?.as_str())),
+        );
+        let accepted = std::fs::read_to_string(folder.join("accepted.txt")).unwrap();
+        let then = BTreeSet::from_iter(accepted.split_whitespace());
+        let record = run.finish();
+        if now != then {
+            wrong += &format!(
+                "{}: lost {:?}, gained {:?}: {:?}\n",
+                folder.display(),
+                &then - &now,
+                &now - &then,
+                record.assumptions
+            );
+        }
+        // The saved scenario of the replay needs no record beside it.
+        let saved =
+            clustersim_scenario::Source { file: "saved.json".into(), text: loaded.resolved.into(), folder: None };
+        assert_eq!(crate::runs::simulate_plan(crate::runs::load_source(&saved, &[]).plan).digest, record.digest);
+    }
+    assert!(wrong.is_empty(), "{wrong}");
 }

@@ -22,6 +22,8 @@ pub struct Served {
     pub end: Option<Time>,
     /// The edition in which that run was served. Components find it in their `ServedKinds`.
     pub edition: Edition,
+    /// Set if that run followed other rules than this program does.
+    pub hindsight: Option<Arc<super::hindsight::Hindsight>>,
     /// Reads the behaviour in the annotation of a pod. `None` if it is not valid.
     pub read_behaviour: Option<fn(&str) -> Option<Behaviour>>,
 }

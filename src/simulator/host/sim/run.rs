@@ -5,6 +5,7 @@ use std::sync::Arc;
 use clustersim_base::{Duration, Time};
 
 use super::SimHost;
+use super::served::adapter::Adapter;
 use crate::engine::plan::{FaultPlan, Initial, NodePlan, Plan, PlanKind};
 use crate::engine::record::audit::Audit;
 use crate::engine::record::{Counts, ImageLog, Inventory, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
@@ -58,6 +59,8 @@ pub struct Run {
     pub engine: Engine<Cluster, SimHost>,
     /// How many recorded inputs of a served run have been repeated.
     pub(super) replayed: usize,
+    /// Passes them instead, if another version has recorded them.
+    pub(super) adapter: Option<Box<Adapter>>,
 }
 
 impl Run {
@@ -93,7 +96,8 @@ impl Run {
         // Builds push their images without a request from any actor.
         engine.host.arm_registry(&mut engine.queue);
         engine.host.check_first_containers(&mut engine.queue);
-        Run { plan, engine, replayed: 0 }
+        let adapter = plan.served.as_ref().and_then(Adapter::new).map(Box::new);
+        Run { plan, engine, replayed: 0, adapter }
     }
 
     /// Simulates the whole run like [`run`], and collects the writes to the API.
@@ -157,7 +161,7 @@ impl Run {
     }
 
     pub(super) fn finish_at(self, now: Time) -> Record {
-        let Run { plan, mut engine, .. } = self;
+        let Run { plan, mut engine, adapter, .. } = self;
         engine.check_stalls();
         engine.end_requests();
         let held_at_boot = engine.actors.expectations.held_at_boot();
@@ -194,6 +198,7 @@ impl Run {
             ..Record::default()
         };
         record.assumptions.extend(engine.host.assumption_of_starvation());
+        record.assumptions.extend(adapter.iter().flat_map(|adapter| adapter.doubts()));
         record
             .assumptions
             .extend(plan.cloud.iter().flat_map(|cloud| engine.recorder.ledger.assumptions(cloud)).cloned());

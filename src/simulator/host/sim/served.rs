@@ -1,5 +1,9 @@
 //! Passes inputs from outside to a served run. A live run and its replay both use [`Run::feed`].
 
+pub(super) mod adapter;
+mod names;
+mod versions;
+
 use clustersim_base::{Cause, Time};
 use clustersim_clients::outside::Outside;
 use clustersim_protocol::wire::Address;
@@ -12,6 +16,11 @@ use crate::engine::record::steps;
 impl Run {
     /// Runs up to and including `until`, with the recorded inputs of a served run.
     pub fn run_until(&mut self, until: Time) {
+        if let Some(mut adapter) = self.adapter.take() {
+            adapter.run_until(self, until);
+            self.adapter = Some(adapter);
+            return;
+        }
         let Some(served) = &self.plan.served else { return self.engine.run_until(until) };
         let inputs = served.inputs.clone();
         for (at, input) in inputs[self.replayed..].iter().take_while(|(at, _)| *at <= until) {
@@ -24,7 +33,7 @@ impl Run {
     }
 
     /// Runs up to and including `at`, and then passes an input. Returns the id of a request, the
-    /// number of the first fault, or else 0.
+    /// number of the first fault, 1 for a reply that was awaited, or else 0.
     pub fn feed(&mut self, at: Time, input: OutsideInput) -> u64 {
         self.engine.run_until(at);
         match input {
@@ -59,10 +68,11 @@ impl Run {
                 0
             }
             OutsideInput::Reply(call, reply) => {
-                if self.engine.actors.answer_call(call, reply) {
+                let is_awaited = self.engine.actors.answer_call(call, reply);
+                if is_awaited {
                     self.engine.rearm(Address::Api(call.server));
                 }
-                0
+                u64::from(is_awaited)
             }
             OutsideInput::EndFault(number) => {
                 self.engine.end_fault(number);

@@ -132,13 +132,16 @@ impl ApiServer {
     }
 
     /// Takes the reply to a call, unless no write waits for it. Read the deadline again afterwards.
-    pub fn answer_call(&mut self, id: CallId, reply: Reply) {
+    /// Returns whether a write waited for this reply.
+    pub fn answer_call(&mut self, id: CallId, reply: Reply) -> bool {
         let has_asked = |review: &Review| review.open().any(|(number, _)| number == id.number);
         let found = self.outside.waiting.iter_mut().find(|(_, (_, review))| has_asked(review));
         if let Some((&write, (_, review))) = found.filter(|_| id.incarnation == self.incarnation) {
             review.answer(id.number, reply);
             self.arm(Time::ZERO, Timer::Review(write));
+            return true;
         }
+        false
     }
 
     /// Reads the webhooks with URLs again.

@@ -31,6 +31,6 @@ impl Cluster {
     pub(crate) fn answer_call(&mut self, id: CallId, reply: Reply) -> bool {
         let index = usize::from(id.server.0).checked_sub(1);
         let server = index.and_then(|index| self.servers.get_mut(index)?.as_mut());
-        server.map(|server| server.answer_call(id, reply)).is_some()
+        server.is_some_and(|server| server.answer_call(id, reply))
     }
 }
