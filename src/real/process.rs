@@ -299,6 +299,10 @@ impl Runtime for ProcessRuntime {
             }
             // Only outside clients resize pods.
             ContainerOp::Resize { .. } => {}
+            // The payload has no other programs, so a hook only takes the time of its `sleep`.
+            ContainerOp::Hook { container, hook } => {
+                answers.push(answer(ContainerEvent::HookEnded { container, hook, success: true }))
+            }
             ContainerOp::RemoveImages { .. } => answers.push(answer(ContainerEvent::ImagesRemoved(Default::default()))),
             ContainerOp::Pull { image, .. } => {
                 let result = Ok(self.plan.images.size(&image));

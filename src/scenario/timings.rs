@@ -65,6 +65,14 @@ impl Lower<u64> for Percent {
     }
 }
 
+type Names = Vec<String>;
+
+impl Lower<Vec<clustersim_base::Name>> for Names {
+    fn lower(&self) -> Vec<clustersim_base::Name> {
+        self.iter().map(|name| name.as_str().into()).collect()
+    }
+}
+
 macro_rules! lower_to_itself {
     ($($type:ty)*) => { $(impl Lower<$type> for $type { fn lower(&self) -> $type { *self } })* };
 }
@@ -312,6 +320,9 @@ overrides! {
         image_pull_initial_backoff: Span in BACKOFF => image_pull_initial_backoff,
         /// The longest wait before an image pull. Default 5m.
         image_pull_max_backoff: Span in BACKOFF => image_pull_max_backoff,
+        /// The sysctls that pods may set besides the safe ones, such as "net.core.somaxconn" or
+        /// "net.*". In an imported cluster, an empty list allows all. Default [].
+        allowed_unsafe_sysctls: Names => allowed_unsafe_sysctls,
         /// Pull one image at a time on each node. Default true.
         serialize_image_pulls: bool => serialize_image_pulls,
         /// The most pulls at a time on each node. Needs `serializeImagePulls: false`. Default: no
@@ -418,9 +429,9 @@ mod tests {
     }
 
     #[test]
-    fn every_setting_but_a_flag_has_a_range() {
+    fn every_setting_but_a_flag_or_a_list_has_a_range() {
         for (component, field, schema) in settings() {
-            let is_flag = schema["type"].as_array().is_some_and(|types| types[0] == "boolean");
+            let is_flag = schema["type"].as_array().is_some_and(|types| types[0] == "boolean" || types[0] == "array");
             let range = Range::words(&schema);
             assert_eq!(range.is_some_and(|range| range.contains(" to ")), !is_flag, "{component}.{field}");
         }

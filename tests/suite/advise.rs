@@ -219,9 +219,16 @@ fn every_setting_of_the_table_is_valid_and_leaves_faults_load_and_expectations_a
 
 #[test]
 fn the_table_has_every_timing_with_its_default() {
-    // These describe the world, and no operator can set them.
-    let given =
-        ["delay", "volumeProvisionTime", "volumeDeleteTime", "volumeAttachTime", "volumeDetachTime", "startUpTime"];
+    // These describe the world, and no operator can set them. A list of sysctls is no timing.
+    let given = [
+        "delay",
+        "volumeProvisionTime",
+        "volumeDeleteTime",
+        "volumeAttachTime",
+        "volumeDetachTime",
+        "startUpTime",
+        "allowedUnsafeSysctls",
+    ];
     let (schema, rows) = (serde_json::from_str::<Value>(&clustersim_scenario::schema()).unwrap(), rows());
     for (component, group) in schema["$defs"]["Timings"]["properties"].as_object().unwrap() {
         let name = group["$ref"].as_str().unwrap().rsplit('/').next().unwrap();

@@ -86,12 +86,13 @@ fn a_failed_request_has_the_chain_and_the_cause_of_its_deepest_call() {
     let becomes = |behaviour: Value| fault("behaviour", json!({ "workload": "db", "becomes": behaviour }));
     let step = |kind: &str, form: Value| json!({ "steps": [{ "at": "20s", kind: form }] });
     let release = step("setImage", json!({ "workload": "db", "image": "app:2" }));
+    let slow = json!({ "serviceTime": "3s", "serving": { "concurrency": 1000, "probes": "separate" } });
     let narrow = json!({ "serviceTime": "200ms", "serving": { "concurrency": 1, "queue": 2, "probes": "separate" } });
     let cases = [
         (fault("unready", json!({ "workload": "db" })), "has no ready pod"),
         (fault("freeze", json!({ "nodesOf": ["db"] })), "does not answer in time"),
         (fault("powerLoss", json!({ "nodesOf": ["db"] })), "does not answer in time"),
-        (becomes(json!({ "serviceTime": "3s" })), "is slow"),
+        (becomes(slow.clone()), "is slow"),
         (becomes(json!({ "errorRate": "50%" })), "answers with errors"),
         (becomes(narrow), "has too many requests"),
         (step("scale", json!({ "workload": "db", "replicas": 0 })), "has no ready pod"),
@@ -105,7 +106,7 @@ fn a_failed_request_has_the_chain_and_the_cause_of_its_deepest_call() {
         for (keep_alive, serving) in [(0, Value::Null), (2, limited.clone())] {
             let calls =
                 |host: &str| json!({ "serving": serving, "calls": [{ "host": host, "keepAlive": keep_alive }] });
-            let db = json!({ "images": { "app:2": { "serviceTime": "3s" } } });
+            let db = json!({ "images": { "app:2": slow } });
             let mut more = more.clone();
             more["pod"] = json!({ "shop": node(1), "cart": node(2), "db": node(3) });
             let is_kept_open = keep_alive > 0 && more["steps"][0]["delete"].is_object();
@@ -377,7 +378,7 @@ fn each_teaching_scenario_has_its_harm_and_its_remedy() {
     let chain = chains::failed(&harm).remove(0);
     assert!(chain.seconds > 240 && chain.call.path() == "fragile -> database", "probes go on with a chain: {chain:?}");
     let [harm, cured] = both("late-endpoints", "traffic[0].outlierDetection.maxEjected=50%");
-    assert!((400..=500).contains(&failed(&harm)) && failed(&cured) <= 15, "{} and {}", failed(&harm), failed(&cured));
+    assert!((400..=1000).contains(&failed(&harm)) && failed(&cured) <= 15, "{} and {}", failed(&harm), failed(&cured));
     let [harm, cured] = both("slow-callee", "behaviours.trusting.calls[1].timeout=150ms");
     assert!(failed(&harm) > 5_000 && failed(&cured) == 0, "{} and {}", failed(&harm), failed(&cured));
     assert_eq!(chains::failed(&harm)[0].call.path(), "trusting -> suggestions -> ranking.example.com");

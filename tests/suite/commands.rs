@@ -337,7 +337,7 @@ fn manifests_are_judged_by_their_commands_and_assumptions_are_named() {
         (deployment(one(shell("sleep 900; exit 1"))), 1, "restart"),
         (deployment(one(shell("sleep 3600"))), 0, ""),
         (deployment(one(shell("serve"))), 0, "the commands of deployment/web are not simulated"),
-        (deployment(one(with(shell("sleep infinity"), probe))), 0, "the command opens no port"),
+        (deployment(one(with(shell("sleep infinity"), probe))), 1, "the command opens no port"),
         (
             deployment(json!({ "initContainers": [shell("false")], "containers": [{ "name": "a", "image": "a" }] })),
             1,

@@ -173,7 +173,7 @@ fn no_container_starts_from_a_spec_that_a_real_node_cannot_run() {
         (&["MAIN.image=a::1"], invalid, "InspectFailed", "couldn't parse image name \"a::1\""),
         (&["MAIN.imagePullPolicy=Never"], never, "ErrImageNeverPull", "with pull policy of Never"),
         (&[non_root, root], Hindrance::RunsAsRoot, "Failed", "container's runAsUser breaks non-root policy"),
-        (&["MAIN.resources.limits.memory=512m"], low("512m"), "FailedCreatePodSandBox", "memory limit too low?"),
+        (&["MAIN.resources.limits.memory=512m"], low("512m"), "FailedMount", "no space left on device"),
         (&["SPEC.resources.limits.memory=1Mi"], low("1Mi"), "FailedCreatePodSandBox", "memory limit too low?"),
         (&[init], low("2Mi"), "BackOff", "Back-off restarting failed container a"),
     ];

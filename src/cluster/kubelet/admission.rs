@@ -63,7 +63,7 @@ impl PodFailure {
         self.reason.starts_with(OUT_OF)
     }
 
-    fn rejected(reason: impl Into<String>, why: impl std::fmt::Display) -> PodFailure {
+    pub fn rejected(reason: impl Into<String>, why: impl std::fmt::Display) -> PodFailure {
         PodFailure::new(reason, format!("{REJECTED}{why}"))
     }
 

@@ -12,13 +12,15 @@ use clustersim_objects::{
     Condition, Conditions, Container, ContainerState, ContainerStatus, Object, Pod, PodSpec, PodStatus, Quantity,
     Stored,
 };
+use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::container::ContainerOp;
+use serde_json::json;
 
 use super::Env;
 use super::admission::Admitted;
 use super::backoff::Backoff;
 use super::pod_manager::Shared;
-use super::pod_worker::{ContainerRecord, Observed, PodWorker, Sandbox, Stage, State, Stop, pod_of};
+use super::pod_worker::{ContainerRecord, Observed, Operation, PodWorker, Sandbox, Stage, State, pod_of};
 
 /// How often a resize is tried again while the node has no room for it (our choice).
 const RESIZE_RETRY: Duration = Duration::from_secs(10);
@@ -36,8 +38,18 @@ pub(super) struct Extras {
     /// The containers that are restarted for a new spec, whatever their restart policy is.
     pub outdated: SortedSet<u16>,
     pub ephemeral: Vec<Container>,
+    /// The containers whose granted resources are not yet in effect.
+    resizing: SortedMap<u16, Resizing>,
     /// The Pod with resources that the node has not granted, and the reason and the message.
     refused: Option<(Stored, &'static str, String)>,
+}
+
+#[derive(Debug)]
+struct Resizing {
+    /// The container with the resources that it still has.
+    from: Container,
+    /// Set once the container runtime has refused the new ones.
+    retry_at: Option<Time>,
 }
 
 fn regular(spec: &PodSpec) -> impl Iterator<Item = &Container> {
@@ -117,12 +129,47 @@ impl PodWorker {
             if new.image != old.image || (has_begun && new.restarts_for_resize(old)) {
                 self.cause = self.stored.because();
                 // Back-offs are kept for each version of a container.
-                (self.record(index).backoff, self.record(index).hold_until) = (Backoff::default(), Time::ZERO);
+                self.record(index).backoff = Backoff::default();
+                self.record(index).is_held = false;
                 self.extras.get_or_insert_default().outdated.extend(has_begun.then_some(index));
             } else if has_begun && new.resources != old.resources {
-                let to = Box::new(self.new_container(index, env.shape));
-                env.out.container(ContainerOp::Resize { container: self.id(index), to });
+                self.extras
+                    .get_or_insert_default()
+                    .resizing
+                    .entry(index)
+                    .or_insert_with(|| Resizing { from: old.clone(), retry_at: None });
+                self.resize(index, env);
             }
+        }
+    }
+
+    fn resize(&self, index: u16, env: &mut Env) {
+        let to = Box::new(self.new_container(index, env.shape));
+        env.out.container(ContainerOp::Resize { container: self.id(index), to });
+    }
+
+    pub(super) fn resized(&mut self, index: u16, success: bool, env: &mut Env) {
+        let resizing = &mut self.extras.get_or_insert_default().resizing;
+        if !success {
+            if let Some(resize) = resizing.get_mut(&index) {
+                resize.retry_at = Some(env.now + RESIZE_RETRY);
+            }
+        } else if resizing.remove(&index).is_some() && resizing.is_empty() {
+            let of_one = |it: &Container| json!({ "name": it.name, "resources": it.resources });
+            let all = json!({ "containers": Vec::from_iter(self.pod().spec.containers.iter().map(of_one)) });
+            env.event(ObjectEvent::normal(&self.stored, "ResizeCompleted", format!("Pod resize completed: {all}")));
+        }
+    }
+
+    /// Tries a lower memory limit again, since the container may use less by now.
+    fn repeat_resize(&mut self, index: u16, env: &mut Env) {
+        let resizing = &mut self.extras.get_or_insert_default().resizing;
+        let Some(retry_at) = resizing.get_mut(&index).and_then(|resize| resize.retry_at.as_mut()) else { return };
+        if *retry_at <= env.now {
+            *retry_at = Time::NEVER;
+            self.resize(index, env);
+        } else {
+            self.retry_at = self.retry_at.min(*retry_at);
         }
     }
 
@@ -163,16 +210,16 @@ impl PodWorker {
             }
         }
         for index in 0..self.regular_count() {
+            self.repeat_resize(index, env);
             let (container, record) = (self.spec(index).0, &self.containers[usize::from(index)]);
             let has_other_image = self.last_image(index).is_some_and(|image| *image != container.image);
             let is_due = self.is_outdated(index) || (has_other_image && !self.is_regular_init(index));
-            if is_due && record.state == State::Running && record.stop == Stop::No {
+            if is_due && record.state == State::Running && self.operation == Operation::None {
                 let message = format!("Container {} definition changed, will be restarted", container.name);
                 self.container_event(index, false, "Killing", message, env);
                 self.extras.get_or_insert_default().outdated.insert(index);
-                self.grace_until = env.now + self.spec_grace();
                 env.out.because(self.cause);
-                self.stop(index, env);
+                self.kill(index, self.spec_grace(), env);
             }
         }
     }
@@ -193,7 +240,7 @@ impl PodWorker {
                 own.image_id = own.image.clone();
             }
             if !container.resources.requests.is_empty() {
-                own.set_resources(container);
+                own.set_resources(extras.resizing.get(&index).map_or(container, |resize| &resize.from));
             }
             let has_begun = if self.is_sidecar(index) { record.started } else { own.ready };
             incomplete.extend((is_init && !has_begun).then_some(container.name.as_str()));
@@ -207,18 +254,22 @@ impl PodWorker {
             };
             condition.message = format!("containers with {state} status: [{}]", names.join(" ")).into();
         }
-        let ephemeral = (self.regular_count()..self.indexes().end).map(|index| self.container_status(index, false));
+        let ephemeral = (self.regular_count()..self.indexes().end).map(|index| self.container_status(index));
         let ephemeral: Vec<_> = ephemeral.map(|own| ContainerStatus { ready: false, started: None, ..own }).collect();
         status.set_ephemeral_statuses(&ephemeral);
-        match &extras.refused {
-            Some((_, reason, message)) => {
-                let pending = Condition::new(Pod::RESIZE_PENDING, true, *reason, now);
-                status.conditions.set(Condition { message: message.clone().into(), ..pending });
-                // The next status has `PodScheduled` last again.
-                let scheduled = status.conditions.iter().position(|it| it.kind == "PodScheduled").unwrap_or(0);
-                status.conditions[scheduled..].rotate_left(1);
-            }
-            None => status.conditions.retain(|condition| condition.kind != Pod::RESIZE_PENDING),
-        }
+        let pending = extras.refused.as_ref().map(|(_, reason, message)| (*reason, message.as_str()));
+        set_resize_condition(status, Pod::RESIZE_PENDING, pending, now);
+        let is_stuck = extras.resizing.values().any(|resize| resize.retry_at.is_some());
+        let error = ("Error", "cannot decrease memory limits: the new limit is below the current usage");
+        set_resize_condition(status, "PodResizeInProgress", is_stuck.then_some(error), now);
     }
+}
+
+/// Sets a condition with a reason and a message, or removes it.
+fn set_resize_condition(status: &mut PodStatus, kind: &'static str, why: Option<(&'static str, &str)>, now: Time) {
+    let Some((reason, message)) = why else { return status.conditions.retain(|condition| condition.kind != kind) };
+    status.conditions.set(Condition { message: message.to_owned().into(), ..Condition::new(kind, true, reason, now) });
+    // The next status has `PodScheduled` last again.
+    let scheduled = status.conditions.iter().position(|it| it.kind == "PodScheduled").unwrap_or(0);
+    status.conditions[scheduled..].rotate_left(1);
 }

@@ -51,19 +51,16 @@ pub(super) fn first_sync_after(now: Time, until: Time, stream: &mut Stream) -> T
 }
 
 impl Config {
-    /// The first sync after the back-off of a crashed container, which ends at `until`.
+    /// When a sync is repeated that has failed for the back-off of a crashed container, which ends
+    /// at `until`.
     ///
-    /// Since Kubernetes 1.35, a failed sync is repeated after the remaining back-off, with jitter
-    /// 0.5 and at most `sync_frequency` later (k/k PR 133066, `pod_workers.go`, completeWork).
-    pub(super) fn sync_after_crash(&self, now: Time, until: Time, stream: &mut Stream) -> Time {
+    /// Since Kubernetes 1.35, that is after the remaining back-off, with jitter 0.5 and at most
+    /// `sync_frequency` later (k/k PR 133066, `pod_workers.go`, completeWork).
+    pub(super) fn retry_in_backoff(&self, now: Time, until: Time, stream: &mut Stream) -> Time {
         if self.version < KubernetesVersion::V1_35 {
-            return first_sync_after(now, until, stream);
+            return sync_retry(now, stream);
         }
-        let mut at = now;
-        while at < until {
-            at = at + stream.jitter((until - at).min(self.sync_frequency), 500);
-        }
-        at
+        now + stream.jitter((until - now).min(self.sync_frequency), 500)
     }
 
     pub(super) fn crash_backoff(&self, backoff: &mut Backoff, now: Time, exit: Time) {
@@ -99,7 +96,11 @@ mod tests {
             let config = Config { version, ..Config::default() };
             let waits = (0..1000).map(|_| {
                 let until = now + Duration::from_secs(back_off);
-                config.sync_after_crash(now, until, &mut stream).since(now).as_secs()
+                let mut at = now;
+                while at < until {
+                    at = config.retry_in_backoff(at, until, &mut stream);
+                }
+                at.since(now).as_secs()
             });
             waits.max().unwrap_or_default()
         };

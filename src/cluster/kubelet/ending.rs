@@ -33,9 +33,11 @@ impl PodWorker {
         shared: &mut Shared,
         env: &mut Env,
     ) {
+        // A pod that exceeds its own limit is no victim of its node (localStorageEviction).
+        let disrupted = !matches!(decision, Decision::Evicted(Eviction::OverLimit(_)));
         let text = format!("{}: {}", failure.reason, failure.message.trim()).into();
         self.cause = env.out.record(self.fact(What::Decided { text }).with(Detail::Decision(decision)));
-        self.failure = Some(Arc::new(PodFailure { disrupted: true, ..failure }));
+        self.failure = Some(Arc::new(PodFailure { disrupted, ..failure }));
         self.terminate(grace.min(self.spec_grace()), shared, env);
     }
 }

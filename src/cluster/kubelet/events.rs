@@ -178,9 +178,20 @@ impl PodWorker {
     /// Reports a failed probe.
     pub fn unhealthy(&self, index: u16, kind: ProbeKind, hindrance: Option<&Hindrance>, env: &mut Env) {
         let Some(probe) = self.probe_spec(index, kind) else { return };
+        if hindrance == Some(&Hindrance::ProbeCannotStart) {
+            let error = RuntimeError::NoProgram.words();
+            let message = format!("{} probe errored and resulted in unknown state: {error}", probe_name(kind));
+            return self.container_event(index, true, "Unhealthy", message, env);
+        }
         // The simulated containers give no output. A server that isn't healthy answers with 503.
-        let output = if matches!(hindrance, Some(Hindrance::ProbeTimedOut { .. })) {
+        let output = if matches!(hindrance, Some(Hindrance::ProbeTimedOut { .. } | Hindrance::SlowAnswer { .. })) {
             self.timed_out(index, probe)
+        } else if let (
+            Some(Hindrance::NoListener { port } | Hindrance::UndeclaredPort { port }),
+            Sandbox::Running(ip),
+        ) = (hindrance, self.sandbox)
+        {
+            format!("dial tcp {ip}:{port}: connect: connection refused")
         } else if probe.http_get.is_some() {
             "HTTP probe failed with statuscode: 503".to_owned()
         } else {

@@ -5,7 +5,7 @@
 //! container runtime through [`clustersim_protocol::wire::container::ContainerOp`]. The parts:
 //! - `heartbeat`: registration, Lease and node status.
 //! - `pod_manager`: passes each input to the right pod worker.
-//! - `pod_worker`: runs one pod, with `pod_status`, `probes` and `volumes`.
+//! - `pod_worker`: runs one pod, with `syncs`, `hooks`, `pod_status`, `probes` and `volumes`.
 //! - `unstartable`, `gates`: why a pod's spec keeps it from starting, or from being ready.
 //! - `events`: what the kubelet reports about its pods and its node.
 //! - `images`, `admission`, `backoff`, `oom`: shared by the pods of the node.
@@ -30,11 +30,11 @@
 //! Go's tickers keep their phase.
 //!
 //! Invariants:
-//! - A pod has at most one operation (create sandbox, pull, create, start) in progress.
+//! - A pod has at most one operation (create sandbox, pull, create, start, hook, kill) in progress.
 //! - A pod worker goes from sync to terminating to terminated, and never back.
 //! - A pod has at most one status patch or delete request in progress.
 //!
-//! Not modelled: the time that mounting takes, and hooks other than a preStop sleep. Only kubelets
+//! Not modelled: the time that mounting takes. Only kubelets
 //! with outside clients follow changes of a running pod's spec (`amendments`).
 
 mod admission;
@@ -46,6 +46,7 @@ mod events;
 pub mod eviction;
 mod gates;
 mod heartbeat;
+mod hooks;
 mod image_gc;
 mod images;
 mod initial_admission;
@@ -63,6 +64,8 @@ mod runtime_health;
 pub mod shutdown;
 mod stalls;
 mod static_pods;
+mod syncs;
+mod sysctls;
 mod unstartable;
 mod volumes;
 
@@ -109,8 +112,8 @@ pub struct Config {
     pub node_status_update_frequency: Duration,
     /// How often an unchanged node status is sent. Default 5 min.
     pub node_status_report_frequency: Duration,
-    /// How often upstream syncs every pod again. Default 1 min. It has no effect here, because a
-    /// pod is synced whenever it has something to do.
+    /// How often upstream syncs every pod again. Default 1 min. It limits the wait of a failed
+    /// sync, and delays changes of mounted ConfigMaps and Secrets.
     pub sync_frequency: Duration,
     /// How often the PLEG lists the containers. Default 1 s.
     pub pleg_relist_period: Duration,
@@ -154,6 +157,8 @@ pub struct Config {
     /// No container starts with a lower memory limit, in bytes. Default 6 MiB, which Docker Engine
     /// requires because runc fails with less (moby/moby issue 41167).
     pub least_memory_limit: i64,
+    /// The names of further sysctls that pods may set. A name may end in `*`. Default: none.
+    pub allowed_unsafe_sysctls: Vec<Name>,
     /// When the readiness gates of pods are set. Default: never.
     pub gates: GateDelays,
     /// The nodes of an imported cluster, with the pressure that each reported. It lasts, because
@@ -197,6 +202,7 @@ impl Default for Config {
             strict_references: false,
             for_clients: None,
             least_memory_limit: 6 << 20,
+            allowed_unsafe_sysctls: Vec::new(),
             gates: GateDelays::default(),
             imported_nodes: Arc::default(),
             planted: Planted::default(),

@@ -2,11 +2,12 @@
 //! `pod_workers.go`, `kuberuntime_manager.go`).
 //!
 //! [`PodWorker::sync`] is level-triggered. Each event first updates the worker's state. The sync
-//! then compares that state with the spec and starts the next operation.
+//! then compares that state with the spec and starts the next operation. `syncs` has the rules for
+//! what the worker may know at that time.
 
 use std::sync::Arc;
 
-use clustersim_base::{Duration, KubernetesVersion, Name, Time, stable_hash};
+use clustersim_base::{Duration, Name, Time, stable_hash};
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Conditions, Object, Pod, PodStatus, Stored};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Verb};
@@ -51,9 +52,14 @@ impl PodWorker {
                 self.relist_after_start(shared, env);
             }
         }
+        if self.has_put_off_deletion() && !env.runtime.sync_loop_blocked(env.now) {
+            self.observe(shared, false, env);
+            self.terminate_as_deleted(shared, env);
+        }
         if self.stage == Stage::Terminating {
             self.continue_termination(shared, env);
         }
+        self.schedule_queued_sync(shared, env);
         self.advance_gates(env);
         self.report(env);
     }
@@ -63,11 +69,15 @@ impl PodWorker {
     fn is_steady(&self) -> bool {
         matches!(self.sandbox, Sandbox::Running(_))
             && !self.has_started
-            && self
-                .containers
-                .iter()
-                .all(|record| record.state == State::Running && record.observed == Observed::Running)
+            && self.containers.iter().all(|record| {
+                record.state == State::Running && record.observed == Observed::Running && record.failed_probe.is_none()
+            })
             && !self.is_api_terminal()
+    }
+
+    /// Whether the pod was deleted during a sync that is now over.
+    fn has_put_off_deletion(&self) -> bool {
+        self.stage == Stage::Sync && !self.delays_termination() && self.pod().meta.is_deleting()
     }
 
     /// All containers have ended by themselves. The sync that finds this out is followed by another
@@ -86,18 +96,11 @@ impl PodWorker {
         self.removed && self.stage == Stage::Terminated
     }
 
-    /// Handles the timers that have expired: relist, preStop hooks, probes and the active deadline.
+    /// Handles the timers that have expired: relist, hooks, probes and the active deadline.
     /// Held containers and reports are handled by the sync that follows.
     pub fn wake(&mut self, shared: &mut Shared, env: &mut Env) {
         let blocked = env.runtime.sync_loop_blocked(env.now);
-        if self.relist_at <= env.now {
-            self.relist_at = Time::NEVER;
-            // There is no relist while the runtime is unresponsive or the sync loop is blocked.
-            // `catch_up` schedules one afterwards.
-            if !blocked && !env.runtime.is_unresponsive() {
-                self.observe(shared, false, env);
-            }
-        }
+        self.begin_due_sync(shared, env);
         if self.retry_at <= env.now {
             self.retry_at = Time::NEVER;
         }
@@ -107,24 +110,18 @@ impl PodWorker {
         if self.report_at <= env.now {
             self.report_at = Time::NEVER;
         }
-        if self.stage == Stage::Sync && !blocked && self.active_until <= env.now {
+        if self.stage == Stage::Sync && !blocked && !self.delays_termination() && self.active_until <= env.now {
+            self.observe(shared, false, env);
             let message = "Pod was active on the node longer than the specified deadline";
             env.event(ObjectEvent::normal(&self.stored, "DeadlineExceeded", message));
             self.failure = Some(Arc::new(PodFailure::new("DeadlineExceeded", message)));
             self.terminate(self.spec_grace(), shared, env);
         }
+        self.wake_hooks(env);
         let request_timeout = env.runtime.is_unresponsive().then_some(env.config.runtime_request_timeout);
         for index in self.indexes() {
             let record = self.record(index);
-            if matches!(record.stop, Stop::Hook(until) if until <= env.now) {
-                record.stop = Stop::Sent;
-                if record.state == State::Running {
-                    let grace = self.grace_until.since(env.now).max(GRACE_MIN);
-                    env.out.container(ContainerOp::Stop { container: self.id(index), grace });
-                }
-            }
-            let record = self.record(index);
-            if record.state == State::Running && record.stop == Stop::No {
+            if !record.probes.is_empty() {
                 let due: SmallVec<[ProbeKind; 3]> =
                     record.probes.iter().filter(|probe| probe.next <= env.now).map(|probe| probe.kind).collect();
                 let timed_out: SmallVec<[ProbeKind; 3]> =
@@ -182,7 +179,10 @@ impl PodWorker {
     /// The sync loop has resumed: schedules a relist and handles a deletion that was requested in
     /// the meantime.
     pub fn catch_up(&mut self, shared: &mut Shared, env: &mut Env) {
-        self.schedule_relist(shared, env);
+        // A worker that still has a planned sync has missed none.
+        if self.sync_at == Time::NEVER {
+            self.schedule_relist(shared, env);
+        }
         if self.pod().meta.is_deleting() {
             self.handle_deletion(shared, env);
         }
@@ -190,7 +190,7 @@ impl PodWorker {
 
     /// Starts the next operation of a running pod: the sandbox, the init containers in order, then
     /// the app containers in order.
-    fn next_action(&mut self, shared: &mut Shared, env: &mut Env) {
+    pub fn next_action(&mut self, shared: &mut Shared, env: &mut Env) {
         if self.operation != Operation::None {
             return;
         }
@@ -205,19 +205,24 @@ impl PodWorker {
             }
             Sandbox::Running(_) => {}
         }
+        if self.kill_for_probe(env) {
+            return;
+        }
         let apps_began = (0..self.regular_count())
             .any(|index| !self.spec(index).1 && self.containers[usize::from(index)].state != State::Absent);
         for index in self.indexes() {
             let record = &self.containers[usize::from(index)];
             let startable = match record.state {
-                State::Absent => record.hold_until <= env.now,
-                State::Exited => {
-                    record.observed == Observed::Exited && record.hold_until <= env.now && self.is_restarted(index)
-                }
+                _ if record.is_held => false,
+                State::Absent => true,
+                State::Exited if record.observed == Observed::Exited => self.is_restarted(index),
+                State::Exited => self.is_replaced_in_this_sync(index),
                 State::Starting | State::Running => false,
             };
             if self.is_regular_init(index) {
-                if record.exit.is_some_and(|exit| exit.code == 0) || (apps_began && record.state != State::Running) {
+                let has_completed =
+                    record.observed == Observed::Exited && record.exit.is_some_and(|exit| exit.code == 0);
+                if has_completed || (apps_began && record.state != State::Running) {
                     continue;
                 }
                 if startable {
@@ -234,15 +239,6 @@ impl PodWorker {
             if self.is_sidecar(index) && !self.containers[usize::from(index)].started && !apps_began {
                 return;
             }
-        }
-    }
-
-    /// Observes the containers as soon as a sync has started all that it can (k/k PR 137362).
-    fn relist_after_start(&mut self, shared: &mut Shared, env: &mut Env) {
-        let is_over = self.has_started && self.operation == Operation::None && !env.runtime.is_unresponsive();
-        if is_over && env.config.version >= KubernetesVersion::V1_36 {
-            self.has_started = false;
-            self.observe(shared, false, env);
         }
     }
 
@@ -293,13 +289,10 @@ impl PodWorker {
     }
 
     fn start(&mut self, index: u16, shared: &mut Shared, env: &mut Env) {
-        let now = env.now;
-        let record = self.record(index);
-        if let (State::Exited, Some(exit)) = (record.state, record.exit) {
-            env.config.crash_backoff(&mut record.backoff, now, exit.at);
+        if self.holds_for_backoff(index, env) {
+            return;
         }
-        record.begin_attempt();
-        record.waiting = Waiting::Creating;
+        self.record(index).begin_attempt();
         if self.fails_for_image_name(index, env) {
             return;
         }
@@ -314,18 +307,10 @@ impl PodWorker {
                     let image = self.spec(index).0.image.clone();
                     self.record_hindrance_once(Some(index), Hindrance::ImageNeverPulled { image }, env);
                 }
-                self.hold(index, waiting, until);
+                let is_shown = self.record(index).waiting == waiting;
+                self.hold(index, waiting, if is_shown { until } else { sync_retry(env.now, env.stream) });
             }
         }
-    }
-
-    /// Delays the container's creation until `until`.
-    pub fn hold(&mut self, index: u16, waiting: Waiting, until: Time) {
-        let record = self.record(index);
-        record.state = State::Absent;
-        record.observed = Observed::Waiting;
-        record.waiting = waiting;
-        record.hold_until = until;
     }
 
     pub fn pulled(&mut self, index: u16, present: bool, env: &mut Env) {
@@ -399,63 +384,30 @@ impl PodWorker {
         let container = self.spec(id.index).0.name.clone();
         self.record_fact(What::ContainerStarted { container, attempt: id.attempt }, env);
         self.schedule_relist(shared, env);
-        if self.stage == Stage::Terminating && !self.is_sidecar(id.index) {
+        if self.stage == Stage::Terminating {
             self.stop(id.index, env);
+        } else {
+            self.begin_post_start(id.index, env);
         }
     }
 
     pub fn exited(&mut self, id: &ContainerId, exit: Exit, shared: &Shared, env: &mut Env) {
         let running = self.operation == Operation::Start(id.index);
-        let known = self.containers.get_mut(usize::from(id.index)).filter(|record| record.attempt == id.attempt);
+        let known = self.current(id);
         let Some(record) = known.filter(|record| record.state == State::Running || running) else { return };
         record.state = State::Exited;
         record.exit = Some(exit);
-        record.started = false;
-        record.ready = false;
-        record.probes.clear();
         if running {
             self.operation = Operation::None;
         }
+        self.end_probes(id.index, env);
         let spec = self.spec(id.index).0;
         let limit = || spec.resources.limits.get("memory").map_or_else(Name::default, |limit| limit.to_string().into());
         let out_of_memory = exit.oom_killed.then(limit);
         let what = What::ContainerExited { container: spec.name.clone(), code: exit.code, out_of_memory };
         self.record_fact(what, env);
+        self.end_hooks(id.index, env);
         self.schedule_relist(shared, env);
-    }
-
-    /// Schedules a relist, which will observe the latest change.
-    fn schedule_relist(&mut self, shared: &Shared, env: &Env) {
-        self.relist_at = self.relist_at.min(env.now.next_tick(shared.relist_origin, env.config.pleg_relist_period));
-    }
-
-    /// Performs a relist: copies each container's state into what the status shows, and starts its
-    /// probes or its back-off. `adopted`: the container was started by an earlier kubelet.
-    pub fn observe(&mut self, shared: &Shared, adopted: bool, env: &mut Env) {
-        for index in self.indexes() {
-            let record = self.record(index);
-            match (record.state, record.observed) {
-                (State::Exited, Observed::Exited) => {}
-                (State::Running, Observed::Running) => self.probe_unready(index, env),
-                (State::Running, _) => {
-                    record.observed = Observed::Running;
-                    self.begin_probes(index, adopted, shared.first_start, env);
-                }
-                (State::Exited, _) => {
-                    record.observed = Observed::Exited;
-                    let exit = record.exit.expect("an exited container has an exit code");
-                    let until = record.backoff.until(exit.at, env.config.crash_loop_max_backoff);
-                    if self.stage == Stage::Sync && self.is_restarted(index) && until > env.now {
-                        self.backing_off(index, env);
-                        let until = env.config.sync_after_crash(env.now, until, env.stream);
-                        let record = self.record(index);
-                        record.waiting = Waiting::CrashLoopBackOff;
-                        record.hold_until = until;
-                    }
-                }
-                (State::Absent | State::Starting, _) => {}
-            }
-        }
     }
 
     /// A watch has reported a new version of the Pod.
@@ -494,6 +446,7 @@ impl PodWorker {
     /// The pod is being deleted, or its grace period has been shortened.
     fn handle_deletion(&mut self, shared: &mut Shared, env: &mut Env) {
         match self.stage {
+            Stage::Sync if self.delays_termination() => {}
             Stage::Sync => self.terminate_as_deleted(shared, env),
             Stage::Terminating => {
                 let grace = self.deletion_grace();
@@ -530,8 +483,7 @@ impl PodWorker {
         Duration::from_secs(self.pod().spec.grace_period_seconds())
     }
 
-    /// Begins termination. It cannot be undone. All containers except sidecars are asked to stop in
-    /// parallel.
+    /// Begins termination. It cannot be undone. All containers are asked to stop in parallel.
     pub fn terminate(&mut self, grace: Duration, shared: &mut Shared, env: &mut Env) {
         if self.stage == Stage::Terminated {
             return;
@@ -541,32 +493,13 @@ impl PodWorker {
         self.stage = Stage::Terminating;
         self.retry_at = Time::NEVER;
         shared.images.forget(self.uid());
-        if matches!(self.operation, Operation::Pull(_) | Operation::Configure(_)) {
+        // Only these operations leave something that has to be stopped afterwards.
+        if !matches!(self.operation, Operation::Sandbox | Operation::Create(_) | Operation::Start(_)) {
             self.operation = Operation::None;
         }
-        for index in
-            self.indexes().filter(|index| self.is_running(*index) && !self.is_sidecar(*index)).collect::<Vec<_>>()
-        {
+        for index in self.indexes().filter(|index| self.is_running(*index)).collect::<Vec<_>>() {
             self.killing(index, None, env);
             self.stop(index, env);
-        }
-    }
-
-    /// Asks a container to stop by `grace_until`. Its preStop hook runs first and uses up part of
-    /// the grace period.
-    pub fn stop(&mut self, index: u16, env: &mut Env) {
-        let hook =
-            self.spec(index).0.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref()?.sleep_seconds());
-        let sleep = hook.map(Duration::from_secs);
-        let (id, left) = (self.id(index), self.grace_until.since(env.now));
-        let record = self.record(index);
-        match (record.stop, sleep) {
-            (Stop::No, Some(sleep)) => record.stop = Stop::Hook(env.now + sleep.min(left)),
-            (Stop::Hook(until), _) => record.stop = Stop::Hook(until.min(env.now + left)),
-            (Stop::No | Stop::Sent, _) => {
-                record.stop = Stop::Sent;
-                env.out.container(ContainerOp::Stop { container: id, grace: left.max(GRACE_MIN) });
-            }
         }
     }
 
@@ -574,14 +507,13 @@ impl PodWorker {
     /// the sandbox.
     fn continue_termination(&mut self, shared: &mut Shared, env: &mut Env) {
         if self.operation != Operation::None
-            || self.indexes().any(|index| self.is_running(index) && !self.is_sidecar(index))
+            || self.indexes().any(|index| self.containers[usize::from(index)].is_awaited() && !self.is_sidecar(index))
         {
             return;
         }
-        if let Some(last) = self.indexes().rev().find(|index| self.is_running(*index)) {
-            if self.record(last).stop == Stop::No {
-                self.killing(last, None, env);
-                self.stop(last, env);
+        if let Some(last) = self.indexes().rev().find(|index| self.containers[usize::from(*index)].is_awaited()) {
+            if self.record(last).stop == Stop::Queued {
+                self.signal(last, env);
             }
             return;
         }
@@ -606,8 +538,7 @@ impl PodWorker {
     /// Schedules the relist that the worker's next sync waits for. It must begin after the previous
     /// sync has ended (`pod_workers.go`, GetNewerThan).
     fn schedule_final_relist(&mut self, shared: &Shared, env: &Env) {
-        self.final_relist_at =
-            (env.now + Duration::from_nanos(1)).next_tick(shared.relist_origin, env.config.pleg_relist_period);
+        self.final_relist_at = shared.relist_after(env.now, env.config);
     }
 
     /// Sends the pod's status to the API server if it has changed. Deletes the Pod once it has

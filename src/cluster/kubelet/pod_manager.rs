@@ -22,6 +22,7 @@ use super::pod_probes::Probed;
 use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, pod_of};
 use super::preemption::Preemption;
 use super::static_pods::{StaticPods, is_static};
+use super::sysctls::check_sysctls;
 use super::{Env, STATUS_PASS, pod_key};
 
 /// The grace period of containers that no admitted pod has (`pod_workers.go`).
@@ -249,7 +250,8 @@ impl PodManager {
             let node = env.session.cache().get(node_key).and_then(|node| node.object.as_node());
             let is_shutting_down = env.runtime.is_shutting_down;
             let place = Place { shape: env.shape, node, pressure: env.pressure, is_shutting_down };
-            match self.shared.admitted.admit(worker.pod(), place) {
+            let allowed = check_sysctls(worker.pod(), &env.config.allowed_unsafe_sysctls);
+            match allowed.and_then(|()| self.shared.admitted.admit(worker.pod(), place)) {
                 Ok(()) => worker.admitted = true,
                 Err(rejection)
                     if nothing_runs && rejection.is_lack_of_resources() && self.preempt(&worker.stored, env.shape) =>
@@ -466,10 +468,24 @@ impl PodManager {
             }
             ContainerEvent::ProbesChanged { container } => {
                 self.with_worker(&container.pod, env, |worker, _, env| {
-                    let probes = worker.probed_container(&container).into_iter().flat_map(|it| &mut it.probes);
+                    let probes = worker.current(&container).into_iter().flat_map(|it| &mut it.probes);
                     probes.for_each(|probe| probe.cancel_promise(env.now));
                     worker.cause = cause;
                 });
+            }
+            ContainerEvent::HookEnded { container, hook, success } => {
+                self.with_worker(&container.pod, env, |worker, _, env| {
+                    worker.hook_ended(&container, hook, success, env)
+                });
+            }
+            ContainerEvent::Resized { container, success } => {
+                self.with_worker(&container.pod, env, |worker, _, env| worker.resized(container.index, success, env));
+            }
+            ContainerEvent::TerminationMessage { container, message } => {
+                if let Some(record) = self.workers.get_mut(&container.pod).and_then(|worker| worker.current(&container))
+                {
+                    record.messages.get_or_insert_default()[0] = message;
+                }
             }
             // `Kubelet::step` handles events about the whole machine.
             ContainerEvent::Removed { .. }

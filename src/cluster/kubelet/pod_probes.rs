@@ -8,8 +8,13 @@ use clustersim_protocol::wire::fact::What;
 
 use super::Env;
 use super::pod_manager::{Deferred, Shared};
-use super::pod_worker::{ContainerRecord, PodWorker, State, Stop};
-use super::probes::{ProbeWorker, initial_delay};
+use super::pod_worker::{ContainerRecord, Observed, PodWorker, Stage};
+use super::probes::{ProbeWorker, initial_delay, period};
+
+const KINDS: [ProbeKind; 3] = [ProbeKind::Startup, ProbeKind::Liveness, ProbeKind::Readiness];
+/// A pod's first sync creates the probe workers after one poll of its volumes (`volume_manager.go`,
+/// podAttachAndMountRetryInterval).
+const MOUNT_WAIT: Duration = Duration::from_millis(300);
 
 /// The result of a probe, as in `ContainerEvent::Probed`.
 pub(super) struct Probed {
@@ -26,7 +31,7 @@ impl PodWorker {
         let record = self.record(index);
         let Some(started_at) = record.started_at.filter(|_| record.started && !record.ready) else { return };
         if let Some(probe) = record.probe(ProbeKind::Readiness) {
-            probe.trigger(env.now, started_at + delay);
+            probe.trigger(env.now, started_at.truncate_to_second() + delay);
         }
     }
 
@@ -48,16 +53,16 @@ impl PodWorker {
             return;
         }
         let was_ready = adopted && first_start;
-        let kinds = [ProbeKind::Startup, ProbeKind::Liveness, ProbeKind::Readiness];
+
         // The list stays for the life of the container, so it gets no spare capacity.
-        let mut probes = Vec::with_capacity(kinds.iter().filter_map(|kind| self.probe_spec(index, *kind)).count());
+        let mut probes = Vec::with_capacity(KINDS.iter().filter_map(|kind| self.probe_spec(index, *kind)).count());
         let mut without_port = Vec::new();
-        for kind in kinds {
+        for kind in KINDS {
             if let Some(probe) = self.probe_spec(index, kind) {
                 // Probe workers are created with the pod's first sync and tick from there. After a
                 // restart of the kubelet, each one starts at a random time in its period.
-                let period = Duration::from_secs(probe.period_seconds.unwrap_or(10));
-                let origin = if adopted { env.stream.instant(env.now, period) } else { self.started_at };
+                let period = period(probe);
+                let origin = if adopted { env.stream.instant(env.now, period) } else { self.started_at + MOUNT_WAIT };
                 let (container, _) = self.spec(index);
                 probes.push(ProbeWorker::new(kind, probe, container, origin));
                 without_port.extend(probe.unknown_port(container).map(|port| (kind, port.to_owned())));
@@ -78,7 +83,8 @@ impl PodWorker {
         record.probes = probes;
         match startup_delay.filter(|_| !was_ready) {
             Some(delay) => {
-                let earliest = record.started_at.expect("a running container has a start time") + delay;
+                let earliest =
+                    record.started_at.expect("a running container has a start time").truncate_to_second() + delay;
                 record.probe(ProbeKind::Startup).expect("the startup probe was added above").begin(env.now, earliest);
             }
             None => self.startup_passed(index, adopted, was_ready, env),
@@ -93,26 +99,26 @@ impl PodWorker {
         record.ready = readiness.is_none() || was_ready;
         let started_at = record.started_at.expect("a running container has a start time");
         if let (Some(delay), Some(probe)) = (liveness, record.probe(ProbeKind::Liveness)) {
-            probe.begin(env.now, started_at + delay);
+            probe.begin(env.now, started_at.truncate_to_second() + delay);
         }
         if let (Some(delay), Some(probe)) = (readiness, record.probe(ProbeKind::Readiness)) {
             if was_ready {
                 probe.verdict = Some(true);
             }
             if adopted {
-                probe.begin(env.now, started_at + delay);
+                probe.begin(env.now, started_at.truncate_to_second() + delay);
             } else {
-                probe.trigger(env.now, started_at + delay);
+                probe.trigger(env.now, started_at.truncate_to_second() + delay);
             }
         }
     }
 
     pub fn probed(&mut self, id: &ContainerId, kind: ProbeKind, result: Probed, shared: &mut Shared, env: &mut Env) {
         let Probed { success, holds_until, hindrance } = result;
-        if !success && self.probed_container(id).is_some() {
+        if (!success || hindrance == Some(Hindrance::ProbeCannotStart)) && self.probed_container(id, kind).is_some() {
             self.unhealthy(id.index, kind, hindrance.as_ref(), env);
         }
-        let Some(record) = self.probed_container(id) else { return };
+        let Some(record) = self.probed_container(id, kind) else { return };
         let holds_until = if env.runtime.is_unresponsive() { Time::ZERO } else { holds_until };
         let Some(changed) = record.probe(kind).map(|probe| probe.answered(env.now, success, holds_until)) else {
             return;
@@ -120,7 +126,7 @@ impl PodWorker {
         // Readiness starts as failed, so a slow start-up changes no verdict.
         let delays_readiness = kind == ProbeKind::Readiness && !record.ready;
         match hindrance {
-            Some(by) if changed => {
+            Some(by) if changed && !success => {
                 record.is_hindered = true;
                 self.record_hindrance(Some(id.index), by, env);
             }
@@ -141,24 +147,71 @@ impl PodWorker {
         }
     }
 
-    pub fn probed_container(&mut self, id: &ContainerId) -> Option<&mut ContainerRecord> {
-        let known = self.containers.get_mut(usize::from(id.index)).filter(|record| record.attempt == id.attempt);
-        known.filter(|record| record.state == State::Running && record.stop == Stop::No)
+    /// The container, if it still has a worker for this probe.
+    fn probed_container(&mut self, id: &ContainerId, kind: ProbeKind) -> Option<&mut ContainerRecord> {
+        self.current(id).filter(|record| record.probes.iter().any(|probe| probe.kind == kind))
+    }
+
+    /// The readiness of a container may still change while it stops.
+    pub fn keep_only_readiness_probe(&mut self, index: u16) {
+        self.record(index).probes.retain(|probe| probe.kind == ProbeKind::Readiness);
+    }
+
+    /// Ends the probes of a container that has exited. No relist reports that in a terminating pod,
+    /// so a readiness probe over the network goes on there, and fails.
+    pub fn end_probes(&mut self, index: u16, env: &Env) {
+        let is_terminating = self.stage == Stage::Terminating;
+        let probes = &mut self.record(index).probes;
+        probes.retain(|probe| is_terminating && !probe.exec);
+        probes.iter_mut().for_each(|probe| probe.cancel_promise(env.now));
+    }
+
+    /// When a probe worker notices the exit of a container and changes its result, which causes a
+    /// sync. Call this before the exit is observed.
+    pub fn tick_that_finds_exit(&self, index: u16, now: Time) -> Option<Time> {
+        let record = &self.containers[usize::from(index)];
+        let changes_result = |kind: &ProbeKind| match kind {
+            _ if record.observed != Observed::Running => true,
+            _ if record.failed_probe == Some(*kind) => false,
+            ProbeKind::Liveness => true,
+            ProbeKind::Readiness => record.ready,
+            ProbeKind::Startup => !record.started,
+        };
+        let kinds = KINDS.into_iter().filter(changes_result);
+        kinds
+            .filter_map(|kind| Some(now.next_tick(self.started_at + MOUNT_WAIT, period(self.probe_spec(index, kind)?))))
+            .min()
+    }
+
+    /// Kills the first container that has failed its liveness or startup probe. Returns whether
+    /// there is one.
+    pub fn kill_for_probe(&mut self, env: &mut Env) -> bool {
+        let mut running = self.indexes().filter(|index| self.is_running(*index));
+        let Some((index, kind)) =
+            running.find_map(|index| Some((index, self.containers[usize::from(index)].failed_probe?)))
+        else {
+            return false;
+        };
+        // If no container would be left, the kubelet kills the whole pod, with the pod's grace
+        // period.
+        let pod_goes_on = self.is_replaced_in_this_sync(index)
+            || self.indexes().any(|other| other != index && self.is_running(other) && !self.is_sidecar(other));
+        let grace = match self.probe_spec(index, kind).and_then(|probe| probe.termination_grace_period_seconds) {
+            Some(seconds) if pod_goes_on => Duration::from_secs(seconds),
+            Some(_) | None => self.spec_grace(),
+        };
+        self.killing(index, pod_goes_on.then_some(kind), env);
+        self.kill(index, grace, env);
+        true
     }
 
     /// Acts on a probe whose verdict has changed: updates readiness, or restarts the container.
     pub fn verdict_changed(&mut self, id: &ContainerId, kind: ProbeKind, success: bool, env: &mut Env) {
-        let Some(record) = self.probed_container(id) else { return };
+        let Some(record) = self.probed_container(id, kind) else { return };
         match (kind, success) {
             (ProbeKind::Readiness, _) => record.ready = success,
             (ProbeKind::Startup, true) => self.startup_passed(id.index, false, false, env),
-            (ProbeKind::Liveness | ProbeKind::Startup, false) => {
-                let own = self.probe_spec(id.index, kind).and_then(|probe| probe.termination_grace_period_seconds);
-                let grace = own.map_or_else(|| self.spec_grace(), Duration::from_secs);
-                self.grace_until = env.now + grace;
-                self.killing(id.index, Some(kind), env);
-                self.stop(id.index, env);
-            }
+            (ProbeKind::Liveness | ProbeKind::Startup, false) => record.failed_probe = Some(kind),
             (ProbeKind::Liveness, true) => {}
         }
     }

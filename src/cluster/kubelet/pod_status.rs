@@ -7,7 +7,7 @@ use clustersim_objects::{Condition, Conditions, ContainerState, ContainerStatus,
 use clustersim_protocol::wire::container::Exit;
 use smallvec::SmallVec;
 
-use super::pod_worker::{LOST_EXIT_CODE, Observed, PodWorker, Sandbox, Stage, Waiting};
+use super::pod_worker::{ContainerRecord, LOST_EXIT_CODE, Observed, PodWorker, Sandbox, Stage, Waiting};
 use super::unstartable::START_ERROR_CODE;
 
 const ID_SCHEME: &str = "containerd://";
@@ -85,14 +85,16 @@ impl PodWorker {
             let record = &self.containers[usize::from(index)];
             let code = |exit: &Exit| exit.code;
             let (state, last) = match (record.observed, &record.exit, &record.last) {
-                (Observed::Exited, Some(exit), _) if record.waiting == Waiting::CrashLoopBackOff => {
+                (Observed::Exited, Some(exit), _) if self.shows_start_error(index, exit) => {
                     (SummaryState::Waiting, Some(exit.code))
                 }
                 (Observed::Exited, Some(exit), last) => {
                     (SummaryState::Terminated(exit.code), last.as_ref().map(|(_, exit)| code(exit)))
                 }
                 (Observed::Restarting, _, Some((_, exit))) => (SummaryState::Terminated(exit.code), None),
-                (Observed::Running, _, last) => (SummaryState::Running, last.as_ref().map(|(_, exit)| code(exit))),
+                (Observed::Running | Observed::Replacing, _, last) => {
+                    (SummaryState::Running, last.as_ref().map(|(_, exit)| code(exit)))
+                }
                 (_, _, last) => (SummaryState::Waiting, last.as_ref().map(|(_, exit)| code(exit))),
             };
             let state = match state {
@@ -167,7 +169,7 @@ impl PodWorker {
         let inits = self.pod().spec.init_containers.len();
         let mut all_ready = true;
         let mut statuses = (0..self.regular_count()).map(|index| {
-            let status = self.container_status(index, inits > 0 && !initialized);
+            let status = self.container_status(index);
             all_ready &= status.ready || self.is_regular_init(index);
             status
         });
@@ -176,7 +178,9 @@ impl PodWorker {
         status.container_statuses.extend(statuses);
 
         let completed = status.phase == Phase::Succeeded;
-        let ready = all_ready && !status.phase.is_terminal();
+        // A pod past its deadline has failed already, although its phase waits for the containers.
+        let is_overdue = self.failure.is_some() && self.active_until <= now;
+        let ready = all_ready && !status.phase.is_terminal() && !is_overdue;
         let reason = |holds: bool, otherwise: &'static str| match (holds, completed) {
             (true, _) => "",
             (false, true) => "PodCompleted",
@@ -215,20 +219,22 @@ impl PodWorker {
         status
     }
 
-    pub(super) fn container_status(&self, index: u16, initializing: bool) -> ContainerStatus {
+    pub(super) fn container_status(&self, index: u16) -> ContainerStatus {
         let (container, _) = self.spec(index);
         let record = &self.containers[usize::from(index)];
-        let (state, last_state) = self.states(index, initializing);
+        let (state, last_state) = self.states(index);
         let succeeded = matches!(state, ContainerState::Terminated { exit_code: 0, .. });
-        let running = record.observed == Observed::Running;
+        let running = matches!(record.observed, Observed::Running | Observed::Replacing);
         // A new attempt counts only after a relist has observed it.
         let shown_attempt = match record.observed {
-            Observed::Waiting | Observed::Restarting if record.last.is_some() => record.attempt.saturating_sub(1),
+            Observed::Waiting | Observed::Restarting | Observed::Replacing if record.last.is_some() => {
+                record.attempt.saturating_sub(1)
+            }
             _ => record.attempt,
         };
         let made = running || record.exit.is_some() || record.last.is_some();
         let id = || self.container_id(index, shown_attempt);
-        ContainerStatus {
+        let mut status = ContainerStatus {
             name: container.name.clone(),
             state,
             last_state: last_state.map(Box::new),
@@ -239,7 +245,12 @@ impl PodWorker {
             image_id: if made { container.image.clone() } else { Name::default() },
             container_id: if made { id() } else { Name::default() },
             ..ContainerStatus::default()
+        };
+        if let Some([current, previous]) = record.messages.as_deref() {
+            let has_ended = record.observed == Observed::Exited;
+            status.set_termination_messages(if has_ended { current } else { previous }, previous);
         }
+        status
     }
 
     /// The id of an attempt of a container. It shares its text with the reported status.
@@ -253,48 +264,71 @@ impl PodWorker {
         reported.find(is_it).cloned().unwrap_or_else(|| format!("{ID_SCHEME}{}-{index}-{attempt}", self.uid()).into())
     }
 
+    /// Whether the status has the reason why an exited container was not started again
+    /// (`container/helpers.go`, ShouldContainerBeRestarted). In 1.34, that asks only for the
+    /// policy of the pod, even about a sidecar.
+    fn shows_start_error(&self, index: u16, exit: &Exit) -> bool {
+        if self.containers[usize::from(index)].waiting == Waiting::Creating
+            || (self.stage != Stage::Sync && self.pod().meta.is_deleting())
+        {
+            return false;
+        }
+        match self.pod().spec.restart_policy() {
+            RestartPolicy::Always => exit.code != 0 || !self.spec(index).1,
+            RestartPolicy::OnFailure => exit.code != 0,
+            RestartPolicy::Never => false,
+        }
+    }
+
+    /// Whether a waiting container of a terminated pod was due to start. It then counts as failed
+    /// (`status_manager.go`, TerminatePod).
+    fn was_due(&self, index: u16) -> bool {
+        let has_run = |record: &ContainerRecord| record.exit.is_some() || record.last.is_some();
+        let (inits, apps) = self.containers.split_at(self.pod().spec.init_containers.len());
+        if usize::from(index) < inits.len() {
+            return index == 0 || inits[usize::from(index)..].iter().any(has_run);
+        }
+        let Some(last) = inits.last() else { return true };
+        apps.iter().any(has_run)
+            || (self.is_regular_init(inits.len() as u16 - 1) && last.exit.is_some_and(|exit| exit.code == 0))
+    }
+
     /// The fields `state` and `lastState` of a container status.
-    fn states(&self, index: u16, initializing: bool) -> (ContainerState, Option<ContainerState>) {
+    fn states(&self, index: u16) -> (ContainerState, Option<ContainerState>) {
         let record = &self.containers[usize::from(index)];
         let last = || record.last.as_ref().map(|(started_at, exit)| terminated(*started_at, exit));
-        let (state, last) = match (record.observed, &record.exit, &record.last) {
-            (Observed::Running, ..) => {
-                let started_at = record.started_at.expect("a running container has a start time").truncate_to_second();
-                (ContainerState::Running { started_at }, last())
-            }
-            (Observed::Exited, Some(exit), _)
-                if record.waiting == Waiting::CrashLoopBackOff && self.stage != Stage::Terminated =>
-            {
-                let waiting = ContainerState::Waiting { reason: "CrashLoopBackOff".into(), message: "".into() };
-                (waiting, Some(terminated(record.started_at, exit)))
-            }
-            (Observed::Exited, Some(exit), _) => (terminated(record.started_at, exit), last()),
-            (Observed::Restarting, _, Some((started_at, exit))) => (terminated(*started_at, exit), None),
-            _ => {
-                let message = self.waiting_message(index, record.waiting).into();
-                (ContainerState::Waiting { reason: record.waiting.reason(initializing).into(), message }, last())
+        // The record has forgotten the attempt before the previous one.
+        let reported = || self.pod().status.of_container(&self.spec(index).0.name)?.last_state.as_deref().cloned();
+        let running = |started_at: Option<Time>| ContainerState::Running {
+            started_at: started_at.expect("a running container has a start time").truncate_to_second(),
+        };
+        let waiting = || {
+            if self.stage == Stage::Terminated && self.was_due(index) {
+                let reason = "ContainerStatusUnknown".into();
+                ContainerState::Terminated {
+                    exit_code: LOST_EXIT_CODE,
+                    signal: None,
+                    reason,
+                    started_at: None,
+                    finished_at: None,
+                }
+            } else {
+                ContainerState::Waiting {
+                    reason: record.waiting.reason(!self.pod().spec.init_containers.is_empty()).into(),
+                    message: self.waiting_message(index, record.waiting).into(),
+                }
             }
         };
-        match state {
-            // A container whose end is not known when its worker terminates counts as failed
-            // (`status_manager.go`, TerminatePod).
-            // The containers after a failed init container have never begun.
-            ContainerState::Waiting { .. }
-                if self.stage == Stage::Terminated && !(initializing && self.extras.is_some()) =>
-            {
-                let reason = "ContainerStatusUnknown".into();
-                (
-                    ContainerState::Terminated {
-                        exit_code: LOST_EXIT_CODE,
-                        signal: None,
-                        reason,
-                        started_at: None,
-                        finished_at: None,
-                    },
-                    last,
-                )
+        match (record.observed, &record.exit, &record.last) {
+            (Observed::Running, ..) => (running(record.started_at), last()),
+            (Observed::Replacing, _, Some((started_at, _))) => (running(*started_at), reported()),
+            (Observed::Exited, Some(exit), _) if self.shows_start_error(index, exit) => {
+                (waiting(), Some(terminated(record.started_at, exit)))
             }
-            state => (state, last),
+            (Observed::Exited, Some(exit), _) => (terminated(record.started_at, exit), last()),
+            (Observed::Restarting, _, Some((_, exit))) if self.shows_start_error(index, exit) => (waiting(), last()),
+            (Observed::Restarting, _, Some((started_at, exit))) => (terminated(*started_at, exit), reported()),
+            _ => (waiting(), last()),
         }
     }
 }

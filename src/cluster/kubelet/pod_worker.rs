@@ -53,6 +53,10 @@ pub(super) struct PodWorker {
     pub retry_at: Time,
     /// Time of the next relist, if it has something new to observe; otherwise `NEVER`.
     pub relist_at: Time,
+    /// Time of the next sync that needs no news from a relist, such as the retry of a failed one.
+    pub sync_at: Time,
+    /// Another sync follows the current one, after the next relist.
+    pub is_sync_queued: bool,
     /// End of the grace period while terminating.
     pub grace_until: Time,
     /// Time of the relist that the next sync of a finished or terminated pod waits for. The Pod is
@@ -99,6 +103,11 @@ pub(super) enum Operation {
     Configure(u16),
     Create(u16),
     Start(u16),
+    /// The postStart hook sleeps until this time.
+    PostStartSleep(u16, Time),
+    PostStart(u16),
+    /// The sync waits for the exit of a container that it has asked to stop.
+    Kill(u16),
 }
 
 /// The state of one container, over all its restarts.
@@ -114,10 +123,20 @@ pub(super) struct ContainerRecord {
     pub exit: Option<Exit>,
     /// Start and exit of the previous attempt.
     pub last: Option<(Option<Time>, Exit)>,
-    /// Why the container is waiting, if it is.
+    /// The reason that the status shows while the container waits.
     pub waiting: Waiting,
-    /// Don't create the container before this time.
-    pub hold_until: Time,
+    /// Why its last start has failed. The status shows it from the next sync on
+    /// (`reason_cache.go`).
+    pub start_error: Option<Waiting>,
+    /// The current sync has failed to start it. The next one tries again.
+    pub is_held: bool,
+    /// The probe for which this attempt is killed.
+    pub failed_probe: Option<ProbeKind>,
+    /// Its preStop hook runs a command or a request at least until this time. `ZERO` if there is
+    /// none.
+    pub hook_until: Time,
+    /// The termination messages of this attempt and of the previous one.
+    pub messages: Option<Box<[Name; 2]>>,
     pub backoff: Backoff,
     /// `started` of the container status: the startup probe has succeeded, or there is none.
     pub started: bool,
@@ -148,6 +167,9 @@ pub(super) enum Observed {
     /// A new attempt has begun, but no relist has observed it running. The status still shows the
     /// exit of the previous attempt.
     Restarting,
+    /// One sync has killed the container and begun a new attempt. The status still shows the
+    /// previous attempt as running.
+    Replacing,
 }
 
 /// Why a container is waiting, as reported in its status.
@@ -161,15 +183,15 @@ pub(super) enum Waiting {
     CreateContainerConfigError,
     CreateContainerError,
     RunContainerError,
+    PostStartHookError,
     CrashLoopBackOff,
 }
 
 impl Waiting {
-    /// The `reason` of the waiting state. `inits_pending`: the pod's init containers have not all
-    /// finished.
-    pub const fn reason(self, inits_pending: bool) -> &'static str {
+    /// The `reason` of the waiting state.
+    pub const fn reason(self, has_init_containers: bool) -> &'static str {
         match self {
-            Waiting::Creating if inits_pending => "PodInitializing",
+            Waiting::Creating if has_init_containers => "PodInitializing",
             Waiting::Creating => "ContainerCreating",
             Waiting::ErrImagePull => "ErrImagePull",
             Waiting::ImagePullBackOff => "ImagePullBackOff",
@@ -178,6 +200,7 @@ impl Waiting {
             Waiting::CreateContainerConfigError => "CreateContainerConfigError",
             Waiting::CreateContainerError => "CreateContainerError",
             Waiting::RunContainerError => "RunContainerError",
+            Waiting::PostStartHookError => "PostStartHookError",
             Waiting::CrashLoopBackOff => "CrashLoopBackOff",
         }
     }
@@ -187,8 +210,12 @@ impl Waiting {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stop {
     No,
-    /// The preStop hook sleeps until this time. SIGTERM follows.
+    /// The preStop hook sleeps until this time.
+    Sleep(Time),
+    /// The rest of the hook runs, at most until this time.
     Hook(Time),
+    /// The hook of this sidecar is over. It waits for the exits of the containers after it.
+    Queued,
     /// The container runtime has been asked to stop the container.
     Sent,
 }
@@ -211,7 +238,11 @@ impl ContainerRecord {
             exit: None,
             last: None,
             waiting: Waiting::Creating,
-            hold_until: Time::ZERO,
+            start_error: None,
+            is_held: false,
+            failed_probe: None,
+            hook_until: Time::ZERO,
+            messages: None,
             backoff: Backoff::default(),
             started: false,
             ready: false,
@@ -246,13 +277,21 @@ impl ContainerRecord {
             self.last = Some((self.started_at.take(), exit));
             self.attempt += 1;
             self.is_hindered = false;
-            self.observed = Observed::Restarting;
+            self.observed = if self.observed == Observed::Running { Observed::Replacing } else { Observed::Restarting };
+            if let Some([current, previous]) = self.messages.as_deref_mut() {
+                *previous = std::mem::take(current);
+            }
         }
         self.state = State::Starting;
         self.stop = Stop::No;
-        self.started = false;
-        self.ready = false;
+        self.start_error = None;
+        self.failed_probe = None;
         self.probes.clear();
+    }
+
+    /// Whether it runs, or has exited while the kubelet sleeps for its preStop hook.
+    pub fn is_awaited(&self) -> bool {
+        self.state == State::Running || self.stop != Stop::No
     }
 
     pub fn probe(&mut self, kind: ProbeKind) -> Option<&mut ProbeWorker> {
@@ -260,11 +299,9 @@ impl ContainerRecord {
     }
 
     /// When this container next needs an action from its worker.
-    pub fn deadline(&self, now: Time) -> Time {
-        let hold = if self.hold_until > now { self.hold_until } else { Time::NEVER };
-        let hook = if let Stop::Hook(until) = self.stop { until } else { Time::NEVER };
-        let probe = self.probes.iter().map(ProbeWorker::deadline).min().unwrap_or(Time::NEVER);
-        hold.min(hook).min(if self.stop == Stop::No { probe } else { Time::NEVER })
+    pub fn deadline(&self) -> Time {
+        let hook = if let Stop::Sleep(until) | Stop::Hook(until) = self.stop { until } else { Time::NEVER };
+        self.probes.iter().map(ProbeWorker::deadline).fold(hook, Time::min)
     }
 }
 
@@ -319,6 +356,8 @@ impl PodWorker {
             gates: Gates::of(pod),
             retry_at: Time::NEVER,
             relist_at: Time::NEVER,
+            sync_at: Time::NEVER,
+            is_sync_queued: false,
             grace_until: Time::NEVER,
             final_relist_at: Time::ZERO,
             reporting: false,
@@ -358,6 +397,11 @@ impl PodWorker {
         &mut self.containers[usize::from(index)]
     }
 
+    /// The record of a container, unless a later attempt has begun.
+    pub fn current(&mut self, id: &ContainerId) -> Option<&mut ContainerRecord> {
+        self.containers.get_mut(usize::from(id.index)).filter(|record| record.attempt == id.attempt)
+    }
+
     pub fn indexes(&self) -> std::ops::Range<u16> {
         0..self.containers.len() as u16
     }
@@ -393,6 +437,12 @@ impl PodWorker {
             RestartPolicy::OnFailure => code != 0,
             RestartPolicy::Never => false,
         }
+    }
+
+    /// Whether the sync is killing or starting a container. A deletion or a deadline waits for
+    /// that.
+    pub fn delays_termination(&self) -> bool {
+        !matches!(self.operation, Operation::None | Operation::Sandbox | Operation::Pull(_))
     }
 
     pub fn is_running(&self, index: u16) -> bool {
@@ -440,9 +490,14 @@ impl PodWorker {
     pub fn deadline(&self, now: Time, blocked: bool) -> Time {
         let containers = match self.stage {
             Stage::Terminated => Time::NEVER,
-            _ => self.containers.iter().map(|record| record.deadline(now)).min().unwrap_or(Time::NEVER),
+            _ => self.containers.iter().map(ContainerRecord::deadline).min().unwrap_or(Time::NEVER),
         };
-        let active = if self.stage == Stage::Sync && !blocked { self.active_until } else { Time::NEVER };
+        let hook = if let Operation::PostStartSleep(_, until) = self.operation { until } else { Time::NEVER };
+        let active = if self.stage == Stage::Sync && !blocked && !self.delays_termination() {
+            self.active_until
+        } else {
+            Time::NEVER
+        };
         let settled = if self.final_relist_at > now { self.final_relist_at } else { Time::NEVER };
         // A correction is only overdue if no report is possible, as for a Pod that is gone.
         let correction = self.correction.as_deref().map(|(at, _)| *at).filter(|at| *at > now);
@@ -455,6 +510,8 @@ impl PodWorker {
             .min(pending_volumes)
             .min(self.retry_at)
             .min(self.relist_at)
+            .min(self.sync_at)
+            .min(hook)
             .min(self.report_at)
             .min(correction.unwrap_or(Time::NEVER))
             .min(settled)

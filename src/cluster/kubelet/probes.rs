@@ -26,7 +26,7 @@ pub(super) struct ProbeWorker {
     /// it.
     pub timeout: Duration,
     /// An `exec` probe, which the container runtime runs.
-    exec: bool,
+    pub exec: bool,
     /// An `httpGet` or `grpc` probe, which the container's server answers like other requests.
     pub is_request: bool,
     /// The container has no port with the name that the probe gives. Upstream tries at each tick
@@ -65,7 +65,7 @@ impl ProbeWorker {
             success: probe.success_threshold.unwrap_or(1).max(1),
             failure: probe.failure_threshold.unwrap_or(3).max(1),
         };
-        let period = Duration::from_secs(probe.period_seconds.unwrap_or(10).max(1));
+        let period = period(probe);
         let verdict = (kind == ProbeKind::Readiness).then_some(false);
         ProbeWorker {
             kind,
@@ -96,6 +96,7 @@ impl ProbeWorker {
     /// Ticks at once and counts the period from now. Upstream does this when a status update shows
     /// a container that is not ready yet (`prober_manager.go`, UpdatePodStatus).
     pub fn trigger(&mut self, now: Time, earliest: Time) {
+        self.cancel_promise(now);
         self.origin = now;
         self.begin(now, earliest);
     }
@@ -180,12 +181,18 @@ impl ProbeWorker {
     }
 }
 
+/// Time between two probes. Default 10 s.
+pub(super) fn period(probe: &Probe) -> Duration {
+    Duration::from_secs(probe.period_seconds.unwrap_or(10).max(1))
+}
+
 /// Time limit of one probe. Default 1 s.
 fn timeout(probe: &Probe) -> Duration {
     Duration::from_secs(probe.timeout_seconds.unwrap_or(1).max(1))
 }
 
-/// Time from the container's start to the first probe. Default 0 s.
+/// Time from the container's start to the first probe. Default 0 s. The kubelet reads the start
+/// from the status, which has whole seconds.
 pub(super) fn initial_delay(probe: &Probe) -> Duration {
     Duration::from_secs(probe.initial_delay_seconds.unwrap_or(0))
 }

@@ -79,7 +79,7 @@ impl PodWorker {
             Stage::Sync if self.pod().meta.is_deleting() => Some(PodStall::Stop),
             Stage::Sync => (!has_timer && !self.is_left_unhealthy() && self.could_start()).then_some(PodStall::Start),
             Stage::Terminating => {
-                let is_stopping = self.containers.iter().any(|it| it.state == State::Running && it.stop != Stop::No);
+                let is_stopping = self.containers.iter().any(|it| !matches!(it.stop, Stop::No | Stop::Queued));
                 (!is_stopping).then_some(PodStall::Stop)
             }
             Stage::Terminated => None,

@@ -15,6 +15,9 @@ use super::pod_worker::{PodWorker, State, Waiting};
 /// Exit code of a container whose process could not be started (reason `StartError`).
 pub(super) const START_ERROR_CODE: i32 = 128;
 
+/// The volume of a ServiceAccount has three files, and each needs a page of memory.
+const TWO_PAGES: i64 = 8 << 10;
+
 /// What containerd reports if runc exceeds the memory limit while it sets up a container.
 const INIT_KILLED: &str = "failed to create containerd task: failed to create shim task: OCI runtime create failed: \
                            runc create failed: unable to start container process: container init was OOM-killed \
@@ -47,8 +50,15 @@ impl PodWorker {
             return false;
         }
         let Some(hindrance) = too_low(spec.pod_memory_limit(), env) else { return false };
-        let message = format!("Failed to create pod sandbox: rpc error: code = Unknown desc = {INIT_KILLED}");
-        env.event(ObjectEvent::warning(&self.stored, "FailedCreatePodSandBox", message));
+        // The volume with the token is in memory, and is no larger than the pod's limit.
+        let has_token = spec.rest.get("automountServiceAccountToken").is_none_or(|wanted| *wanted != false);
+        if has_token && spec.pod_memory_limit().is_some_and(|limit| limit.value() <= TWO_PAGES) {
+            let message = "MountVolume.SetUp failed for volume \"kube-api-access\" : no space left on device";
+            env.event(ObjectEvent::warning(&self.stored, "FailedMount", message));
+        } else {
+            let message = format!("Failed to create pod sandbox: rpc error: code = Unknown desc = {INIT_KILLED}");
+            env.event(ObjectEvent::warning(&self.stored, "FailedCreatePodSandBox", message));
+        }
         self.record_hindrance_once(None, hindrance, env);
         self.retry_at = sync_retry(env.now, env.stream);
         true
@@ -96,6 +106,7 @@ impl PodWorker {
         self.record(index).state = State::Running;
         let exit = Exit { code: START_ERROR_CODE, oom_killed: false, at: env.now };
         self.exited(&self.id(index), exit, shared, env);
+        self.hold(index, Waiting::RunContainerError, sync_retry(env.now, env.stream));
     }
 
     /// The `message` of a container that waits because of its spec. Empty for other reasons.

@@ -491,7 +491,8 @@ impl Shell {
                 return Ok(None);
             }
             let content = if redirection.append { files.remove(&path).unwrap_or_default() } else { String::new() };
-            let is_dropped = path.starts_with("/dev/");
+            // A kubelet mounts a regular file for the termination message.
+            let is_dropped = path.starts_with("/dev/") && path != "/dev/termination-log";
             if content.len() + effect.output.len() > LONGEST {
                 return Err(format!("{path}: No space left on device"));
             }

@@ -561,6 +561,10 @@ impl Runtime for DockerRuntime {
         match op {
             // Only outside clients resize pods.
             ContainerOp::Resize { .. } => {}
+            // The payload has no other programs, so a hook only takes the time of its `sleep`.
+            ContainerOp::Hook { container, hook } => {
+                self.shared.answer(node, asked, cause, ContainerEvent::HookEnded { container, hook, success: true })
+            }
             // What real containers use is not measured, so real runs have no evictions.
             ContainerOp::Usage => {
                 self.shared.answer(

@@ -18,6 +18,9 @@ macro_rules! behaviour {
             /// How long a container takes from its start until it serves requests and its probes
             /// succeed. Default 0s.
             pub ready_after: Option<Distribution>,
+            /// Written by `sim import`: the start-up times that fit the dump. It applies only while
+            /// `readyAfter` is as the import wrote it. Default: `readyAfter` is certain.
+            pub ready_estimate: Option<ReadyEstimate>,
             /// From the start of a container until its liveness and startup probes succeed, if that
             /// is before `readyAfter`. Real runs ignore it. Default: `readyAfter`.
             pub alive_after: Option<Span>,
@@ -91,6 +94,7 @@ impl Behaviour {
         let own = self.clone();
         ContainerBehaviour {
             ready_after: own.ready_after,
+            ready_estimate: own.ready_estimate,
             alive_after: own.alive_after,
             exits_after: own.exits_after,
             exit_code: own.exit_code,
@@ -240,4 +244,16 @@ pub struct Leak {
     pub growth: Amount,
     /// The time in which it grows by `growth`.
     pub per: Span,
+}
+
+/// A start-up time of which a dump shows only the bounds.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct ReadyEstimate {
+    /// The `constant` of `readyAfter`.
+    pub constant: Span,
+    /// The program failed a probe at this age, or 0s.
+    pub low: Span,
+    /// The program had passed its probes by this age.
+    pub high: Span,
 }

@@ -533,14 +533,14 @@ pub struct DiskStalls {
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Runtime {
     /// Setting up a pod's sandbox with its namespaces and network. Default: lognormal with a median
-    /// of 250ms.
+    /// of 500ms.
     pub sandbox: Option<Distribution>,
-    /// Creating a container. Default: lognormal with a median of 150ms.
+    /// Creating a container. Default: lognormal with a median of 15ms.
     pub create: Option<Distribution>,
-    /// Starting a container. Default: lognormal with a median of 150ms.
+    /// Starting a container. Default: lognormal with a median of 100ms.
     pub start: Option<Distribution>,
     /// Stopping a container, beyond the time that its process takes to exit. Default: lognormal
-    /// with a median of 50ms.
+    /// with a median of 250ms.
     pub stop: Option<Distribution>,
     /// Removing a container. Default: lognormal with a median of 50ms.
     pub remove: Option<Distribution>,

@@ -197,8 +197,16 @@ impl Lowering<'_> {
         let storage = usage(&written.storage, "storage", Quantity::value);
         let inodes = usage(&written.inodes, "inodes", Quantity::value);
         let pids = usage(&written.pids, "pids", Quantity::value);
+        let ready_between = match (&written.ready_after, &written.ready_estimate) {
+            (None, _) => default.ready_between,
+            (Some(file::Distribution::Constant(given)), Some(estimate)) if *given == estimate.constant => {
+                Some([estimate.low.0, estimate.high.0])
+            }
+            (Some(_), _) => None,
+        };
         plan::Behaviour {
             ready_after: ready_after.unwrap_or_else(|| default.ready_after.clone()),
+            ready_between,
             alive_after: written.alive_after.map(|span| span.0).or(default.alive_after),
             exits_after: exits_after.or_else(|| default.exits_after.clone()),
             is_end_assumed: false,

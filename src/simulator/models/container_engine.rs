@@ -20,6 +20,7 @@ mod changes;
 mod disk;
 pub mod ends;
 mod freeze;
+mod hooks;
 mod images;
 mod needs;
 mod network;
@@ -27,6 +28,7 @@ mod past;
 mod pause;
 mod probes;
 pub mod starvation;
+mod stops;
 mod times;
 
 use std::sync::Arc;
@@ -38,7 +40,7 @@ use clustersim_objects::Uid;
 use clustersim_objects::pod::{PodIp, Surroundings};
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::{
-    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, MemoryRules, NewContainer, PodIdentity,
+    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, HookKind, MemoryRules, NewContainer, PodIdentity,
     RuntimeError, SandboxInfo, names,
 };
 use clustersim_protocol::wire::usage::Resource;
@@ -60,9 +62,6 @@ use crate::engine::plan::{Need, NeedUse};
 
 /// The exit code of a process that was killed: 128 + SIGKILL (`docker run` reference, exit status).
 pub const KILLED: i32 = 137;
-
-/// The least time between SIGTERM and SIGKILL after a preStop hook, as in the kubelet.
-const GRACE_AFTER_HOOK: Duration = Duration::from_secs(2);
 
 /// An event for a kubelet, with its cause.
 #[derive(Clone, Debug, PartialEq)]
@@ -136,7 +135,7 @@ struct Container {
     /// In a served run: its variables and files without the values of Secrets, and with them.
     surroundings: Option<Box<[Arc<Surroundings>; 2]>>,
     defect: Option<Defect>,
-    /// What its commands do. `None` once it has been asked to stop.
+    /// What its commands do.
     script: Option<Arc<Script>>,
 }
 
@@ -168,6 +167,8 @@ struct Process {
     kill: Option<Box<Kill>>,
     /// Set while it waits for something that it needs at its start.
     waiting: Option<Box<needs::Waiting>>,
+    /// Set once its preStop hook has begun, or it has got SIGTERM.
+    stopping: Option<Box<hooks::Stopping>>,
 }
 
 #[derive(Clone, Copy)]
@@ -180,7 +181,7 @@ struct Kill {
 /// Large parts are boxed, because each insertion into the queue moves its neighbours.
 enum Pending {
     List(Requester),
-    /// An answer about images that is already known.
+    /// An answer that is already known.
     Reply(Requester, Box<ContainerEvent>),
     RunSandbox(Requester, Uid, Box<PodIdentity>),
     Create(Requester, ContainerId, Box<NewContainer>),
@@ -194,7 +195,8 @@ enum Pending {
     Usage(Requester),
     /// Tells the kubelet that this fault has filled the disk.
     Alarm(Cause),
-    Resize(ContainerId, Box<NewContainer>),
+    Resize(Requester, ContainerId, Box<NewContainer>),
+    Hook(Requester, ContainerId, HookKind),
     ProbesChanged(ContainerId, Cause),
 }
 
@@ -274,7 +276,11 @@ impl ContainerEngine {
             ContainerOp::Start { container } => {
                 self.queue(now, Verb::Start, Pending::Start(requester, container));
             }
-            ContainerOp::Resize { container, to } => self.push(now, now, Pending::Resize(container, to)),
+            ContainerOp::Resize { container, to } => self.push(now, now, Pending::Resize(requester, container, to)),
+            ContainerOp::Hook { container, hook } => {
+                let takes = self.times.probe.sample(&mut self.stream);
+                self.push(now, now + self.stretch(takes), Pending::Hook(requester, container, hook));
+            }
             ContainerOp::Stop { container, grace } => self.stop(now, requester, container, grace),
             ContainerOp::Remove { container } => {
                 self.queue(now, Verb::Remove, Pending::Remove(requester, container));
@@ -282,8 +288,8 @@ impl ContainerEngine {
             ContainerOp::StopSandbox { pod } => {
                 self.queue(now, Verb::Stop, Pending::StopSandbox(requester, pod));
             }
-            ContainerOp::Probe { container, probe, timeout, .. } => {
-                self.probe(now, asked, cause, Probe::new(container, probe, timeout, None));
+            ContainerOp::Probe { container, probe, timeout, is_request } => {
+                self.probe(now, asked, cause, Probe { is_request, ..Probe::new(container, probe, timeout, None) });
             }
         }
     }
@@ -467,56 +473,6 @@ impl ContainerEngine {
         self.pending.insert((at, self.sequence), pending);
     }
 
-    fn stop(&mut self, now: Time, requester: Requester, id: ContainerId, mut grace: Duration) {
-        let Some(container) = self.containers.get_mut(&id).filter(|container| container.runs()) else {
-            self.push(now, now, Pending::NotRunning(requester, id));
-            return;
-        };
-        container.cause = requester.cause;
-        let process = container.process.as_mut().expect("the container is running");
-        if let Some(script) = container.script.take() {
-            let hook = script.pre_stop.unwrap_or_default().min(grace);
-            let main = script.main.as_ref().filter(|_| !process.is_stop_described);
-            let reaction = main.and_then(|main| main.stop(now.since(process.script_began) + hook));
-            let (after, code) = reaction.unwrap_or((process.stops_after, process.stop_code));
-            (process.stops_after, process.stop_code) = (hook + after, code);
-            grace = if hook > Duration::ZERO { grace.max(hook + GRACE_AFTER_HOOK) } else { grace };
-        }
-        if process.stops_after < grace {
-            let at = now + process.stops_after;
-            let code = process.stop_code;
-            return self.end_at(&id, at, code);
-        }
-        let planned = process.end.map(|(at, code, _)| (at, code));
-        let by_request = (now + process.stops_after, process.stop_code);
-        let itself = process
-            .kill
-            .as_ref()
-            .map_or_else(|| planned.map_or(by_request, |planned| planned.min(by_request)), |kill| kill.itself);
-        process.kill = Some(Box::new(Kill { due: now + grace, itself }));
-        self.end_at(&id, now + grace, KILLED);
-    }
-
-    /// Plans the end of a process, unless it is already planned to end earlier.
-    fn end_at(&mut self, id: &ContainerId, at: Time, code: i32) {
-        let at = at + self.times.exit.sample(&mut self.stream);
-        self.sequence += 1;
-        let number = self.sequence;
-        let process = self
-            .containers
-            .get_mut(id)
-            .and_then(|container| container.process.as_mut())
-            .expect("only a started container can exit");
-        if let Some((planned, _, superseded)) = process.end {
-            if planned <= at {
-                return;
-            }
-            self.pending.remove(&(planned, superseded));
-        }
-        process.end = Some((at, code, number));
-        self.pending.insert((at, number), Pending::End(id.clone()));
-    }
-
     fn add_sandbox(&mut self, pod: Uid, identity: PodIdentity, ip: PodIp) {
         self.by_ip.insert(ip, pod.clone());
         self.sandboxes.insert(pod.clone(), SandboxInfo { pod, identity, ip });
@@ -621,7 +577,11 @@ impl ContainerEngine {
             Pending::Probe(requester, probe) => {
                 answers.push(requester.answer(self.answer_probe(now, *probe, workloads)))
             }
-            Pending::Resize(id, to) => self.resize(now, &id, &to, workloads),
+            Pending::Resize(requester, container, to) => {
+                let success = self.resize(now, &container, &to, workloads);
+                answers.push(requester.answer(ContainerEvent::Resized { container, success }));
+            }
+            Pending::Hook(requester, container, hook) => self.run_hook(now, requester, container, hook, workloads),
             Pending::ProbesChanged(container, cause) => {
                 answers.push(Answer { asked: None, cause, event: ContainerEvent::ProbesChanged { container } });
             }
@@ -687,6 +647,10 @@ impl ContainerEngine {
         assert!(container.exit.is_none(), "{id:?} exits twice");
         container.exit = Some(exit);
         let cause = container.cause;
+        if let Some(message) = container.termination_message(now) {
+            let event = ContainerEvent::TerminationMessage { container: id.clone(), message };
+            answers.push(Answer { asked: None, cause, event });
+        }
         self.usage.ended(now, &id);
         let ends = self.start_ups.abort(now, &id);
         self.move_start_ups(ends);
@@ -747,6 +711,11 @@ impl Container {
 }
 
 impl Process {
+    /// When it begins to pass liveness and startup probes.
+    fn alive_at(&self) -> Time {
+        self.alive_after.map_or(self.ready_at, |after| self.ready_at.min(self.started_at + after))
+    }
+
     /// A process that is ready at once and runs on.
     fn new(now: Time) -> Process {
         Process {
@@ -761,6 +730,7 @@ impl Process {
             end: None,
             kill: None,
             waiting: None,
+            stopping: None,
         }
     }
 }

@@ -11,6 +11,7 @@ pub mod container_engine;
 pub mod cores;
 pub mod disk;
 pub mod distribution;
+pub mod hook_script;
 pub mod image_manifest;
 pub mod image_store;
 pub mod images;

@@ -33,26 +33,25 @@ pub fn disk_stall() -> Distribution {
 /// The mean interval between disk stalls: one day, as a Poisson process (ours).
 pub const DISK_STALL_INTERVAL: Duration = Duration::from_secs(86_400);
 
-/// Creating a sandbox: namespaces and the network plug-in (ours).
+/// Creating a sandbox, with the kubelet's wait of 300 ms for the pod's volumes. This and the next
+/// three are from the recordings in `tests/real/pods/generated.jsonl`: containerd 1.6 on two cores.
 pub fn sandbox() -> Distribution {
-    median_millis(250, 0.5)
+    median_millis(500, 0.2)
 }
 
-/// Creating a container. Create and start together have a median of 300 ms, half of it each (ours;
-/// arXiv 2602.15214 measured 568 ms for a complete `docker run` on an SSD).
+/// Creating a container.
 pub fn create() -> Distribution {
-    median_millis(150, 0.4)
+    median_millis(15, 0.5)
 }
 
-/// Starting a container; see [`create`].
+/// Starting a container.
 pub fn start() -> Distribution {
-    median_millis(150, 0.4)
+    median_millis(100, 0.35)
 }
 
-/// The runtime's own time to stop a process or sandbox, in addition to the time that the process
-/// takes (ours).
+/// Stopping a sandbox and its network, after the exits of its containers.
 pub fn engine_stop() -> Distribution {
-    median_millis(50, 0.4)
+    median_millis(250, 0.5)
 }
 
 /// Removing an exited container's files (ours).

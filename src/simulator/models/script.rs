@@ -4,8 +4,10 @@
 //! A command is rehearsed once, and not along with the run. Its end and the results of its probes
 //! are then known in advance, so that a loop costs no events.
 
+use super::hook_script::{HookCommand, HookScript};
 use std::sync::Arc;
 
+use clustersim_base::Name;
 use clustersim_base::words::span;
 use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 pub use clustersim_containers::docker::launch::Context;
@@ -20,6 +22,7 @@ use clustersim_containers::shell::rehearsal::{as_started, probe_source};
 use clustersim_containers::shell::survey::{Survey, is_no_program};
 pub use clustersim_containers::shell::syntax::is_unfinished;
 pub use clustersim_containers::shell::tools::Files;
+use clustersim_objects::kinds::pod::{RequestedPort, TerminationMessage};
 use clustersim_objects::pod::{Commands, RestartPolicy, Surroundings};
 use clustersim_objects::{Container, PodSpec};
 use clustersim_protocol::wire::container::ProbeKind;
@@ -44,8 +47,14 @@ pub struct Script {
     pub unknown_after: Option<Duration>,
     /// For each [`ProbeKind`], the ages at which its result changes. Empty if it is not understood.
     pub probes: [Vec<(Duration, bool)>; 3],
-    /// The part of an understood preStop hook that the kubelet does not wait for by itself.
-    pub pre_stop: Option<Duration>,
+    /// For each [`ProbeKind`], whether its command names no program.
+    pub unstartable_probes: [bool; 3],
+    /// For each [`ProbeKind`], the port of a probe over the network.
+    pub probe_ports: [Option<RequestedPort>; 3],
+    pub post_start: Option<HookScript>,
+    pub pre_stop: Option<HookScript>,
+    /// The termination message after `end`. It may be empty.
+    pub message: Name,
 }
 
 /// A command line that always does the same.
@@ -54,10 +63,36 @@ pub struct PlainCommand {
     words: Vec<String>,
     context: Context,
     has_init: bool,
+    termination_message: TerminationMessage,
+    /// The readiness probe, if it reads only files that this command writes.
+    readiness: Option<(Vec<String>, u64)>,
     pub survey: Survey,
 }
 
+/// What a command does after SIGTERM.
+pub struct Reaction {
+    /// Its time counts from the signal, and is `MAX` if the command runs on.
+    pub exit: Exit,
+    pub message: Name,
+    /// Its readiness probe fails from the signal on.
+    pub is_unready: bool,
+}
+
 impl PlainCommand {
+    fn new(words: Vec<String>, context: Context, survey: Survey, commands: &Commands) -> PlainCommand {
+        let reads_own_files =
+            |(probe, _): &(Vec<String>, u64)| matches!(probe_source(probe, &survey.writes, &context), Probe::WithFiles);
+        let readiness = commands.probes[ProbeKind::Readiness as usize].clone().filter(reads_own_files);
+        PlainCommand {
+            words,
+            context,
+            has_init: commands.has_init,
+            termination_message: commands.termination_message.clone(),
+            readiness,
+            survey,
+        }
+    }
+
     /// `None` if the container's command calls unknown software or depends on something unknown.
     pub fn read(commands: &Commands) -> Option<PlainCommand> {
         let given = commands.main.as_ref()?;
@@ -66,7 +101,7 @@ impl PlainCommand {
         let context = context(commands);
         let survey = Survey::within(&words, &context);
         let is_known = survey.is_predictable() || is_no_program(&words);
-        is_known.then_some(PlainCommand { words, context, has_init: commands.has_init, survey })
+        is_known.then(|| PlainCommand::new(words, context, survey, commands))
     }
 
     /// Like [`PlainCommand::read`], but a command may also use its variables and mounted files, if
@@ -79,7 +114,7 @@ impl PlainCommand {
             // The survey does not read pipelines, or scripts in files.
             survey.has_trap |= words.iter().chain(surroundings.files.values()).any(|text| text.contains("trap "));
             let context = inner_context(commands.mounts.clone(), surroundings);
-            let command = PlainCommand { words, context, has_init: commands.has_init, survey };
+            let command = PlainCommand::new(words, context, survey, commands);
             let mut rehearsal = command.rehearse(command.budget());
             while !rehearsal.has_gap() && rehearsal.step(Duration::MAX) {}
             (!rehearsal.has_gap()).then_some(command)
@@ -118,19 +153,59 @@ impl PlainCommand {
         if self.survey.has_finite_loop { LONG } else { SHORT }
     }
 
-    /// The time from SIGTERM at this age until the process ends, and its exit code. Process 1
-    /// ignores the signal unless it has a trap. `None` if the command would have ended before.
-    pub fn stop(&self, age: Duration) -> Option<(Duration, i32)> {
-        const IGNORED: (Duration, i32) = (Duration::MAX, 0);
-        if !self.survey.has_trap && !self.has_init {
-            return Some(IGNORED);
+    /// What SIGTERM at this age does. Process 1 ignores the signal unless it has a trap. `None` if
+    /// the command would have ended before.
+    pub fn stop(&self, age: Duration) -> Option<Reaction> {
+        let mut reaction =
+            Reaction { exit: Exit { after: Duration::MAX, code: 0 }, message: Name::default(), is_unready: false };
+        let reacts = self.survey.has_trap || self.has_init;
+        let has_message =
+            self.termination_message.falls_back_to_logs || self.survey.writes.contains(&self.termination_message.path);
+        if !reacts && !has_message {
+            return Some(reaction);
         }
         let mut rehearsal = self.rehearse(self.budget());
-        rehearsal.run(age).is_none().then_some(())?;
+        if rehearsal.run(age).is_some() {
+            return if reacts { None } else { Some(reaction) };
+        }
+        reaction.message = self.message(&rehearsal);
+        if !reacts {
+            return Some(reaction);
+        }
         rehearsal.terminate(age);
         let asked = rehearsal.age;
-        Some(rehearsal.run(Duration::MAX).map_or(IGNORED, |end| (end.after.saturating_sub(asked), end.code)))
+        rehearsal.run(asked + Duration::from_millis(100));
+        let fails = |rehearsal: &Rehearsal| {
+            self.readiness.as_ref().is_some_and(|probe| !passes(probe, &self.context, rehearsal.files()))
+        };
+        let fails_at_once = fails(&rehearsal);
+        if let Some(end) = rehearsal.run(Duration::MAX) {
+            reaction.exit = Exit { after: end.after.saturating_sub(asked), code: end.code };
+            reaction.message = self.message(&rehearsal);
+        }
+        reaction.is_unready = fails_at_once && fails(&rehearsal);
+        Some(reaction)
     }
+
+    /// The termination message if the process ends at this point of its rehearsal. The limits are
+    /// those of k/k `pkg/kubelet/container/runtime.go`.
+    fn message(&self, rehearsal: &Rehearsal) -> Name {
+        let tail =
+            |text: &str, bytes: usize| Name::new(&text[text.ceil_char_boundary(text.len().saturating_sub(bytes))..]);
+        let written = rehearsal.files().get(&self.termination_message.path).map_or("", String::as_str);
+        let has_failed = rehearsal.end.is_none_or(|end| end.code != 0);
+        if !(written.is_empty() && has_failed && self.termination_message.falls_back_to_logs) {
+            return tail(written, 4096);
+        }
+        let last_lines = &rehearsal.lines[rehearsal.lines.len().saturating_sub(80)..];
+        tail(&String::from_iter(last_lines.iter().map(|(_, line)| format!("{line}\n"))), 2048)
+    }
+}
+
+/// Whether the command of a probe succeeds within its timeout, which is in seconds.
+pub(super) fn passes((words, timeout): &(Vec<String>, u64), context: &Context, files: &Files) -> bool {
+    let end = Rehearsal::start(words, context, files.clone(), false).run(Duration::from_secs(*timeout));
+    end.is_some_and(|end| end.code == 0)
 }
 
 fn context(commands: &Commands) -> Context {
@@ -161,20 +236,21 @@ impl Script {
 
     pub fn read(commands: &Commands) -> Script {
         let (main, context) = (PlainCommand::find(commands), context(commands));
-        let written = main.as_ref().map_or_else(SortedSet::new, |main| main.survey.writes.clone());
-        let mut script = Script { main, ..Script::default() };
-        let passes = |(words, timeout): &(Vec<String>, u64), files: &Files| {
-            let end = Rehearsal::start(words, &context, files.clone(), false).run(Duration::from_secs(*timeout));
-            end.is_some_and(|end| end.code == 0)
-        };
+        let mut written = main.as_ref().map_or_else(SortedSet::new, |main| main.survey.writes.clone());
+        let mut script = Script { main, probe_ports: commands.probe_ports, ..Script::default() };
+        // Probes begin after the postStart hook, so they find its files from the start.
+        let mut files = Files::new();
+        script.post_start = commands.post_start.as_ref().map(|hook| HookScript::read(hook, &context, &mut files, None));
+        written.extend(files.keys().cloned());
         let mut watching = Vec::new();
         for (kind, probe) in
             commands.probes.iter().enumerate().filter_map(|(kind, probe)| Some((kind, probe.as_ref()?)))
         {
+            script.unstartable_probes[kind] = is_no_program(&probe.0);
             let result = match probe_source(&probe.0, &written, &context) {
                 // A probe that cannot start has no result, so it restarts nothing.
                 Probe::Fails => kind == ProbeKind::Liveness as usize && is_no_program(&probe.0),
-                Probe::Simulated => passes(probe, &Files::new()),
+                Probe::Simulated => passes(probe, &context, &Files::new()),
                 // A probe that writes files may depend on its earlier runs.
                 Probe::WithFiles if Survey::of(&probe.0).writes.is_empty() => {
                     watching.push((kind, probe));
@@ -186,20 +262,24 @@ impl Script {
         }
         if let Some(main) = &script.main {
             let budget = if watching.is_empty() { main.budget() } else { LONG };
-            let (mut rehearsal, mut seen) = (main.rehearse(budget), None);
+            let mut rehearsal = Rehearsal::start(&main.words, &main.context, files, main.has_init);
+            rehearsal.budget = budget;
+            let mut seen = None;
             while seen.is_none() || rehearsal.step(Duration::MAX) {
                 if seen.as_ref() == Some(rehearsal.files()) {
                     continue;
                 }
                 let files = seen.insert(rehearsal.files().clone());
                 for (kind, probe) in &watching {
-                    let (changes, result) = (&mut script.probes[*kind], passes(probe, files));
+                    let (changes, result) = (&mut script.probes[*kind], passes(probe, &context, files));
                     if changes.last().is_none_or(|(_, last)| *last != result) {
                         changes.push((rehearsal.age, result));
                     }
                     rehearsal.budget = rehearsal.budget.saturating_sub(PROBE);
                 }
             }
+            files = rehearsal.files().clone();
+            script.message = main.message(&rehearsal);
             let may_change = main.survey.has_finite_loop || script.probes.iter().any(|changes| changes.len() > 4);
             script.unknown_after =
                 (rehearsal.end.is_none() && rehearsal.is_exhausted() && may_change).then_some(rehearsal.age);
@@ -209,9 +289,9 @@ impl Script {
                 rehearsal.end
             };
         }
-        let hook = commands.pre_stop.as_ref().filter(|words| Survey::within(words, &context).is_predictable());
-        let takes = hook.map(|words| Rehearsal::end_of(words, &context).map_or(Duration::MAX, |end| end.after));
-        script.pre_stop = takes.map(|takes| takes.saturating_sub(Duration::from_secs(commands.pre_stop_sleep)));
+        let readiness = commands.probes[ProbeKind::Readiness as usize].as_ref();
+        script.pre_stop =
+            commands.pre_stop.as_ref().map(|hook| HookScript::read(hook, &context, &mut files, readiness));
         script
     }
 
@@ -234,6 +314,9 @@ impl Script {
 
     /// Why a container with this script and this duty cannot do its work, in words.
     pub fn flaw(&self, duty: Duty) -> Option<String> {
+        if let Some(HookScript::Command(HookCommand { success: false, .. })) = self.post_start {
+            return Some("fails its postStart hook".to_owned());
+        }
         // A startup probe only has to succeed once.
         let fails = |kind: usize| match &self.probes[kind][..] {
             [_, _, ..] if kind == ProbeKind::Startup as usize => false,

@@ -37,6 +37,8 @@ pub const TERMINATED: i32 = 143;
 pub struct Behaviour {
     /// From the start of the process until it serves requests and its probes succeed.
     pub ready_after: Distribution,
+    /// Set if `ready_after` is only estimated from a dump: the least and the most that it can be.
+    pub ready_between: Option<[Duration; 2]>,
     /// Liveness and startup probes succeed after this time, even if the process is not ready.
     pub alive_after: Option<Duration>,
     /// From the start of the process until it ends by itself with `exit_code`. `None`: as its
@@ -70,6 +72,19 @@ pub struct Behaviour {
 }
 
 impl Behaviour {
+    /// Whether it says how the container answers requests. A plain command then only stands in for
+    /// a server.
+    pub fn describes_server(&self) -> bool {
+        let has_start_up = self.ready_between.is_none() && self.ready_after.mean() > Duration::ZERO;
+        has_start_up || self.service_time != presets::service_time() || self.serving.is_some() || self.has_calls()
+    }
+
+    /// How long an idle container takes to answer a probe. `None` if it answers probes apart from
+    /// its requests.
+    pub fn probe_time(&self) -> Option<Duration> {
+        self.serving.is_none_or(|serving| serving.queues_probes).then(|| self.service_time.mean())
+    }
+
     /// Whether a container may use this resource.
     pub fn uses(&self, resource: Resource) -> bool {
         self.usage.of(resource).is_some() || self.containers.values().any(|container| container.uses(resource))
@@ -129,6 +144,7 @@ impl Default for Behaviour {
     fn default() -> Behaviour {
         Behaviour {
             ready_after: Distribution::Constant(Duration::ZERO),
+            ready_between: None,
             alive_after: None,
             exits_after: None,
             is_end_assumed: false,
@@ -216,6 +232,8 @@ pub struct Workloads {
     pub given_usage: GivenUsage,
     numbers: Map<(Name, Name), Numbers>,
     scripts: Map<Commands, Arc<Script>>,
+    /// The ports on which the pods of a dump pass their probes, with namespace and workload.
+    pub(super) open_ports: Set<(Name, Name, u16)>,
     /// Whether the capacity of any container is limited.
     has_limits: bool,
     /// Whether any container has, or will have, calls, needs or errors of its own.
@@ -267,6 +285,7 @@ impl Workloads {
             given_usage: GivenUsage::default(),
             numbers: Map::default(),
             scripts: Map::default(),
+            open_ports: Set::default(),
             has_limits,
             has_calls,
             change_causes: Map::default(),
@@ -341,6 +360,11 @@ impl Workloads {
         let here = self.in_namespace.get(namespace);
         let find = |name: &str| here.and_then(|here| here.get(name)).or_else(|| self.behaviours.get(name));
         names(workload).find_map(find).unwrap_or(&self.default)
+    }
+
+    /// Whether a dump shows that the pods of this workload answer a probe or a hook on this port.
+    pub(super) fn is_open_in_dump(&self, pod: &PodIdentity, port: u16) -> bool {
+        self.open_ports.contains(&(pod.namespace.clone(), pod.workload.clone(), port))
     }
 
     /// What a container of this pod uses.

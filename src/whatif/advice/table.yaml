@@ -146,7 +146,7 @@
       say: "a readiness probe for {of}"
       lacks: readinessProbe
       to: [$own.ports.*.containerPort, 80]
-      with: { readinessProbe: { httpGet: { path: /, port: $to }, periodSeconds: 2 } }
+      with: { readinessProbe: { httpGet: { path: /healthz, port: $to }, periodSeconds: 2 } }
     - { when: [probe], has: readinessProbe, vary: { readinessProbe.timeoutSeconds: 1 }, to: [x5, x30] }
     - { when: [probe], has: readinessProbe, vary: { readinessProbe.failureThreshold: 3 }, to: [x10, 1], is: [hiding] }
     - { when: [lack, requests], has: readinessProbe, vary: { readinessProbe.periodSeconds: 10 }, to: [1] }

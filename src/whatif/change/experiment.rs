@@ -163,6 +163,11 @@ impl Experiment {
             }
         };
         let Loaded { mut plan, mut warnings, assumptions, graph, .. } = loaded;
+        // Manifests don't show the settings of kubelets, so a new sysctl stays unknown.
+        let sysctls = &mut plan.timings.kubelet.allowed_unsafe_sysctls;
+        if question.manifests.is_some() && sysctls.is_empty() {
+            sysctls.push("*".into());
+        }
         question.limit = question.autoscaled_limit.filter(|_| plan.is_autoscaled()).unwrap_or(question.limit);
         warnings.retain(|warning| warning.concern.rank() <= clustersim_manifest::Concern::Other.rank());
         // NodePools are the only imported objects that get warnings about their fields.

@@ -5,6 +5,7 @@ use std::fmt::Display;
 
 use clustersim_base::Duration;
 use clustersim_objects::Key;
+use clustersim_protocol::wire::Hindrance;
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::remedy::Remedy;
@@ -281,7 +282,9 @@ impl Explanation {
 
     /// Adds the remedy for the obstacle of a workload's pods, and whether it lasts.
     pub fn due_to(self, obstacle: &Obstacle, workload: &Key) -> Explanation {
-        Explanation { instead: obstacle.remedy(workload), is_lasting: !obstacle.may_pass(), ..self }
+        // The program may listen on a port that its pod does not declare.
+        let is_unsure = self.is_unsure || matches!(obstacle, Obstacle::Hindered(Hindrance::UndeclaredPort { .. }));
+        Explanation { instead: obstacle.remedy(workload), is_unsure, is_lasting: !obstacle.may_pass(), ..self }
     }
 }
 

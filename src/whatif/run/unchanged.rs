@@ -203,10 +203,20 @@ fn rests_on_dead_node(run: &ObservedRun, key: &Key, pod: &Pod) -> bool {
 
 /// Whether a behaviour only says how containers start and stop, and what they always use.
 fn is_constant(behaviour: &Behaviour) -> bool {
-    let Behaviour { ready_after, alive_after, stops_after, stop_code, usage, containers, .. } = behaviour.clone();
+    let Behaviour { ready_after, ready_between, alive_after, stops_after, stop_code, usage, containers, .. } =
+        behaviour.clone();
     let Usage { cpu, memory, storage, inodes, pids } = &usage;
     [cpu, memory, storage, inodes, pids].iter().all(|level| matches!(level, None | Some(Level::Constant(_))))
         && containers.values().all(is_constant)
         && *behaviour
-            == Behaviour { ready_after, alive_after, stops_after, stop_code, usage, containers, ..Behaviour::default() }
+            == Behaviour {
+                ready_after,
+                ready_between,
+                alive_after,
+                stops_after,
+                stop_code,
+                usage,
+                containers,
+                ..Behaviour::default()
+            }
 }

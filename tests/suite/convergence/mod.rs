@@ -7,7 +7,7 @@
 
 mod cases;
 mod client;
-mod generator;
+pub mod generator;
 mod instants;
 mod settled;
 mod workloads;

@@ -193,6 +193,8 @@ fn exec_finds_the_variables_of_the_start_and_the_present_files() {
     pod(&server, "p", container, json!({ "volumes": volumes, "initContainers": [init] }));
     server.ctl(&["steady"]);
     patch(&server, "configmaps/c", &json!({ "data": { "colour": "blue" } }));
+    assert_eq!(exec(&server, "p", "cat /c/colour").0, "red", "the file waits for the next sync");
+    server.ctl(&["advance", "90s"]);
     for (script, output, errors, code) in [
         ("echo $colour $CPU $(cat /c/colour) $(cat /one)", "red 250 blue red\n", "", 0),
         ("cat /pod/name /room/note", "phi\n", "", 0),
@@ -441,4 +443,28 @@ fn wget_and_nslookup_tell_the_truth_about_the_network() {
     create(&server, "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", "guard", policy);
     check("wget -T 0.1 -qO- web", 1, "download timed out\n[simulated] the NetworkPolicy default/guard");
     assert_replays(&server.stop(), &[]);
+}
+
+#[test]
+fn a_termination_message_comes_from_its_file_or_from_the_log() {
+    let server = Server::start(&["--paused"]);
+    let cases = [
+        ("file", "echo log; echo broken > /dev/termination-log", json!("broken\n")),
+        ("log", "echo log; exit 1", json!("log\n")),
+        ("none", "echo log", Value::Null),
+    ];
+    for (name, script, _) in &cases {
+        let mut container = json!({ "image": "busybox", "command": ["sh", "-c", script] });
+        container["terminationMessagePolicy"] = "FallbackToLogsOnError".into();
+        pod(&server, name, container.clone(), json!({ "restartPolicy": "Never" }));
+        pod(&server, &format!("{name}-again"), container, json!({ "restartPolicy": "Always" }));
+    }
+    server.ctl(&["advance", "1m"]);
+    for (name, _, expected) in cases {
+        for (suffix, state) in [("", "state"), ("-again", "lastState")] {
+            let status = server.get(&format!("/api/v1/namespaces/default/pods/{name}{suffix}"))["status"].take();
+            assert_eq!(status["containerStatuses"][0][state]["terminated"]["message"], expected, "{status}");
+            assert!(!status.to_string().contains("erminationMessage"), "{status}");
+        }
+    }
 }

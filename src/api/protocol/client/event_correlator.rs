@@ -65,6 +65,7 @@ struct Report {
     id: Time,
     /// The hash of the object.
     object: u64,
+    is_warning: bool,
     /// The hash of the object, the type and the reason.
     group: u64,
     message: u64,
@@ -77,7 +78,15 @@ impl Report {
         let object = stable_hash(&(&event.about.key, &event.about.uid));
         let group = stable_hash(&(object, event.warning, &event.reason));
         let message = stable_hash(&event.message);
-        Report { at, id, object, group, message, key: stable_hash(&(group, &event.about.field_path, message)) }
+        Report {
+            is_warning: event.warning,
+            at,
+            id,
+            object,
+            group,
+            message,
+            key: stable_hash(&(group, &event.about.field_path, message)),
+        }
     }
 
     /// Short hashes of the object and the group. A collision only builds the caches early.
@@ -88,7 +97,8 @@ impl Report {
 
 #[derive(Default)]
 struct Caches {
-    /// For each object: when the component may again write a full burst of events.
+    /// For each object and type of event: when the component may again write a full burst of
+    /// events.
     full_bursts: Latest<Time>,
     similar: Latest<Similar>,
     counted: Latest<Counted>,
@@ -160,7 +170,7 @@ impl Caches {
         }
         // The count includes events that are not written.
         counted.count += 1;
-        let full = self.full_bursts.get(report.object);
+        let full = self.full_bursts.get(report.object ^ u64::from(report.is_warning));
         let next = (*full).max(now) + SPAM_INTERVAL;
         if next > now + SPAM_INTERVAL * SPAM_BURST {
             return None;

@@ -23,7 +23,7 @@ pub struct ContainerId {
 
 /// A kubelet's request to its container runtime.
 ///
-/// Every verb except `Resize` is answered by exactly one [`ContainerEvent`] of the same name. The
+/// Every verb is answered by exactly one [`ContainerEvent`] of the same name. The
 /// answer is missing only if the runtime or the machine dies first, or if the kubelet's process
 /// ends while the runtime is paused. Exits are also reported without a request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -79,6 +79,12 @@ pub enum ContainerOp {
     RemoveImages {
         policy: ImageGc,
         in_use: SortedSet<Name>,
+    },
+    /// Runs a lifecycle hook with `exec` or `httpGet`. The kubelet has already waited for a `sleep`
+    /// at the beginning of its command. A hook that never ends has no answer.
+    Hook {
+        container: ContainerId,
+        hook: HookKind,
     },
 }
 
@@ -239,6 +245,12 @@ pub enum ProbeKind {
     Startup,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum HookKind {
+    PostStart,
+    PreStop,
+}
+
 /// An answer or a report of a container runtime to its kubelet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ContainerEvent {
@@ -285,7 +297,8 @@ pub enum ContainerEvent {
         /// Why the probe failed, if the program itself is not the reason.
         hindrance: Option<Hindrance>,
     },
-    /// A fault may have changed the results of a container's probes before their `holds_until`.
+    /// A fault or a hook may have changed the results of a container's probes before their
+    /// `holds_until`.
     ProbesChanged {
         container: ContainerId,
     },
@@ -311,6 +324,22 @@ pub enum ContainerEvent {
         disk: DiskUsage,
     },
     ImagesRemoved(ImagesRemoved),
+    HookEnded {
+        container: ContainerId,
+        hook: HookKind,
+        success: bool,
+    },
+    /// `success` is false if the container uses more memory than its new limit. It then keeps its
+    /// old resources.
+    Resized {
+        container: ContainerId,
+        success: bool,
+    },
+    /// The termination message of a container. `Exited` follows.
+    TerminationMessage {
+        container: ContainerId,
+        message: Name,
+    },
 }
 
 impl ContainerEvent {
@@ -330,6 +359,9 @@ impl ContainerEvent {
             | ContainerEvent::Created { .. }
             | ContainerEvent::Started { .. }
             | ContainerEvent::Exited { .. }
+            | ContainerEvent::HookEnded { .. }
+            | ContainerEvent::Resized { .. }
+            | ContainerEvent::TerminationMessage { .. }
             | ContainerEvent::Removed { .. }
             | ContainerEvent::SandboxStopped { .. }
             | ContainerEvent::Unresponsive

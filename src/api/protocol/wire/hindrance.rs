@@ -37,6 +37,16 @@ pub enum Hindrance {
     NoAddress,
     /// The agent of the network plugin does not run on the node.
     NoNetworkAgent,
+    /// The postStart hook has failed, so the kubelet kills the container.
+    PostStartFailed,
+    /// A probe was refused, because the commands of the pod open no port.
+    NoListener { port: u16 },
+    /// A probe was refused, on the assumption that the pod listens only on the ports that it names.
+    UndeclaredPort { port: u16 },
+    /// The container `takes` longer for a request than the `timeout` of its probe.
+    SlowAnswer { takes: Duration, timeout: Duration },
+    /// The command of a probe names no program, so the probe has no result.
+    ProbeCannotStart,
 }
 
 /// What the containers of a starved node leave too little of.
@@ -71,6 +81,15 @@ impl fmt::Display for Hindrance {
                 let requests = if *waiting == 1 { "request" } else { "requests" };
                 write!(f, "the probe timed out in the queue, behind {waiting} {requests}")
             }
+            Hindrance::PostStartFailed => f.write_str("the postStart hook failed"),
+            Hindrance::NoListener { port } => write!(f, "no command of the pod listens on the probe's port {port}"),
+            Hindrance::UndeclaredPort { port } => {
+                write!(f, "the pod does not declare the probe's port {port}, which is assumed to be closed")
+            }
+            Hindrance::SlowAnswer { takes, timeout } => {
+                write!(f, "an answer takes {}, and the probe waits only {}", takes.to_go(), timeout.to_go())
+            }
+            Hindrance::ProbeCannotStart => f.write_str("the command of the probe names no program"),
             Hindrance::ProbeRefused => f.write_str("the probe was refused because the queue was full"),
             Hindrance::CpuLimit { limit_milli, needs, takes } => {
                 let limit = Quantity::from_milli(i64::try_from(*limit_milli).unwrap_or(i64::MAX));

@@ -4,6 +4,7 @@
 
 use clustersim_base::SortedSet;
 use clustersim_objects::Labels;
+use clustersim_objects::kinds::pod::SAFE_SYSCTLS;
 use clustersim_objects::print::look::Look;
 use serde_json::Value;
 
@@ -11,16 +12,6 @@ const DEFAULT_CAPABILITIES: &str =
     "AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE SETFCAP SETGID SETPCAP SETUID SYS_CHROOT";
 const SAFE_VOLUMES: &str = "configMap csi downwardAPI emptyDir ephemeral image persistentVolumeClaim projected secret";
 /// The allowed values, each list with the minor version that added it.
-const SAFE_SYSCTLS: [(u32, &str); 5] = [
-    (0, "kernel.shm_rmid_forced net.ipv4.ip_local_port_range net.ipv4.tcp_syncookies net.ipv4.ping_group_range"),
-    (0, "net.ipv4.ip_unprivileged_port_start"),
-    (27, "net.ipv4.ip_local_reserved_ports"),
-    (
-        29,
-        "net.ipv4.tcp_keepalive_time net.ipv4.tcp_fin_timeout net.ipv4.tcp_keepalive_intvl net.ipv4.tcp_keepalive_probes",
-    ),
-    (32, "net.ipv4.tcp_rmem net.ipv4.tcp_wmem"),
-];
 const SAFE_SELINUX_TYPES: [(u32, &str); 2] =
     [(0, "container_t container_init_t container_kvm_t"), (31, "container_engine_t")];
 const CONFINED: &str = "RuntimeDefault Localhost";

@@ -75,6 +75,10 @@ impl Lowering<'_> {
         let limits = ready.flat_map(|pod| containers(&pod.spec)).filter_map(|container| container.memory_limit());
         let least = &mut timings.kubelet.least_memory_limit;
         *least = limits.map(|limit| limit.value()).filter(|bytes| *bytes >= LITTLE_MEMORY).fold(*least, i64::min);
+        // A dump does not show the settings of kubelets. `sim whatif` calls a new sysctl unknown.
+        if timings.kubelet.allowed_unsafe_sysctls.is_empty() {
+            timings.kubelet.allowed_unsafe_sysctls.push("*".into());
+        }
         timings.controllers.imported_at = Some(self.start);
         self.first_node_pools(&objects);
         Imported { objects, knowledge: written.knowledge.clone() }

@@ -15,8 +15,11 @@ use crate::lower::references::of_one;
 const UNKNOWN: &str = "the commands of {} are not simulated: containers are assumed to run until they are stopped, \
                        and init containers to succeed";
 const UNKNOWN_PROBE: &str = "the exec probes of {} are not simulated: they are assumed to succeed";
-const UNKNOWN_HOOK: &str = "the preStop commands of {} are not simulated: they are assumed to take no time";
-const NO_SERVER: &str = "the probes of {} over the network are assumed to succeed, although the command opens no port";
+const UNKNOWN_HOOK: &str =
+    "the hooks of {} are not simulated: they are assumed to succeed, and to wait only where they sleep";
+const NO_SERVER: &str = "the probes of {} over the network fail, because the command opens no port; a behaviour with \
+                         serviceTime lets it stand in for a server";
+const UNDECLARED: &str = "the probes of {} are assumed to fail, because the pod does not declare their port";
 const CUT: &str = "the loops of {} are too long to follow: they are assumed to run on, and to change nothing more";
 
 impl Lowering<'_> {
@@ -36,19 +39,28 @@ impl Lowering<'_> {
                 let is_described = behaviour.is_some_and(|behaviour| !behaviour.is_end_assumed);
                 let script = known.entry(format!("{commands:?}")).or_insert_with(|| Script::read(&commands));
                 let is_unknown = |kind: usize| script.probes[kind].is_empty();
-                let (exec, network): (Vec<_>, Vec<_>) = probes(container).partition(|(_, is_exec)| *is_exec);
+                let may_serve = script.main.is_none()
+                    || spec.containers.len() > 1
+                    || behaviour.is_some_and(|it| it.of_container(&container.name).describes_server());
                 let assumptions = [
                     // A warning of its own names the assumption about a Job.
                     (
                         UNKNOWN,
                         has_command && script.main.is_none() && (duty == Duty::Prepares || !key.kind().is_finite()),
                     ),
-                    (UNKNOWN_PROBE, !is_described && exec.iter().any(|(kind, _)| is_unknown(*kind))),
+                    (
+                        UNKNOWN_PROBE,
+                        !is_described && probes(container).any(|(kind, is_exec)| is_exec && is_unknown(kind)),
+                    ),
                     (
                         UNKNOWN_HOOK,
-                        commands.pre_stop.is_some() && commands.pre_stop_sleep == 0 && script.pre_stop.is_none(),
+                        [script.post_start, script.pre_stop]
+                            .iter()
+                            .filter_map(|hook| hook.as_ref()?.command())
+                            .any(|it| it.is_assumed),
                     ),
-                    (NO_SERVER, !is_described && script.main.is_some() && !network.is_empty()),
+                    (NO_SERVER, !may_serve && script.probe_ports.iter().any(Option::is_some)),
+                    (UNDECLARED, may_serve && script.probe_ports.iter().flatten().any(|port| port.is_undeclared)),
                     (CUT, script.unknown_after.is_some_and(|age| age < self.duration)),
                 ];
                 for (text, _) in assumptions.into_iter().filter(|(_, applies)| *applies) {

@@ -168,10 +168,11 @@ impl<'r> Finder<'r> {
     fn of_container(&self, past: &Past, key: &Key, pod: &Pod, status: &ContainerStatus) -> Option<Obstacle> {
         let container = status.name.clone();
         let exit = match &status.state {
-            ContainerState::Running { .. } | ContainerState::Terminated { exit_code: 0, .. } => return None,
+            ContainerState::Running { .. } => return None,
+            ContainerState::Terminated { exit_code: 0, .. } if !pod.is_crash_looping(status) => return None,
             exit @ ContainerState::Terminated { .. } => exit,
             ContainerState::Waiting { reason, .. } => match &**reason {
-                "CrashLoopBackOff" => status.last_state.as_deref()?,
+                "CrashLoopBackOff" | "RunContainerError" => status.last_state.as_deref()?,
                 "ErrImagePull" | "ImagePullBackOff" => {
                     let error = past.failed_pulls.get(&status.image).copied();
                     return Some(Obstacle::Image { image: status.image.clone(), error });

@@ -296,6 +296,13 @@ fn against(hindrance: &Hindrance) -> Remedy {
         Hindrance::ProbeTimedOut { .. } | Hindrance::ProbeRefused => {
             "run more pods, or answer probes apart from the requests".into()
         }
+        Hindrance::PostStartFailed => "correct the postStart hook".into(),
+        Hindrance::NoListener { .. } => "start a server in the container, or remove the probe".into(),
+        Hindrance::UndeclaredPort { port } => {
+            format!("correct the port of the probe, or declare containerPort {port}").into()
+        }
+        Hindrance::SlowAnswer { .. } => "raise timeoutSeconds, or answer probes apart from the requests".into(),
+        Hindrance::ProbeCannotStart => "give each word of the probe's command its own entry".into(),
         Hindrance::CpuLimit { .. } => "raise the CPU limit, or add a startupProbe".into(),
         Hindrance::BusyNode { .. } => "request the CPU that the start needs, or add a startupProbe".into(),
         Hindrance::Needs(call) => {

@@ -111,6 +111,11 @@ impl Writer<'_> {
             }
             Hindrance::BusyNode { starts } => self.number(8u8).number(*starts),
             Hindrance::DiskFull => self.number(9u8),
+            Hindrance::PostStartFailed => self.number(10u8),
+            Hindrance::NoListener { port } => self.number(11u8).number(u32::from(*port)),
+            Hindrance::UndeclaredPort { port } => self.number(12u8).number(u32::from(*port)),
+            Hindrance::SlowAnswer { takes, timeout } => self.number(13u8).number(takes.nanos()).number(timeout.nanos()),
+            Hindrance::ProbeCannotStart => self.number(14u8),
             Hindrance::NoAddress => self.number(40u8),
             Hindrance::NoNetworkAgent => self.number(41u8),
             Hindrance::Needs(call) => self.number(61u8).text(&call.path()),

@@ -4,7 +4,7 @@
 
 use clustersim_base::words::count;
 use clustersim_base::{Name, SortedMap, Time};
-use clustersim_objects::{Conditions, ContainerState, Key, Kind, Pod, RolloutState};
+use clustersim_objects::{Conditions, Key, Kind, Pod, RolloutState};
 
 use super::{Ending, Entry, EventObject, HeldObject, MissedRuns, UnfinishedRollout, WaitingPods};
 use crate::engine::obstacle::{Finder, Obstacle, finalizers};
@@ -122,11 +122,6 @@ fn group(workload: Option<&Key>, pods: u64, state: &str, obstacle: &Obstacle) ->
 
 /// The state of a pod that is not available, much as `kubectl get pods` shows it.
 fn state<'p>(pod: &'p Pod, obstacle: &Obstacle) -> &'p str {
-    let statuses = pod.status.init_container_statuses.iter().chain(&pod.status.container_statuses);
-    let mut reasons = statuses.filter_map(|status| match &status.state {
-        ContainerState::Waiting { reason, .. } => Some(&**reason),
-        ContainerState::Running { .. } | ContainerState::Terminated { .. } => None,
-    });
     let is_usual = |reason: &&str| matches!(*reason, "" | "ContainerCreating" | "PodInitializing");
     match obstacle {
         _ if pod.meta.is_deleting() => TERMINATING,
@@ -135,8 +130,8 @@ fn state<'p>(pod: &'p Pod, obstacle: &Obstacle) -> &'p str {
         Obstacle::Young(_) => READY,
         // One word for a pod that alternates between this and ErrImagePull.
         Obstacle::Image { .. } => "ImagePullBackOff",
-        _ if let Some(reason) = reasons.clone().find(|reason| !is_usual(reason)) => reason,
+        _ if let Some(reason) = pod.waiting_reasons().find(|reason| !is_usual(reason)) => reason,
         Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. } | Obstacle::Probe { .. } => NOT_READY,
-        _ => reasons.next().map_or(NOT_READY, |_| CREATING),
+        _ => pod.waiting_reasons().next().map_or(NOT_READY, |_| CREATING),
     }
 }

@@ -9,6 +9,7 @@
 //! samples are evaluated on it.
 
 mod facts;
+mod replaced;
 
 use std::sync::Arc;
 
@@ -102,6 +103,8 @@ pub struct Changes {
 /// Tracks the committed state of all objects and records facts about its changes.
 #[derive(Default)]
 pub struct Observer {
+    /// Only a served run has these.
+    pub(crate) replaced_settings: replaced::ReplacedSettings,
     truth: ObjectsByKey,
     workloads: Vec<WorkloadPods>,
     /// The position of each top-level workload in `workloads`.
@@ -180,6 +183,12 @@ impl Observer {
             }
             let commit = Commit { at, revision: applied.revision, cause: applied.cause };
             let new = stored(&key, event);
+            if self.ignored.is_some()
+                && ["ConfigMap", "Secret"].contains(&key.kind().name())
+                && let Some(old) = self.truth.get(&key)
+            {
+                self.replaced_settings.add(at, applied.revision, old);
+            }
             if let Some(changes) = &mut self.changes {
                 changes.objects.extend(new.as_ref().or_else(|| self.truth.get(&key)).cloned());
             }

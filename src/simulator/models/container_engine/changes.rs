@@ -6,15 +6,25 @@ use clustersim_base::{Cause, Time};
 use clustersim_objects::pod::Surroundings;
 use clustersim_protocol::wire::container::{ContainerId, NewContainer};
 
+use super::Resource;
 use super::{ContainerEngine, Pending};
 use crate::models::workload::Workloads;
 
 impl ContainerEngine {
-    pub(super) fn resize(&mut self, now: Time, id: &ContainerId, to: &NewContainer, workloads: &Workloads) {
-        let Some(container) = self.containers.get_mut(id) else { return };
-        (container.cpu_milli, container.cpu_request_milli, container.memory) =
-            (to.cpu_milli, to.cpu_request_milli, to.memory);
+    /// Returns false if the container uses more memory than its new limit. Nothing changes then
+    /// (k/k `kuberuntime_manager.go`, validateMemoryResizeAction).
+    pub(super) fn resize(&mut self, now: Time, id: &ContainerId, to: &NewContainer, workloads: &Workloads) -> bool {
+        let used = self.usage.read(now).get(&Resource::Memory).and_then(|all| all.get(id).copied());
+        if used.zip(to.memory.limit).is_some_and(|(used, limit)| used >= limit) {
+            return false;
+        }
+        if let Some(container) = self.containers.get_mut(id) {
+            container.cpu_milli = to.cpu_milli;
+            container.cpu_request_milli = to.cpu_request_milli;
+            container.memory = to.memory;
+        }
         self.count_memory(now, id, workloads);
+        true
     }
 
     /// A fault has changed the behaviour of a running container. Its memory follows at once, and

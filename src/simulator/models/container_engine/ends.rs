@@ -23,7 +23,9 @@ impl ContainerEngine {
         if exit.oom_killed && container.is_victim {
             return Some(EndedBy::Machine);
         }
-        let ends = container.defect.is_some() || container.script.as_ref().is_some_and(|script| script.end.is_some());
+        let command_ends =
+            !container.is_signalled() && container.script.as_ref().is_some_and(|script| script.end.is_some());
+        let ends = container.defect.is_some() || command_ends;
         (container.is_of_image || (ends && !exit.oom_killed)).then_some(EndedBy::Program)
     }
 

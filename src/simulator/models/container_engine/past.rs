@@ -8,6 +8,7 @@ use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::container::{ContainerId, ContainerInfo, Exit, NewContainer, PodIdentity};
 
 use super::{Addresses, Container, ContainerEngine, Process};
+use crate::models::hook_script::HookScript;
 use crate::models::script::Script;
 use crate::models::workload::Workloads;
 
@@ -50,6 +51,11 @@ impl ContainerEngine {
             self.usage.created(&id, from, workloads.usage(identity, &container.name));
             // A dump shows that the container runs and passes its probes, and so it stays.
             if let Some(script) = container.script.as_mut().filter(|_| past.is_some()) {
+                let of_hook = if let Some(HookScript::Request(port)) = &script.post_start { Some(port) } else { None };
+                let ports = script.probe_ports.iter().flatten().chain(of_hook);
+                workloads
+                    .open_ports
+                    .extend(ports.map(|port| (identity.namespace.clone(), identity.workload.clone(), port.number)));
                 *script =
                     Arc::new(Script { main: script.main.clone(), pre_stop: script.pre_stop, ..Script::default() });
             }

@@ -167,6 +167,7 @@ impl Pending {
             | Pending::Usage(_)
             | Pending::Alarm(_)
             | Pending::Resize(..)
+            | Pending::Hook(..)
             | Pending::ProbesChanged(..)
             | Pending::End(_)
             | Pending::NotRunning(..) => false,

@@ -1,16 +1,17 @@
 //! When the processes of a container runtime have started up, and how they answer probes.
 
 use clustersim_base::{Cause, Duration, Incarnation, Time};
+use clustersim_objects::kinds::pod::RequestedPort;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::calls::FailedCall;
 use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, ProbeKind};
 use clustersim_protocol::wire::usage::Level;
 
-use super::{Answering, ContainerEngine, Pending, Requester};
+use super::{Answering, Container, ContainerEngine, Pending, Requester};
 use crate::models::server::Turn;
 use crate::models::start_ups::{StartUp, throttled};
-use crate::models::workload::{Life, Workloads};
+use crate::models::workload::{Behaviour, Life, Workloads};
 
 /// The smallest CPU weight of a cgroup (k/k `pkg/kubelet/cm/helpers_linux.go`, MinShares).
 const LEAST_WEIGHT: u64 = 2;
@@ -20,6 +21,8 @@ pub struct Probe {
     pub container: ContainerId,
     pub kind: ProbeKind,
     pub timeout: Duration,
+    /// Whether the server of the container answers it: `httpGet` and `grpc`.
+    pub is_request: bool,
     /// Set if the probe waits in the queue of the container's requests.
     pub turn: Option<Turn>,
     /// Set if the result depends on something that the container needs.
@@ -28,7 +31,7 @@ pub struct Probe {
 
 impl Probe {
     pub fn new(container: ContainerId, kind: ProbeKind, timeout: Duration, turn: Option<Turn>) -> Probe {
-        Probe { container, kind, timeout, turn, needs: None }
+        Probe { container, kind, timeout, is_request: turn.is_some(), turn, needs: None }
     }
 }
 
@@ -109,11 +112,25 @@ impl ContainerEngine {
     }
 
     pub(super) fn answer_probe(&self, now: Time, probe: Probe, workloads: &Workloads) -> ContainerEvent {
-        let Probe { container, kind, timeout, turn, needs } = probe;
+        let Probe { container, kind, timeout, is_request, turn, needs } = probe;
         let (mut success, mut holds_until, mut hindrance) = self.health(now, &container, kind);
         let is_unready = || self.sandboxes.get(&container.pod).is_some_and(|it| workloads.is_unready(&it.identity));
         if kind == ProbeKind::Readiness && !workloads.unready.is_empty() && is_unready() {
             (success, holds_until, hindrance) = (false, Time::NEVER, None);
+        }
+        let script = self.containers.get(&container).and_then(|container| container.script.as_ref());
+        let port = script.and_then(|script| script.probe_ports[kind as usize]);
+        if script.is_some_and(|script| script.unstartable_probes[kind as usize]) {
+            hindrance = Some(Hindrance::ProbeCannotStart);
+        } else if let Some(closed) = port.and_then(|port| self.closed_port(&container, port, workloads)) {
+            // Another container of the pod may still open the port.
+            (success, holds_until, hindrance) = (false, Time::ZERO, Some(closed));
+        } else if success
+            && is_request
+            && let Some(takes) = self.behaviour(&container, workloads).and_then(Behaviour::probe_time)
+            && takes > timeout
+        {
+            (success, hindrance) = (false, Some(Hindrance::SlowAnswer { takes, timeout }));
         }
         if let Some(turn) = turn.filter(|_| success) {
             hindrance = match turn {
@@ -135,6 +152,33 @@ impl ContainerEngine {
         ContainerEvent::Probed { container, probe: kind, success, holds_until, hindrance }
     }
 
+    pub(super) fn behaviour<'w>(&self, id: &ContainerId, workloads: &'w Workloads) -> Option<&'w Behaviour> {
+        let (answering, _) = self.receiver(id)?;
+        Some(workloads.of(answering.pod).of_container(answering.container))
+    }
+
+    /// Why a connection to a port of this container's pod is refused. `None` if the port may be
+    /// open.
+    pub(super) fn closed_port(
+        &self,
+        id: &ContainerId,
+        port: RequestedPort,
+        workloads: &Workloads,
+    ) -> Option<Hindrance> {
+        let pod = &self.sandboxes.get(&id.pod)?.identity;
+        let may_listen = |container: &Container| {
+            container.script.as_ref().is_none_or(|script| script.main.is_none())
+                || workloads.of(pod).of_container(&container.name).describes_server()
+        };
+        if workloads.is_open_in_dump(pod, port.number) {
+            None
+        } else if !self.of(&id.pod).any(|(_, container)| !container.init && may_listen(container)) {
+            Some(Hindrance::NoListener { port: port.number })
+        } else {
+            port.is_undeclared.then_some(Hindrance::UndeclaredPort { port: port.number })
+        }
+    }
+
     /// Whether the program passes a probe, the time until which that cannot change, and the
     /// hindrance without which it would pass.
     fn health(&self, now: Time, id: &ContainerId, kind: ProbeKind) -> (bool, Time, Option<Hindrance>) {
@@ -144,12 +188,17 @@ impl ContainerEngine {
             return (false, Time::NEVER, None);
         };
         let age = now.since(process.script_began);
-        let (passes, until) = container.script.as_ref().map_or((true, Duration::MAX), |script| script.probe(kind, age));
+        let (mut passes, mut until) =
+            container.script.as_ref().map_or((true, Duration::MAX), |script| script.probe(kind, age));
+        if kind == ProbeKind::Readiness
+            && let Some(from) = process.stopping.as_ref().and_then(|it| it.unready_from)
+        {
+            (passes, until) = if age < from { (passes, until.min(from)) } else { (false, Duration::MAX) };
+        }
         let once_ready =
             (passes, process.end.map_or(Time::NEVER, |(at, ..)| at).min(process.script_began + until), None);
         let Some(Computing { began, ready, alive, starts }) = process.computing.as_deref() else {
-            let early = process.alive_after.filter(|_| kind != ProbeKind::Readiness);
-            let from = early.map_or(process.ready_at, |after| process.ready_at.min(process.started_at + after));
+            let from = if kind == ProbeKind::Readiness { process.ready_at } else { process.alive_at() };
             return if now < from { (false, from, None) } else { once_ready };
         };
         let Stage { needs, takes } = *if kind == ProbeKind::Readiness { ready } else { alive };

@@ -11,6 +11,7 @@ mod label_keys;
 mod ports;
 mod pull_secrets;
 mod references;
+mod requested_port;
 mod spec;
 mod start;
 mod status;
@@ -21,18 +22,20 @@ mod without_effect;
 
 use clustersim_base::{Duration, Name, Time};
 pub(crate) use columns::is_over;
-pub use commands::Commands;
+pub use commands::{Commands, HookAction, TerminationMessage};
 pub(crate) use describe_template::template;
 pub(crate) use describe_volumes::source;
 pub use ports::HostPort;
 pub use pull_secrets::pull_secrets;
 pub use references::Reference;
+pub use requested_port::RequestedPort;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value, json};
 pub use spec::{
     ClaimTemplate, ClaimVolume, Container, ContainerPort, EphemeralVolume, Hook, Lifecycle, PodSpec, PodTemplate,
     Probe, PullPolicy, ResourceList, Resources, RestartPolicy, SchedulingGate, SleepAction, TemplateMeta, Volume,
 };
+pub use start::SAFE_SYSCTLS;
 pub use status::{ContainerState, ContainerStatus, Phase, PodIp, PodStatus};
 pub use surroundings::Surroundings;
 
@@ -160,6 +163,13 @@ impl Resource for Pod {
         fill(json, "status", "hostIPs", one("ip", self.status.host_ip.to_string()));
         for statuses in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"] {
             for status in json["status"].get_mut(statuses).and_then(Value::as_array_mut).into_iter().flatten() {
+                for (state, key) in status::MESSAGES {
+                    if let Some(message) = status.as_object_mut().and_then(|fields| fields.remove(key))
+                        && status[state]["terminated"].is_object()
+                    {
+                        status[state]["terminated"]["message"] = message;
+                    }
+                }
                 if status["lastState"].is_null() {
                     status["lastState"] = json!({});
                 }
@@ -238,9 +248,23 @@ impl Pod {
         let statuses = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);
         let of_containers = statuses.filter_map(|status| match &status.state {
             ContainerState::Waiting { reason, .. } => Some(&**reason),
+            ContainerState::Terminated { .. } if self.is_crash_looping(status) => Some("CrashLoopBackOff"),
             ContainerState::Running { .. } | ContainerState::Terminated { .. } => None,
         });
         unscheduled.into_iter().flat_map(|condition| [&*condition.reason, &*condition.message]).chain(of_containers)
+    }
+
+    /// Whether a container has exited again, and will be restarted. Its status shows that exit for
+    /// a part of the back-off, or for all of it.
+    pub fn is_crash_looping(&self, status: &ContainerStatus) -> bool {
+        let ContainerState::Terminated { exit_code, .. } = status.state else { return false };
+        let is_restarted = match self.spec.restart_policy() {
+            // An init container that has completed is ready.
+            RestartPolicy::Always => !status.ready,
+            RestartPolicy::OnFailure => exit_code != 0,
+            RestartPolicy::Never => false,
+        };
+        is_restarted && status.restart_count > 0 && self.is_active()
     }
 
     /// Whether another version has the same node and spec, and both or neither have ended.

@@ -197,3 +197,21 @@ fn state<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ContainerState, D
     let waiting = || ContainerState::Waiting { reason: "".into(), message: "".into() };
     state_if_any(deserializer).map(|state| state.map_or_else(waiting, |state| *state))
 }
+
+/// The keys in [`ContainerStatus::rest`] for the messages of `state` and `lastState`. The variant
+/// [`ContainerState::Terminated`] is released, so it can't get a field.
+pub(super) const MESSAGES: [(&str, &str); 2] =
+    [("state", "terminationMessage"), ("lastState", "lastTerminationMessage")];
+
+impl ContainerStatus {
+    /// Sets the messages of the exits that the status shows: the latest, and the one before it.
+    pub fn set_termination_messages(&mut self, latest: &str, earlier: &str) {
+        let is_terminated = matches!(self.state, ContainerState::Terminated { .. });
+        let messages = if is_terminated { [latest, earlier] } else { ["", latest] };
+        for ((_, key), message) in MESSAGES.into_iter().zip(messages) {
+            if !message.is_empty() {
+                self.rest.insert(key, message.into());
+            }
+        }
+    }
+}

@@ -35,7 +35,17 @@ impl WithoutEffect {
 
     fn container(&mut self, container: &Container, at: &str) {
         // A command that is not simulated is named among the assumptions.
-        let of_process = ["args", "command", "env", "envFrom", "securityContext", "stdin", "tty"];
+        let of_process = [
+            "args",
+            "command",
+            "env",
+            "envFrom",
+            "securityContext",
+            "stdin",
+            "terminationMessagePath",
+            "terminationMessagePolicy",
+            "tty",
+        ];
         self.rest_except(&container.rest, at, &[&of_process[..], &["volumeMounts", "volumeDevices"]].concat());
         self.rest(&container.resources.rest, &format!("{at}.resources"));
         if let Some(lifecycle) = &container.lifecycle {
@@ -47,7 +57,7 @@ impl WithoutEffect {
         self.rest(&lifecycle.rest, at);
         for (name, hook) in [("preStop", &lifecycle.pre_stop), ("postStart", &lifecycle.post_start)] {
             if let Some(hook) = hook {
-                self.rest_except(&hook.rest, &format!("{at}.{name}"), if name == "preStop" { &["exec"] } else { &[] });
+                self.rest_except(&hook.rest, &format!("{at}.{name}"), &["exec", "httpGet"]);
             }
         }
     }

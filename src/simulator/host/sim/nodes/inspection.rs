@@ -49,9 +49,11 @@ impl Run {
         let (concealed, real) = self.surroundings(pod, container, attempt)?;
         commands.surroundings = Some(concealed);
         let main = PlainCommand::find(&commands).filter(|main| !is_replaced && !main.cannot_start())?;
-        let (main, sleep) = (main.for_output(&commands, &real), Duration::from_secs(commands.pre_stop_sleep));
+        let main = main.for_output(&commands, &real);
+        let sleep = container.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref()?.sleep_seconds());
         let hook = Script::read(&Commands { main: None, surroundings: None, ..commands }).pre_stop;
-        Some((main, sleep + hook.unwrap_or_default()))
+        let rest = hook.and_then(|hook| hook.command()).map_or(Duration::ZERO, |command| command.takes);
+        Some((main, Duration::from_secs(sleep.unwrap_or(0)) + rest))
     }
 
     /// The requests per second, in thousandths, that pods receive from the clients of the scenario:

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use clustersim_base::SortedSet;
 use clustersim_objects::pod::Surroundings;
 use clustersim_objects::pod::surroundings::Sources;
-use clustersim_objects::{Container, ContainerState, Key, Kind, Pod, Service};
+use clustersim_objects::{Container, ContainerState, Key, Kind, Object, Pod, Service};
 use clustersim_protocol::wire::container::ContainerId;
 
 use crate::host::sim::Run;
@@ -32,10 +32,21 @@ impl Run {
         Some((concealed, real))
     }
 
-    /// What a container would get if it started now.
+    /// The version of a ConfigMap or Secret that the volumes of a pod have. The kubelet writes them
+    /// in each sync: after a change of the pod, and periodically with a jitter of up to a half.
+    fn mounted(&self, pod: &Pod, key: &Key) -> Option<&Object> {
+        let observer = self.engine.actors.observer();
+        let period = self.plan.timings.kubelet.sync_frequency.scale(5, 4);
+        let last_sync = self.engine.now().next_tick(pod.status.start_time.unwrap_or_default(), period) - period;
+        let own = observer.get(&Key::pod(&pod.meta.namespace, &pod.meta.name));
+        let earlier = own.and_then(|own| observer.replaced_settings.as_of(key, last_sync, own.revision));
+        Some(&earlier.or_else(|| observer.get(key))?.object)
+    }
+
+    /// What a container would get from the objects that its kubelet has last read.
     pub fn present(&self, pod: &Pod, container: &Container, conceals: bool) -> Option<Surroundings> {
-        let (observer, keys) = (self.engine.actors.observer(), pod.spec.sources_of(container, &pod.meta.namespace));
-        let objects: Vec<_> = keys.iter().filter_map(|key| Some(&*observer.get(key)?.object)).collect();
+        let keys = pod.spec.sources_of(container, &pod.meta.namespace);
+        let objects: Vec<_> = keys.iter().filter_map(|key| self.mounted(pod, key)).collect();
         let node = self.nodes().find(|node| Some(&node.shape.name) == pod.node.as_ref())?;
         let (address, allocatable) = (pod.status.pod_ip, &*node.shape.allocatable);
         let resolve = |assumed: &SortedSet<Key>| {
