@@ -1,17 +1,15 @@
 //! Derives the `behaviours` of a scenario from a dump: start-up times, running times of CronJobs,
 //! and usage.
 
-use clustersim_base::{Duration, Name, SortedMap, SortedSet};
-use clustersim_objects::{Conditions, Container, ContainerState, Key, Kind, Object, Pod, Quantity};
+use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_objects::{Key, Kind, Object, Pod, Quantity};
 use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_scenario::units::format_duration;
 use serde_json::{Map, Value, json};
 
 use super::state::ImportState;
 use super::tables::MeasuredUsage;
-
-/// A pod that took longer was ready before, and then not ready for a moment.
-const LONGEST_START: Duration = Duration::from_secs(15 * 60);
+use crate::start_up::StartUp;
 
 pub fn all(state: &mut ImportState, usage: &[MeasuredUsage]) -> Map<String, Value> {
     let by_pod = usage_by_pod(state, usage);
@@ -27,16 +25,8 @@ pub fn all(state: &mut ImportState, usage: &[MeasuredUsage]) -> Map<String, Valu
     let mut found: Vec<(Key, Value)> = Vec::new();
     for (key, pods) in workloads {
         let mut behaviour = json!({});
-        let times = pods.iter().filter_map(|pod| Some((start_up_time(pod)?, &pod.spec.containers)));
-        if let Some((mut time, containers)) = times.min_by_key(|(time, _)| *time) {
-            // The pod has not restarted, so it passed its liveness and startup probes in time.
-            if let Some(limit) = containers.iter().filter_map(start_up_limit).min().filter(|limit| *limit < time) {
-                match containers.iter().any(|container| container.readiness_probe.is_some()) {
-                    true => behaviour["aliveAfter"] = format_duration(limit).into(),
-                    false => time = limit,
-                }
-            }
-            behaviour["readyAfter"] = json!({ "constant": format_duration(time) });
+        if let Some(start_up) = pods.iter().filter_map(|pod| StartUp::of(pod)).min_by_key(|start_up| start_up.high) {
+            behaviour = start_up.behaviour();
         } else if pods.iter().any(|pod| {
             pod.is_ready() && pod.spec.containers.iter().any(|container| container.readiness_probe.is_some())
         }) {
@@ -68,30 +58,6 @@ pub fn workload_of(state: &ImportState, pod: &Pod) -> Option<Key> {
     let above = |key: &Key| state.objects.get(key)?.meta().controller()?.key(key.namespace());
     std::iter::successors(Some(own), above)
         .find(|key| key.name() == &*name && state.objects.get(key).is_some_and(|object| object.pod_spec().is_some()))
-}
-
-/// From the start of the last container until the pod was ready. `None` after a restart.
-fn start_up_time(pod: &Pod) -> Option<Duration> {
-    let ready = pod.status.conditions.get("Ready").filter(|_| pod.is_ready())?.last_transition_time?;
-    let started = pod.status.container_statuses.iter().map(|status| match status.state {
-        ContainerState::Running { started_at } => Some(started_at).filter(|_| status.restart_count == 0),
-        ContainerState::Waiting { .. } | ContainerState::Terminated { .. } => None,
-    });
-    let time = ready.since(started.collect::<Option<Vec<_>>>()?.into_iter().max()?);
-    // Without a probe, Ready says nothing about the program.
-    let containers = &pod.spec.containers;
-    let is_probed =
-        containers.iter().any(|container| container.readiness_probe.is_some() || container.startup_probe.is_some());
-    (is_probed && time <= LONGEST_START).then_some(time)
-}
-
-/// The longest start-up for which the kubelet never restarts a container. It has a margin of one
-/// second, since the kubelet counts from a start time in whole seconds.
-fn start_up_limit(container: &Container) -> Option<Duration> {
-    let probe = container.startup_probe.as_ref().or(container.liveness_probe.as_ref())?;
-    let retries = probe.failure_threshold?.saturating_sub(1).saturating_mul(probe.period_seconds?);
-    let seconds = retries.saturating_add(probe.initial_delay_seconds.unwrap_or(0)).saturating_sub(1);
-    Some(Duration::from_secs(seconds.min(LONGEST_START.as_secs())))
 }
 
 type UsageByPod<'a> = SortedMap<&'a str, Vec<&'a MeasuredUsage>>;

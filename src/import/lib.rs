@@ -28,6 +28,7 @@ mod references;
 mod revisions;
 mod runtime_classes;
 mod signs;
+mod start_up;
 mod state;
 mod summary;
 mod tables;

@@ -89,7 +89,7 @@
 # Outages.
 - { ask: --delete kube-system/ds/kube-proxy, verdict: harm, says: [the Service proxy] }
 - { ask: --drain n1, verdict: harm, says: [shop/worker has no ready pod for] }
-- { ask: --lose node/n1, verdict: harm, says: [shop/worker has no ready pod for 6 min] }
+- { ask: --lose node/n1, verdict: harm, says: [shop/worker has no ready pod for 5 min 55 s] }
 - { ask: --delete shop/deploy/worker, verdict: harm, says: [shop/worker has no ready pod any more] }
 
 # The next drain, and the next pod.

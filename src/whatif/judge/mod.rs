@@ -11,6 +11,7 @@
 //! | `later`, `later_pods`, `policies` | harm to the next drain or pod |
 //! | `removals`, `premises` | what is removed, and what contradicts an assumption |
 //! | `unknown`, `arrival`, `fields`, `masked`, `references`, `services`, `webhooks` | what is not known |
+//! | `start_ups` | verdicts that depend on an estimated start-up time |
 //! | [`autoscaled`] | all of these for node autoscalers |
 //! | `causes`, `growth` | why pods are missing, and what helps |
 //! | `inputs` | the file and line of a finding, and what an assumed cluster may lack |
@@ -44,6 +45,7 @@ mod references;
 mod removals;
 mod reviewers;
 mod services;
+mod start_ups;
 mod system;
 mod unknown;
 mod webhooks;
@@ -80,6 +82,8 @@ pub(crate) fn judge(run: &ObservedRun, without: &Measured, alone: Option<&Alone>
     removals::add_findings(run, &mut found);
     found.extend(premises::settings::removed_services(run));
     calls::add_findings(run, &mut found);
+    start_ups::check_both_ends(run, &mut found);
+    assumed.extend(start_ups::shorter_timeouts(run));
     // These judges simulate trials, which are not worth their cost if there is harm already.
     if !run.experiment.is_trial && !found.iter().any(|finding| is_open_harm(run, finding)) {
         found.extend(later::without_next_pod(run));

@@ -1,0 +1,110 @@
+//! Checks the verdicts that rest on how fast a program starts or answers.
+//!
+//! A dump shows a start-up time only as an interval between two probes. With the same probes, all
+//! of the interval gives the same run. With other ones, trials simulate both ends.
+
+use clustersim_base::Duration;
+use clustersim_base::words::span;
+use clustersim_objects::{Container, Key, Probe};
+use clustersim_report::model::path_name;
+use clustersim_simulator::models::distribution::Distribution;
+use clustersim_simulator::models::workload::Behaviour;
+
+use super::{Class, Finding, is_open_harm};
+use crate::Assumption;
+use crate::answer::Verdict;
+use crate::run::ObservedRun;
+
+fn probes(container: &Container) -> [&Option<Probe>; 3] {
+    [&container.liveness_probe, &container.readiness_probe, &container.startup_probe]
+}
+
+/// The containers of a workload before and after the changes.
+fn containers<'r>(run: &'r ObservedRun, key: &Key) -> impl Iterator<Item = (&'r Container, &'r Container)> + use<'r> {
+    let [old, new] = [run.old(key), run.get(key)]
+        .map(|object| object.and_then(|it| it.pod_spec()).map_or(&[][..], |spec| &spec.containers));
+    new.iter().filter_map(move |new| Some((old.iter().find(|old| old.name == new.name).or(old.first())?, new)))
+}
+
+/// Makes harm unsure that comes with only one end of an interval.
+pub fn check_both_ends(run: &ObservedRun, found: &mut Vec<Finding>) {
+    if run.experiment.is_trial {
+        return;
+    }
+    let starts_otherwise = |(old, new): (&Container, &Container)| {
+        probes(old) != probes(new) || old.resources.limits.get("cpu") != new.resources.limits.get("cpu")
+    };
+    let changed = run.starting().filter(|key| containers(run, key).any(starts_otherwise));
+    let estimated: Vec<(&Key, [Duration; 2])> =
+        changed.filter_map(|key| Some((key, run.behaviour(key)?.ready_between?))).collect();
+    if estimated.is_empty() {
+        return;
+    }
+
+    // A longer start-up never helps, so one end is enough.
+    let has_harm = found.iter().any(|finding| is_open_harm(run, finding));
+    let mut trial = run.experiment.trial();
+    // A trial may give the same harm another name, which the user has accepted.
+    trial.question.accepted.clear();
+    for (key, [low, high]) in &estimated {
+        if let Some(behaviour) = trial.plan.behaviours.get_mut(path_name(key).as_str()) {
+            set_start_up(behaviour, if has_harm { *low } else { *high });
+        }
+    }
+    let Ok(other) = trial.in_one_seed(run.seed()) else { return };
+    let mut other_harm: Vec<Finding> =
+        other.findings.into_iter().filter(|it| it.class.verdict() <= Verdict::Harm).collect();
+    if has_harm {
+        for finding in found.iter_mut().filter(|finding| is_open_harm(run, finding)) {
+            if other_harm.iter().all(|other| other.subject != finding.subject) {
+                make_unsure(finding, &estimated);
+            }
+        }
+    } else {
+        other_harm.retain(|other| {
+            is_open_harm(run, other)
+                && found.iter().all(|known| known.subject != other.subject || known.class == Class::Dip)
+        });
+        other_harm.iter_mut().for_each(|finding| make_unsure(finding, &estimated));
+        found.extend(other_harm);
+    }
+}
+
+fn set_start_up(behaviour: &mut Behaviour, time: Duration) {
+    if behaviour.ready_between.is_some() {
+        behaviour.ready_after = Distribution::Constant(time);
+    }
+    behaviour.containers.values_mut().for_each(|own| set_start_up(own, time));
+}
+
+fn make_unsure(finding: &mut Finding, estimated: &[(&Key, [Duration; 2])]) {
+    let own = estimated.iter().find(|(key, _)| finding.workloads.contains(&path_name(key)));
+    let (key, [low, high]) = own.unwrap_or(&estimated[0]);
+    let name = path_name(key);
+    let doubt = format!(
+        "that depends on the start-up time of {name}, and the dump shows only that it is between {} and {}",
+        span(*low),
+        span(*high)
+    );
+    finding.cause = if finding.cause.is_empty() { doubt } else { format!("{}; {doubt}", finding.cause) };
+    let entry = format!("{}/{name}", key.kind().name().to_lowercase());
+    finding.instead = Some(format!("state that time: --set 'behaviours[\"{entry}\"].readyAfter=TIME'"));
+    finding.remedy = None;
+    finding.class = Class::Unknown;
+    finding.name.is_maybe = true;
+}
+
+/// No input shows how long the answer to a probe takes.
+pub fn shorter_timeouts(run: &ObservedRun) -> Option<Assumption> {
+    let timeout = |probe: &Option<Probe>| Some(probe.as_ref()?.timeout_seconds.unwrap_or(1));
+    let is_shorter = |(old, new): (&Container, &Container)| {
+        // A new probe is compared with the quickest old one.
+        let quickest = probes(old).into_iter().filter_map(timeout).min();
+        probes(old)
+            .into_iter()
+            .zip(probes(new))
+            .any(|(old, new)| timeout(new).is_some() && timeout(new) < timeout(old).or(quickest))
+    };
+    let hurried = run.written.iter().filter(|key| containers(run, key).any(is_shorter));
+    Assumption::naming("the probes of {} are answered within their shorter timeoutSeconds", hurried.map(path_name))
+}
