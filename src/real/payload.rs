@@ -59,7 +59,7 @@ const MEMORY_MAX: usize = 4 << 30;
 /// Maximum length of a request's header in bytes.
 const HEAD_MAX: usize = 16 << 10;
 
-fn span(duration: Duration) -> Span {
+pub(crate) fn span(duration: Duration) -> Span {
     Span::from_nanos(duration.nanos())
 }
 
@@ -78,19 +78,8 @@ pub fn run() -> io::Result<()> {
         follow_orders();
     }
     let behaviour: PayloadBehaviour = serde_json::from_str(&line)?;
-    let mut signals = SigSet::empty();
-    signals.add(Signal::SIGTERM);
-    // Threads inherit blocked signals. SIGTERM is blocked before any thread starts, so that only
-    // the thread that waits for it receives it.
-    signals.thread_block()?;
+    exit_after_signal(behaviour.stops_after)?;
     threads::spawn(|| follow_orders());
-    let stops_after = span(behaviour.stops_after);
-    threads::spawn(move || {
-        if signals.wait().is_ok() {
-            threads::pause(stops_after);
-            exit(0);
-        }
-    });
     io::stdout().write_all(RUNNING.as_bytes())?;
     io::stdout().flush()?;
     if let Some((after, code)) = behaviour.exits_after {
@@ -101,6 +90,21 @@ pub fn run() -> io::Result<()> {
     }
     threads::pause(span(behaviour.ready_after));
     serve(&behaviour)
+}
+
+/// Ends the process this long after SIGTERM. Call it before any thread starts: threads inherit the
+/// blocked signal, so that only the one that waits for it receives it.
+pub(crate) fn exit_after_signal(after: Duration) -> io::Result<()> {
+    let mut signals = SigSet::empty();
+    signals.add(Signal::SIGTERM);
+    signals.thread_block()?;
+    threads::spawn(move || {
+        if signals.wait().is_ok() {
+            threads::pause(span(after));
+            exit(0);
+        }
+    });
+    Ok(())
 }
 
 /// Carries out orders from standard input. Exits when the input closes.
@@ -138,7 +142,7 @@ fn serve(behaviour: &PayloadBehaviour) -> io::Result<()> {
     Ok(())
 }
 
-fn answer_all(listener: &TcpListener, times: &[Span]) {
+pub(crate) fn answer_all(listener: &TcpListener, times: &[Span]) {
     let turn = AtomicUsize::new(0);
     for stream in listener.incoming().flatten() {
         let nth = turn.fetch_add(1, Ordering::Relaxed);

@@ -1,7 +1,6 @@
 //! Compares predicted and measured values: a bootstrap interval for the difference of medians, and
 //! a two-sample Kolmogorov-Smirnov test.
 
-use clustersim_base::Stream;
 use clustersim_base::maths::{exp, sqrt};
 use clustersim_base::random::Seed;
 use clustersim_base::ranks::median;
@@ -55,8 +54,7 @@ pub fn compare(
 ) -> SampleComparison {
     let part = u128::from(median(predicted)) * u128::from(part_milli) / 1000;
     let tolerance = u64::try_from(part).unwrap_or(u64::MAX).max(least);
-    let mut stream = Seed(1).stream(&format!("bootstrap {name}"));
-    let interval = interval(predicted, measured, &mut stream);
+    let interval = interval(name, predicted, measured);
     let distance = distance(predicted, measured);
     let p = significance(distance, predicted.len(), measured.len());
     let d = i64::try_from(tolerance).unwrap_or(i64::MAX);
@@ -74,7 +72,32 @@ pub fn compare(
     SampleComparison { interval, tolerance, distance, p, verdict }
 }
 
-fn interval(predicted: &[u64], measured: &[u64], stream: &mut Stream) -> (i64, i64) {
+/// How far a single value may be from the median of sorted predictions, on its side of it: up to
+/// `margin` beyond their range, and at least `least`.
+pub fn reach(predicted: &[u64], measured: u64, margin: u64, least: u64) -> u64 {
+    let middle = median(predicted);
+    let end = if measured < middle { predicted.first() } else { predicted.last() };
+    end.map_or(0, |end| end.abs_diff(middle)).saturating_add(margin).max(least)
+}
+
+/// Judges a single run by the sorted values of those `seeds` that reached the milestone.
+pub fn judge_one(predicted: &[u64], seeds: usize, measured: Option<u64>, tolerance: u64) -> Ruling {
+    let alike = if measured.is_some() { predicted.len() } else { seeds - predicted.len() };
+    let is_near = |value: u64| value.abs_diff(median(predicted)) <= tolerance;
+    if alike == 0 {
+        Ruling::Refuted
+    } else if alike * 5 < seeds {
+        Ruling::Inconclusive
+    } else if measured.is_none_or(is_near) {
+        Ruling::Confirmed
+    } else {
+        Ruling::Refuted
+    }
+}
+
+/// The 99 % interval of the measured median minus the predicted one.
+pub fn interval(name: &str, predicted: &[u64], measured: &[u64]) -> (i64, i64) {
+    let mut stream = Seed(1).stream(&format!("bootstrap {name}"));
     if predicted.is_empty() || measured.is_empty() {
         return (0, 0);
     }
@@ -141,6 +164,23 @@ mod tests {
 
     fn verdict(predicted: &[u64], measured: &[u64]) -> Ruling {
         compare("x", predicted, measured, (predicted.len(), measured.len()), 100, 50_000).verdict
+    }
+
+    #[test]
+    fn a_single_run_is_judged_by_the_range_of_the_seeds() {
+        use Ruling::*;
+        for (seeds, measured, expected) in [
+            (3, Some(54), Confirmed),
+            (3, Some(55), Refuted),
+            (3, Some(40), Refuted),
+            (3, None, Refuted),
+            (6, None, Confirmed),
+            (20, Some(46), Inconclusive),
+        ] {
+            let tolerance = reach(&[43, 46, 52], measured.unwrap_or(0), 2, 4);
+            assert_eq!(judge_one(&[43, 46, 52], seeds, measured, tolerance), expected, "{measured:?} in {seeds} seeds");
+        }
+        assert_eq!(judge_one(&[], 3, Some(1), 4), Refuted);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 
+use clap::builder::ArgPredicate::IsPresent;
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, ValueEnum};
 
@@ -22,30 +23,40 @@ enum Links {
     Transport,
 }
 
-/// Compare a simulation with real processes on this machine.
+/// Compare a simulation with real processes on this machine, or with a cluster for tests.
 ///
 /// Simulates the scenario with many seeds, using measured latencies of this machine. Then runs it
 /// several times in real time, with a process for each component and a Docker container or process
 /// for each container. Everything stays on this machine.
 ///
-/// The command compares when each milestone was reached. A milestone is refuted if the 99 %
-/// confidence interval of the difference between the medians lies outside the tolerance, and
-/// inconclusive if the interval is too wide to decide.
+/// The command compares how long the phase before each milestone took. A milestone is refuted if
+/// the 99 % confidence interval of the difference between the medians lies outside the tolerance,
+/// and inconclusive if the interval is too wide to decide.
+///
+/// With --kubeconfig, it deploys the workloads to a new namespace of that cluster, with a test
+/// server as their program. It imports the cluster, saves a prediction, and then plays the steps
+/// and faults. It never drains or stops a node with other workloads, and undoes its changes.
 #[derive(Args)]
 #[command(after_help = "\
 Exit status: 0 all milestones are confirmed; 1 some are not; 2 the scenario or the command line is wrong, or the \
 scenario can only be simulated; 3 this machine can't run it.
 
-Example: sim validate validate-node-crash --out validation")]
+Examples:
+  sim validate validate-node-crash --out validation
+  sim validate rolling-update --kubeconfig test.yaml --context kind-test \\
+      --load-image 'kind load image-archive --name test $ARCHIVE'")]
 pub struct Validate {
     /// A scenario file, or the name of a shipped scenario (see `sim list`).
     #[arg(required_unless_present = "clean")]
     scenario: Option<String>,
-    /// The number of real runs. Each takes as long as the scenario.
+    /// The number of real runs. Each takes as long as the scenario. With --kubeconfig, the default
+    /// is 1.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = from_one())]
+    #[arg(default_value_if("kubeconfig", IsPresent, "1"))]
     repeat: usize,
-    /// The number of simulated runs.
+    /// The number of simulated runs. With --kubeconfig, the default is 20.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = from_one())]
+    #[arg(default_value_if("kubeconfig", IsPresent, "20"))]
     seeds: usize,
     /// How to run the containers: with Docker (at DOCKER_HOST or its usual socket), or as one
     /// process group per container. `auto` uses Docker if it answers.
@@ -63,19 +74,53 @@ pub struct Validate {
     /// larger one of this and --tolerance-ms applies.
     #[arg(long, value_name = "PERCENT", default_value_t = 10)]
     tolerance: u64,
-    /// The largest accepted difference between the medians, in milliseconds.
-    #[arg(long, value_name = "MS", default_value_t = 50)]
+    /// The largest accepted difference between the medians, in milliseconds. With --kubeconfig, it
+    /// counts from the range of the seeds, and the default is 2000.
+    #[arg(long, value_name = "MS", default_value_t = 50, default_value_if("kubeconfig", IsPresent, "2000"))]
     tolerance_ms: u64,
     /// Change a field of the scenario: duration=2m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
     /// The folder to write validation.csv, validation.json, validation.png and the journals of the
-    /// last run to. Default: write nothing.
+    /// last run to. Default: write nothing, or with --kubeconfig output/NAME-validation.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Only remove what interrupted runs have left behind.
+    /// Only remove what interrupted runs have left behind, on this machine or with --kubeconfig in
+    /// that cluster.
     #[arg(long, conflicts_with = "scenario")]
     clean: bool,
+    #[command(flatten)]
+    cluster: ClusterFlags,
+}
+
+#[derive(Args)]
+#[command(next_help_heading = "A real cluster")]
+struct ClusterFlags {
+    /// The kubeconfig of a cluster for tests. There is no default. Needs kubectl.
+    #[arg(long, value_name = "FILE", requires = "context", conflicts_with_all = ["runtime", "links", "profile"])]
+    kubeconfig: Option<PathBuf>,
+    /// The context in that file. There is no default.
+    #[arg(long, value_name = "NAME", requires = "kubeconfig")]
+    context: Option<String>,
+    /// A shell command that brings the image of the test server to all nodes. $ARCHIVE is its file,
+    /// and $IMAGE its name.
+    #[arg(long, value_name = "COMMAND", requires = "kubeconfig")]
+    load_image: Option<String>,
+    /// The repository from which the nodes pull that image, if --load-image pushes it.
+    #[arg(long, value_name = "NAME", requires = "load_image")]
+    repository: Option<String>,
+    /// A shell command that cuts the power of the node $NODE.
+    #[arg(long, value_name = "COMMAND", requires_all = ["kubeconfig", "power_on"])]
+    power_off: Option<String>,
+    /// A shell command that starts that node again.
+    #[arg(long, value_name = "COMMAND", requires = "power_off")]
+    power_on: Option<String>,
+    /// A shell command that cuts the node $NODE off the network.
+    #[arg(long, value_name = "COMMAND", requires_all = ["kubeconfig", "reconnect"])]
+    disconnect: Option<String>,
+    /// A shell command that connects that node again.
+    #[arg(long, value_name = "COMMAND", requires = "disconnect")]
+    reconnect: Option<String>,
 }
 
 /// Measure the latencies of this machine, and write them to a profile.
@@ -148,7 +193,10 @@ pub struct Role {}
 
 /// Run as a container of a real run. Its behaviour comes on standard input.
 #[derive(Args)]
-pub struct Payload {}
+pub struct Payload {
+    /// In a pod of a real cluster: its role as JSON, instead of the input.
+    role: Option<String>,
+}
 
 /// Parses a number of runs.
 fn from_one() -> RangedU64ValueParser<usize> {

@@ -56,7 +56,7 @@ fn mapped(maps: &str) -> Vec<&str> {
 
 /// Returns a tar file (ustar) with these files by absolute path, and with the folders that contain
 /// them. All files are executable.
-fn tar(files: &BTreeMap<String, Vec<u8>>) -> Vec<u8> {
+pub fn tar(files: &BTreeMap<String, Vec<u8>>) -> Vec<u8> {
     let mut folders: Vec<&str> = Vec::new();
     for path in files.keys() {
         folders.extend(path.match_indices('/').map(|(at, _)| &path[..at]).filter(|folder| !folder.is_empty()));

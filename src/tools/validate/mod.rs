@@ -5,10 +5,13 @@
 //! distributions, and [`table`] writes the results. The simulated runs use the latencies of this
 //! host ([`Profile`]); nothing else differs.
 //!
+//! [`cluster`] does the same with a real Kubernetes.
+//!
 //! A real run is invalid, and is repeated, if more than one in a hundred wake-ups of an etcd member
 //! or a controller manager was late. This distinguishes a host that is too slow from a model that
 //! is wrong.
 
+pub mod cluster;
 pub mod milestones;
 mod picture;
 pub mod table;
@@ -28,7 +31,7 @@ use clustersim_simulator::engine::Options;
 pub use clustersim_simulator::engine::plan::profile::Profile;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
-use milestones::{Milestone, MilestoneUnit};
+use milestones::{Milestone, MilestoneUnit, Reached};
 
 use crate::two_samples::{self, SampleComparison};
 
@@ -55,20 +58,45 @@ impl Default for ValidationOptions {
 #[derive(Clone, Debug)]
 pub struct MilestoneResults {
     pub milestone: Milestone,
-    /// Sorted.
+    /// The durations of its phase, or its amounts. Sorted.
     pub predicted: Vec<u64>,
     pub measured: Vec<u64>,
-    /// The same values, each with the seed of its run.
+    /// The milestone in each run.
     pub runs: Sides,
     pub comparison: SampleComparison,
 }
 
 /// (predicted, measured), each a list of (seed, value).
-pub type Sides = (Vec<(usize, u64)>, Vec<(usize, u64)>);
+pub type Sides = (Vec<(usize, Reached)>, Vec<(usize, Reached)>);
+
+/// One figure of each run, sorted.
+fn sorted(side: &[(usize, Reached)], figure: fn(&Reached) -> u64) -> Vec<u64> {
+    let mut values: Vec<u64> = side.iter().map(|(_, reached)| figure(reached)).collect();
+    values.sort_unstable();
+    values
+}
+
+impl MilestoneResults {
+    /// `counts` are the numbers of predicted and measured runs.
+    fn new(milestone: Milestone, runs: Sides, counts: (usize, usize), wanted: &ValidationOptions) -> MilestoneResults {
+        let [predicted, measured] = [&runs.0, &runs.1].map(|side| sorted(side, |reached| reached.phase));
+        let least = match milestone.unit {
+            MilestoneUnit::Time => wanted.tolerance.nanos() / 1000,
+            // Counts are of pods or requests, so they may differ by one.
+            MilestoneUnit::Count => 1,
+        };
+        let comparison =
+            two_samples::compare(&milestone.name, &predicted, &measured, counts, wanted.tolerance_milli, least);
+        MilestoneResults { milestone, predicted, measured, runs, comparison }
+    }
+}
 
 #[derive(Clone, Debug, Default)]
 pub struct Validation {
     pub scenario: String,
+    pub options: ValidationOptions,
+    /// The name and the version of the real cluster, if the runs were on one.
+    pub cluster: Option<String>,
     pub rows: Vec<MilestoneResults>,
     pub repeats: usize,
     pub seeds: usize,
@@ -172,7 +200,7 @@ pub fn validate(
             profile.apply(&mut plan);
         }
         let record = sim::run(plan, Options::default(), &mut |_| {});
-        for (milestone, value) in milestones::reached_in(&record) {
+        for (milestone, value) in milestones::reached_in(&record).0 {
             seen.entry(milestone).or_default().0.push((seed, value));
         }
         if seed <= picture::MOST_LINES {
@@ -185,6 +213,7 @@ pub fn validate(
         scenario: first.plan.name.to_string(),
         seeds: wanted.seeds,
         runtime: options.runtime.name(),
+        options: wanted.clone(),
         length,
         ..Validation::default()
     };
@@ -222,30 +251,14 @@ pub fn validate(
             }
             continue;
         }
-        for (milestone, value) in milestones::reached_in(&outcome.record) {
+        for (milestone, value) in milestones::reached_in(&outcome.record).0 {
             seen.entry(milestone).or_default().1.push((seed, value));
         }
         validation.stats.push(outcome.stats);
         timelines.1.push(timeline(&outcome.record));
         validation.repeats += 1;
     }
-    let compare = |(milestone, sides): (Milestone, Sides)| {
-        let sorted = |side: &[(usize, u64)]| {
-            let mut values: Vec<u64> = side.iter().map(|(_, value)| *value).collect();
-            values.sort_unstable();
-            values
-        };
-        let (predicted, measured) = (sorted(&sides.0), sorted(&sides.1));
-        let least = match milestone.unit {
-            MilestoneUnit::Time => wanted.tolerance.nanos() / 1000,
-            // Counts are of pods or requests, so they may differ by one.
-            MilestoneUnit::Count => 1,
-        };
-        let runs = (wanted.seeds, wanted.repeat);
-        let comparison =
-            two_samples::compare(&milestone.name, &predicted, &measured, runs, wanted.tolerance_milli, least);
-        MilestoneResults { milestone, predicted, measured, runs: sides, comparison }
-    };
+    let compare = |(milestone, sides)| MilestoneResults::new(milestone, sides, (wanted.seeds, wanted.repeat), wanted);
     validation.timelines = timelines;
     validation.rows = seen.into_iter().map(compare).collect();
     two_samples::correct(&mut validation.rows.iter_mut().map(|row| &mut row.comparison.p).collect::<Vec<_>>());

@@ -61,7 +61,8 @@ fn timelines(canvas: &mut Canvas, validation: &Validation) {
     let end = Time::ZERO + validation.length;
     let panel =
         Panel { left: MARGIN + 60.0, top, right: WIDTH - MARGIN, bottom: top + TIMELINE, start: Time::ZERO, end };
-    canvas.text(MARGIN, top - 16.0, "Available replicas").size(15.0).bold().draw();
+    let title = if validation.cluster.is_some() { "Ready pods" } else { "Available replicas" };
+    canvas.text(MARGIN, top - 16.0, title).size(15.0).bold().draw();
     panel.ground(canvas);
     let all = || validation.timelines.0.iter().chain(&validation.timelines.1);
     let most = round_up(all().flatten().map(|(_, available)| *available).max().unwrap_or(1).max(1) as f64);
@@ -86,7 +87,7 @@ fn lanes(canvas: &mut Canvas, validation: &Validation, top: f64) {
     let (left, right) = (MARGIN + NAMES, WIDTH - MARGIN - FIGURES);
     let x = |tolerances: f64| left + (right - left) * ((tolerances + REACH) / (2.0 * REACH)).clamp(0.0, 1.0);
     canvas
-        .text(MARGIN, top - 24.0, "Milestones: difference to the predicted median, in tolerances")
+        .text(MARGIN, top - 24.0, "Phases: difference to the predicted median, in tolerances")
         .size(15.0)
         .bold()
         .draw();

@@ -45,6 +45,9 @@ fn cells(row: &MilestoneResults) -> [String; 9] {
 
 /// The table for the terminal.
 pub fn text(validation: &Validation) -> String {
+    if let Some(cluster) = &validation.cluster {
+        return super::cluster::text(validation, cluster);
+    }
     let heads =
         ["milestone", "predicted", "p95", "measured", "p95", "difference, 99 %", "tolerance", "KS (p)", "verdict"];
     let mut lines = vec![heads.map(str::to_owned)];
@@ -61,6 +64,12 @@ pub fn text(validation: &Validation) -> String {
         validation.seeds,
         validation.repeats,
         validation.invalid.len(),
+    );
+    let _ = writeln!(
+        text,
+        "each time counts from the beginning of its phase; the tolerance is {} % of it, and at least {} ms",
+        validation.options.tolerance_milli / 10,
+        validation.options.tolerance.as_millis()
     );
     validation.links.iter().for_each(|means| text.push_str(&means.line()));
     if let Some((count, cpu, memory)) = most_used(validation) {
@@ -132,17 +141,19 @@ pub fn profile(profile: &Profile) -> String {
 /// same number had the same random choices.
 pub fn write(validation: &Validation, folder: &Path) -> io::Result<()> {
     let mut csv = csv::Writer::from_path(folder.join("validation.csv"))?;
-    csv.write_record(["milestone", "unit", "kind", "run", "value"])?;
+    csv.write_record(["milestone", "unit", "kind", "run", "value", "phase"])?;
     for row in &validation.rows {
         let unit = row.milestone.unit;
         for (kind, values) in [("predicted", &row.runs.0), ("measured", &row.runs.1)] {
-            for (seed, value) in values {
-                let value = match unit {
+            for (seed, reached) in values {
+                let [value, phase] = [reached.value, reached.phase].map(|value| match unit {
                     MilestoneUnit::Time => format!("{}.{:06}", value / 1_000_000, value % 1_000_000),
                     MilestoneUnit::Count => value.to_string(),
-                };
+                });
                 let unit = if unit == MilestoneUnit::Time { "s" } else { "count" };
-                csv.write_record([row.milestone.name.as_str(), unit, kind, &seed.to_string(), &value].map(text::cell))?;
+                csv.write_record(
+                    [row.milestone.name.as_str(), unit, kind, &seed.to_string(), &value, &phase].map(text::cell),
+                )?;
             }
         }
     }
@@ -158,6 +169,8 @@ pub fn write(validation: &Validation, folder: &Path) -> io::Result<()> {
         "scenario": validation.scenario,
         "runtime": validation.runtime,
         "links": validation.links.iter().map(|means| serde_json::json!({ "cuts": means.cuts, "delays": means.delays })).collect::<Vec<_>>(),
+        "cluster": validation.cluster,
+        "tolerance_floor_seconds": validation.options.tolerance.as_secs_f64(),
         "seeds": validation.seeds,
         "repeats": validation.repeats,
         "invalid": validation.invalid,
@@ -181,11 +194,18 @@ fn json(row: &MilestoneResults) -> serde_json::Value {
         serde_json::json!({ "runs": values.len(), "median": median, "p95": median.map(|_| of(percentile(values, 95))) })
     };
     let comparison = &row.comparison;
+    let interval = |(low, high): (i64, i64)| [low as f64 / scale, high as f64 / scale];
+    let [predicted, measured] = [&row.runs.0, &row.runs.1].map(|side| super::sorted(side, |reached| reached.value));
     serde_json::json!({
         "name": row.milestone.name,
-        "predicted": both(&row.predicted),
-        "measured": both(&row.measured),
-        "interval": [comparison.interval.0 as f64 / scale, comparison.interval.1 as f64 / scale],
+        "predicted": both(&predicted),
+        "measured": both(&measured),
+        "interval": interval(crate::two_samples::interval(&row.milestone.name, &predicted, &measured)),
+        "phase": {
+            "predicted": both(&row.predicted),
+            "measured": both(&row.measured),
+            "interval": interval(comparison.interval),
+        },
         "tolerance": of(comparison.tolerance),
         "ks": comparison.distance,
         "p": comparison.p,

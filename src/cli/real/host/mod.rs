@@ -1,5 +1,6 @@
 //! The verbs for real runs, in a build that has the real host.
 
+mod cluster;
 mod once;
 mod options;
 mod replay;

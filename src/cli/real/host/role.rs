@@ -40,7 +40,11 @@ pub fn plan_of(setup: &Setup) -> Result<clustersim_simulator::engine::plan::Plan
 
 impl Payload {
     pub fn run(self) -> Outcome {
-        if let Err(error) = payload::run() {
+        let result = match &self.role {
+            Some(role) => serde_json::from_str(role).map_err(Into::into).and_then(clustersim_real::pod_payload::run),
+            None => payload::run(),
+        };
+        if let Err(error) = result {
             eprintln!("error: {error}");
             return Outcome::Lacking;
         }

@@ -14,6 +14,9 @@ use crate::{Outcome, print_errors, print_out};
 
 impl Validate {
     pub fn run(self) -> Outcome {
+        if let (Some(kubeconfig), Some(context)) = (&self.cluster.kubeconfig, &self.cluster.context) {
+            return self.on_cluster(kubeconfig, context).unwrap_or_else(|outcome| outcome);
+        }
         let Some(name) = &self.scenario else { return clean() };
         let source = match clustersim_scenario::find(name) {
             Ok(source) => source,
@@ -57,12 +60,7 @@ impl Validate {
             eprintln!("error: {error}");
             return Outcome::Lacking;
         }
-        let wanted = ValidationOptions {
-            repeat: self.repeat,
-            seeds: self.seeds,
-            tolerance_milli: self.tolerance.saturating_mul(10),
-            tolerance: Duration::from_millis(self.tolerance_ms),
-        };
+        let wanted = self.wanted();
         let bar = crate::run_progress::bar(self.seeds + self.repeat, "{percent:>3}%  {msg}");
         let validation = validate::validate(&source, &self.set, &wanted, profile.as_ref(), &options, &mut |progress| {
             let Some(bar) = &bar else { return };
@@ -85,30 +83,45 @@ impl Validate {
         if let Some(bar) = bar {
             bar.finish_and_clear();
         }
-        let validation = match validation {
-            Ok(validation) => validation,
-            Err(ValidationError::Input(errors)) => return print_errors(&errors),
-            Err(ValidationError::Unsupported(why)) => {
-                why.iter().for_each(|why| eprintln!("error: {why}"));
-                return Outcome::BadInput;
-            }
-            Err(ValidationError::Host(error)) => {
-                eprintln!("error: {error}");
-                return Outcome::Lacking;
-            }
-        };
-        if let Some(out) = &self.out
-            && let Err(error) = table::write(&validation, out)
-        {
-            eprintln!("error: {}: {error}", out.display());
-            return Outcome::Lacking;
+        conclude(validation, self.out.as_deref())
+    }
+
+    pub(super) fn wanted(&self) -> ValidationOptions {
+        ValidationOptions {
+            repeat: self.repeat,
+            seeds: self.seeds,
+            tolerance_milli: self.tolerance.saturating_mul(10),
+            tolerance: Duration::from_millis(self.tolerance_ms),
         }
-        print_out(&table::text(&validation));
-        if validation.confirmed() { Outcome::Held } else { Outcome::Failed }
     }
 }
 
+/// Writes and prints the result of a validation.
+pub(super) fn conclude(validation: Result<validate::Validation, ValidationError>, out: Option<&Path>) -> Outcome {
+    let validation = match validation {
+        Ok(validation) => validation,
+        Err(ValidationError::Input(errors)) => return print_errors(&errors),
+        Err(ValidationError::Unsupported(why)) => {
+            why.iter().for_each(|why| eprintln!("error: {why}"));
+            return Outcome::BadInput;
+        }
+        Err(ValidationError::Host(error)) => {
+            eprintln!("error: {error}");
+            return Outcome::Lacking;
+        }
+    };
+    if let Some(out) = out
+        && let Err(error) = table::write(&validation, out)
+    {
+        eprintln!("error: {}: {error}", out.display());
+        return Outcome::Lacking;
+    }
+    print_out(&table::text(&validation));
+    if validation.confirmed() { Outcome::Held } else { Outcome::Failed }
+}
+
 fn clean() -> Outcome {
+    super::cluster::warn_of_leftovers();
     match options::clean() {
         Ok(count) => {
             print_out(&format!("removed what {count} runs had left\n"));
