@@ -197,7 +197,7 @@ fn no_file_has_absolute_paths_or_marks_of_unfinished_work() {
     let index = concat!("source = \"registry+https://github.com/rust-lang/", "crates", ".io-index\"");
     let mut wrong = Vec::new();
     // Recordings of containers have paths within those.
-    let recordings = ["tests/docker-cases", "tests/serve/docker/cases"];
+    let recordings = ["tests/docker-cases", "tests/real/pods/corners.jsonl", "tests/serve/docker/cases"];
     let files = tracked().into_iter().filter(|file| !recordings.iter().any(|folder| file.starts_with(folder)));
     for file in files {
         let Ok(text) = fs::read_to_string(&file) else { continue };
