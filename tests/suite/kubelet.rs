@@ -582,12 +582,12 @@ fn pausing_the_runtime_for_two_seconds_changes_nothing() {
         world.put(web(|spec| {
             spec.containers[0].liveness_probe = Some(Probe { period_seconds: Some(5), ..Probe::default() })
         }));
-        // The kubelet has seen an exit and has not restarted the container yet.
-        world.run(Time::from_secs(105));
+        // The kubelet has seen an exit and has not restarted the container yet. No sync is due.
+        world.run(Time::from_secs(108));
         if paused {
             world.pause();
         }
-        world.run(Time::from_secs(107));
+        world.run(Time::from_secs(110));
         if paused {
             world.resume();
         }

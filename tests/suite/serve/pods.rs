@@ -22,11 +22,12 @@ fn create(server: &Server, collection: &str, name: &str, mut object: Value) {
     server.send(&format!("POST {path}"), &object);
 }
 
-/// Creates a pod that is not restarted, with one container. `more` has further fields of its spec.
+/// Creates a pod with one container, by default without restarts. `more` has fields of its spec.
 fn pod(server: &Server, name: &str, mut container: Value, mut more: Value) {
     container["name"] = "main".into();
     container["image"] = container["image"].as_str().unwrap_or("app:1").into();
-    (more["containers"], more["restartPolicy"]) = (json!([container]), "Never".into());
+    more["containers"] = json!([container]);
+    more["restartPolicy"] = more["restartPolicy"].as_str().unwrap_or("Never").into();
     create(server, "pods", name, json!({ "spec": more }));
 }
 
