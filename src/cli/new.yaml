@@ -6,7 +6,7 @@
 # Durations have units: 90s, 5m30s, 250ms.
 version: 1
 name: "NAME"
-description: A node reboots while a Deployment is scaled up. Clients should hardly notice.
+description: A node reboots while a Deployment is scaled up. Requests fail until its loss is noticed.
 
 # How much time to simulate. The same scenario and seed give the same run; for another run use --seed.
 duration: 6m

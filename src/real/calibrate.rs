@@ -235,6 +235,7 @@ impl Bench {
             pod: pod.clone(),
             workload: workload.into(),
             host_network: false,
+            volumes: Default::default(),
         };
         let each = |op: &dyn Fn(ContainerId) -> ContainerOp| containers.iter().cloned().map(op).collect::<Vec<_>>();
 

@@ -35,6 +35,9 @@ pub(super) fn effect(fault: &Fault) -> Option<&dyn RealEffect> {
         Fault::SlowLink(fault) => Some(fault),
         Fault::CertificateExpired(_)
         | Fault::ClockDrift(_)
+        | Fault::KubeProxyStall(_)
+        | Fault::MountFailure(_)
+        | Fault::RouteLoss(_)
         | Fault::DiskCorrupt(_)
         | Fault::DiskFull(_)
         | Fault::ExternalTrouble(_)

@@ -15,6 +15,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clustersim_base::{Cause, Duration, Incarnation, Name, Stream};
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::{Container, PodIp, PodSpec};
 use clustersim_objects::{Shared, Uid};
 use clustersim_protocol::wire::NodeId;
@@ -107,7 +108,7 @@ pub fn payload_behaviour(
     let container = specs.container(identity, id.index).unwrap_or_default();
     let name =
         workloads.behaviour(&identity.namespace, &identity.workload).entry(&container.name, &container.image).clone();
-    let commands = specs.get(identity).and_then(|spec| spec.commands(&container, None));
+    let commands = specs.get(identity).and_then(|spec| spec.commands(&container, Instance::Example));
     let script = commands.map(|commands| workloads.script(identity, &name, init, commands));
     let drawn =
         workloads.life(identity, Role { index: id.index, name: &name, init, script: script.as_deref() }, id.attempt);

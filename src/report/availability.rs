@@ -78,3 +78,42 @@ pub fn shortages(counts: &[(Time, u64, u64)], end: Time) -> Vec<Shortage> {
     }
     found
 }
+
+/// Divides the missing pod-nanoseconds of consecutive spans among those that took a pod away, by
+/// their positions. A pod that comes back counts for the oldest loss.
+pub fn shares(spans: &[Span]) -> Vec<(usize, u128)> {
+    let mut shares: Vec<(usize, u128)> = Vec::new();
+    // The pods that each loss still lacks. Those before `oldest` lack none.
+    let mut lacking: Vec<u64> = Vec::new();
+    let mut oldest = 0;
+    let mut missing = 0;
+    let end = spans.last().map(|last| (last.until, 0));
+    for (position, (at, now_missing)) in spans.iter().map(|span| (span.from, span.missing())).chain(end).enumerate() {
+        if now_missing > missing {
+            shares.push((position, 0));
+            lacking.push(now_missing - missing);
+            missing = now_missing;
+        }
+        while missing > now_missing {
+            let back = lacking[oldest].min(missing - now_missing);
+            let (loss, sum) = &mut shares[oldest];
+            *sum += u128::from(back) * u128::from(at.since(spans[*loss].from).nanos());
+            missing -= back;
+            lacking[oldest] -= back;
+            oldest += usize::from(lacking[oldest] == 0);
+        }
+    }
+    shares
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_missing_pod_counts_for_one_loss() {
+        let counts = [(0, 6), (10, 4), (20, 3), (50, 4), (60, 5)].map(|(at, has)| (Time::from_secs(at), has, 6));
+        let found = shares(&shortages(&counts, Time::from_secs(100))[0].spans);
+        assert_eq!(found, [(0, 90_000_000_000), (1, 80_000_000_000)]);
+    }
+}

@@ -14,7 +14,7 @@ use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::record::{Entry, Record};
 
-pub(crate) use faults::of_control_plane;
+pub(crate) use faults::{of_control_plane, of_delay, of_machines};
 
 /// For each fact, the position of its cause and that of the fact with which its chain begins.
 pub(crate) fn links(record: &Record) -> &[(Option<u32>, u32)] {
@@ -35,10 +35,10 @@ pub fn chain<'r>(record: &'r Record, entry: &Entry) -> impl Iterator<Item = &'r 
 
 /// Whether a fact says why a pod can't begin to serve.
 pub(crate) fn holds_up(what: &What) -> bool {
-    use Hindrance::{Needs, NoAddress, NoNetworkAgent};
+    use Hindrance::{Mount, Needs, NoAddress, NoNetworkAgent};
     matches!(
         what,
-        What::Hindered { by: Needs(_) | NoAddress | NoNetworkAgent, .. }
+        What::Hindered { by: Mount { .. } | Needs(_) | NoAddress | NoNetworkAgent, .. }
             | What::PullFailed { .. }
             | What::Unschedulable { .. }
     )

@@ -67,7 +67,7 @@ const PAUSE: u64 = 30;
 const NEAR: usize = 8;
 
 /// The calls and needs behind the failed requests of a fact. `None` if there are none.
-fn call_behind(record: &Record, entry: &Entry) -> Option<FailedCall> {
+pub(crate) fn call_behind(record: &Record, entry: &Entry) -> Option<FailedCall> {
     let setback = entry.fact.setback()?;
     let (hops, mut last) = (setback.call().map(|call| call.hops.clone()).unwrap_or_default(), entry);
     let mut call = FailedCall { hops, setback: setback.deepest().clone() };

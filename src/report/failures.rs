@@ -7,6 +7,7 @@ use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Setback};
 use clustersim_simulator::engine::obstacle::Obstacle;
+use clustersim_simulator::engine::obstacle::Refusal;
 use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::causes::{self, chain};
@@ -101,7 +102,7 @@ fn blames<'m>(model: &'m Model) -> &'m Blames {
 }
 
 /// The nearest trouble of a pod behind failed requests.
-fn trouble(model: &Model, failed: &Entry) -> Option<String> {
+pub(crate) fn trouble(model: &Model, failed: &Entry) -> Option<String> {
     // Further back, the facts are about other pods.
     let mut near = chain(model.record, failed).take(5).peekable();
     match (near.peek(), failed.fact.setback().map(Setback::deepest)) {
@@ -114,7 +115,20 @@ fn trouble(model: &Model, failed: &Entry) -> Option<String> {
         (None, Some(Setback::UnknownHost)) => return Some("a host does not exist".to_owned()),
         _ => {}
     }
-    near.find_map(|entry| match (&entry.fact.subject, &entry.fact.what, entry.fact.decision()) {
+    near.find_map(|entry| trouble_of_pod(model, entry))
+}
+
+/// The webhook whose refusals have led to a fact.
+pub(crate) fn refusal(model: &Model, entry: &Entry) -> Option<String> {
+    chain(model.record, entry).find_map(|cause| {
+        let Decision::Webhook { refusal, .. } = cause.fact.decision() else { return None };
+        Some(format!("the API server refused writes while {}", Refusal::parse(refusal)?.cause()))
+    })
+}
+
+/// The trouble of a pod that a fact reports.
+pub(crate) fn trouble_of_pod(model: &Model, entry: &Entry) -> Option<String> {
+    match (&entry.fact.subject, &entry.fact.what, entry.fact.decision()) {
         (_, _, Decision::Evicted(why)) => Some(format!("a kubelet evicted a pod ({why})")),
         (_, What::Nominated { .. }, _) => Some("a pod with a higher priority preempted one".to_owned()),
         (Subject::Object(pod), ..) => {
@@ -135,7 +149,7 @@ fn trouble(model: &Model, failed: &Entry) -> Option<String> {
             })
         }
         _ => None,
-    })
+    }
 }
 
 /// Failed requests with the index of their Service, and their origin.

@@ -3,9 +3,11 @@
 use clustersim_base::{Name, SortedMap, Time};
 use clustersim_objects::{CronJob, Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::Record;
 
 use super::model::Model;
+use crate::model::Pod;
 
 /// What happened to a Job. Another Job with the same name gets its own `Job`.
 #[derive(Clone, Debug)]
@@ -130,4 +132,20 @@ pub(crate) const FORBIDDEN: &str = "an earlier Job was still running, and concur
 pub(crate) fn was_forbidden(record: &Record, cron_job: &Key, until: Time) -> bool {
     let mut events = record.events.iter().filter(|event| event.about.key == *cron_job);
     events.any(|event| *event.reason == "JobAlreadyActive" && event.first <= until)
+}
+
+impl Model<'_> {
+    /// Whether one container keeps the pod of a Job running until the end, after another has
+    /// succeeded.
+    pub fn outlived(&self, pod: &Pod) -> Option<Obstacle> {
+        let job =
+            Some(self.workloads[pod.workload?].key).filter(|key| key.kind().is_finite() && pod.alive_at(self.end))?;
+        let has_ended = |name: &&Name| {
+            let mut exits = pod.exits.iter().map(|exit| &self.record.facts[*exit].fact.what);
+            exits.any(|exit| matches!(exit, What::ContainerExited { container, code: 0, .. } if container == *name))
+        };
+        let names = self.record.object(job)?.pod_spec()?.containers.iter().map(|container| &container.name);
+        let (ended, running): (Vec<&Name>, Vec<&Name>) = names.partition(has_ended);
+        Some(Obstacle::Outlived { ended: (*ended.first()?).clone(), runs: (*running.first()?).clone() })
+    }
 }

@@ -12,6 +12,7 @@
 //! 2. Findings that several outputs share: [`origin`] and [`causes`] of facts, [`failures`] of
 //!    requests, the [`deciding`] settings, [`recovery`], [`jobs`], [`fleet`], [`waiting`] pods and
 //!    others. [`Report`] holds those that every run needs.
+//!    The [`answer`] has the verdict and the harms.
 //! 3. The outputs:
 //!
 //! | module | output |
@@ -26,6 +27,8 @@
 //!
 //! To add a file, write an [`Exporter`] and list it in [`exporters`].
 
+#[doc(hidden)]
+pub mod answer;
 #[doc(hidden)]
 pub mod audit;
 #[doc(hidden)]

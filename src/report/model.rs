@@ -41,6 +41,7 @@ pub struct Model<'r> {
     pub(crate) loads: Map<usize, String>,
     /// When an autoscaler first chose to remove a node, or else the start.
     pub(crate) first_removal: Time,
+    pub(crate) answer: std::sync::OnceLock<crate::answer::Answer>,
     pub(crate) blames: std::sync::OnceLock<crate::failures::Blames>,
     /// For each workload, the indexes of its pods.
     pods_by_workload: Vec<Vec<usize>>,
@@ -305,6 +306,7 @@ impl<'r> Model<'r> {
             steps: steps(record),
             loads: loads(record),
             blames: Default::default(),
+            answer: Default::default(),
             first_removal: record
                 .rentals
                 .first()
@@ -342,6 +344,10 @@ impl<'r> Model<'r> {
     /// a random or injected fault begins before one with a time of its own.
     pub fn fault_order(&self, number: u32) -> usize {
         self.fault_orders.get(&number).copied().unwrap_or(number as usize)
+    }
+
+    pub(crate) fn node_number(&self, name: &str) -> Option<usize> {
+        self.node_index.get(name).copied()
     }
 
     pub fn faults(&self) -> &'r [FaultInfo] {

@@ -27,12 +27,20 @@ pub(crate) fn overload(record: &Record, attempts: &Attempts, service: &Key) -> O
         let (pods, any) = (count(idle as usize, "pod"), if requests_of_idle == 0 { "no" } else { "hardly any" });
         text.push_str(&format!("; {pods} got {any} request, because the clients keep their connections"));
     }
-    // In tenths.
-    let factor = (sent + repeated) * 10 / sent.max(1);
-    if factor > 10 {
-        text.push_str(&format!("; retries multiplied the load by {}.{}", factor / 10, factor % 10));
-    }
+    text.extend(multiplied(sent, repeated).map(|words| format!("; {words}")));
     Some(text)
+}
+
+/// What retries added to the load while the pods of a Service were overloaded.
+pub(crate) fn retries(record: &Record, service: &Key) -> Option<String> {
+    let found = record.ending.overloads.iter().find(|overload| overload.service == *service)?;
+    let (sent, repeated) = Attempts::new(record).between(service, found.first, found.last + Duration::from_secs(1));
+    multiplied(sent, repeated)
+}
+
+fn multiplied(sent: u64, repeated: u64) -> Option<String> {
+    let tenths = (sent + repeated) * 10 / sent.max(1);
+    (tenths > 10).then(|| format!("retries multiplied the load by {}.{}", tenths / 10, tenths % 10))
 }
 
 /// The requests and retries of the clients of each Service.

@@ -226,7 +226,15 @@ fn measure_shortages(model: &Model, row: &mut Recovery, workload: usize, from: T
     let mut first = None;
     for (number, spans) in caused_by(model, row.origin, workload, from) {
         let pod_time = |span: &Span| u128::from(span.missing()) * u128::from(span.length().nanos());
-        row.unavailable += spans.iter().map(pod_time).sum::<u128>();
+        let all = &model.shortages(workload)[number].spans;
+        let is_other = |span: usize| {
+            let origin = model.responsible(model.workloads[workload].steps[all[span].index].fact);
+            origin != row.origin && (matches!(origin, Origin::Fault(_)) || (origin.is_change() && all[span].is_loss))
+        };
+        // Records before 0.4.0 keep their figures.
+        let own =
+            availability::shares(all).into_iter().filter(|(span, _)| !(model.record.has_reasons && is_other(*span)));
+        row.unavailable += spans.iter().map(pod_time).sum::<u128>().min(own.map(|(_, share)| share).sum());
         row.down += availability::length(spans.iter().filter(|span| span.has == 0));
         // The autoscaler's row stands for all its removals, so it recovers after the last one.
         first = first.filter(|_| row.origin != Origin::Autoscaler).or(Some(number));

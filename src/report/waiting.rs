@@ -5,11 +5,16 @@ use std::fmt;
 use clustersim_base::words::{count, some_of, tenths};
 use clustersim_base::{Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::Key;
+use clustersim_protocol::wire::fact::Subject;
+use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::obstacle::Obstacle;
+use clustersim_simulator::engine::record::EventObject;
+use clustersim_simulator::engine::record::ending::CREATING;
 use clustersim_simulator::engine::record::ending::{NOT_CREATED, NOT_READY, NOT_RUNNING, PENDING, READY, TERMINATING};
 use clustersim_simulator::engine::record::{Record, WaitingPods};
 
 use super::model::path_name;
+use crate::availability::SLOW;
 
 /// More reasons than this are left out.
 const REASONS: usize = 2;
@@ -59,7 +64,7 @@ pub(super) struct VolumeWait<'r> {
     pub pod: &'r Key,
     pub until: Time,
     pub lasted: Duration,
-    why: Obstacle,
+    pub why: Obstacle,
 }
 
 impl fmt::Display for VolumeWait<'_> {
@@ -106,4 +111,30 @@ fn one(group: &WaitingPods, start: Time) -> String {
     };
     let reason = if group.reason.is_empty() { String::new() } else { format!(": {}", group.reason) };
     format!("{who} {state}{reason}")
+}
+
+/// Whether nothing is known to be wrong with these pods.
+pub(crate) fn is_starting(group: &WaitingPods, end: Time) -> bool {
+    let is_late = group.since.is_some_and(|since| end.since(since) > SLOW);
+    !is_late && (group.reason.is_empty() || matches!(&*group.state, NOT_READY | READY | TERMINATING | CREATING))
+}
+
+/// The workloads for which the API server has refused pods, each time with the event and the
+/// reason.
+pub(super) fn refusals(record: &Record) -> Vec<(&Key, &EventObject, Obstacle)> {
+    let events = Vec::from_iter(record.events.iter().filter(|event| *event.reason == "FailedCreate"));
+    if events.is_empty() {
+        return Vec::new();
+    }
+    let created = record.facts.iter().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
+        (Subject::Object(key), What::Created { owner: Some(owner), .. }) => Some((key, owner)),
+        _ => None,
+    });
+    let owners: SortedMap<&Key, &Key> = created.collect();
+    let mut found = Vec::new();
+    for event in events {
+        let workload = owners.get(&event.about.key).copied().unwrap_or(&event.about.key);
+        found.extend(Obstacle::refused(&event.created.message).map(|why| (workload, event, why)));
+    }
+    found
 }

@@ -10,6 +10,7 @@
 //! | [`site`] | the manifests and settings of an input, and changes of them as `--set` |
 //! | [`search`] | which changes are simulated, within a budget |
 
+mod patch;
 pub mod search;
 pub mod site;
 pub mod suspects;
@@ -18,12 +19,14 @@ mod unforeseen;
 
 use std::sync::Arc;
 
-use clustersim_manifest::{Node, parse_path};
+use clustersim_base::SortedMap;
 use clustersim_objects::{Container, Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::{Value, json};
+use site::Edit;
+use table::Named;
 pub use unforeseen::try_table;
 
 use crate::NoAnswer;
@@ -42,10 +45,10 @@ pub const SLEEP: u64 = 5;
 /// By how much the maximum size of a node group is raised.
 const MORE_NODES: usize = 1000;
 
-/// Tries the advice for the gravest finding by itself, in a seed that has the finding.
+/// Tries the advice for the gravest finding by itself.
 pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoAnswer> {
     let Some(finding) = answer.findings.first().filter(|it| it.class.verdict() <= Verdict::Harm) else { return Ok(()) };
-    let (mut trial, mut remedies) = (experiment.trial(), Vec::new());
+    let (mut trial, mut remedies) = (experiment.asked_again(), Vec::new());
     let mut next = finding.remedy.clone();
     while let Some(remedy) = next.take().filter(|it| !remedies.contains(it) && remedies.len() < MOST_STEPS) {
         if is_refused(&mut trial.plan, &remedy) {
@@ -60,13 +63,17 @@ pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoA
             return Ok(());
         }
         remedies.push(remedy);
-        let after = trial.in_one_seed(finding.seeds[0])?;
+        let mut after = trial.in_one_seed(finding.seeds[0])?;
+        if remaining(finding, &after).is_none() {
+            after = in_all_seeds(&trial, answer, after)?;
+        }
         match remaining(finding, &after) {
             Some(rest) => next = rest.remedy.clone(),
-            None if is_made_worse(finding, &answer.findings, &after) => {}
+            None if is_made_worse(finding, answer, &after) => {}
             None => {
                 answer.findings[0].instead = Some(joined(&remedies));
                 answer.findings[0].verdict_with_advice = Some(after.verdict);
+                answer.findings[0].patch = patch(&experiment.plan, &trial.plan, &remedies);
                 return Ok(());
             }
         }
@@ -77,7 +84,7 @@ pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoA
 
 /// Tries the advice for all further findings, together in one run.
 pub fn try_others(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoAnswer> {
-    let (mut trial, mut followed, seed) = (experiment.trial(), Vec::new(), answer.shown_seed);
+    let (mut trial, mut followed, seed) = (experiment.asked_again(), Vec::new(), answer.shown_seed);
     for finding in answer.findings.iter_mut().skip(1) {
         if finding.remedy.as_ref().is_some_and(|remedy| is_refused(&mut trial.plan, remedy)) {
             finding.instead = None;
@@ -99,6 +106,34 @@ pub fn try_others(experiment: &Experiment, answer: &mut Answer) -> Result<(), No
     Ok(())
 }
 
+/// The answer that the user gets after following a remedy. A large cluster keeps the `first` one.
+fn in_all_seeds(trial: &Experiment, original: &Answer, first: Answer) -> Result<Answer, NoAnswer> {
+    let seeds = Vec::from_iter(original.seeds.iter().map(|it| it.seed));
+    if seeds.len() == 1 || !is_small(trial) { Ok(first) } else { crate::answer(trial, &seeds, 1) }
+}
+
+/// A larger cluster has no time for many trials.
+fn is_small(experiment: &Experiment) -> bool {
+    experiment.plan.manifests().count() <= 1_000
+}
+
+/// The manifests that these remedies have changed or added. Empty if a trial only stands for one of
+/// them, as a quota without limits does for a higher one.
+fn patch(before: &Plan, after: &Plan, remedies: &[Remedy]) -> String {
+    let is_vague = |remedy: &Remedy| {
+        matches!(remedy, Remedy::RaiseQuota { .. } | Remedy::RaiseLimits { .. } | Remedy::CreateStorageClass { .. })
+    };
+    if remedies.iter().any(is_vague) {
+        return String::new();
+    }
+    let [old, new] =
+        [before, after].map(|plan| SortedMap::from_iter(plan.manifests().map(|object| (object.key(), object))));
+    let changed = new.iter().filter(|(key, object)| old.get(*key) != Some(*object));
+    patch::yaml(&Vec::from_iter(
+        changed.map(|(key, object)| (old.get(key).map(|it| it.to_json()).unwrap_or_default(), object.to_json())),
+    ))
+}
+
 fn joined(remedies: &[Remedy]) -> String {
     remedies.iter().map(Remedy::to_string).collect::<Vec<_>>().join("; then ")
 }
@@ -108,9 +143,14 @@ fn remaining<'a>(finding: &Finding, after: &'a Answer) -> Option<&'a Finding> {
     after.findings.iter().find(|it| it.subject == finding.subject && it.would_be.verdict() <= finding.class.verdict())
 }
 
-/// Whether the run with the advice has a new finding that is at least as grave.
-fn is_made_worse(finding: &Finding, before: &[Finding], after: &Answer) -> bool {
-    let is_new = |new: &&Finding| !before.iter().any(|old| old.subject == new.subject && old.class == new.class);
+/// Whether the run with the advice has a new finding that is at least as grave. Advice that breaks
+/// a workload before the change would only hide its findings.
+fn is_made_worse(finding: &Finding, before: &Answer, after: &Answer) -> bool {
+    if after.unhealthy_before.len() > before.unhealthy_before.len() {
+        return true;
+    }
+    let is_new =
+        |new: &&Finding| !before.findings.iter().any(|old| old.subject == new.subject && old.class == new.class);
     after.findings.iter().filter(is_new).any(|new| new.class <= finding.class)
 }
 
@@ -144,41 +184,33 @@ fn follow(trial: &mut Experiment, remedy: &Remedy) -> bool {
     true
 }
 
-/// The fields that a remedy sets in an object, each with its path as `--set` takes it. Empty if the
-/// remedy is not about this object.
-pub fn settings(remedy: &Remedy, object: &Object) -> Vec<(String, Value)> {
-    let is = |key: &Key| object.kind() == key.kind() && object.key() == *key;
-    let is_deployment = object.kind() == Kind::Deployment;
-    let strategy = if is_deployment { "strategy" } else { "updateStrategy" };
-    let rolling = |unavailable: Value, surge: Value| {
-        let mut limits = json!({ "maxUnavailable": unavailable });
-        if is_deployment {
-            limits["maxSurge"] = surge;
-        }
-        (strategy, json!({ "type": "RollingUpdate", "rollingUpdate": limits }))
-    };
-    let (field, value) = match remedy {
-        Remedy::MaxUnavailable { workload, n } if is(workload) => rolling(json!(n), json!("25%")),
-        Remedy::SurgeFirst { workload } if is(workload) => rolling(json!(0), json!(1)),
-        Remedy::RollingUpdate { workload } if is(workload) => rolling(json!("25%"), json!("25%")),
-        Remedy::Recreate { workload } if is(workload) => (strategy, json!({ "type": "Recreate" })),
-        Remedy::Scale { workload, n } if is(workload) => ("replicas", json!(n)),
-        Remedy::RaiseQuota { quota } if is(quota) => ("hard", json!({})),
-        Remedy::RaiseLimits { pool } if is(pool) => ("limits", json!({})),
-        Remedy::RelaxBudget { budget } if is(budget) => {
-            return vec![(
-                "spec".to_owned(),
-                json!({ "selector": object.to_json()["spec"]["selector"], "maxUnavailable": 1 }),
-            )];
-        }
-        Remedy::PreStopSleep { workload, seconds } if is(workload) => {
-            let template = object.kind().template_path().map(|path| format!("{path}.")).unwrap_or_default();
-            let path = |server: &Container| format!("{template}spec.containers[{}].lifecycle.preStop", server.name);
-            return servers(object).map(|server| (path(server), json!({ "sleep": { "seconds": seconds } }))).collect();
-        }
-        _ => return Vec::new(),
-    };
-    vec![(format!("spec.{field}"), value)]
+/// The row of the table that carries out a remedy, the object that it edits, and its value.
+fn row_of(remedy: &Remedy) -> Option<(Named, &Key, u64)> {
+    Some(match remedy {
+        Remedy::MaxUnavailable { workload, n } => (Named::MaxUnavailable, workload, *n),
+        Remedy::SurgeFirst { workload } => (Named::SurgeFirst, workload, 0),
+        Remedy::RollingUpdate { workload } => (Named::RollingUpdate, workload, 0),
+        Remedy::Recreate { workload } => (Named::Recreate, workload, 0),
+        Remedy::Scale { workload, n } => (Named::Scale, workload, *n),
+        Remedy::RaiseQuota { quota: key } | Remedy::RaiseLimits { pool: key } => (Named::NoLimits, key, 0),
+        Remedy::RelaxBudget { budget } => (Named::RelaxBudget, budget, 1),
+        Remedy::PreStopSleep { workload, seconds } => (Named::PreStopSleep, workload, *seconds),
+        Remedy::AddBudget { .. }
+        | Remedy::TwoReplicas { .. }
+        | Remedy::AddNodes
+        | Remedy::RaiseMaximum { .. }
+        | Remedy::DeleteNode { .. }
+        | Remedy::CreateStorageClass { .. }
+        | Remedy::DrainForce
+        | Remedy::MoreTime
+        | Remedy::Other(_) => return None,
+    })
+}
+
+/// The edits that a remedy makes to an object. Empty if the remedy is not about this object.
+pub fn settings(remedy: &Remedy, object: &Object) -> Vec<Edit> {
+    let row = row_of(remedy).filter(|(_, key, _)| object.kind() == key.kind() && object.key() == **key);
+    row.map(|(name, _, value)| table::named(name, object.to_json(), value)).unwrap_or_default()
 }
 
 /// The containers that may get requests: those with a port, or all if none has one.
@@ -206,11 +238,7 @@ pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
 /// The object with the remedy. `None` if the remedy is not about it, or makes it invalid.
 fn edited(object: &Object, remedy: &Remedy) -> Option<Object> {
     let settings = Some(settings(remedy, object)).filter(|settings| !settings.is_empty())?;
-    let mut manifest = Node::from_json(&object.to_json());
-    for (path, value) in settings {
-        clustersim_manifest::set(&mut manifest, &parse_path(&path).ok()?, Node::from_json(&value)).ok()?;
-    }
-    made::edited(object, manifest.to_json())
+    made::edited(object, site::edited(&object.to_json(), 0, &settings)?)
 }
 
 /// Whether an API server would refuse an object with this remedy.
@@ -224,9 +252,8 @@ fn add_budget(trial: &mut Experiment, workload: &Key) -> bool {
     if trial.plan.manifests().any(|it| it.kind() == Kind::PodDisruptionBudget && state::covers(it, object)) {
         return true;
     }
-    let meta = json!({ "name": workload.name(), "namespace": workload.namespace() });
-    let spec = json!({ "selector": { "matchLabels": object.pod_labels() }, "maxUnavailable": 1 });
-    create_first(trial, Kind::PodDisruptionBudget, json!({ "metadata": meta, "spec": spec }))
+    let budget = table::named(Named::AddBudget, object.to_json(), 0).pop();
+    budget.is_some_and(|budget| create_first(trial, Kind::PodDisruptionBudget, budget.value))
 }
 
 /// Creates an object before the changes. Returns false if its manifest is not valid.

@@ -14,15 +14,7 @@ use crate::judge::{About, Class, Finding, SharedGraph};
 use crate::run::Measured;
 use crate::run::fleet::FleetChange;
 
-/// What a change does to a cluster. The gravest comes first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Verdict {
-    Blocked,
-    Harm,
-    Unsure,
-    NoHarmFound,
-}
+pub use clustersim_report::answer::Verdict;
 
 /// What the two runs of a seed have shown.
 pub(crate) struct SeedResult {

@@ -9,10 +9,10 @@ import { button, find, newFolder, report, repository, shows, visit } from "./bro
 const nodeFailure = report(0, "run", "node-failure");
 const survey = report(1, ..."whatif tests/dumps/web-shop/dump.yaml.gz --complete --each node --seed 1".split(" "));
 
-test("the page opens at the first harm, with its causes", () =>
+test("the page opens at the gravest harm, with its causes", () =>
   visit(nodeFailure, async (tab) => {
-    await shows(tab, ".answer", /default\/web lacked up to 2 of 10 pods.*power loss of worker-3.*300 s/);
-    await shows(tab, ".chain", /power loss of worker-3.*not been heard from.*9 of 10 wanted/);
+    await shows(tab, ".answer", /requests to default\/web failed.*power loss of worker-3.*2 of 10 pods for 348 s/);
+    await shows(tab, ".chain", /power loss of worker-3.*requests to default\/web failed/);
     assert.equal(await tab.getByRole("button", { name: /^etcd-\d: follower/ }).count(), 2);
   }));
 
@@ -45,7 +45,8 @@ test("the map of services shows a failure spread from a slow callee, and end", (
 
 test("keys move in time and along causes, and the address keeps the view", () =>
   visit(nodeFailure, async (tab) => {
-    await tab.keyboard.type("ccw");
+    await button(tab, /was no longer ready|were no longer ready/).click();
+    await tab.keyboard.type("cw");
     await tab.waitForURL(/node%2Fworker-3.*from=/);
     await tab.reload();
     await shows(tab, ".chain li:last-child", "worker-3 became Ready=Unknown");

@@ -56,9 +56,9 @@ test("kill a node, see the recovery, rewind and save", () =>
     await button(tab, "worker-2: Ready").click();
     await act(tab, "Power off");
     await button(tab, "worker-2: Ready, really powered off").waitFor();
-    await shows(tab, ".answer", "2 pods stopped running");
+    await shows(tab, ".answer", "still lacks 2 of 6 pods");
     await act(tab, "+1 min", 7);
-    await shows(tab, ".answer", "lacked up to 2 of 6 pods for 5 min");
+    await shows(tab, ".answer", /lacked up to 2 of 6 pods for 3\d\d s/);
     await act(tab, "Rewind 1 min", 3);
     await shows(tab, ".answer", "lacks 2 of 6 pods");
 

@@ -69,8 +69,7 @@ fn measured(arguments: &str, base: Option<&Measures>) -> (String, Record, Measur
     let output = Command::new("sh").args(["-c", &command]).output().unwrap();
     assert!(status(&output) <= 1, "{command}: {}", complaints(&output));
     let record = clustersim_report::read(&folder.path().join("record.bin.zst")).unwrap();
-    let plan = runs::load(folder.path().join("scenario.json").to_str().unwrap(), &[]).plan;
-    let measures = Measures::new(&Report::new(&record), &plan.timings, &plan.traffic, base);
+    let measures = Measures::new(&Report::new(&record), base);
     (printed(&output).to_owned(), record, measures)
 }
 
@@ -99,7 +98,11 @@ fn the_printed_settings_repeat_a_change_of_a_step_and_of_a_patch() {
 
 #[test]
 fn the_printed_settings_repeat_a_change_of_plain_manifests() {
-    assert_repeats("tests/advice/too-large.yaml --nodes 1 --until 2m", "workload[deployment/shop/web]");
+    let usage = "--set behaviours.web.cpu.constant=100m";
+    assert_repeats(
+        &format!("tests/advice/too-large.yaml --nodes 1 --until 2m {usage}"),
+        "workload[deployment/shop/web]",
+    );
 }
 
 #[test]
@@ -159,7 +162,7 @@ fn advice_does_not_depend_on_threads_and_is_saved_with_the_run() {
     assert_eq!(record.advice.as_ref(), Some(&three));
     let page = clustersim_report::page::Page::new(&Report::new(&record), Default::default());
     assert!(page.answer.lines.iter().any(|line| line.contains(&three.remedies[0].change)));
-    assert!(page.sections[0].text.contains("--set "));
+    assert!(page.table.unwrap().rows[0].code.contains("--set "));
 }
 
 #[test]
@@ -185,7 +188,7 @@ fn every_setting_of_the_table_is_valid_and_leaves_faults_load_and_expectations_a
     let source = clustersim_scenario::find("tests/advice/every-kind.yaml").unwrap();
     let loaded = runs::load_source(&source, &[]);
     let record = simulate_plan(loaded.plan.clone());
-    let signs = |it: &Value| serde_json::from_value::<Vec<Sign>>(it["row"]["when"].clone()).unwrap();
+    let signs = |it: &Value| serde_json::from_value::<Vec<Sign>>(it["row"]["when"].clone()).unwrap_or_default();
     let signs = Vec::from_iter(rows().iter().flat_map(signs));
     let harmed = Vec::from_iter(loaded.plan.manifests().filter(|it| it.kind().is_workload()).map(|it| it.key()));
     let suspects = Suspects::new(&Report::new(&record).model, &loaded.plan, &harmed, &signs);

@@ -192,10 +192,11 @@ fn the_page_of_a_peak_begins_with_the_traffic() {
     let answer = Page::new(&report, Interest::default()).answer;
     assert_eq!(
         answer.lines[0],
-        "This happened because the traffic to Service web rose from 10 to 30 requests/s at 120.0 s"
+        "Cause: the load on default/web, which rose from 10 to 30 requests/s: its pods were overloaded"
     );
-    assert!(answer.lines[1].starts_with("Halfway through, default/web lacks "), "{:?}", answer.lines);
-    assert!(answer.lines[1].ends_with("pods are Pending, because 2 nodes lack CPU"), "{:?}", answer.lines);
+    assert!(answer.lines[1].starts_with("Also: default/web lacked "), "{:?}", answer.lines);
+    let cause = report.answer().cause(&report, &report.answer().harms[1]).unwrap();
+    assert!(cause.ends_with("a pod gets no node (2 nodes lack CPU)"), "{cause}");
     let most = report.losses().into_iter().max_by_key(|row| row.failed_requests()).unwrap();
     assert!(matches!(most.origin, Origin::Load(_)) && unexplained(&record).is_empty(), "{most:?}");
 }

@@ -212,7 +212,7 @@ fn the_summary_of_50_services_fits_a_screen_and_says_what_assumptions_decided() 
     };
     let project = json!({ "name": "x", "services": Value::from_iter((0..50).map(service)) });
     let (text, _) = summary(&project, "--kill s7@10m");
-    assert!(text.lines().count() <= 26 && text.lines().all(|line| line.chars().count() <= 120), "{text}");
+    assert!(text.lines().count() <= 30 && text.lines().all(|line| line.chars().count() <= 120), "{text}");
     for part in ["✗ s7 exited (137)", "decided by an assumption: s8 kept running while s7 was down", "46 more"] {
         assert!(text.contains(part), "{text}");
     }

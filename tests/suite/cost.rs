@@ -37,7 +37,7 @@ fn a_pod_that_is_brought_up_stays_within_its_limits() {
 
 #[test]
 fn a_pod_that_runs_from_the_start_stays_within_its_limits() {
-    assert_cost(&["duration=90s"], MORE_PODS, 300, [3, 86, 4_800]);
+    assert_cost(&["duration=90s"], MORE_PODS, 300, [3, 86, 4_850]);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 
 mod admission;
 mod advise;
+mod answers;
 mod applications;
 mod build;
 mod calls;

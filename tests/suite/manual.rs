@@ -49,10 +49,10 @@ fn the_readme_is_short() {
 fn the_readme_shows_what_the_first_scenario_prints() {
     let readme = page("README.md");
     let (_, shown) =
-        code_blocks(&readme).find(|(_, code)| code.contains("fault began: ")).expect("an extract of the summary");
+        code_blocks(&readme).find(|(_, code)| code.contains("Cause: ")).expect("an extract of the summary");
     let record = shipped("node-failure", 1);
     let summary = text::summary(&Report::new(&record), false);
-    assert!(summary.contains(shown), "{shown}\nis not a part of\n{summary}");
+    assert!(shown.split("...\n").all(|part| summary.contains(part)), "{shown}\nis not a part of\n{summary}");
 }
 
 #[test]

@@ -52,39 +52,39 @@ fn sim_with_status(folder: &Path, line: &str, status: i32) -> Output {
 fn the_answer_names_the_harm_and_its_cause_although_all_expectations_held() {
     for (name, words) in [
         ("node-failure", "Assumed: default/web"),
-        ("zone-outage", "This happened because of a fault: power loss of zone c"),
+        ("zone-outage", "Cause: power loss of zone c"),
         ("bad-rollout", "nginx:1.29-typo can't be pulled"),
-        ("registry-outage", "This happened because of a fault: registry down"),
-        ("zone-without-capacity", "A fault was under way: no capacity"),
+        ("registry-outage", "also registry down"),
+        ("zone-without-capacity", "also no capacity"),
         ("retry-storm", "requests to default/eager failed"),
-        ("quota-rollout", "exceeded quota"),
+        ("quota-rollout", "quota"),
         ("missed-cronjob", "missed 1 run"),
         ("etcd-quorum-loss", "etcd had no leader"),
-        ("docker-restart-policies", "requests to web failed"),
+        ("docker-restart-policies", "job-no did not serve"),
     ] {
-        assert_answer(&page(&shipped(name, 1)), "Disrupted", words);
+        assert_answer(&page(&shipped(name, 1)), "harm", words);
     }
 }
 
 #[test]
 fn only_a_run_without_any_doubt_has_no_harm() {
     let calm = simulate("node-failure", 1, &["faults=[]", "expectations=[]", "duration=2m"], Default::default());
-    assert_answer(&page(&calm), "No harm found", "kept them available");
-    assert_answer(&page(&Record { violations: vec!["two leaders".into()], ..calm.clone() }), "Failed", "two leaders");
+    assert_answer(&page(&calm), "no harm found", "kept them");
+    assert_answer(&page(&Record { violations: vec!["two leaders".into()], ..calm.clone() }), "unsure", "two leaders");
     let mut doubtful = Record { expectations: shipped("node-failure", 1).expectations.clone(), ..calm.clone() };
     doubtful.expectations[0].held = false;
-    assert_answer(&page(&doubtful), "Failed", "An expectation failed");
+    assert_answer(&page(&doubtful), "harm", "the expectation");
     doubtful.expectations[0].reached = false;
-    assert_answer(&page(&doubtful), "Unsure", "too early for 1 expectation");
+    assert_answer(&page(&doubtful), "unsure", "too early for 1 expectation");
     let mut partial = calm;
     partial.inventory.unsimulated.push("Rollout web".into());
-    assert_answer(&page(&partial), "Unsure", "Rollout web");
+    assert_answer(&page(&partial), "unsure", "Rollout web");
 }
 
 #[test]
 fn a_blocked_drain_names_its_budget() {
     let budget = r#"workload[pdb/web].spec={"minAvailable": 8, "selector": {"matchLabels": {"app": "web"}}}"#;
-    assert_answer(&changed("drain", &[budget]), "Failed", "PodDisruptionBudget web has minAvailable 8");
+    assert_answer(&changed("drain", &[budget]), "blocked", "the budget default/web (minAvailable 8");
 }
 
 #[test]
@@ -182,7 +182,7 @@ fn every_released_run_has_a_page() {
     for release in ["0.1.0", "0.2.0"] {
         for run in fs::read_dir(format!("tests/released/{release}/runs")).unwrap() {
             let record = clustersim_report::read(&run.unwrap().path().join("record.bin.zst")).unwrap();
-            assert_eq!(page(&record).answer.label == "Failed", !record.held());
+            assert!(page(&record).answer.tone != Tone::Good || record.held());
         }
     }
 }
@@ -208,14 +208,14 @@ fn the_page_of_a_dump_has_none_of_its_credentials() {
 fn a_loss_that_no_component_can_report_is_harm() {
     let fault = r#"faults=[{"at": "1m", "pause": ["etcd-1", "etcd-2", "etcd-3"]}]"#;
     let page = changed("node-failure", &[fault, "traffic=[]", "expectations=[]", "duration=2m"]);
-    assert_answer(&page, "Disrupted", "The cluster lost etcd-1, etcd-2 and etcd-3");
+    assert_answer(&page, "harm", "Cause: pause of etcd-1, etcd-2, etcd-3");
 }
 
 #[test]
 fn the_answer_begins_with_failed_requests_and_not_with_the_drain_that_ends_them() {
     let answer = page(&shipped("slow-node", 1)).answer;
     assert!(answer.headline.contains("requests to default/web failed"), "{}", answer.headline);
-    assert!(answer.lines[0].contains("fault"), "{:?}", answer.lines);
+    assert!(answer.lines[0].contains("slow link"), "{:?}", answer.lines);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The summary, the CSV files, the page and `sim whatif` agree about when a workload lacked pods.
 //! Each is compared with the periods that this file derives from the facts.
 
-use clustersim_base::words::{span, tenths, tenths_of};
+use clustersim_base::words::{tenths, tenths_of};
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -9,6 +9,7 @@ use clustersim_report::Report;
 use clustersim_report::page::{Interest, Page};
 use clustersim_scenario::loss::Loss;
 use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::record::advice::HarmKind;
 use clustersim_whatif::change::Change;
 use clustersim_whatif::change::experiment::{Experiment, Question};
 use clustersim_whatif::judge::{Class, Finding};
@@ -58,10 +59,10 @@ fn assert_reports_agree(record: &Record, lacked: &Lacked, name: &str) -> f64 {
     let answer = Page::new(&report, Interest::default()).answer;
     let page = format!("{}\n{}", answer.headline, answer.lines.join("\n"));
     let all = format!("{lacked:?}\n{rows:?}\n{summary}\n{page}");
-    let Some((from, until)) = lacked.periods.first() else {
+    if lacked.periods.is_empty() {
         assert!(rows.is_empty() && !page.contains(&format!("{name} lack")), "{all}");
         return 0.0;
-    };
+    }
     let [row] = &rows[..] else { panic!("{all}") };
     let (cell, seconds) = (|column: usize| row[column].parse::<f64>().ok(), |nanos: u128| nanos as f64 / 1e9);
     let is_near = |column: usize, nanos: u128| cell(column).is_some_and(|it| (it - seconds(nanos)).abs() < 0.002);
@@ -69,16 +70,23 @@ fn assert_reports_agree(record: &Record, lacked: &Lacked, name: &str) -> f64 {
     assert!(summary.contains(&format!(" {}", tenths_of(lacked.pod_nanos))), "{all}");
     assert!(lacked.down == Duration::ZERO || summary.contains(&format!(" {} s", tenths(lacked.down))), "{all}");
     assert_eq!(summary.contains("pods available at the end"), lacked.is_open, "{all}");
-    let words = if lacked.is_open {
+    if lacked.is_open {
         assert_eq!(cell(8), None, "{all}");
-        format!("at the end, and is short since {} s", tenths(from.since(record.scenario.start)))
     } else {
         let mut ends = lacked.periods.iter().map(|(_, until)| until.since(record.scenario.start));
         assert!(ends.any(|end| is_near(8, end.nanos().into())), "{all}");
-        format!(" for {}", span(until.since(*from)))
-    };
-    assert!(page.lines().any(|line| line.contains(name) && line.contains(&words)), "{words}\n{all}");
-    cell(4).zip(cell(2)).map_or(0.0, |(detected, at)| detected - at)
+    }
+    // The answer also counts the time in which the control plane had not noticed the loss.
+    let unnoticed = cell(4).zip(cell(2)).map_or(0.0, |(detected, at)| detected - at);
+    let noticed: f64 = lacked.periods.iter().map(|(from, until)| until.since(*from).as_secs_f64()).sum();
+    let harm =
+        report.answer().all().find(|it| it.kind == HarmKind::MissingPodSeconds && it.subject == name).expect(&all);
+    assert!(
+        (harm.seconds().unwrap() - noticed - unnoticed).abs() < 0.5 && harm.measure.lasts == lacked.is_open,
+        "{all}"
+    );
+    assert!(page.contains(name), "{all}");
+    unnoticed
 }
 
 #[test]

@@ -263,5 +263,5 @@ fn the_headline_calls_no_saving_safe_that_rests_on_one_instant() {
         "{text}{}",
         complaints(&output)
     );
-    assert!(text.contains("all of it may bring harm or a new risk"), "{text}");
+    assert!(text.contains("each saving, of up to $1,460, may bring harm or a new risk"), "{text}");
 }

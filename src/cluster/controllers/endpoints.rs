@@ -145,7 +145,7 @@ impl Controller for EndpointsController {
                 let fields = if subsets.is_empty() { json!({}) } else { json!({ "subsets": subsets }) };
                 let mut wanted = Object::from_json_as(ENDPOINTS, fields).expect("Endpoints hold any fields");
                 let mut meta = Meta { labels: service.meta.labels.clone(), ..Meta::named(key.namespace(), key.name()) };
-                let headless = (service.spec.cluster_ip == "None").then_some(("service.kubernetes.io/headless", ""));
+                let headless = service.is_headless().then_some(("service.kubernetes.io/headless", ""));
                 let labels = headless.into_iter().chain([managed]).map(|(name, value)| (name.into(), value.into()));
                 meta.labels.update(|all| all.extend(labels));
                 *wanted.meta_mut() = meta;

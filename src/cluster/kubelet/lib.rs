@@ -150,6 +150,9 @@ pub struct Config {
     /// Whether pods wait for the ConfigMaps and Secrets that they refer to, as those of a real
     /// kubelet do. Otherwise all of them are assumed to exist. Default false.
     pub strict_references: bool,
+    /// The ConfigMaps and Secrets that may lack a key or be deleted, so that the kubelet reads them
+    /// even without `strict_references`. Default: none.
+    pub doubtful_references: Arc<SortedSet<Key>>,
     /// Set in a cluster with outside clients, from its second edition on. Its kubelets resolve the
     /// variables and files of containers, and follow changes of running pods. The value has the
     /// ConfigMaps and Secrets that are assumed to exist with all keys, as those of a dump are.
@@ -200,6 +203,7 @@ impl Default for Config {
             node_sync_period: Duration::from_secs(1),
             version: KubernetesVersion::default(),
             strict_references: false,
+            doubtful_references: Arc::default(),
             for_clients: None,
             least_memory_limit: 6 << 20,
             allowed_unsafe_sysctls: Vec::new(),

@@ -272,6 +272,8 @@ impl PodWorker {
                 self.sandbox = Sandbox::Running(ip);
                 self.schedule_relist(shared, env);
             }
+            Err(RuntimeError::MountFailed) => self.mount_failed(env),
+            Err(RuntimeError::MountHangs) => self.mount_hangs(env),
             Err(error) => {
                 let hindrances = [
                     (RuntimeError::NoSpace, Hindrance::DiskFull),
@@ -329,7 +331,7 @@ impl PodWorker {
         if self.fails_for_user(index, env) {
             return;
         }
-        if !(env.config.strict_references || self.extras.is_some()) || !self.request_reference(index, 0, env) {
+        if !env.config.reads_references() || !self.request_reference(index, 0, env) {
             self.create_configured(index, env);
         }
     }

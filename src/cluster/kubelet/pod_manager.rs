@@ -228,7 +228,7 @@ impl PodManager {
             worker.cause = self.boot_cause.or(worker.cause);
         }
         env.out.because(worker.cause);
-        if env.config.strict_references || env.config.for_clients.is_some() {
+        if env.config.reads_references() {
             worker.wait_for_references(env.config);
         }
         if env.config.for_clients.is_some() {

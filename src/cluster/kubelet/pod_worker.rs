@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use clustersim_base::{Cause, Duration, Name, Revision, Time};
 use clustersim_objects::imported::UNHEALTHY;
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::{PodIp, ResourceList, RestartPolicy};
 use clustersim_objects::{Container, ContainerState, Object, Pod, Stored, Uid};
 use clustersim_protocol::wire::container::{ContainerId, Exit, NewContainer, PodIdentity, ProbeKind};
@@ -471,7 +472,7 @@ impl PodWorker {
         let cpu_milli = limit.map(|limit| limit.max(LEAST_CPU_LIMIT_MILLI));
         let cpu_request_milli = cpu(&spec.resources.requests).unwrap_or(0);
         let (image, name) = (spec.image.clone(), spec.name.clone());
-        let commands = self.pod().spec.commands(spec, Some(self.pod())).map(Box::new);
+        let commands = self.pod().spec.commands(spec, Instance::Pod(self.pod())).map(Box::new);
         NewContainer {
             image,
             name,

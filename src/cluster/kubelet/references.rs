@@ -7,15 +7,28 @@
 
 use std::sync::Arc;
 
+use clustersim_objects::pod::Reference;
+use clustersim_objects::pod::environment::missing_key_message;
 use clustersim_objects::pod::surroundings::Sources;
 use clustersim_objects::{Key, Stored};
 use clustersim_protocol::wire::api::{Reason, Verb};
 use clustersim_protocol::wire::container::NewContainer;
 use clustersim_protocol::wire::{ApiError, ObjectEvent};
 
+use super::Config;
 use super::backoff::sync_retry;
 use super::pod_worker::{Operation, PodWorker, Sandbox, Stage, State, Waiting};
 use super::{Env, Token};
+
+impl Config {
+    pub(super) fn reads_references(&self) -> bool {
+        self.strict_references || self.for_clients.is_some() || !self.doubtful_references.is_empty()
+    }
+
+    pub(super) fn reads(&self, reference: &Key) -> bool {
+        self.strict_references || self.for_clients.is_some() || self.doubtful_references.contains(reference)
+    }
+}
 
 impl PodWorker {
     /// The ConfigMaps and Secrets of the pod's volumes, or of a container's environment. `part` is
@@ -27,23 +40,39 @@ impl PodWorker {
     }
 
     /// The ConfigMap or Secret with this number that a container needs.
-    fn reference(&self, index: u16, nth: usize) -> Option<Key> {
+    fn reference(&self, index: u16, nth: usize, config: &Config) -> Option<Key> {
+        let namespace = &self.pod().meta.namespace;
         if self.extras.is_some() {
-            return self.pod().spec.sources_of(self.spec(index).0, &self.pod().meta.namespace).into_iter().nth(nth);
+            return self.pod().spec.sources_of(self.spec(index).0, namespace).into_iter().nth(nth);
         }
-        let inits = self.pod().spec.init_containers.len();
-        let part = match usize::from(index).checked_sub(inits) {
+        Some(self.required_reference(index, nth, config)?.key(namespace))
+    }
+
+    fn required_reference(&self, index: u16, nth: usize, config: &Config) -> Option<Reference> {
+        let pod = self.pod();
+        let part = match usize::from(index).checked_sub(pod.spec.init_containers.len()) {
             None => format!("initContainers[{index}]."),
             Some(number) => format!("containers[{number}]."),
         };
-        self.references(&part).into_iter().nth(nth)
+        let is_read = |it: &Reference| it.path.starts_with(&part) && config.reads(&it.key(&pod.meta.namespace));
+        pod.spec.references().into_iter().filter(is_read).nth(nth)
+    }
+
+    /// The error if a variable needs a key that the object lacks. A kubelet with outside clients
+    /// finds it when it resolves all variables.
+    fn missing_key(&self, index: u16, nth: usize, found: &Stored, config: &Config) -> Option<String> {
+        if self.extras.is_some() || !config.doubtful_references.contains(&found.key) {
+            return None;
+        }
+        let reference = self.required_reference(index, nth, config)?;
+        Some(missing_key_message(&found.key, reference.missing_key(&found.object)?))
     }
 
     /// Reads the ConfigMap or Secret with this number that the container needs. Returns false if
     /// there is none.
     pub(super) fn request_reference(&mut self, index: u16, nth: usize, env: &mut Env) -> bool {
         self.extras.iter_mut().filter(|_| nth == 0).for_each(|extras| extras.sources.clear());
-        let Some(key) = self.reference(index, nth) else { return false };
+        let Some(key) = self.reference(index, nth, env.config) else { return false };
         self.operation = Operation::Configure(index);
         let token = Token::Reference(self.uid().clone(), nth);
         env.send(0, Verb::Get { key, fresh: true }, token);
@@ -91,6 +120,10 @@ impl PodWorker {
         }
         let is_left_open = self.extras.is_some() && result.as_ref().is_err_and(|it| it.reason == Reason::NotFound);
         match if is_left_open { Ok(None) } else { result } {
+            Ok(Some(found)) if let Some(why) = self.missing_key(index, nth, &found, env.config) => {
+                self.container_event(index, true, "Failed", format!("Error: {why}"), env);
+                self.hold(index, Waiting::CreateContainerConfigError, sync_retry(env.now, env.stream));
+            }
             Ok(found) => {
                 self.extras.iter_mut().for_each(|it| it.sources.extend(found.iter().map(|found| found.object.clone())));
                 if !self.request_reference(index, nth + 1, env) {
@@ -98,7 +131,7 @@ impl PodWorker {
                 }
             }
             Err(error) => {
-                if let Some(key) = self.reference(index, nth).filter(|_| error.reason == Reason::NotFound) {
+                if let Some(key) = self.reference(index, nth, env.config).filter(|_| error.reason == Reason::NotFound) {
                     let message = format!("Error: {} \"{}\" not found", key.kind().name().to_lowercase(), key.name());
                     env.out.event("kubelet", ObjectEvent::warning(&self.stored, "Failed", message));
                 }

@@ -51,8 +51,7 @@ impl PodWorker {
         }
         let Some(hindrance) = too_low(spec.pod_memory_limit(), env) else { return false };
         // The volume with the token is in memory, and is no larger than the pod's limit.
-        let has_token = spec.rest.get("automountServiceAccountToken").is_none_or(|wanted| *wanted != false);
-        if has_token && spec.pod_memory_limit().is_some_and(|limit| limit.value() <= TWO_PAGES) {
+        if spec.mounts_token() && spec.pod_memory_limit().is_some_and(|limit| limit.value() <= TWO_PAGES) {
             let message = "MountVolume.SetUp failed for volume \"kube-api-access\" : no space left on device";
             env.event(ObjectEvent::warning(&self.stored, "FailedMount", message));
         } else {

@@ -12,6 +12,8 @@ use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::namespace::ROOT_CA;
 use clustersim_objects::{CsiDriver, Key, Kind, Object, Pod, Stored, VolumeAttachment};
 use clustersim_protocol::wire::api::Verb;
+use clustersim_protocol::wire::container::RuntimeError;
+use clustersim_protocol::wire::hindrance::Hindrance;
 use clustersim_protocol::wire::{ApiError, ObjectEvent};
 
 use super::pod_worker::PodWorker;
@@ -136,7 +138,8 @@ impl PodWorker {
         let claims = pod.claims().map(|used| pod.claim_key(&used.name));
         // Admission gives each pod the cluster's certificate, also if its publisher does not run.
         let is_needed = |key: &Key| {
-            config.for_clients.as_ref().is_none_or(|assumed| !assumed.contains(key) && key.name() != ROOT_CA)
+            config.reads(key)
+                && config.for_clients.as_ref().is_none_or(|assumed| !assumed.contains(key) && key.name() != ROOT_CA)
         };
         let all = claims.chain(self.references("volumes[").into_iter().filter(is_needed)).collect();
         self.pending_volumes = PendingVolumes::new(all).map(Box::new);
@@ -193,9 +196,28 @@ impl PodWorker {
         }
     }
 
+    /// Waits as long again as the pod has waited so far, which doubles the back-off.
+    pub(super) fn mount_failed(&mut self, env: &mut Env) {
+        self.record_hindrance_once(None, Hindrance::Mount { hangs: false }, env);
+        env.event(ObjectEvent::warning(&self.stored, "FailedMount", RuntimeError::MountFailed.words()));
+        self.retry_at = env.now + env.now.since(self.started_at).clamp(BACKOFF, BACKOFF_MAX);
+    }
+
+    /// Looks again soon, and reports each sync that times out.
+    pub(super) fn mount_hangs(&mut self, env: &mut Env) {
+        self.record_hindrance_once(None, Hindrance::Mount { hangs: true }, env);
+        let waited = env.now.since(self.started_at).as_secs();
+        if waited > 0 && waited.is_multiple_of(SYNC_TIMEOUT.as_secs()) {
+            let message = format!("{TIMEOUT}: {}", RuntimeError::MountHangs.words());
+            env.event(ObjectEvent::warning(&self.stored, "FailedMount", message));
+        }
+        self.retry_at = env.now + POLL_PERIOD;
+    }
+
     /// Reports that a ConfigMap or Secret lacks a key that a volume needs. Returns whether it does.
     fn report_missing_item(&self, object: &Object, env: &mut Env) -> bool {
-        let missing = self.extras.as_ref().and_then(|_| self.pod().spec.missing_item(object));
+        let has_known_keys = self.extras.is_some() || env.config.doubtful_references.contains(&object.key());
+        let missing = has_known_keys.then(|| self.pod().spec.missing_item(object)).flatten();
         let Some((volume, key)) = missing else { return false };
         let lack = match object.kind().name() {
             "Secret" => "references non-existent secret key",

@@ -13,6 +13,9 @@ const HEARTBEAT: Duration = Duration::from_secs(15);
 /// TCP repeats a lost segment after at most this time.
 const RETRANSMISSION: Duration = Duration::from_secs(120);
 
+/// An autoscaler shrinks its target within this time after the usage fell, by default.
+const STABILIZATION: Duration = Duration::from_secs(400);
+
 /// What a fault does to the processes that it hits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reach {
@@ -32,6 +35,7 @@ fn reach(kind: FaultKind) -> Option<Reach> {
         SlowLink | SlowMachine | ClockDrift => Some(Reach::Slows),
         SlowDisk | UnreliableLink => Some(Reach::SlowsDisk),
         RegistryDown | RegistrySlow | RegistryUnauthorized | ContainerCrash => None,
+        MountFailure | KubeProxyStall | RouteLoss => None,
         NoCapacity | NeverJoins | SpotInterruption | NewBehaviour | Unready | ImageMissing | ExternalTrouble => None,
     }
 }
@@ -81,7 +85,7 @@ pub(super) fn of_late_write(record: &Record, sent: Time, arrived: Time, node: &s
 }
 
 /// A fault of one of these kinds on one of these machines.
-pub(super) fn of_machines(
+pub(crate) fn of_machines(
     record: &Record,
     time: RangeInclusive<Time>,
     kinds: &[FaultKind],
@@ -89,4 +93,32 @@ pub(super) fn of_machines(
 ) -> Option<usize> {
     let hits = |fault: &FaultInfo, reach| machines.iter().any(|machine| hits_machine(fault, reach, machine));
     best(record, time, &|fault, reach| kinds.contains(&fault.variant) && hits(fault, reach))
+}
+
+/// The last fault in this time that can delay requests, at a target that `matters`. One that has
+/// not ended comes first.
+pub(crate) fn of_delay(record: &Record, time: RangeInclusive<Time>, matters: &dyn Fn(&str) -> bool) -> Option<usize> {
+    use FaultKind::*;
+    let rank = |(position, fault): (usize, &FaultInfo)| {
+        let delays = [SlowLink, SlowMachine, ExternalTrouble, NewBehaviour, Unready].contains(&fault.variant);
+        let silences = [PowerLoss, Reboot, Freeze, Partition, RouteLoss].contains(&fault.variant);
+        let end = fault.end(Time::NEVER);
+        let is_under_way = fault.at <= *time.end() && *time.start() <= end;
+        let hits = target_names(fault).any(matters);
+        ((delays || silences) && is_under_way && hits).then_some((end >= *time.end(), delays, position))
+    };
+    record.scenario.faults.iter().enumerate().filter_map(rank).max().map(|(.., position)| position)
+}
+
+/// The last fault that has given a workload another usage, if an autoscaler may still react to it.
+pub(super) fn of_usage(record: &Record, at: Time, workload: &str) -> Option<usize> {
+    record.scenario.faults.iter().rposition(|fault| {
+        let is_recent = fault.at <= at && at - STABILIZATION <= fault.end(Time::NEVER);
+        fault.variant == FaultKind::NewBehaviour && is_recent && target_names(fault).any(|name| name == workload)
+    })
+}
+
+/// The targets of a fault, without their namespaces.
+fn target_names(fault: &FaultInfo) -> impl Iterator<Item = &str> {
+    fault.targets.iter().filter_map(|target| target.rsplit('/').next())
 }

@@ -3,6 +3,7 @@
 //! | fact | its cause |
 //! | --- | --- |
 //! | a request fails | the loss of the last endpoint or what holds up the next one, the end or start of its pod, the load |
+//! | a request or a probe waits too long | the trouble of its application (`waits`) |
 //! | an endpoint is lost | the loss of its pod |
 //! | a pod is no longer ready | its container, its node, a restart of its kubelet, a late write |
 //! | a pod is deleted | a request, or a change of its workload, its namespace or its node |
@@ -13,6 +14,7 @@
 //! The recorded cause stays if it leads to the same origin. Facts are named by their positions.
 
 mod requests;
+mod waits;
 mod way;
 
 use std::cell::OnceCell;
@@ -21,7 +23,6 @@ use clustersim_apiserver::{CallFailure, Refusal};
 use clustersim_base::{Duration, FactId, Map, Name, SortedMap, Time};
 use clustersim_objects::{Change, Key, Kind, Object, Phase};
 use clustersim_protocol::wire::blockage::Blockage;
-use clustersim_protocol::wire::calls::Hop;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Detail, PullError, StepRole};
 use clustersim_protocol::wire::{Address, Hindrance};
@@ -31,6 +32,9 @@ use super::faults;
 use crate::model::is_chosen_removal;
 use crate::origin::Source;
 use crate::transfers::last_pull;
+
+/// Within this time after its start, a container without a readiness probe is reported as ready.
+const RELIST: Duration = Duration::from_secs(2);
 
 /// The position of a fact, if there is one.
 type Link = Option<usize>;
@@ -54,6 +58,8 @@ struct Pod<'r> {
     trouble: Link,
     /// The latest exit since it first became ready.
     exit: Link,
+    /// The latest liveness or startup probe that has failed, and its container.
+    killed: Option<(&'r Name, usize)>,
     /// The latest start of each container.
     starts: Vec<(&'r Name, usize)>,
 }
@@ -62,6 +68,9 @@ struct Pod<'r> {
 struct Workload {
     created: usize,
     template: Link,
+    former_template: Link,
+    /// The latest template whose program has failed by itself, and the first of such a row.
+    failing: (Link, Link),
     gone: Link,
     /// Wanted, ready and available pods.
     counts: (u64, u64, u64),
@@ -72,6 +81,16 @@ struct Workload {
     lost: Link,
     /// Whether the first trouble of its containers came with a new template.
     is_sensitive: Option<bool>,
+}
+
+impl Workload {
+    /// A restart keeps a bad image, so the template before it stays the cause.
+    fn first_failing(&mut self, template: usize) -> usize {
+        let (latest, first) = self.failing;
+        let first = first.filter(|_| latest >= Some(template) || latest == self.former_template).unwrap_or(template);
+        self.failing = (latest.max(Some(template)), Some(first));
+        first
+    }
 }
 
 #[derive(Default)]
@@ -101,10 +120,9 @@ struct Tracer<'r> {
     overloads: Map<(&'r str, &'r str), usize>,
     /// The latest need that each pod has lacked, by its position in `pods`.
     unmet_needs: Map<usize, usize>,
-    /// The latest failure of each call, and its cause.
-    failed_calls: Map<&'r Hop, (Time, Link)>,
     /// The settings that have stopped connections lately: when each last did, and its cause.
     blockages: Vec<(&'r Blockage, Time, Link)>,
+    waits: waits::Waits<'r>,
     /// The deletions of namespaces.
     namespaces: Map<&'r str, usize>,
     /// The latest size that each autoscaler has set.
@@ -130,8 +148,9 @@ pub(super) fn all(record: &Record) -> Vec<(Option<u32>, u32)> {
         services: Map::default(),
         overloads: Map::default(),
         unmet_needs: Map::default(),
-        failed_calls: Map::default(),
+
         blockages: Vec::new(),
+        waits: waits::Waits::default(),
         namespaces: Map::default(),
         autoscalers: Map::default(),
         webhooks: SortedMap::new(),
@@ -140,7 +159,9 @@ pub(super) fn all(record: &Record) -> Vec<(Option<u32>, u32)> {
         objects: OnceCell::new(),
     };
     for (at, entry) in record.facts.iter().enumerate() {
-        let cause = tracer.follow(at, entry, entry.cause.and_then(|id| tracer.position(id)));
+        let recorded = entry.cause.and_then(|id| tracer.position(id));
+        let cause = tracer.follow(at, entry, recorded);
+        let cause = tracer.or_of_wait(entry, cause, recorded);
         let root = tracer.first_of_chain(at, entry, cause);
         tracer.links.push((cause.map(|cause| cause as u32), root as u32));
     }
@@ -320,7 +341,10 @@ impl<'r> Tracer<'r> {
                     return self.settle(recorded, &[refusal.service().and_then(|it| self.loss_behind(&it))]);
                 }
             }
-            (_, Some(Detail::Change(Change::Template))) => self.workloads.entry(key).or_default().template = Some(at),
+            (_, Some(Detail::Change(Change::Template))) => {
+                let workload = self.workloads.entry(key).or_default();
+                workload.former_template = workload.template.replace(at);
+            }
             (What::LoadChanged { .. }, _) => self.services.entry(key).or_default().load = Some(at),
             (What::Autoscaled { replicas, wanted, .. }, _) if replicas != wanted => {
                 return self.of_size(at, key, wanted > replicas, recorded);
@@ -398,7 +422,10 @@ impl<'r> Tracer<'r> {
         let requests = [recorded.filter(is_own), workload.and_then(|it| it.resized)]
             .into_iter()
             .filter(|it| self.is_requested(*it, last));
-        requests.chain([lost, target.and_then(|target| self.load_of(&target))]).max().flatten()
+        let behaviour = target
+            .as_ref()
+            .and_then(|target| self.fault(faults::of_usage(self.record, self.entry(at).at, target.name())));
+        requests.chain([lost, behaviour, target.and_then(|target| self.load_of(&target))]).max().flatten()
     }
 
     fn of_pod(&mut self, at: usize, key: &'r Key, entry: &'r Entry, recorded: Link) -> Link {
@@ -496,7 +523,12 @@ impl<'r> Tracer<'r> {
                         pod.starts.push((container, at));
                     }
                     What::ContainerExited { .. } => (pod.trouble, pod.exit) = (Some(at), pod.ready.and(Some(at))),
-                    What::ProbeFailed { .. } => pod.trouble = Some(at),
+                    What::ProbeFailed { container, probe } => {
+                        pod.trouble = Some(at);
+                        if *probe != "readiness" {
+                            pod.killed = Some((container, at));
+                        }
+                    }
                     _ if matches!(entry.fact.decision(), Decision::Evicted(_) | Decision::Ended) => {
                         pod.trouble = Some(at)
                     }
@@ -524,8 +556,9 @@ impl<'r> Tracer<'r> {
 
     fn of_deletion(&self, key: &Key, pod: &Pod, recorded: Link) -> Link {
         let workload = pod.owner.and_then(|owner| self.workloads.get(owner));
-        let of_workload =
-            workload.map_or([None; 3], |it| [it.gone, it.shrunk, it.template.filter(|it| *it > pod.created)]);
+        let of_workload = workload.map_or([None; 3], |it| {
+            [it.gone, it.shrunk, it.template.filter(|template| *template > pod.created && it.counts.0 > 0)]
+        });
         let (namespace, node) = (self.namespaces.get(key.namespace()), self.nodes.get(pod.node));
         let of_node = node.map_or([None; 2], |it| [it.evicts, it.removed.filter(|it| *it > pod.created)]);
         let candidates = [&of_workload[..], &of_node, &[namespace.copied()]].concat();
@@ -551,6 +584,13 @@ impl<'r> Tracer<'r> {
         } else if pod.deleted.is_some() {
             return self.settle(recorded, &[pod.deleted]);
         }
+        if let Some((killed, probe)) = pod.killed
+            && killed == container
+            && Some(probe) > start
+            && matches!(entry.fact.what, What::ContainerExited { out_of_memory: None, .. })
+        {
+            return Some(probe);
+        }
         // The fact that stops a container, or hinders its probe, is newer than its start.
         let is_own = match start {
             Some(start) if is_exit => self.entry(start).cause == entry.cause,
@@ -563,7 +603,19 @@ impl<'r> Tracer<'r> {
         let since = self.entry(start.unwrap_or(pod.created)).at.max(entry.at - Duration::from_secs(120));
         let slows = [FaultKind::SlowMachine, FaultKind::RuntimePause, FaultKind::Freeze];
         let fault = (!is_exit).then(|| faults::of_machines(self.record, since..=entry.at, &slows, &[pod.node]));
-        self.fault(fault.flatten()).or_else(|| self.of_template(number, entry))
+        let of_start = start.filter(|start| !is_exit && self.is_first_trouble_at_start(pod, *start));
+        self.fault(fault.flatten()).or(of_start).or_else(|| self.of_template(number, entry))
+    }
+
+    /// Whether a fault or a step has started a container of an unchanged, healthy workload, and its
+    /// pod has not become ready since.
+    fn is_first_trouble_at_start(&self, pod: &Pod, start: usize) -> bool {
+        let workload = pod.owner.and_then(|owner| self.workloads.get(owner));
+        let was_healthy = workload.is_some_and(|workload| workload.is_sensitive.is_none());
+        let is_forced =
+            matches!(self.source(Some(start)), Source::Fault | Source::Step | Source::Client | Source::Autoscaler);
+        let has_probe_passed = pod.ready.is_some_and(|ready| self.entry(ready).at > self.entry(start).at + RELIST);
+        was_healthy && is_forced && !has_probe_passed && self.source(pod.template) == Source::Unknown
     }
 
     fn is_readiness(&self, fact: usize) -> bool {
@@ -577,7 +629,9 @@ impl<'r> Tracer<'r> {
         let pod = &self.pods[number];
         let template = pod.template.filter(|it| self.source(Some(*it)) != Source::Unknown);
         if entry.fact.detail.as_deref() == Some(&Detail::EndedByProgram) {
-            return template.filter(|_| pod.owner.is_none_or(|owner| !owner.kind().is_finite()));
+            let Some(owner) = pod.owner else { return template };
+            let template = template.filter(|_| !owner.kind().is_finite())?;
+            return Some(self.workloads.entry(owner).or_default().first_failing(template));
         }
         let is_of_setting = match &entry.fact.what {
             What::ContainerExited { out_of_memory, .. } => {

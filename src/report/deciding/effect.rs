@@ -135,6 +135,11 @@ impl Effect {
         }
     }
 
+    /// Whether it explains no missing pod.
+    pub(crate) fn only_fails_requests(&self) -> bool {
+        matches!(self, Effect::EndsEarly | Effect::GetsRequestsEarly)
+    }
+
     /// Whether it would apply to many harms, and so says the least about this one.
     pub(super) fn is_general(&self) -> bool {
         matches!(self, Effect::HasOnePod | Effect::LacksBudget | Effect::SharesNode(_))

@@ -5,6 +5,7 @@ use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
 use clustersim_objects::{Change, Key, Kind, Object, PodSpec};
 use clustersim_protocol::wire::Hindrance;
+use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Setback, StepRole};
 use clustersim_simulator::engine::obstacle::Obstacle;
@@ -171,7 +172,7 @@ impl<'r> Search<'_, 'r> {
         for failed in &model.failed_requests {
             *totals.entry(failed.service).or_default() += u64::from(failed.requests);
             let entry = &model.record.facts[failed.fact];
-            let Some(Setback::NotListening { pod }) = entry.fact.setback() else {
+            let Some(Setback::NotListening { pod }) = entry.fact.setback().map(behind_late_rules) else {
                 let is_outage = entry.fact.setback() == Some(&Setback::NoEndpoint);
                 let update = chain(model.record, entry)
                     .take(if is_outage { 5 } else { 0 })
@@ -220,4 +221,11 @@ impl<'r> Search<'_, 'r> {
 
 fn is_about(entry: &Entry, key: &Key) -> bool {
     matches!(&entry.fact.subject, Subject::Object(subject) if subject == key)
+}
+
+/// A longer `preStop` hook also helps against late rules of kube-proxy.
+fn behind_late_rules(setback: &Setback) -> &Setback {
+    let is_late =
+        setback.call().is_none() && matches!(setback.blockage(), Some(Blockage::OldRules { delay: Some(_), .. }));
+    if is_late { setback.innermost() } else { setback }
 }

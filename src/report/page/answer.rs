@@ -1,36 +1,45 @@
 //! The verdict of a run, the figures beside it, and its summary.
 
+use clustersim_base::Name;
 use clustersim_base::words::{count, grouped, span};
-use clustersim_base::{Name, Time};
-use clustersim_simulator::engine::record::{Record, RecordKind, UnfinishedStep, Verdict};
+use clustersim_simulator::engine::record::advice::HarmKind;
+use clustersim_simulator::engine::record::{Record, UnfinishedStep, Verdict};
 
-use super::harm::{self, Class, Harm};
+use super::FactNumber;
 use super::{Answer, Figure, Interest, Line, Millis, Page, Section, Tone};
 use crate::Report;
+use crate::answer::{self, Doubt};
+use crate::fleet::Fleet;
 use crate::model::Bucket;
 use crate::summary::line::Paint;
 use crate::summary::{self, recovery_table, trace};
 
-/// The most problems below the headline. The summary has the others.
-const MOST_OTHERS: usize = 2;
+/// The most harms in the list of the summary.
+const MOST_HARMS: usize = 20;
 
-pub fn add(report: &Report, interest: Interest, harms: &[Harm], page: &mut Page) {
+pub fn add(
+    report: &Report,
+    interest: Interest,
+    answer: &answer::Answer,
+    opening: Option<(FactNumber, Millis)>,
+    page: &mut Page,
+) {
     let (model, record) = (&report.model, report.model.record);
     let story = if report.has_cluster() { summary::story(report) } else { Vec::new() };
     let checks = checks(record);
     page.subtitle = subtitle(report, interest);
-    page.answer = verdict(report, interest, harms, &checks, &story);
+    page.answer = verdict(report, interest, answer);
     let first_change =
         page.facts.tone.iter().zip(&page.facts.item).position(|(tone, item)| {
             matches!(tone, Tone::Fault | Tone::Busy) && (item.is_some() || !report.has_cluster())
         });
-    (page.answer.fact, page.answer.at) = match (harms.first(), first_change) {
-        (Some(harm), _) => (harm.fact, harm.at),
+    (page.answer.fact, page.answer.at) = match (opening, first_change) {
+        (Some((fact, at)), _) => (Some(fact), at),
         (None, Some(row)) => (Some(page.facts.number[row]), page.facts.at[row]),
         (None, None) => (None, page.end),
     };
     page.answer.lines.extend(record.advice.as_ref().and_then(summary::advice::in_brief));
-    page.figures = figures(report, interest);
+    page.figures = figures(report, interest, answer);
     let line = |line: summary::line::Line| Line {
         at: line.at.map(|at| Millis::between(model.start, at)),
         ..Line::new(if line.grave { Tone::Warn } else { Tone::Plain }, line.text)
@@ -39,12 +48,21 @@ pub fn add(report: &Report, interest: Interest, harms: &[Harm], page: &mut Page)
         let texts = texts.iter().filter(|text| !text.is_empty());
         Section::list(title, texts.map(|text| Line::new(tone, text.to_string())).collect())
     };
+    let harm = |harm: &answer::Harm| Line {
+        at: harm.measure.from.map(|at| Millis::between(model.start, at)),
+        ..Line::new(if harm.measure.is_dip { Tone::Plain } else { Tone::Bad }, harm.sentence(report))
+    };
     let results = match report.has_cluster() {
         true => trace::text(model) + &recovery_table::text(report, &Paint(false)),
         false => summary::summary(report, false),
     };
     let sections = [
-        record.advice.as_ref().and_then(|it| Section::verbatim("What would have helped", &summary::advice::text(it))),
+        Section::list("Harms", answer.all().take(MOST_HARMS).map(harm).collect()),
+        list(
+            "Advice",
+            Tone::Plain,
+            &Vec::from_iter(record.advice.iter().map(|it| summary::advice::tried(it).trim_end_matches(':').into())),
+        ),
         Section::list("What happened", story.into_iter().map(line).collect()),
         Section::list("Checks", checks),
         list("Not simulated", Tone::Warn, &record.inventory.unsimulated),
@@ -90,60 +108,28 @@ fn checks(record: &Record) -> Vec<Line> {
         .collect()
 }
 
-fn verdict(
-    report: &Report,
-    interest: Interest,
-    harms: &[Harm],
-    checks: &[Line],
-    story: &[summary::line::Line],
-) -> Answer {
-    let record = report.model.record;
-    let checked = |tone: Tone| checks.iter().filter(move |line| line.tone == tone).map(|line| line.text.clone());
-    let mut lines = Vec::from_iter(checked(Tone::Bad).chain(checked(Tone::Warn)).next());
-    if let Some(first) = harms.first() {
-        let has_other_failure = !record.violations.is_empty() || record.expectations.iter().any(Verdict::failed);
-        let is_told = first.class == Class::Step && !lines.is_empty() && !has_other_failure;
-        let lead = if lines.is_empty() { "" } else { "At first, " };
-        lines.extend((!is_told).then(|| format!("{lead}{}", first.sentence)));
-        lines.extend(first.why.iter().cloned());
+pub fn tone(verdict: answer::Verdict) -> Tone {
+    match verdict {
+        answer::Verdict::Blocked | answer::Verdict::Harm => Tone::Bad,
+        answer::Verdict::Unsure => Tone::Warn,
+        answer::Verdict::NoHarmFound => Tone::Good,
     }
-    // A fault by itself is no harm.
-    let is_fault = |at: Time| record.scenario.faults.iter().any(|fault| fault.at == at);
-    let grave = story.iter().filter(|line| line.grave && line.at.is_none_or(|at| harms.is_empty() && !is_fault(at)));
-    let counts = report.model.workloads.iter().filter(|it| !it.key.kind().is_finite()).filter_map(|it| it.steps.last());
-    let missing = counts.map(|last| last.shortfall() as usize).sum::<usize>();
-    // The summary takes the present for the end, at which no pod may be starting.
-    let grave = grave.filter(|_| interest.live.is_none() || missing == 0).map(|line| line.text.clone());
-    let others = harms.iter().skip(1).filter(|harm| harm.class != Class::Machines).filter_map(|harm| {
-        match (harm.origin == harms[0].origin, harm.why.first()) {
-            // The figures have these requests.
-            (true, _) if harm.class == Class::Requests && harms[0].class != Class::Requests => None,
-            (true, _) | (false, None) => Some(harm.sentence.clone()),
-            (false, Some(why)) => Some(format!("{}. {why}", harm.sentence)),
+}
+
+fn verdict(report: &Report, interest: Interest, answer: &answer::Answer) -> Answer {
+    let is_live = interest.live.is_some();
+    let mut headline = answer.headline(report);
+    let (tone, label) = match (answer.verdict, answer.doubts.first()) {
+        (answer::Verdict::Unsure, Some(Doubt::Starting(_))) if is_live => (Tone::Busy, "starting"),
+        (answer::Verdict::NoHarmFound, _) if is_live => (Tone::Good, "no harm so far"),
+        (answer::Verdict::NoHarmFound, _) if report.study().is_some() => {
+            headline = "only the scheduler was simulated, so this run has results but no timeline".to_owned();
+            (Tone::Plain, "finished")
         }
-    });
-    for other in grave.chain(others).take(MOST_OTHERS) {
-        lines.push(if lines.is_empty() { other } else { format!("Also, {other}") });
-    }
-    let has_harm = !lines.is_empty();
-    let unchecked = record.expectations.iter().filter(|verdict| !verdict.reached).count();
-    lines.extend(record.inventory.unsimulated.first().map(|it| format!("Some workloads are not simulated: {it}")));
-    lines.extend((unchecked > 0).then(|| format!("The run ended too early for {}", count(unchecked, "expectation"))));
-    lines.extend(summary::boot_warnings(record).map(|warning| crate::story::capital(&warning)));
-    let (tone, label) = match (record.held(), has_harm) {
-        (false, _) => (Tone::Bad, "Failed"),
-        (true, true) => (Tone::Warn, "Disrupted"),
-        (true, false) if !lines.is_empty() => (Tone::Warn, "Unsure"),
-        (true, false) if missing > 0 => {
-            lines.push(format!("Waiting for {} to become available", count(missing, "new pod")));
-            (Tone::Busy, "Starting")
-        }
-        (true, false) if interest.live.is_some() => (Tone::Good, "No harm so far"),
-        (true, false) if !report.has_cluster() => (Tone::Plain, "Finished"),
-        (true, false) => (Tone::Good, "No harm found"),
+        (verdict, _) => (tone(verdict), verdict.word()),
     };
-    let headline = if lines.is_empty() { without_harm(report).to_owned() } else { lines.remove(0) };
-    lines.extend(assumed(&record.assumptions));
+    let mut lines = answer.details(report);
+    lines.extend(assumed(&report.model.record.assumptions));
     Answer { tone, label: label.to_owned(), headline, lines, ..Answer::default() }
 }
 
@@ -155,28 +141,17 @@ pub fn assumed(all: &[impl std::fmt::Display]) -> Option<String> {
     })
 }
 
-fn without_harm(report: &Report) -> &'static str {
-    match report.model.record.kind() {
-        RecordKind::Study(_) => "Only the scheduler was simulated, so this run has results but no timeline",
-        RecordKind::Docker(_) => "No container exited with an error, and no request failed",
-        RecordKind::Cluster if !report.has_nodes() => "No member of etcd stopped, and no operation failed",
-        RecordKind::Cluster if report.model.pods.is_empty() => "The cluster has no pods",
-        RecordKind::Cluster if report.model.workloads.is_empty() => "No pod failed or was stuck",
-        RecordKind::Cluster => "Each workload got its pods, and kept them available",
-    }
-}
-
-fn figures(report: &Report, interest: Interest) -> Vec<Figure> {
+fn figures(report: &Report, interest: Interest, answer: &answer::Answer) -> Vec<Figure> {
     let (model, record) = (&report.model, report.model.record);
     let mut figures = Vec::new();
     if let Some(row) = report.recovery.first().filter(|_| model.faults().len() == 1) {
         let noticed = report.recovery.iter().filter_map(|row| row.detected).min();
         figures.extend(noticed.map(|at| Figure::new(span(at.since(row.at)), "until noticed", Tone::Plain)));
     }
-    if model.workloads.len() > 1 {
-        let short = (0..model.workloads.len()).filter(|workload| harm::was_short(model, *workload)).count();
+    let short = answer.harms.iter().filter(|harm| harm.kind == HarmKind::MissingPodSeconds).count();
+    if model.workloads.len() > 1 && short > 0 {
         let label = format!("of {} short", count(model.workloads.len(), "workload"));
-        figures.push(Figure::new(grouped(short as u64), &label, if short > 0 { Tone::Warn } else { Tone::Plain }));
+        figures.push(Figure::new(grouped(short as u64), &label, Tone::Warn));
     }
     let requests = |of: fn(&Bucket) -> u32| model.traffic.iter().map(|traffic| traffic.sum(of)).sum::<u64>();
     for (noun, sent, failed) in [
@@ -187,11 +162,15 @@ fn figures(report: &Report, interest: Interest) -> Vec<Figure> {
             (format!("of {} failed", count(sent as usize, noun)), if failed > 0 { Tone::Bad } else { Tone::Plain });
         figures.extend((sent > 0).then(|| Figure::new(grouped(failed), &label, tone)));
     }
-    if let Some(total) = report.fleet.as_ref().map(|fleet| fleet.total()) {
-        let cost = total.cost().map_or("unknown".to_owned(), |dollars| format!("${dollars:.2}"));
-        figures.push(Figure::new(cost, &format!("cost of {:.1} node hours", total.bill.node_hours), Tone::Plain));
-        figures.push(Figure::new(grouped(total.pods_moved), "pods moved", Tone::Plain));
-        figures.push(Figure::new(grouped(total.pending_time.as_secs()), "pod-seconds Pending", Tone::Plain));
+    let has_changed = |fleet: &&Fleet| fleet.points.iter().any(|point| point.bill.nodes != fleet.peak);
+    if let Some(total) = report.fleet.as_ref().filter(has_changed).map(|fleet| fleet.total()) {
+        let label = format!("cost of {:.1} node hours", total.bill.node_hours);
+        figures.extend(total.cost().map(|dollars| Figure::new(format!("${dollars:.2}"), &label, Tone::Plain)));
+        for (value, label) in
+            [(total.pods_moved, "pods moved by the autoscaler"), (total.pending_time.as_secs(), "pod-seconds Pending")]
+        {
+            figures.extend((value > 0).then(|| Figure::new(grouped(value), label, Tone::Plain)));
+        }
     }
     if !record.expectations.is_empty() && interest.live.is_none() {
         let (held, all) = (record.expectations.iter().filter(|it| it.held).count(), record.expectations.len());

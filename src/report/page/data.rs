@@ -122,8 +122,18 @@ impl Line {
 pub struct Table {
     pub title: String,
     pub columns: Vec<String>,
-    /// The first cell of a row has its tone. A cell consists of paragraphs.
-    pub rows: Vec<(Tone, Vec<Vec<String>>)>,
+    pub rows: Vec<TableRow>,
+}
+
+#[derive(Default, Serialize)]
+pub struct TableRow {
+    /// The tone of the first cell.
+    pub tone: Tone,
+    /// A cell consists of paragraphs.
+    pub cells: Vec<Vec<String>>,
+    /// A click on the row shows these paragraphs, and then the code.
+    pub details: Vec<String>,
+    pub code: String,
 }
 
 /// Something that can be selected: an object, a process, a zone, a fault or a step.
@@ -218,9 +228,12 @@ pub struct Group {
 }
 
 /// A box in the map of services: a workload, a host outside the cluster, or the clients.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 pub struct Service {
+    /// Empty for a gap between two boxes, through which arrows pass.
     pub name: String,
+    /// `entry`, `DNS`, or empty.
+    pub role: &'static str,
     pub item: Option<ItemId>,
     /// Callers stand left of what they call.
     pub column: usize,
@@ -235,6 +248,8 @@ pub struct Service {
 pub struct Arrow {
     /// A position in [`Page::services`].
     pub to: usize,
+    /// The gaps through which it passes, from left to right.
+    pub via: Vec<usize>,
     /// Whether the call is optional, or only inferred.
     pub is_weak: bool,
     pub states: Vec<Health>,

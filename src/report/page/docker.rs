@@ -1,11 +1,9 @@
-//! The items, facts, lanes and harms of Docker hosts.
+//! The items, facts and lanes of Docker hosts.
 
-use clustersim_base::words::{count, grouped};
+use clustersim_base::words::grouped;
 use clustersim_base::{Map, SortedMap, Time};
-use clustersim_containers::docker::host::UpResult;
 use clustersim_simulator::engine::record::HostResults;
 
-use super::harm::{Class, Harm};
 use super::{Curve, Detail, FactNumber, Group, Item, ItemId, Lane, Line, Look, Millis, Page, Tone, facts};
 use crate::Report;
 use crate::picture::containers::{self, Condition};
@@ -16,7 +14,7 @@ fn millis(at: Time) -> Millis {
     Millis::between(Time::ZERO, at)
 }
 
-pub fn add(report: &Report, results: &HostResults, page: &mut Page) -> Vec<Harm> {
+pub fn add(report: &Report, results: &HostResults, page: &mut Page) {
     let mut acts = Lane { label: "Commands and faults".to_owned(), open: results.acts.len() <= 4, ..Lane::default() };
     let mut ids: Map<&str, ItemId> = Map::default();
     let mut hosts: SortedMap<&str, Vec<ItemId>> = SortedMap::new();
@@ -42,8 +40,6 @@ pub fn add(report: &Report, results: &HostResults, page: &mut Page) -> Vec<Harm>
     }
     page.lanes.splice(..0, Some(acts).filter(|acts| !acts.children.is_empty()));
     add_notes(results, &ids, page);
-    let mut harms = Vec::from_iter(failed_up(results, page));
-    harms.extend(first_failure(page));
     for served in &results.requests {
         let mut seconds: SortedMap<u64, f64> = SortedMap::new();
         for (at, failed) in &served.failed {
@@ -52,12 +48,7 @@ pub fn add(report: &Report, results: &HostResults, page: &mut Page) -> Vec<Harm>
         let points = seconds.into_iter().flat_map(|(at, failed)| [(Millis(at), failed), (Millis(at + 1000), 0.0)]);
         let (label, item) = (format!("Requests to {}", served.container), ids.get(served.container.as_str()).copied());
         page.lanes.push(Lane { label, item, curves: vec![Curve::failures(points.collect())], ..Lane::default() });
-        if let Some((at, _)) = served.failed.first() {
-            let failed = count(served.failed.iter().map(|(_, failed)| *failed as usize).sum(), "request");
-            harms.push(harm(page, format!("{failed} to {} failed", served.container), item, millis(*at)));
-        }
     }
-    harms
 }
 
 fn look(condition: Condition) -> Look {
@@ -87,31 +78,4 @@ fn add_notes(results: &HostResults, ids: &Map<&str, ItemId>, page: &mut Page) {
     } else if story.is_empty() && !results.record.facts.is_empty() {
         page.left_out.push("An earlier version saved this run without causes".to_owned());
     }
-}
-
-/// A harm with the last fact about its item.
-fn harm(page: &Page, sentence: String, item: Option<ItemId>, at: Millis) -> Harm {
-    let earlier = &page.facts.item[..page.facts.at.partition_point(|other| *other <= at)];
-    let fact = earlier.iter().rposition(|other| item.is_none() || *other == item).map(FactNumber);
-    Harm { origin: crate::origin::Origin::Unknown, class: Class::Pods, sentence, why: Vec::new(), fact, at }
-}
-
-fn failed_up(results: &HostResults, page: &Page) -> Option<Harm> {
-    let (sentence, at) = match &results.record.up {
-        UpResult::Started(_) => return None,
-        UpResult::Failed { at, message } => (format!("up failed: {message}"), millis(*at)),
-        UpResult::Waiting { service, dependency } => (format!("{service} still waits for {dependency}"), page.end),
-    };
-    Some(harm(page, sentence, None, at))
-}
-
-/// The first container that failed, or does not serve at the end.
-fn first_failure(page: &Page) -> Option<Harm> {
-    let failures = page.items.iter().enumerate().filter_map(|(id, item)| {
-        let stays = item.states.last().filter(|(_, look)| *look == Look::NotServing);
-        Some((ItemId(id), *item.states.iter().find(|(_, look)| look.style().tone == Tone::Bad).or(stays)?))
-    });
-    let (id, (at, look)) = failures.min_by_key(|(_, (at, _))| *at)?;
-    let happened = if look == Look::NotServing { "is not ready at the end" } else { "stopped running" };
-    Some(harm(page, format!("{} {happened}", page.items[id.0].name), Some(id), at))
 }

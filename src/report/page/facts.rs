@@ -1,5 +1,7 @@
 //! Chooses the facts of a page, and gives each its sentence, cause and tone.
 
+use clustersim_base::Time;
+use clustersim_base::words::count;
 use clustersim_base::words::grouped;
 use clustersim_objects::{Kind, Phase};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
@@ -10,6 +12,7 @@ use clustersim_simulator::engine::record::{Entry, Record};
 use super::items::Items;
 use super::{FactNumber, Line, Page, Tone};
 use crate::causes::cause;
+use crate::model::{path_name, service_of};
 use crate::origin::Origin;
 use crate::story;
 
@@ -20,10 +23,10 @@ pub fn number(record: &Record, entry: &Entry) -> FactNumber {
     FactNumber(record.facts.partition_point(|other| other.id < entry.id))
 }
 
-/// `opening` is the fact at which the page opens.
-pub fn add(items: &mut Items, opening: Option<FactNumber>, page: &mut Page) {
+/// `opening` is the fact at which the page opens. Requests before `since` are left out.
+pub fn add(items: &mut Items, opening: Option<FactNumber>, since: Time, page: &mut Page) {
     let (model, record) = (items.model, items.model.record);
-    let (wanted, all) = by_importance(items, page.has_all_pods);
+    let (wanted, all) = by_importance(items, since, page.has_all_pods);
     // The chosen facts have their causes here.
     let mut chosen: Vec<Option<Option<FactNumber>>> = vec![None; record.facts.len()];
     let mut count = 0;
@@ -48,7 +51,7 @@ pub fn add(items: &mut Items, opening: Option<FactNumber>, page: &mut Page) {
             (_, Subject::Object(key)) => Some(items.subjects[position].unwrap_or_else(|| items.object(key))),
             (_, Subject::Actor(_) | Subject::Place(_) | Subject::Run) => items.subjects[position],
         };
-        let mut text = story::sentence(record, entry);
+        let mut text = failed_requests(record, entry).unwrap_or_else(|| story::sentence(record, entry));
         if let Some(why) = cause.is_none().then(|| story::own_end(record, entry)).flatten() {
             text = format!("{text}, because {why}");
         }
@@ -64,8 +67,20 @@ pub fn add(items: &mut Items, opening: Option<FactNumber>, page: &mut Page) {
     }
 }
 
+/// Names the Service of failed requests, and the call or the blockage behind them.
+fn failed_requests(record: &Record, entry: &Entry) -> Option<String> {
+    let What::Traffic { sent, ok, .. } = entry.fact.what else { return None };
+    let service = service_of(record, entry).filter(|_| ok < sent)?;
+    let failed = format!("{} to {} failed", count((sent - ok) as usize, "request"), path_name(service));
+    let why = entry
+        .fact
+        .setback()
+        .and_then(|it| it.call().map(ToString::to_string).or(it.blockage().map(ToString::to_string)));
+    Some(why.map_or(failed.clone(), |why| format!("{failed}: {why}")))
+}
+
 /// The facts to show, the most important first, and the number of all that are not routine.
-fn by_importance(items: &Items, has_all_pods: bool) -> (Vec<FactNumber>, usize) {
+fn by_importance(items: &Items, since: Time, has_all_pods: bool) -> (Vec<FactNumber>, usize) {
     let (mut ranks, mut all): ([Vec<FactNumber>; 4], _) = (Default::default(), 0);
     for (position, entry) in items.model.record.facts.iter().enumerate() {
         let tone = tone(&entry.fact);
@@ -77,7 +92,7 @@ fn by_importance(items: &Items, has_all_pods: bool) -> (Vec<FactNumber>, usize) 
                 | What::EtcdOperations { .. }
                 | What::Committed { .. }
         );
-        if is_sum && tone == Tone::Plain {
+        if is_sum && (tone == Tone::Plain || entry.at < since) {
             continue;
         }
         all += 1;

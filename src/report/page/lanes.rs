@@ -1,10 +1,12 @@
 //! The lanes of the timeline, and the quiet spans between their changes.
 
+use clustersim_base::Time;
 use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Map, Order, SortedSet};
+use clustersim_objects::Key;
 
 use super::items::Items;
-use super::{Curve, Item, ItemId, Lane, Millis, Page, Stroke, Tone, harm, truth};
+use super::{Curve, Item, ItemId, Lane, Millis, Page, Stroke, Tone, truth};
 use crate::Report;
 use crate::fleet::{Fleet, Point};
 use crate::model::{Bucket, Replicas};
@@ -15,7 +17,8 @@ const MOST_LANES: usize = 200;
 const FEW: usize = 5;
 const MOST_POINTS: usize = 4_000;
 
-pub fn of_run(report: &Report, items: &Items) -> Vec<Lane> {
+/// Requests before `since` are left out.
+pub fn of_run(report: &Report, items: &Items, since: Time) -> Vec<Lane> {
     let model = items.model;
     let mut changes: Vec<ItemId> = items.faults.iter().chain(items.steps.values()).copied().collect();
     changes.order_by_key(|id| items[*id].states.first().map(|(at, _)| *at));
@@ -25,12 +28,13 @@ pub fn of_run(report: &Report, items: &Items) -> Vec<Lane> {
     services.order_by(|a, b| b.0.cmp(&a.0));
     let mut of_services = services.iter().filter_map(|(_, traffic)| {
         let id = items.known(traffic.service)?;
-        Some(Lane { item: Some(id), ..failures(items, format!("Requests to {}", items[id].name), &traffic.buckets) })
+        let buckets = &traffic.buckets[traffic.buckets.partition_point(|bucket| bucket.at < since)..];
+        Some(Lane { item: Some(id), ..failures(items, format!("Requests to {}", items[id].name), buckets) })
     });
     lanes.extend(flat(group("Requests", services.len(), &mut of_services)));
     lanes.extend(report.has_clients().then(|| failures(items, "Clients of etcd".to_owned(), &report.clients.buckets)));
     lanes.extend(report.fleet.iter().flat_map(|fleet| cost(items, fleet)));
-    lanes.extend(workloads(items));
+    lanes.extend(workloads(items, &report.answer().all().filter_map(|harm| harm.measure.object.as_ref()).collect()));
     let nodes = (0..model.nodes.len()).map(ItemId).filter(|id| !items[*id].states.is_empty());
     lanes.extend(troubled_first(items, "Nodes", nodes.collect()));
     let processes = troubled_first(items, "Control plane", items.processes.values().copied().collect());
@@ -75,7 +79,7 @@ fn failures(items: &Items, label: String, buckets: &[Bucket]) -> Lane {
     Lane { label, curves: vec![Curve::failures(failed.collect())], ..Lane::default() }
 }
 
-fn workloads(items: &Items) -> Vec<Lane> {
+fn workloads(items: &Items, harmed: &SortedSet<&Key>) -> Vec<Lane> {
     let model = items.model;
     let mut pods: Map<Option<ItemId>, Vec<ItemId>> = Map::default();
     for id in items.pods.iter().map(|(id, _)| *id).collect::<SortedSet<_>>() {
@@ -107,7 +111,7 @@ fn workloads(items: &Items) -> Vec<Lane> {
         Lane { curves, children, open, note: items[id].kind.to_owned(), ..Lane::of_item(id, &items[id]) }
     };
     let (troubled, others): (Vec<usize>, Vec<usize>) = (0..model.workloads.len()).partition(|number| {
-        harm::was_short(model, *number) || pods_of(*number).iter().any(|pod| items[*pod].is_troubled())
+        harmed.contains(model.workloads[*number].key) || pods_of(*number).iter().any(|pod| items[*pod].is_troubled())
     });
     let of = |label: &str, numbers: &[usize]| group(label, numbers.len(), &mut numbers.iter().map(lane));
     let mut lanes = flat(of("Workloads in trouble", &troubled));
@@ -158,7 +162,7 @@ impl Curve {
     }
 }
 
-/// The machines of a cloud, their price, and the pods that they disturbed.
+/// The machines of a cloud, their price, and the pods that they disturbed, as far as they change.
 fn cost(items: &Items, fleet: &Fleet) -> Vec<Lane> {
     let lane = |label: &str, unit: &str, tone: Tone, value: fn(&Point) -> f64| {
         let points = fleet.points.iter().map(|point| (items.millis(point.at), value(point))).collect();
@@ -168,6 +172,7 @@ fn cost(items: &Items, fleet: &Fleet) -> Vec<Lane> {
     lanes.extend(fleet.total().cost().map(|_| lane("Cost", "$/h", Tone::Good, |it| it.bill.hourly.dollars())));
     lanes.push(lane("Pods without a node", "Pending", Tone::Warn, |it| it.pending_pods as f64));
     lanes.push(lane("Pods moved", "so far", Tone::Plain, |it| it.pods_moved as f64));
+    lanes.retain(|lane| lane.curves.iter().any(|curve| curve.points.windows(2).any(|pair| pair[0].1 != pair[1].1)));
     lanes
 }
 

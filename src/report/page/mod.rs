@@ -6,24 +6,25 @@
 //! | `data`, `look` | the format |
 //! | `items`, `states`, `truth` | what exists, what the control plane believes, and what is true |
 //! | `facts` | the facts that fit, with their causes |
-//! | `harm`, `answer` | the first harm, the verdict, the figures and the summary |
+//! | `opening`, `answer`, `advice` | where it opens, the answer with its figures, and the remedies |
 //! | `lanes` | the timeline |
 //! | `services` | the map of services |
 //! | `details`, `describe` | the story, the events and the description of an item |
 //! | `docker` | all of this for Docker hosts |
 //! | `html` | the file |
 
+mod advice;
 mod answer;
 mod data;
 mod describe;
 mod details;
 mod docker;
 mod facts;
-mod harm;
 mod html;
 mod items;
 mod lanes;
 mod look;
+mod opening;
 mod services;
 mod states;
 mod truth;
@@ -31,7 +32,7 @@ mod truth;
 use std::io;
 use std::path::Path;
 
-pub use answer::assumed;
+pub use answer::{assumed, tone};
 use clustersim_base::Time;
 use clustersim_objects::Key;
 pub use data::*;
@@ -54,6 +55,8 @@ pub struct Interest<'a> {
     pub live: Option<&'a str>,
     /// Calls that the run has not simulated: a workload, and the Service that it may need.
     pub inferred: &'a [(Key, Key)],
+    /// The Services that get requests from outside, if the run's traffic does not show them.
+    pub entries: &'a [Key],
 }
 
 impl Page {
@@ -66,12 +69,16 @@ impl Page {
             has_all_pods: true,
             ..Page::default()
         };
-        let harms = match report.docker() {
-            Some(results) => docker::add(report, results, &mut page),
-            None if report.has_cluster() => add_cluster(report, interest, &mut page),
-            None => Vec::new(),
-        };
-        answer::add(report, interest, &harms, &mut page);
+        let own = opening::own_answer(report, interest);
+        let answer = own.as_ref().unwrap_or_else(|| report.answer());
+        let opening = opening::find(report, answer, interest);
+        if let Some(results) = report.docker() {
+            docker::add(report, results, &mut page);
+        } else if report.has_cluster() {
+            add_cluster(report, interest, opening.map(|(fact, _)| fact), &mut page);
+        }
+        answer::add(report, interest, answer, opening, &mut page);
+        page.table = model.record.advice.as_ref().and_then(advice::table);
         page.fold_quiet_time();
         page
     }
@@ -82,18 +89,17 @@ impl Page {
     }
 }
 
-fn add_cluster(report: &Report, interest: Interest, page: &mut Page) -> Vec<harm::Harm> {
+fn add_cluster(report: &Report, interest: Interest, opening: Option<FactNumber>, page: &mut Page) {
     let mut items = items::Items::new(&report.model, page);
     states::add(&mut items);
     truth::add(&mut items);
-    let harms = harm::find(report, &items, interest);
-    facts::add(&mut items, harms.first().and_then(|harm| harm.fact), page);
+
+    facts::add(&mut items, opening, interest.since, page);
     page.components = items.components();
-    page.lanes = lanes::of_run(report, &items);
-    services::add(&items, interest.inferred, page);
+    page.lanes = lanes::of_run(report, &items, interest.since);
+    services::add(&items, interest, page);
     details::add(&mut items, interest, page);
     page.items = items.all;
-    harms
 }
 
 pub(crate) struct PageFile;

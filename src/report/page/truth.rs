@@ -7,7 +7,7 @@ use clustersim_simulator::engine::plan::FaultKind;
 
 use super::items::Items;
 use super::{FactNumber, ItemId, Look, Millis, Truth};
-use crate::model::{Model, Pod};
+use crate::model::Pod;
 
 /// What a fault does to the programs of its machines.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,15 +29,11 @@ fn loss(kind: FaultKind) -> Option<(&'static str, Programs)> {
         Pause => ("process paused", Programs::Continue),
         CertificateExpired | SlowLink | UnreliableLink | RegistryDown | RegistrySlow | RegistryUnauthorized
         | SlowDisk | DiskStall | DiskFull | DiskCorrupt | SlowMachine | RuntimePause | ClockDrift | ContainerCrash
-        | NoCapacity | NeverJoins | SpotInterruption | NewBehaviour | Unready | ImageMissing | ExternalTrouble => {
+        | NoCapacity | NeverJoins | SpotInterruption | NewBehaviour | Unready | ImageMissing | ExternalTrouble
+        | MountFailure | KubeProxyStall | RouteLoss => {
             return None;
         }
     })
-}
-
-/// Whether the node or process with this truth is out of service because of a fault.
-pub fn is_loss(model: &Model, truth: &Truth) -> bool {
-    model.fault_of(truth.fact.0).is_some_and(|fault| loss(model.faults()[fault].variant).is_some())
 }
 
 pub fn add(items: &mut Items) {

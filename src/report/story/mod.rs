@@ -32,7 +32,7 @@ use crate::causes::ran_for;
 use crate::timeline;
 
 pub use crate::causes::causes;
-pub(crate) use conclusion::{World, capital, lack, leaderless, missed_because, never_ran, origin, pods_of_lost_node};
+pub(crate) use conclusion::{World, leaderless, missed_because, never_ran};
 pub use containers::ContainerStories;
 pub(crate) use narrator::Narrator;
 pub(crate) use object::{Led, Topic};

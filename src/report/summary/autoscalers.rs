@@ -84,6 +84,13 @@ fn words<'r>(model: &Model, key: &&'r Key, autoscaler: &Autoscaler) -> Option<(b
         let otherwise =
             if autoscaler.sizes.1 == 0 { "its target is scaled to 0 replicas" } else { "it has no metrics" };
         let why = why.and_then(|event| event.versions().last()).map_or(otherwise, |it| &it.message);
+        if Failure::lacks_usage(why) {
+            return Some((
+                false,
+                *key,
+                format!("autoscaler {name} is not tested: the scenario does not say what its pods use"),
+            ));
+        }
         return Some((true, *key, format!("autoscaler {name} cannot act: {}", Failure::cause_in(why))));
     }
     let (least, most) = autoscaler.sizes;

@@ -85,6 +85,7 @@ pub(super) fn text(report: &Report, results: &HostResults, paint: &Paint, verbos
     ];
     let paragraphs = [
         format!("{name}  seed {seed}, {hosts}, {} of virtual time\n", span(report.duration())),
+        super::answer(report, paint),
         table(&rows, room.rows),
         events(results, &rows, room.events, paint),
         docker_images::text(report, results),
@@ -93,7 +94,7 @@ pub(super) fn text(report: &Report, results: &HostResults, paint: &Paint, verbos
         notes(project, record.assumptions.get(project.assumptions.len()..).unwrap_or_default(), room.names),
     ];
     Vec::from_iter(paragraphs.iter().map(String::as_str).filter(|text| !text.is_empty())).join("\n")
-        + if paragraphs[6].is_empty() { "\n" } else { "" }
+        + if paragraphs[7].is_empty() { "\n" } else { "" }
 }
 
 /// The steps that failed, without the first `up`, which is among the failures of the project.

@@ -26,6 +26,9 @@ struct Summary<'r> {
     /// Virtual time in seconds.
     duration: f64,
     held: bool,
+    /// The verdict and the harms. Absent if only the scheduler was simulated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    answer: Option<Value>,
     /// In the order in which they began.
     faults: Vec<Fault<'r>>,
     expectations: Vec<Expectation<'r>>,
@@ -214,6 +217,7 @@ pub fn json(report: &Report) -> String {
         digest: record.digest.to_string(),
         duration: seconds(u128::from(report.duration().nanos())),
         held: record.held(),
+        answer: report.study().is_none().then(|| report.answer().json(report)),
         faults: model
             .faults()
             .iter()
@@ -242,7 +246,7 @@ pub fn json(report: &Report) -> String {
         steps: times_of_steps(record, &instant),
         assumptions: record.assumptions.iter().map(|assumption| assumption.as_str()).collect(),
         warnings: super::boot_warnings(record).collect(),
-        settings: crate::deciding::all(model).iter().map(|setting| setting.json(record)).collect(),
+        settings: report.answer().settings.iter().map(|setting| setting.json(record)).collect(),
         counts: Counts {
             events: record.counts.events,
             messages: record.counts.messages,

@@ -37,16 +37,15 @@ pub(crate) mod trace;
 use clustersim_base::text::printable;
 use clustersim_base::words::{count, grouped, span, tenths};
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
-use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::StepRole;
-use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::ending::NOT_CREATED;
 use clustersim_simulator::engine::record::{Entry, Record, RecordKind, UnfinishedStep, Verdict};
 
 use self::line::{BOLD, FAINT, GREEN, Line, Paint, RED, YELLOW};
 use super::model::{Model, path_name};
-use super::{Report, deciding, timeline};
+use super::{Report, timeline};
+use crate::waiting;
 
 /// Maximum number of lines about events and problems. If there are more, events in the middle are
 /// omitted.
@@ -114,6 +113,23 @@ pub fn body(report: &Report, colours: bool, verbose: bool) -> String {
     text
 }
 
+/// The verdict, the gravest harm and its cause.
+fn answer(report: &Report, paint: &Paint) -> String {
+    use crate::answer::Verdict::{Blocked, Harm, NoHarmFound, Unsure};
+    let answer = report.answer();
+    let word = answer.verdict.word();
+    let label = match answer.verdict {
+        Blocked | Harm => paint.with(RED, &word.to_uppercase()),
+        Unsure => paint.with(YELLOW, &word.to_uppercase()),
+        NoHarmFound => paint.with(GREEN, word),
+    };
+    let mut text = format!("{label}: {}\n", printable(&answer.headline(report)));
+    for line in answer.details(report) {
+        text.push_str(&format!("  {}\n", printable(&line)));
+    }
+    text
+}
+
 /// A sentence about each expectation that held only because nothing was up yet.
 pub(crate) fn boot_warnings(record: &Record) -> impl Iterator<Item = String> {
     let verdicts = record.ending.held_at_boot.iter().filter_map(|position| record.expectations.get(*position));
@@ -160,7 +176,7 @@ fn cluster(report: &Report, paint: &Paint) -> String {
         span(report.duration()),
     );
     text.push_str(&paint.lines(YELLOW, &timeline::text(record, None)));
-    text.push('\n');
+    text.push_str(&format!("\n{}\n", answer(report, paint)));
     for line in story(report) {
         let words = printable(&line.text);
         let words = if line.grave { paint.with(YELLOW, &words) } else { words.into_owned() };
@@ -221,7 +237,7 @@ pub(crate) fn story(report: &Report) -> Vec<Line> {
     let room = STORY.saturating_sub(lines.len()).max(STORY / 2);
     lines.extend(shortened(timed, room));
     requests::add(report, &mut lines);
-    let settings = deciding::all(model).into_iter().filter(|it| !it.effect.is_told_in_summary()).take(SETTINGS);
+    let settings = report.answer().settings.iter().filter(|it| !it.effect.is_told_in_summary()).take(SETTINGS);
     lines.extend(settings.map(|it| Line { at: None, text: it.sentence(model.record), grave: false }));
     lines
 }
@@ -326,19 +342,9 @@ fn nodes_lost(model: &Model, lines: &mut Vec<Line>) {
 /// Adds one line per workload for which the API server refused pods, for example because of a
 /// quota.
 fn refused_pods(model: &Model, lines: &mut Vec<Line>) {
-    let refused = || model.record.events.iter().filter(|event| *event.reason == "FailedCreate");
-    if refused().next().is_none() {
-        return;
-    }
-    let created = model.record.facts.iter().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
-        (Subject::Object(key), What::Created { owner: Some(owner), .. }) => Some((key, owner)),
-        _ => None,
-    });
-    let owners: SortedMap<&Key, &Key> = created.collect();
     let mut seen = SortedSet::new();
-    for event in refused() {
-        let Some(why) = Obstacle::refused(&event.created.message).map(|it| it.brief()) else { continue };
-        let workload = owners.get(&event.about.key).copied().unwrap_or(&event.about.key);
+    for (workload, event, why) in waiting::refusals(model.record) {
+        let why = why.brief();
         // The line about missing pods gives the reason if it still holds at the end.
         let is_known = model
             .record

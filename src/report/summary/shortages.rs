@@ -1,15 +1,14 @@
 //! The lines of the summary about workloads that lacked pods when the run ended, with the reason.
 
+use clustersim_base::SortedSet;
 use clustersim_base::words::{count, grouped, some_of};
-use clustersim_base::{SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::record::WaitingPods;
-use clustersim_simulator::engine::record::ending::{CREATING, NOT_READY, READY, TERMINATING};
 
 use super::line::Line;
 use super::{restarts, rollouts};
-use crate::availability::SLOW;
 use crate::model::{Workload, path_name};
+use crate::waiting::is_starting;
 use crate::{Report, waiting};
 
 /// More workloads than this share a line.
@@ -85,10 +84,4 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
     if !why.is_empty() {
         lines.push(Line::about_the_end(format!("at the end: {why}")));
     }
-}
-
-/// Whether nothing is known to be wrong with these pods.
-fn is_starting(group: &WaitingPods, end: Time) -> bool {
-    let is_late = group.since.is_some_and(|since| end.since(since) > SLOW);
-    !is_late && (group.reason.is_empty() || matches!(&*group.state, NOT_READY | READY | TERMINATING | CREATING))
 }

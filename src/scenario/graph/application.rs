@@ -40,10 +40,6 @@ pub fn is_exposed(service: &Service) -> bool {
     ["LoadBalancer", "NodePort"].contains(&&*service.spec.kind)
 }
 
-fn is_headless(service: &Service) -> bool {
-    service.spec.cluster_ip == "None"
-}
-
 impl<'o> Application<'o> {
     /// The last version of each object counts.
     pub fn new(all: &mut dyn Iterator<Item = &'o Object>) -> Application<'o> {
@@ -103,8 +99,9 @@ impl<'o> Application<'o> {
     /// The Service that a pod of this namespace reaches under a name, also through an alias.
     pub fn resolve(&self, namespace: &str, host: &Host) -> Option<Key> {
         let find = |host: &Host| {
-            let exists =
-                |(key, pod): &(Key, Option<&str>)| self.service(key).is_some_and(|it| pod.is_none() || is_headless(it));
+            let exists = |(key, pod): &(Key, Option<&str>)| {
+                self.service(key).is_some_and(|it| pod.is_none() || Service::is_headless(it))
+            };
             host.readings(namespace).into_iter().find(exists).map(|(key, _)| key)
         };
         let key = find(host)?;
@@ -115,7 +112,7 @@ impl<'o> Application<'o> {
     /// The call that a mention of a Service stands for. `None` if it is the caller's own Service.
     fn call(&self, caller: &Key, service: &Key, mention: &Mention) -> Option<Call> {
         // The name of a Service with an address resolves even while it has no pod.
-        let needs_pods = mention.host.sign != Sign::LookUp || self.service(service).is_some_and(is_headless);
+        let needs_pods = mention.host.sign != Sign::LookUp || self.service(service).is_some_and(Service::is_headless);
         (!self.selects(service, caller)).then(|| Call {
             port: mention.host.port,
             need: Necessity::Unknown,

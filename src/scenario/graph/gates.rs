@@ -1,6 +1,7 @@
 //! Links entries to the ingress controllers and gateways in the cluster that pass requests to them.
 
 use clustersim_base::{SortedMap, SortedSet};
+use clustersim_clients::network::controllers::default_class;
 use clustersim_clients::network::routes::{INGRESS, routes_of};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Container, Key, Kind, Object, Service};
@@ -10,15 +11,6 @@ use super::application::is_exposed;
 
 pub(super) const INGRESS_CLASS: Kind = Kind::of_data("IngressClass");
 
-/// The default class of each controller, and words that the name of its image has.
-const PRODUCTS: [(&str, [&str; 2]); 4] = [
-    ("nginx", ["nginx", "ingress"]),
-    ("haproxy", ["haproxy", "ingress"]),
-    ("kong", ["kong", ""]),
-    ("traefik", ["traefik", ""]),
-];
-/// Words in the names of the other images of these products.
-const HELPERS: [&str; 4] = ["backend", "error", "whoami", "auth"];
 /// Words in the names of a controller's Services that get no requests of users.
 const SIDE_SERVICES: [&str; 6] = ["admin", "admission", "dashboard", "manager", "metrics", "webhook"];
 const IS_DEFAULT: &str = "ingressclass.kubernetes.io/is-default-class";
@@ -45,16 +37,6 @@ impl Controller<'_> {
     }
 }
 
-fn product(container: &Container) -> Option<&'static str> {
-    let has = |word: &&str| container.image.contains(word);
-    // A registry in Hong Kong has no Kong.
-    let begins_a_word = |word: &&str| container.image.split(['/', '-', '_', '.']).any(|part| part.starts_with(word));
-    PRODUCTS
-        .iter()
-        .find(|(_, words)| words.iter().all(begins_a_word) && !HELPERS.iter().any(has))
-        .map(|(class, _)| *class)
-}
-
 impl Application<'_> {
     fn controllers(&self) -> Vec<Controller<'_>> {
         let is_main = |key: &Key| !key.name().split('-').any(|word| SIDE_SERVICES.contains(&word));
@@ -68,7 +50,9 @@ impl Application<'_> {
         }
         let controller = |(workload, (.., service)): (&Key, (bool, usize, _))| {
             let mut containers = self.get(workload)?.pod_spec()?.containers.iter();
-            containers.find_map(|container| Some(Controller { service, product: product(container)?, container }))
+            containers.find_map(|container| {
+                Some(Controller { service, product: default_class(&container.image)?, container })
+            })
         };
         services.into_iter().filter_map(controller).collect()
     }
@@ -176,22 +160,6 @@ mod tests {
         }
         let found = Application::new(&mut all.iter()).gates();
         Vec::from_iter(found.values().flatten().map(Key::name)).join(" ")
-    }
-
-    #[test]
-    fn an_ingress_controller_is_recognised_by_its_image() {
-        for (image, expected) in [
-            ("registry.example/ingress-nginx/controller:v1", Some("nginx")),
-            ("haproxytech/kubernetes-ingress", Some("haproxy")),
-            ("kong:3", Some("kong")),
-            ("rancher/mirrored-library-traefik", Some("traefik")),
-            ("nginx:1", None),
-            ("traefik/whoami", None),
-            ("ingress-nginx/custom-error-pages", None),
-            ("registry.cn-hongkong.example/shop/web", None),
-        ] {
-            assert_eq!(product(&Container { image: image.into(), ..Container::default() }), expected, "{image}");
-        }
     }
 
     #[test]

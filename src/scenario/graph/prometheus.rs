@@ -205,7 +205,7 @@ impl Graph {
             self.servers.iter().filter(|(_, all)| all.iter().any(|it| servers.contains(&it))).map(|it| it.0);
         let is_called =
             |service: &Key| callers.iter().any(|it| self.calls.contains_key(&((*it).clone(), service.clone())));
-        let is_headless = |key: &Key| application.service(key).is_some_and(|it| it.spec.cluster_ip == "None");
+        let is_headless = |key: &Key| application.service(key).is_some_and(|it| it.is_headless());
         let selecting = || selecting.min_by_key(|it| (!is_called(it), is_headless(it)));
         here.copied().or_else(selecting).or(only.copied()).cloned()
     }

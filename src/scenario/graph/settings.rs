@@ -1,7 +1,8 @@
 //! The texts that the programs of a workload read: variables, commands and mounted ConfigMaps.
 
 use clustersim_base::SortedMap;
-use clustersim_objects::print::look::{Look, plain, strings};
+use clustersim_objects::pod::environment::{Instance, Resolver, Sources, UNKNOWN};
+use clustersim_objects::print::look::{Look, strings};
 use clustersim_objects::{Container, Key, Kind, Object, PodSpec};
 use serde_json::Value;
 
@@ -64,35 +65,29 @@ impl Application<'_> {
         self.get(&key).map_or(&Value::Null, |config| config.field("data"))
     }
 
-    /// The variables of a container whose values are known.
+    /// The variables of a container whose values are known, at least in part. Secrets are not read.
     pub(super) fn variables(&self, workload: &Object, container: &Container) -> Variables {
+        let Some(spec) = workload.pod_spec() else { return Variables::new() };
+        let keys = spec.sources_of(container, &workload.meta().namespace);
+        let objects =
+            Vec::from_iter(keys.iter().filter(|key| key.kind() == CONFIG_MAP).filter_map(|key| self.get(key)));
+        let sources = Sources {
+            objects: &objects,
+            assumed: &Default::default(),
+            address: None,
+            allocatable: &Default::default(),
+            conceals: true,
+        };
+        let resolver = Resolver { spec, container, instance: Instance::AllOf(workload), sources: Some(sources) };
         let mut all = Variables::new();
-        for import in list(container, "envFrom") {
-            let name = import.text("configMapRef.name");
-            for (key, value) in self.config(workload, name).pairs("") {
-                all.insert(format!("{}{key}", import.text("prefix")), (plain(value), key_of(name, key)));
-            }
+        for (name, variable) in resolver.environment().variables.into_iter().filter(|(_, it)| it.value != UNKNOWN) {
+            let found_in = variable
+                .imported
+                .map_or_else(|| Evidence::Variable(name.clone()), |(config, key)| key_of(&config, &key));
+            // The search for hosts skips a reference, but reads the word between angle brackets.
+            all.insert(name, (variable.value.replace(UNKNOWN, "$(UNKNOWN)"), found_in));
         }
-        for variable in list(container, "env") {
-            let (name, source) = (variable.text("name"), variable.at("valueFrom"));
-            let path = source.text("fieldRef.fieldPath");
-            let value = if source.is_null() {
-                Some(expanded(&variable.plain("value"), &all))
-            } else if path == "metadata.namespace" {
-                Some(workload.meta().namespace.to_string())
-            } else if let Some(label) = path.strip_prefix("metadata.labels['") {
-                let labels = workload.pod_labels();
-                labels.and_then(|labels| labels.get(label.trim_end_matches("']"))).map(ToString::to_string)
-            } else {
-                let config = self.config(workload, source.text("configMapKeyRef.name"));
-                config.get(source.text("configMapKeyRef.key")).map(plain)
-            };
-            match value {
-                Some(value) => all.insert(name.to_owned(), (value, Evidence::Variable(name.to_owned()))),
-                None => all.remove(name),
-            };
-        }
-        all
+        all.iter().map(|(name, (value, found_in))| (name.clone(), (expanded(value, &all), found_in.clone()))).collect()
     }
 
     /// The keys of ConfigMaps that a container mounts.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_manifest::{Concern, InputError, suggestion};
 use clustersim_objects::image_reference::is_named;
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::{Key, Object, Pod, Quantity, Reference};
 use clustersim_protocol::wire::usage::{Level, Usage};
 use clustersim_simulator::engine::plan;
@@ -296,7 +297,7 @@ impl Lowering<'_> {
             let is_plain = self.objects[key].pod_spec().is_some_and(|spec| {
                 spec.containers
                     .iter()
-                    .all(|it| spec.commands(it, None).and_then(|it| PlainCommand::read(&it)).is_some())
+                    .all(|it| spec.commands(it, Instance::Example).and_then(|it| PlainCommand::read(&it)).is_some())
             });
             // An imported Job without an entry has finished. One with an entry runs on.
             if is_imported && !behaviours.contains_key(&in_namespace) {

@@ -362,6 +362,7 @@ impl Lowering<'_> {
             kinds = ServedKinds::with(kinds.iter().copied().chain(references));
             plan.timings.kubelet.strict_references = true;
         }
+        plan.timings.kubelet.doubtful_references = Arc::new(self.doubtful_references(&plan));
         plan.timings.set_kinds(kinds);
         if let Some(served) = &scenario.served {
             self.open_to_clients(served, &mut plan);

@@ -240,8 +240,13 @@ impl Lowering<'_> {
     /// Splits a fault into what fails on its own: each machine, process, rack, zone or region.
     /// Faults of links and of targets without machines stay whole.
     fn units(&self, fault: &Fault, each: file::Each) -> Vec<Unit> {
+        self.split(fault, if fault.target().is_link() { file::Each::All } else { each })
+    }
+
+    /// Like [`Self::units`], but a link is split by the machines of its side `from`.
+    fn split(&self, fault: &Fault, each: file::Each) -> Vec<Unit> {
         let target = fault.target();
-        if each == file::Each::All || target.is_link() {
+        if each == file::Each::All {
             return vec![Unit { fault: fault.clone(), name: self.whom(fault) }];
         }
         if let Some(Processes::Named(processes)) = target.processes() {
@@ -304,7 +309,7 @@ impl Lowering<'_> {
             let what = draft.stream_name(written);
             let group = draft.group(written);
             self.warn_of_later_machines(&draft, &path);
-            for unit in self.units(&draft.fault, file::Each::Machine) {
+            for unit in self.split(&draft.fault, file::Each::Machine) {
                 let mut stream = self.random_stream(&format!("spread {what} {}", unit.name));
                 let late = stream.duration_between(Duration::ZERO, over.0);
                 let until = end.map(|end| if written.until.is_some() { end } else { end + late });

@@ -237,7 +237,7 @@ impl Lowering<'_> {
     fn refer(&mut self, object: &Object, file: &str, document: &Node, base: &str, path: &Path) {
         let Some(spec) = object.pod_spec() else { return };
         let at_spec = object.kind().template_path().map_or("spec".to_owned(), |template| format!("{template}.spec"));
-        for Reference { kind, name, path: reference } in spec.references() {
+        for Reference { kind, name, path: reference, .. } in spec.references() {
             let path = path.join(&format!("{at_spec}.{reference}")).as_str().to_owned();
             let place = place_in(document, base, &path);
             let key = Key::new(kind, &object.meta().namespace, &name);

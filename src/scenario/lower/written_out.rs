@@ -53,6 +53,16 @@ impl Lowering<'_> {
             fields.insert("for".to_owned(), json!(format_duration(ends.since(fault.at))));
         }
         fields.insert("description".to_owned(), json!(fault.description.as_str()));
+        let kind = written.given().into_iter().find(|(_, is_given)| *is_given);
+        if written.spread_over.is_some()
+            && let Some(link) = fault.fault.clone().target_mut().link_mut()
+            && let Some((name, _)) = kind
+        {
+            for (side, machines) in [("from", &link.from), ("to", &link.to)] {
+                let names = Vec::from_iter(machines.iter().map(|id| &self.topology.machines[id.0 as usize].name));
+                fields[name][side] = json!({ "machines": names });
+            }
+        }
         let target = fault.fault.target();
         let whom = match (target.processes(), target.machines()) {
             (Some(Processes::Named(processes)), _) => {
@@ -78,7 +88,6 @@ impl Lowering<'_> {
             }
             (_, _) => return entry,
         };
-        let kind = written.given().into_iter().find(|(_, is_given)| *is_given);
         if let Some(value) = kind.and_then(|(name, _)| fields.get_mut(name)) {
             // Machines are either the whole value, or the field `on` in it.
             match value.get_mut("on") {

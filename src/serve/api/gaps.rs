@@ -6,6 +6,7 @@ use clustersim_apiserver::policies::POLICY;
 use clustersim_apiserver::webhooks::Webhook;
 use clustersim_base::SortedSet;
 use clustersim_objects::pod::ResourceList;
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::surroundings::Sources;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Container, Key, Object, Pod};
@@ -56,7 +57,7 @@ pub(super) fn of_commands(run: &Run, object: &Object) -> Vec<String> {
 
 /// ConfigMaps and Secrets that don't exist yet may have any content.
 fn is_understood(run: &Run, pod: &Pod, container: &Container) -> bool {
-    let Some(mut commands) = pod.spec.commands(container, Some(pod)) else { return false };
+    let Some(mut commands) = pod.spec.commands(container, Instance::Pod(pod)) else { return false };
     let (observer, keys) = (run.engine.actors.observer(), pod.spec.sources_of(container, &pod.meta.namespace));
     let objects: Vec<&Object> = keys.iter().filter_map(|key| Some(&*observer.get(key)?.object)).collect();
     let assumed: SortedSet<Key> = keys.iter().filter(|key| observer.get(key).is_none()).cloned().collect();

@@ -312,6 +312,8 @@ impl Site {
             | RuntimeError::NoSpace
             | RuntimeError::NoAddress
             | RuntimeError::NoNetworkAgent
+            | RuntimeError::MountFailed
+            | RuntimeError::MountHangs
             | RuntimeError::NoProgram => TransferError::Unreachable,
         }
     }

@@ -22,6 +22,7 @@ pub mod ends;
 mod freeze;
 mod hooks;
 mod images;
+pub mod mounts;
 mod needs;
 mod network;
 mod past;
@@ -107,6 +108,8 @@ pub struct ContainerEngine {
     start_ups: StartUps,
     /// The machine starves when its containers want more thousandths of a core than this.
     cpu_level: Option<u64>,
+    /// Set once a fault has broken them.
+    mounts: Option<Box<mounts::Mounts>>,
 }
 
 #[derive(Clone, Copy)]
@@ -126,6 +129,8 @@ struct Container {
     oom_killed: bool,
     /// Whether it was killed because the machine ran out of memory.
     is_victim: bool,
+    /// The fault that has raised its use of memory.
+    inflated_by: Cause,
     /// Whether its image has a behaviour of its own.
     is_of_image: bool,
     /// Its CPU limit in thousandths of a core.
@@ -233,6 +238,7 @@ impl ContainerEngine {
             usage: Consumption::new(&[]),
             start_ups: StartUps::new(u64::MAX),
             cpu_level: None,
+            mounts: None,
         }
     }
 
@@ -286,7 +292,9 @@ impl ContainerEngine {
                 self.queue(now, Verb::Remove, Pending::Remove(requester, container));
             }
             ContainerOp::StopSandbox { pod } => {
-                self.queue(now, Verb::Stop, Pending::StopSandbox(requester, pod));
+                if !self.holds_unmount(requester, &pod) {
+                    self.queue(now, Verb::Stop, Pending::StopSandbox(requester, pod));
+                }
             }
             ContainerOp::Probe { container, probe, timeout, is_request } => {
                 self.probe(now, asked, cause, Probe { is_request, ..Probe::new(container, probe, timeout, None) });
@@ -378,6 +386,9 @@ impl ContainerEngine {
         self.shared_pending.clear();
         self.begun.clear();
         self.pause.reset();
+        if let Some(mounts) = &mut self.mounts {
+            mounts.unmounts.clear();
+        }
         self.usage.clear();
         self.start_ups.clear();
         self.workers.fill(Time::ZERO);
@@ -692,6 +703,7 @@ impl Container {
             exit: None,
             oom_killed: false,
             is_victim: false,
+            inflated_by: Cause::NONE,
             cpu_milli,
             cpu_request_milli,
             memory: from.memory,

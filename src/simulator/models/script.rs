@@ -23,6 +23,7 @@ use clustersim_containers::shell::survey::{Survey, is_no_program};
 pub use clustersim_containers::shell::syntax::is_unfinished;
 pub use clustersim_containers::shell::tools::Files;
 use clustersim_objects::kinds::pod::{RequestedPort, TerminationMessage};
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::{Commands, RestartPolicy, Surroundings};
 use clustersim_objects::{Container, PodSpec};
 use clustersim_protocol::wire::container::ProbeKind;
@@ -231,7 +232,7 @@ pub fn inner_context(mounts: SortedMap<String, bool>, surroundings: &Surrounding
 impl Script {
     /// The script of a container of a template.
     pub fn of_template(spec: &PodSpec, container: &Container) -> Script {
-        spec.commands(container, None).map(|commands| Script::read(&commands)).unwrap_or_default()
+        spec.commands(container, Instance::Example).map(|commands| Script::read(&commands)).unwrap_or_default()
     }
 
     pub fn read(commands: &Commands) -> Script {

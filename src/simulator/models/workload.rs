@@ -510,7 +510,13 @@ mod tests {
     }
 
     fn identity(workload: &str, pod: &str) -> PodIdentity {
-        PodIdentity { namespace: "default".into(), pod: pod.into(), workload: workload.into(), host_network: false }
+        PodIdentity {
+            namespace: "default".into(),
+            pod: pod.into(),
+            workload: workload.into(),
+            host_network: false,
+            volumes: Default::default(),
+        }
     }
 
     #[test]

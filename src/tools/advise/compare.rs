@@ -5,7 +5,7 @@ use clustersim_simulator::engine::record::advice::{Difference, HarmKind};
 use clustersim_whatif::advice::search::Outcome;
 use clustersim_whatif::advice::suspects::Sign;
 
-use super::measures::{Measure, Measures};
+use clustersim_report::answer::{Measure, Measures};
 
 use HarmKind::*;
 
@@ -42,6 +42,7 @@ fn rule(kind: HarmKind) -> Rule {
         LeaderChanges => (0.5, 3.0, 1.0, Some(Sign::Leader)),
         FullSeconds => (2.0, 10.0, 1.0, Some(Sign::Etcd)),
         UnfinishedRollout => (2.0, 1.0, 1.0, Some(Sign::Rollout)),
+        StalledSeconds => (1.0, 60.0, 10.0, Some(Sign::Rollout)),
         FailedStep => (4.0, 0.1, 1.0, Some(Sign::Step)),
         FailedExpectation => (4.0, 1.0, 1.0, Some(Sign::Lack)),
         PendingPods | WantedPods | Nodes => (0.0, 1.0, 1.0, None),
@@ -58,66 +59,51 @@ pub fn sign(kind: HarmKind) -> Option<Sign> {
 /// What gets better and what gets worse, the gravest first.
 pub type Differences = [Vec<Difference>; 2];
 
-impl Measures {
-    /// The harms, the gravest first.
-    pub fn harms(&self) -> Vec<(&(HarmKind, String), &Measure)> {
-        let mut harms = Vec::from_iter(self.all.iter().filter(|(_, it)| it.is_harm));
-        let gravity = |((kind, _), it): &(&(HarmKind, String), &Measure)| {
-            rule(*kind).weight * it.amount.value / (it.amount.value + rule(*kind).scale)
-        };
-        harms.order_by(|one, other| gravity(other).total_cmp(&gravity(one)));
-        harms
-    }
+/// Compares a run with one of the same seed that has a change. If the change `may_hide`
+/// trouble from the control plane, what the control plane reports can only get worse.
+pub fn compare(base: &Measures, changed: &Measures, may_hide: bool, seed: u64) -> Outcome<Differences> {
+    let none = Measure::default();
+    let mut totals = clustersim_base::SortedMap::<HarmKind, f64>::new();
+    base.all
+        .iter()
+        .filter(|(_, it)| it.is_harm)
+        .for_each(|((kind, _), it)| *totals.entry(*kind).or_default() += it.amount.value);
+    let total = |kind: HarmKind| totals.get(&kind).copied().unwrap_or(0.0);
 
-    /// Compares this run with one of the same seed that has a change. If the change `may_hide`
-    /// trouble from the control plane, what the control plane reports can only get worse.
-    pub fn compare(&self, changed: &Measures, may_hide: bool, seed: u64) -> Outcome<Differences> {
-        let (harms, none) = (self.harms(), Measure::default());
-        let mut totals = clustersim_base::SortedMap::<HarmKind, f64>::new();
-        harms.iter().for_each(|((kind, _), it)| *totals.entry(*kind).or_default() += it.amount.value);
-        let total = |kind: HarmKind| totals.get(&kind).copied().unwrap_or(0.0);
-
-        // Pods that never run don't crash either.
-        let works = |subject: &String| {
-            [MissingPodSeconds, UnfinishedJobs].map(|kind| (kind, subject.clone())).iter().all(|key| {
-                let [before, after] = [self, changed].map(|run| run.all.get(key).unwrap_or(&none));
-                !after.lasts || after.amount.value < (1.0 - NOISE) * before.amount.value
-            })
+    // Pods that never run don't crash either.
+    let works = |subject: &String| {
+        [MissingPodSeconds, UnfinishedJobs].map(|kind| (kind, subject.clone())).iter().all(|key| {
+            let [before, after] = [base, changed].map(|run| run.all.get(key).unwrap_or(&none));
+            !after.lasts || after.amount.value < (1.0 - NOISE) * before.amount.value
+        })
+    };
+    let mut found: [Vec<(f64, Difference)>; 2] = Default::default();
+    for key @ (kind, subject) in base.all.keys().chain(changed.all.keys().filter(|it| !base.all.contains_key(*it))) {
+        let [before, after] = [base, changed].map(|run| run.all.get(key).unwrap_or(&none));
+        let (Rule { weight, scale, least, .. }, old, new) = (rule(*kind), before.amount.value, after.amount.value);
+        let (gain, loss) = (old - new - (before.due - after.due).max(0.0), new - old);
+        let is_real = match kind {
+            MissingPodSeconds | WaitingPodSeconds | UnfinishedRollout | FailedExpectation => !may_hide,
+            SecondsWithoutPods => !may_hide && works(subject),
+            Restarts | OomKills | Evictions | Preemptions | JobSeconds => works(subject),
+            _ => true,
         };
-        let mut found: [Vec<(f64, Difference)>; 2] = Default::default();
-        for key @ (kind, subject) in self.all.keys().chain(changed.all.keys().filter(|it| !self.all.contains_key(*it)))
-        {
-            let [before, after] = [self, changed].map(|run| run.all.get(key).unwrap_or(&none));
-            let (Rule { weight, scale, least, .. }, old, new) = (rule(*kind), before.amount.value, after.amount.value);
-            let (gain, loss) = (old - new - (before.due - after.due).max(0.0), new - old);
-            let is_real = match kind {
-                MissingPodSeconds | WaitingPodSeconds | UnfinishedRollout | FailedExpectation => !may_hide,
-                SecondsWithoutPods => !may_hide && works(subject),
-                Restarts | OomKills | Evictions | Preemptions | JobSeconds => works(subject),
-                _ => true,
-            };
-            let difference = || Difference {
-                kind: *kind,
-                subject: subject.clone(),
-                seed,
-                before: before.amount,
-                after: after.amount,
-            };
-            if before.is_harm && is_real && gain >= least.min(0.99 * old).max(NOISE * old) {
-                found[0].push((weight * gain / (total(*kind) + scale), difference()));
-            } else if (after.is_harm || weight == 0.0) && loss >= least.max(NOISE * old) {
-                // Where all expectations hold, some may describe the harm itself.
-                let weight = if *kind == FailedExpectation && total(*kind) == 0.0 { 0.0 } else { weight };
-                found[1].push((weight * loss / (total(*kind) + scale + loss), difference()));
-            }
+        let difference =
+            || Difference { kind: *kind, subject: subject.clone(), seed, before: before.amount, after: after.amount };
+        if before.is_harm && is_real && gain >= least.min(0.99 * old).max(NOISE * old) {
+            found[0].push((weight * gain / (total(*kind) + scale), difference()));
+        } else if (after.is_harm || weight == 0.0) && loss >= least.max(NOISE * old) {
+            // Where all expectations hold, some may describe the harm itself.
+            let weight = if *kind == FailedExpectation && total(*kind) == 0.0 { 0.0 } else { weight };
+            found[1].push((weight * loss / (total(*kind) + scale + loss), difference()));
         }
-        let [gain, loss] = [0, 1].map(|side| found[side].iter().map(|it| it.0).sum::<f64>());
-        let gravity: f64 = totals.iter().map(|(kind, sum)| rule(*kind).weight * sum / (sum + rule(*kind).scale)).sum();
-        let share = if gravity > 0.0 { (gain - loss) / gravity } else { 1.0 - loss };
-        let detail = found.map(|mut side| {
-            side.order_by(|one, other| other.0.total_cmp(&one.0));
-            side.into_iter().map(|(_, difference)| difference).collect()
-        });
-        Outcome { helps: share >= if gravity > 0.0 { LEAST } else { 1.0 - LEAST }, share, detail }
     }
+    let [gain, loss] = [0, 1].map(|side| found[side].iter().map(|it| it.0).sum::<f64>());
+    let gravity: f64 = totals.iter().map(|(kind, sum)| rule(*kind).weight * sum / (sum + rule(*kind).scale)).sum();
+    let share = if gravity > 0.0 { (gain - loss) / gravity } else { 1.0 - loss };
+    let detail = found.map(|mut side| {
+        side.order_by(|one, other| other.0.total_cmp(&one.0));
+        side.into_iter().map(|(_, difference)| difference).collect()
+    });
+    Outcome { helps: share >= if gravity > 0.0 { LEAST } else { 1.0 - LEAST }, share, detail }
 }

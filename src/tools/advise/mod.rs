@@ -1,27 +1,27 @@
 //! Finds what would have helped against the harm of a run, by trying it (`sim run --advise`).
 //!
-//! [`measures`] measures the harm, and [`compare`] weighs it. The table of settings, their choice
-//! and the search are those of [`clustersim_whatif::advice`].
+//! The answer of a run has its harms, and [`compare`] weighs them. The table of settings, their
+//! choice and the search are those of [`clustersim_whatif::advice`].
 //!
 //! Invariants: each trial is loaded with the same `--set` that is printed. The budget is a number
 //! of runs that depends only on the record, so neither a clock nor threads change the result.
 
 mod compare;
-mod measures;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use clustersim_manifest::Concern;
 use clustersim_report::Report;
+pub use clustersim_report::answer::Measures;
 use clustersim_scenario::Loaded;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::record::advice::{Advice, Difference, Harm, Helpful};
 use clustersim_whatif::advice::search::{self, Helper};
+use clustersim_whatif::advice::site::Place;
 use clustersim_whatif::advice::site::{Change, Site};
 use clustersim_whatif::advice::suspects::Suspects;
 use clustersim_whatif::advice::table;
 use compare::Differences;
-pub use measures::Measures;
 use rayon::prelude::*;
 
 use crate::sweep;
@@ -52,18 +52,15 @@ pub fn advise(
     watch: &(dyn Fn(usize, usize, Option<&str>) + Sync),
 ) -> Advice {
     let (report, seed) = (Report::new(record), loaded.plan.seed);
-    let own = Measures::new(&report, &loaded.plan.timings, &loaded.plan.traffic, None);
+    let own = Measures::new(&report, None);
     let budget = most_runs.unwrap_or_else(|| budget(record, loaded));
-    let harm = |((kind, subject), it): (&(_, String), &measures::Measure)| Harm {
-        kind: *kind,
-        subject: subject.clone(),
-        amount: it.amount,
-    };
-    let harms = Vec::from_iter(own.harms().into_iter().map(harm));
+    let all = || report.answer().all();
+    let harms =
+        Vec::from_iter(all().map(|it| Harm { kind: it.kind, subject: it.subject.clone(), amount: it.measure.amount }));
     if harms.is_empty() {
         return Advice { seeds: vec![seed], budget, ..Advice::default() };
     }
-    let harmed = Vec::from_iter(own.harms().into_iter().filter_map(|(_, it)| it.object.clone()));
+    let harmed = Vec::from_iter(all().filter_map(|harm| harm.measure.object.clone()));
     let signs = Vec::from_iter(harms.iter().filter_map(|it| compare::sign(it.kind)));
     let sites = Site::of_scenario(&loaded.resolved);
     let knobs = table::knobs(&sites, &Suspects::new(&report.model, &loaded.plan, &harmed, &signs));
@@ -76,16 +73,16 @@ pub fn advise(
         if !sets.is_empty() && mistakes(&trial) > mistakes(loaded) {
             return None;
         }
-        let timings = trial.plan.timings.clone();
+
         let record = sweep::simulate(trial.plan).ok().filter(|record| record.violations.is_empty());
         watch(runs.fetch_add(1, Ordering::Relaxed) + 1, budget, None);
-        Some(Measures::new(&Report::new(&record?), &timings, &loaded.plan.traffic, base))
+        Some(Measures::new(&Report::new(&record?), base))
     };
     clustersim_whatif::threads(jobs).install(|| {
         // If some seeds have no harm, a change may avoid it by luck. More seeds make that unlikely.
         let (mut bases, wanted) = (vec![(seed, own)], if budget < 40 { 3 } else { 5 });
         for count in [wanted, 2 * wanted] {
-            let is_enough = count > wanted && (budget < 64 || bases.iter().all(|(_, it)| !it.harms().is_empty()));
+            let is_enough = count > wanted && (budget < 64 || bases.iter().all(|(_, it)| it.has_harm()));
             let next = (bases.len() as u64..count).filter(|_| !is_enough && !knobs.is_empty());
             let next = Vec::from_iter(next.map(|offset| seed.wrapping_add(offset)));
             let more: Vec<_> = next.par_iter().filter_map(|seed| Some((*seed, measure(&[], *seed, None)?))).collect();
@@ -103,8 +100,8 @@ pub fn advise(
             let controls = controls.collect::<Option<Vec<_>>>()?;
             let (seed, base) = &bases[number];
             let changed = measure(&change.settings(&sites), *seed, Some(base))?;
-            let mut outcome = base.compare(&changed, change.may_hide, *seed);
-            let beats = |it: &Measures| !it.harms().is_empty() && it.compare(&changed, change.may_hide, *seed).helps;
+            let mut outcome = compare::compare(base, &changed, change.may_hide, *seed);
+            let beats = |it: &Measures| it.has_harm() && compare::compare(it, &changed, change.may_hide, *seed).helps;
             outcome.helps &= controls.iter().all(|(_, control)| beats(control));
             watch(runs.load(Ordering::Relaxed), budget, (outcome.helps && number == 0).then_some(&change.what));
             Some(outcome)
@@ -115,7 +112,7 @@ pub fn advise(
             harms,
             remedies: found.helpers.into_iter().map(|helper| helpful(helper, &sites)).collect(),
             seeds: bases.iter().map(|(seed, _)| *seed).collect(),
-            harmless_seeds: bases.iter().filter(|(_, it)| it.harms().is_empty()).map(|(seed, _)| *seed).collect(),
+            harmless_seeds: bases.iter().filter(|(_, it)| !it.has_harm()).map(|(seed, _)| *seed).collect(),
             tried: found.tried,
             untried: found.untried,
             runs: runs.load(Ordering::Relaxed),
@@ -140,5 +137,13 @@ fn helpful(helper: Helper<Differences>, sites: &[Site]) -> Helpful {
         }
     }
     let (set, better) = (helper.change.settings(sites), helper.outcomes[0].detail[0].clone());
-    Helpful { change: helper.change.what, set, better, worse }
+    let patch = helper.change.patch(sites);
+    Helpful {
+        change: helper.change.what,
+        patch,
+        is_of_control_plane: helper.change.place == Place::ControlPlane,
+        set,
+        better,
+        worse,
+    }
 }

@@ -33,7 +33,7 @@ pub fn candidates(plan: &Plan, trial: &Trial) -> Vec<Fix> {
         for workload in objects.iter().filter(|object| selecting.iter().any(|other| covers(other, object))) {
             let (name, Some(remedy)) = (Reference::to(&workload.key()), remedy(workload)) else { continue };
             let settings = advice::settings(&remedy, workload).into_iter();
-            sets.extend(settings.map(|(path, value)| format!("workload[{name}].{path}={value}")));
+            sets.extend(settings.map(|edit| format!("workload[{name}].{}={}", edit.path.as_str(), edit.value)));
             names.push(name);
             first.get_or_insert(remedy);
         }

@@ -13,6 +13,7 @@ use clustersim_simulator::engine::record::Record;
 use rayon::prelude::*;
 
 use super::site::Change;
+use super::site::Place;
 use super::table::Knob;
 
 /// A change that removes this share of the harm leaves nothing to look for.
@@ -119,7 +120,10 @@ pub fn search<T: Clone + Send + Sync>(
         }
     };
     let mut queue = Vec::from_iter(best.into_iter().flatten());
-    queue.order_by_key(Helper::order);
+    // A combination should work in a managed cluster.
+    let is_of_control_plane = |it: &Helper<T>| it.change.place == Place::ControlPlane;
+    let preference = |it: &Helper<T>| (is_of_control_plane(it) && it.share() < CURE, it.order());
+    queue.order_by_key(preference);
 
     // A second obstacle may show only when the first one is gone.
     let partners = queue.iter().map(|it| it.change.clone()).chain(knobs.iter().map(|it| it.changes[0].clone()));
@@ -130,7 +134,7 @@ pub fn search<T: Clone + Send + Sync>(
         let is_new = |(at, it): &(usize, &Change)| partners[..*at].iter().all(|earlier| earlier.edits != it.edits);
         let pairs = partners.iter().enumerate().filter(is_new).filter_map(|(_, it)| first.change.and(it));
         let better = screen(pairs.take(room).map(|it| (it, None)).collect(), &mut left, &mut tried);
-        leader = better.into_iter().filter(|it| it.share() > first.share() + 2.0 * MARGIN).min_by_key(Helper::order);
+        leader = better.into_iter().filter(|it| it.share() > first.share() + 2.0 * MARGIN).min_by_key(preference);
         queue.extend(leader.clone());
     }
     queue.order_by_key(Helper::order);
@@ -165,5 +169,12 @@ pub fn search<T: Clone + Send + Sync>(
     helpers.order_by_key(Helper::order);
     let best_alone = helpers.iter().find(|it| it.source.is_some()).map_or(0.0, Helper::share);
     helpers.retain(|it| it.source.is_some() || it.share() > best_alone + MARGIN);
+    // The user's own manifests come first, unless they help much less than another setting.
+    let best = helpers
+        .iter()
+        .filter(|it| !is_of_control_plane(it) && it.source.is_some())
+        .map(Helper::share)
+        .fold(0.0, f64::max);
+    helpers.order_by_key(|it| (is_of_control_plane(it), 2.0 * it.share() < best, it.source.is_none(), it.change.place));
     Found { helpers, tried, untried }
 }

@@ -1,6 +1,7 @@
 //! The manifests and settings of an input as JSON, and changes of them.
 
 use clustersim_base::Duration;
+use clustersim_base::SortedMap;
 use clustersim_manifest::{Node, Path, indexed, parse_path};
 use clustersim_objects::{Key, Kind, Quantity};
 use clustersim_scenario::units::{format_duration, parse_duration, parse_quantity};
@@ -41,7 +42,30 @@ pub struct Change {
     pub may_hide: bool,
     /// It buys more machines or treats a symptom, so an equally good change comes first.
     pub is_last_resort: bool,
+    pub place: Place,
 }
+
+/// Where a change is made. The user is most likely to control the first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Place {
+    Manifest,
+    /// A program, a client, the nodes or their autoscaler.
+    Setting,
+    /// Managed clusters rarely offer these settings.
+    ControlPlane,
+}
+
+/// The fields of a scenario that describe the control plane.
+const CONTROL_PLANE: [&str; 8] = [
+    "cluster.controlPlane",
+    "cluster.disk",
+    "cluster.scheduler",
+    "cluster.timings.apiServer",
+    "cluster.timings.controllerManager",
+    "cluster.timings.etcd",
+    "cluster.timings.scheduler",
+    "policy",
+];
 
 impl Site {
     /// The sites of a resolved scenario, in the order in which they take effect.
@@ -127,6 +151,16 @@ impl Site {
 }
 
 impl Edit {
+    pub(super) fn place(&self, sites: &[Site]) -> Place {
+        if self.site.is_none_or(|site| sites[site].kind != SCENARIO) {
+            Place::Manifest
+        } else if CONTROL_PLANE.iter().any(|start| self.path.as_str().starts_with(start)) {
+            Place::ControlPlane
+        } else {
+            Place::Setting
+        }
+    }
+
     /// The value for `--set`.
     pub fn setting(&self, sites: &[Site]) -> String {
         let path = self.site.map_or(Path::new("workload[+].manifest"), |it| sites[it].address.join(self.path.as_str()));
@@ -138,6 +172,32 @@ impl Edit {
 }
 
 impl Change {
+    /// Its edits of the last version of each manifest, and its new manifests, as YAML.
+    pub fn patch(&self, sites: &[Site]) -> String {
+        let is_real = |edit: &&Edit| {
+            edit.place(sites) == Place::Manifest
+                && edit.site.and_then(|site| sites[site].restart(site)).as_ref() != Some(edit)
+        };
+        let edits = Vec::from_iter(self.edits.iter().filter(is_real).cloned());
+        let last: SortedMap<String, usize> =
+            edits.iter().filter_map(|edit| Some((sites[edit.site?].reference(), edit.site?))).collect();
+        let mut versions = Vec::new();
+        for number in last.into_values() {
+            let site = &sites[number];
+            let Some(mut new) = edited(&site.json, number, &edits) else { continue };
+            if site.is_patch
+                && let Some(whole) = sites.iter().find(|other| other.reference() == site.reference())
+            {
+                for field in ["apiVersion", "kind", "metadata"] {
+                    new[field] = whole.json[field].clone();
+                }
+            }
+            versions.push((site.json.clone(), new));
+        }
+        versions.extend(edits.into_iter().filter(|edit| edit.site.is_none()).map(|edit| (Value::Null, edit.value)));
+        super::patch::yaml(&versions)
+    }
+
     pub fn settings(&self, sites: &[Site]) -> Vec<String> {
         self.edits.iter().map(|edit| edit.setting(sites)).collect()
     }
@@ -163,6 +223,7 @@ impl Change {
             edits: [&self.edits[..], &other.edits[..]].concat(),
             may_hide: self.may_hide || other.may_hide,
             is_last_resort: self.is_last_resort || other.is_last_resort,
+            place: self.place.max(other.place),
         })
     }
 }

@@ -1,11 +1,18 @@
 //! The objects and the kinds of trouble on the chains of causes of a harm. They decide which rows
 //! of the table are tried, and in which order.
 
+mod network;
+mod nodes;
+
+use std::collections::BTreeMap;
+
+use clustersim_base::Name;
 use clustersim_base::{Duration, Map, SortedMap, SortedSet};
 use clustersim_objects::{Change, Key, Kind, Object};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, StepRole};
 use clustersim_protocol::wire::scaling::Scaling;
+use clustersim_protocol::wire::usage::Level;
 use clustersim_protocol::wire::{Address, Hindrance};
 use clustersim_report::Model;
 use clustersim_report::causes::causes;
@@ -13,6 +20,7 @@ use clustersim_report::model::Pod;
 use clustersim_scenario::units::format_duration;
 use clustersim_scheduler::Unfit;
 use clustersim_simulator::engine::obstacle::{Obstacle, missing_class};
+use clustersim_simulator::engine::plan::Behaviour;
 use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
 use clustersim_simulator::engine::plan::{FaultKind, Plan};
 use clustersim_simulator::engine::record::{Entry, Record};
@@ -76,6 +84,23 @@ pub enum Sign {
     Outlived,
     /// A process of the control plane has stopped.
     Control,
+    /// A call or a need of a container has failed.
+    Call,
+    Dns,
+    /// A NetworkPolicy has dropped a connection.
+    Denied,
+    /// A load balancer or kube-proxy has sent to a target that was gone.
+    Balancer,
+    /// A node or a pod had no room for another connection.
+    Connections,
+    /// A node had too little memory or CPU for its system.
+    Starved,
+    /// The cloud has not delivered a machine.
+    NoMachine,
+    /// A node that is Ready can't serve its pods.
+    BadNode,
+    /// No IP address was left for a pod.
+    Addresses,
 }
 
 #[derive(Default)]
@@ -83,8 +108,13 @@ pub struct Suspects {
     signs: SortedSet<Sign>,
     /// 3 for harmed objects; 2 for those on a chain of causes, and those that act on either.
     objects: SortedMap<Key, i32>,
-    /// Variables of the table: `node`, `lostNode`, `lostAt`, `unbound` and `outlives`.
+    /// Variables of the table: `node`, `lostNode`, `lostAt`, `badNode`, `badAt`, `unbound`,
+    /// `outlives`, `deniedPort`, `deniedEgress`, `declaredPort`, `balanced`, `otherType` and
+    /// `otherZones`.
     pub(super) values: SortedMap<&'static str, Value>,
+    behaviours: BTreeMap<Name, Behaviour>,
+    /// The Services that a failed request has needed.
+    callees: SortedSet<Key>,
 }
 
 impl Suspects {
@@ -93,12 +123,18 @@ impl Suspects {
     pub fn new(model: &Model, plan: &Plan, harmed: &[Key], signs: &[Sign]) -> Suspects {
         let (record, mut found) = (model.record, Suspects::default());
         signs.iter().for_each(|sign| found.note(*sign));
+        found.behaviours = plan.behaviours.clone();
+        found.read_requests(record);
+        found.read_faults(model, plan);
+        let callees = std::mem::take(&mut found.callees);
         let workload_of = |pod: &Pod| pod.workload.map_or(pod.key, |it| model.workloads[it].key).clone();
         let owners: Map<&Key, Key> = model.pods.iter().map(|pod| (pod.key, workload_of(pod))).collect();
         let owner = |key: &Key| owners.get(key).unwrap_or(key).clone();
         let manifests = Vec::from_iter(plan.manifests().filter(|it| !owners.contains_key(&it.key())));
         let waited_for = record.unfinished.iter().flat_map(|step| &step.objects);
-        for key in harmed.iter().take(MOST_HARMED).chain(waited_for.take(MOST_HARMED)) {
+        for key in
+            harmed.iter().take(MOST_HARMED).chain(waited_for.take(MOST_HARMED)).chain(callees.iter().take(MOST_HARMED))
+        {
             let selecting = Vec::from_iter(manifests.iter().filter(|it| it.key() == *key));
             let selected = manifests.iter().filter(|it| selecting.iter().any(|selecting| covers(selecting, it)));
             found.objects.extend(selected.map(|it| it.key()).chain([owner(key)]).map(|key| (key, 3)));
@@ -114,7 +150,7 @@ impl Suspects {
             let of = match (&entry.fact.subject, &entry.fact.what) {
                 (_, What::Traffic { sent, ok, .. }) if ok < sent => None,
                 (_, What::StepFailed { .. } | What::StoppedLeading | What::FaultInjected { .. }) => None,
-                (_, What::Autoscaled { .. }) => None,
+                (_, What::Autoscaled { .. } | What::Starved { .. }) => None,
                 (Subject::Object(key), What::Nominated { victims, .. })
                     if victims.iter().any(|it| hit.contains(&owner(it))) =>
                 {
@@ -130,6 +166,9 @@ impl Suspects {
             let chain = if count.is_power_of_two() { causes(record, entry) } else { Vec::new() };
             for link in chain.into_iter().chain([entry]) {
                 found.read(record, link);
+                if let What::Starved { by, .. } = &link.fact.what {
+                    found.objects.insert(owner(by), 3);
+                }
                 if let Subject::Object(key) = &link.fact.subject {
                     found.objects.entry(owner(key)).or_insert(2);
                 }
@@ -170,6 +209,7 @@ impl Suspects {
             Some(Obstacle::Probe { probe, .. }) => Some(if probe == "readiness" { Sign::Probe } else { Sign::Killed }),
             Some(Obstacle::Hindered(Hindrance::CpuLimit { .. } | Hindrance::BusyNode { .. })) => Some(Sign::Cpu),
             Some(Obstacle::Hindered(Hindrance::ProbeTimedOut { .. } | Hindrance::ProbeRefused)) => Some(Sign::Overload),
+            Some(Obstacle::Hindered(Hindrance::NoAddress)) => Some(Sign::Addresses),
             Some(Obstacle::Hindered(_)) => Some(Sign::Hindered),
             _ => None,
         };
@@ -197,6 +237,7 @@ impl Suspects {
             (What::Changed { .. }, _) if *fact.change() == Change::Template => Some(Sign::Update),
             (What::DeletionMarked { .. }, _) => Some(Sign::Stop),
             (What::Nominated { .. }, _) => Some(Sign::Preempted),
+            (What::Starved { .. }, _) => Some(Sign::Starved),
             (What::ContainerStarted { attempt: 1.., .. }, _) => Some(Sign::Restarts),
             (What::Autoscaled { .. }, _) => Some(Sign::Autoscaled),
             (What::Stopped, _) if matches!(fact.subject, Subject::Actor(Address::Api(_))) => Some(Sign::Control),
@@ -208,18 +249,9 @@ impl Suspects {
     fn read_pod(&mut self, model: &Model, pod: &Pod) {
         let waited = pod.started.or(pod.removed).unwrap_or(model.end).since(pod.created);
         self.signs.extend((waited > SLOW_START && pod.bound.is_some()).then_some(Sign::SlowStart));
-        let of_job = pod.workload.map(|it| model.workloads[it].key).filter(|key| key.kind().is_finite());
-        let spec = of_job.filter(|_| pod.alive_at(model.end)).and_then(|job| model.record.object(job)?.pod_spec());
-        let has_ended = |name: &str| {
-            let mut exits = pod.exits.iter().map(|exit| &model.record.facts[*exit].fact.what);
-            exits.any(|it| matches!(it, What::ContainerExited { container, code: 0, .. } if container == name))
-        };
-        let containers = spec.iter().flat_map(|spec| &spec.containers).map(|it| it.name.as_str());
-        if let (Some(_), Some(runs)) =
-            (containers.clone().find(|it| has_ended(it)), containers.clone().find(|it| !has_ended(it)))
-        {
+        if let Some(Obstacle::Outlived { runs, .. }) = model.outlived(pod) {
             self.note(Sign::Outlived);
-            self.values.insert("outlives", runs.into());
+            self.values.insert("outlives", runs.as_str().into());
         }
     }
 
@@ -239,6 +271,24 @@ impl Suspects {
         for object in manifests.iter().filter(|it| is_global(it) || workloads.iter().any(|other| acts_on(it, other))) {
             self.objects.entry(object.key()).or_insert(2);
         }
+    }
+
+    /// The most that a container uses of a resource, in thousandths, if the input says so.
+    pub(super) fn peak_usage(&self, site: &Site, container: &str, resource: &str) -> Option<i64> {
+        let named = |name: &str| self.behaviours.get(name);
+        let usage =
+            &named(&format!("{}/{}", site.namespace, site.name)).or(named(&site.name))?.of_container(container).usage;
+        let peak = |level: &Option<Level>| match level.as_ref()? {
+            Level::Constant(amount) => Some(*amount),
+            Level::Curve(points) => points.iter().map(|(_, amount)| *amount).max(),
+            Level::PerRequest { .. } | Level::Leak { .. } => None,
+        };
+        let milli = match resource {
+            "cpu" => peak(&usage.cpu)? / 1_000_000,
+            "memory" => peak(&usage.memory)?.checked_mul(1000)?,
+            _ => return None,
+        };
+        milli.try_into().ok()
     }
 
     /// From 0 for an object without any link to the harm, to 3 for a harmed one.

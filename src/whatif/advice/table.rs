@@ -11,6 +11,8 @@ use clustersim_base::text::shorten;
 use clustersim_base::words::at_most;
 use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_manifest::{Path, Step, Syntax, parse_path};
+use clustersim_objects::Quantity;
+use clustersim_objects::print::look::plain;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
@@ -35,6 +37,8 @@ struct Group {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct Row {
+    /// Set if the row carries out the remedy of a judge. Without `when`, no search tries it.
+    name: Option<Named>,
     /// The row is tried early if the run shows one of these, or if the list is empty. Otherwise it
     /// is tried last, and only if the input sets a field of `vary`.
     when: Vec<Sign>,
@@ -71,6 +75,21 @@ enum Trait {
     Together,
 }
 
+/// The rows that judges ask for.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Named {
+    AddBudget,
+    MaxUnavailable,
+    NoLimits,
+    PreStopSleep,
+    Recreate,
+    RelaxBudget,
+    RollingUpdate,
+    Scale,
+    SurgeFirst,
+}
+
 static TABLE: LazyLock<Vec<Group>> = LazyLock::new(|| {
     let documents = clustersim_manifest::parse("table.yaml", include_bytes!("table.yaml"), Syntax::Yaml);
     serde_json::from_value(documents.expect("the table is YAML")[0].to_json()).expect("the table has valid rows")
@@ -92,6 +111,19 @@ struct Scope<'s> {
     suspects: &'s Suspects,
 }
 
+fn rows() -> impl Iterator<Item = (&'static Group, &'static Row)> {
+    TABLE.iter().flat_map(|group| group.rows.iter().map(move |row| (group, row)))
+}
+
+/// The edits of the first row with this name that applies to a manifest.
+pub fn named(name: Named, manifest: Value, to: u64) -> Vec<Edit> {
+    let sites = [Site::new("", manifest)];
+    let suspects = Suspects::default();
+    let mut all = rows().filter(|(_, row)| row.name == Some(name));
+    let change = all.find_map(|(group, row)| row.change(&row.scopes(group, &sites, 0, &suspects), &[0], &to.into()));
+    change.map(|change| change.edits).unwrap_or_default()
+}
+
 /// The settings that may help, the most promising first.
 pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
     let mut objects: SortedMap<(&str, &str, &str), Vec<usize>> = SortedMap::new();
@@ -102,7 +134,7 @@ pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
     for versions in objects.values() {
         let closeness = suspects.closeness(&sites[versions[0]]);
         others += usize::from(closeness == 0 && sites[versions[0]].template().is_some());
-        for (group, row) in TABLE.iter().flat_map(|group| group.rows.iter().map(move |row| (group, row))) {
+        for (group, row) in rows().filter(|(_, row)| row.name.is_none() || !row.when.is_empty()) {
             let sign = if row.when.is_empty() { 5 } else { suspects.support(&row.when) };
             if closeness == 0 && !(row.is.contains(&Trait::ForOthers) && others <= MOST_OTHERS && sign > 0) {
                 continue;
@@ -187,6 +219,9 @@ impl Row {
                 for (path, written) in scope.find(pattern).into_iter().filter(|(_, it)| !is_patch || !it.is_null()) {
                     let old = if written.is_null() { default } else { written };
                     let Some(new) = varied(path.as_str(), old, &to).filter(|new| new != old) else { continue };
+                    if !scope.covers_usage(&path, old, &new) {
+                        return None;
+                    }
                     let is_removal = new.is_null() && (old.is_object() || old.is_array());
                     let values =
                         if is_removal { "removed".to_owned() } else { format!("{} -> {}", shown(old), shown(&new)) };
@@ -228,7 +263,8 @@ impl Row {
             }
         };
         let is = |quality| self.is.contains(&quality);
-        Some(Change { what, edits, may_hide: is(Trait::Hiding), is_last_resort: is(Trait::LastResort) })
+        let place = edits.iter().map(|edit| edit.place(scope.sites)).max()?;
+        Some(Change { what, place, edits, may_hide: is(Trait::Hiding), is_last_resort: is(Trait::LastResort) })
     }
 }
 
@@ -254,6 +290,18 @@ impl<'s> Scope<'s> {
             Some(rest) => find(&site.json, site.template().unwrap_or_default().join(rest).as_str()),
             None => find(&site.json, self.path.join(pattern).as_str()),
         }
+    }
+
+    /// False if the new value cuts a request below the container's usage, or if that is unknown.
+    fn covers_usage(&self, path: &Path, old: &Value, new: &Value) -> bool {
+        let Some((list, resource)) = path.as_str().rsplit_once('.') else { return true };
+        let [old, new] = [old, new].map(|value| Quantity::parse(&plain(value)).map(|amount| amount.milli_value()));
+        if !(list.ends_with("resources.requests") || list.ends_with("defaultRequest")) || new >= old {
+            return true;
+        }
+        let usage =
+            self.suspects.peak_usage(&self.sites[self.site], self.own["name"].as_str().unwrap_or_default(), resource);
+        usage.is_some() && usage <= new
     }
 
     /// The edits for an entry of [`Row::with`].

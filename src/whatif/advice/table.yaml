@@ -1,10 +1,12 @@
 # The settings that may help against a harm, and the values to try. `Row` in table.rs describes the fields.
 # A row never takes away a fault, a step, the load or an expectation, and never asks for fewer pods.
+# A request is only cut as far as the known usage of its container.
 
 - of: Deployment StatefulSet ReplicaSet ReplicationController
   rows:
     - { when: [overload], vary: { spec.replicas: 1 }, to: [x2, x4] }
     - { when: [lack, requests, budget, lost, drain], vary: { spec.replicas: 1 }, to: ["+1", x1.5], is: [lastResort] }
+    - { name: scale, vary: { spec.replicas: 1 } }
     - { when: [webhook], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
     - when: [lost, drain]
       say: "{to} replicas of {of} on different nodes, with a disruption budget"
@@ -16,7 +18,7 @@
           whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, labelSelector: { matchLabels: $labels } }]
       add: &budget { apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: { name: $name, namespace: $namespace },
         spec: { maxUnavailable: 1, selector: { matchLabels: $labels } } }
-    - { when: [drain], say: "a disruption budget with maxUnavailable 1 for {of}", add: *budget }
+    - { name: addBudget, when: [drain], say: "a disruption budget with maxUnavailable 1 for {of}", add: *budget }
 
 - of: Deployment
   rows:
@@ -27,6 +29,13 @@
     - when: [rollout]
       vary: { spec.strategy: { type: RollingUpdate } }
       to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } }, { type: Recreate }]
+    - { name: maxUnavailable,
+        with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: $to } } } }
+    - { name: surgeFirst,
+        with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } } }
+    - { name: rollingUpdate,
+        with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: 25% } } } }
+    - { name: recreate, with: { spec.strategy: { type: Recreate } } }
     - { when: [rollout], vary: { spec.paused: false }, to: [false] }
 
 - of: StatefulSet
@@ -39,17 +48,20 @@
     - when: [update]
       vary: { spec.updateStrategy: { type: RollingUpdate } }
       to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } }]
+    - { name: surgeFirst,
+        with: { spec.updateStrategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } } }
     - { when: [rollout], vary: { spec.updateStrategy.rollingUpdate.maxUnavailable: 1 }, to: [25%, 100%] }
 
 - of: StatefulSet DaemonSet
   rows:
     - { when: [update], vary: { spec.updateStrategy.rollingUpdate.maxUnavailable: 1 }, to: [1] }
+    - { name: maxUnavailable, with: { spec.updateStrategy: { type: RollingUpdate, rollingUpdate: { maxUnavailable: $to } } } }
     - { when: [rollout, update], if: { spec.updateStrategy.type: [OnDelete] },
         vary: { spec.updateStrategy.type: null }, to: [RollingUpdate] }
 
 - of: Deployment StatefulSet DaemonSet
   rows:
-    - { when: [update], vary: { spec.minReadySeconds: 0 }, to: [30, 120] }
+    - { when: [update, balancer], vary: { spec.minReadySeconds: 0 }, to: [30, 120] }
     - { when: [update, rollout], vary: { spec.minReadySeconds: null }, to: [x0.1] }
 
 - of: pods
@@ -74,6 +86,9 @@
       with:
         topologySpreadConstraints.+: [{ maxSkew: 1, topologyKey: $to, whenUnsatisfiable: DoNotSchedule,
           nodeTaintsPolicy: Honor, labelSelector: { matchLabels: $labels } }]
+    - { when: [lost], say: "an anti-affinity that gives each pod of {of} its own node",
+        with: { affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution:
+          [{ topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: $labels } }] } }
     - { when: [pending], vary: { topologySpreadConstraints.*.whenUnsatisfiable: null }, to: [ScheduleAnyway] }
     - { when: [lost], vary: { topologySpreadConstraints.*.whenUnsatisfiable: null }, to: [DoNotSchedule] }
     - { when: [pending], vary: { topologySpreadConstraints.*.maxSkew: null }, to: [x2] }
@@ -90,6 +105,11 @@
       add: { apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: { name: high-priority-pods },
         value: 100000000 }
     - { when: [preempted, refused], vary: { priorityClassName: null }, to: [null], is: [forOthers] }
+    - { when: [dns], lacks: dnsConfig, say: "ndots 1 for {of}", with: { dnsConfig.options: [{ name: ndots, value: "1" }] } }
+    - { when: [dns], say: "a DNS timeout of 1 s with 5 attempts for {of}",
+        with: { dnsConfig.options.+: [{ name: timeout, value: "1" }, { name: attempts, value: "5" }] } }
+    - { when: [dns], if: { hostNetwork: [true] }, vary: { dnsPolicy: ClusterFirst }, to: [ClusterFirstWithHostNet] }
+    - { when: [dns], vary: { dnsPolicy: ClusterFirst }, to: [ClusterFirst, Default] }
     - { when: [stop], vary: { terminationGracePeriodSeconds: 30 }, to: [x4, x20] }
     - { when: [step, rollout, volume], vary: { terminationGracePeriodSeconds: 30 }, to: [30, 5] }
     - { when: [evicted], vary: { volumes.*.emptyDir.sizeLimit: null }, to: [x4, x16] }
@@ -108,10 +128,13 @@
   rows:
     - { when: [oom, hindered], vary: { resources.limits.memory: null }, to: [x2, x4, x16, null] }
     - { when: [oom, evicted], vary: { resources.requests.memory: null, resources.limits.memory: null }, to: [x2, x4] }
-    - { when: [oom, evicted], vary: { resources.requests.memory: null }, to: [$own.resources.limits.memory, x4] }
+    - { when: [oom, evicted, starved], vary: { resources.requests.memory: null }, to: [$own.resources.limits.memory, x4] }
     - { when: [oom, evicted], lacks: resources.requests.memory, vary: { resources.requests.memory: null },
         to: [1Gi, 4Gi, 256Mi], is: [forOthers] }
-    - { when: [oom, evicted], vary: { resources.limits.memory: null },
+    - { when: [starved, cpu], lacks: resources.limits.cpu, vary: { resources.limits.cpu: null }, to: ["2", "1", 500m],
+        is: [forOthers] }
+    - { when: [starved], vary: { resources.limits.cpu: null }, to: [x0.5, x0.25], is: [forOthers] }
+    - { when: [oom, evicted, starved], vary: { resources.limits.memory: null },
         to: [$own.resources.requests.memory, x0.5, 2Gi, 512Mi], is: [forOthers] }
     - { when: [evicted], vary: { resources.limits.ephemeral-storage: null }, to: [x4, x16] }
     - { when: [evicted], vary: { resources.limits.ephemeral-storage: null }, to: [10Gi, 1Gi], is: [forOthers] }
@@ -124,7 +147,8 @@
         is: [forOthers, lastResort] }
     - { when: [refused], vary: { resources.limits.*: null, resources.requests.*: null }, to: [x0.5, x0.1] }
     - { when: [refused], lacks: resources.limits, vary: { resources.limits: null }, to: [$own.resources.requests] }
-    - { when: [refused], lacks: resources.*.*, vary: { resources: null },
+    - { when: [refused], lacks: resources.limits.memory, vary: { resources.limits.memory: null }, to: [1Gi, 256Mi] }
+    - { when: [refused], lacks: resources.*.*, vary: { resources: null }, is: [lastResort],
         to: [{ requests: { cpu: 100m, memory: 128Mi }, limits: { cpu: 100m, memory: 128Mi } }] }
     - { when: [pull, hindered, slowStart], vary: { imagePullPolicy: null }, to: [IfNotPresent] }
 
@@ -155,6 +179,10 @@
     - { when: [lack], vary: { readinessProbe.successThreshold: 1 }, to: [1] }
     - { when: [stop], if: { $scenario.traffic: any }, say: "a preStop sleep of {to} s for {of}", to: [5, 15],
         with: { lifecycle.preStop: { sleep: { seconds: $to } } } }
+    - { when: [balancer], say: "a preStop sleep of {to} s for {of}, within a longer grace period", to: [45, 120],
+        with: { lifecycle.preStop: { sleep: { seconds: $to } }, ^spec.terminationGracePeriodSeconds: 150 } }
+    - { name: preStopSleep, has: ports.*, with: &sleep { lifecycle.preStop: { sleep: { seconds: $to } } } }
+    - { name: preStopSleep, lacks: ^spec.containers.*.ports.*, with: *sleep }
     - { when: [step, rollout, volume], vary: { lifecycle.preStop: null }, to: [null] }
     - when: [outlived]
       say: "{of} as a sidecar"
@@ -186,10 +214,19 @@
   rows:
     - { when: [requests], vary: { spec.publishNotReadyAddresses: false }, to: [false] }
     - { when: [requests], vary: { spec.internalTrafficPolicy: Cluster, spec.externalTrafficPolicy: Cluster }, to: [Cluster] }
+    - { when: [requests], each: spec.ports.*, vary: { targetPort: null }, to: [$declaredPort] }
+
+- of: NetworkPolicy
+  rows:
+    - { when: [denied], if: { $deniedEgress: [true] }, say: "a rule in {of} that allows egress to {to}", to: [$deniedPort],
+        with: { spec.egress.+: [{ ports: [$to] }] } }
+    - { when: [denied], if: { $deniedEgress: [false] }, say: "a rule in {of} that allows ingress on {to}", to: [$deniedPort],
+        with: { spec.ingress.+: [{ ports: [$to] }] } }
 
 - of: PodDisruptionBudget
   rows:
-    - { when: [budget], vary: { spec.maxUnavailable: null }, to: [1, 50%], with: { spec.minAvailable: null } }
+    - { name: relaxBudget, when: [budget], vary: { spec.maxUnavailable: null }, to: [1, 50%],
+        with: { spec.minAvailable: null } }
     - { when: [budget], vary: { spec.unhealthyPodEvictionPolicy: IfHealthyBudget }, to: [AlwaysAllow] }
     - { when: [drain], vary: { spec.maxUnavailable: null }, to: [1], with: { spec.minAvailable: null } }
 
@@ -207,6 +244,7 @@
 
 - of: ResourceQuota
   rows:
+    - { name: noLimits, with: { spec.hard: {} } }
     - { when: [refused], vary: { spec.hard.*: null }, to: [x2, x8] }
 
 - of: LimitRange
@@ -256,6 +294,7 @@
 
 - of: NodePool
   rows:
+    - { name: noLimits, with: { spec.limits: {} } }
     - { when: [pending], vary: { spec.limits.*: null }, to: [x2, x8] }
     - { when: [drain], vary: { spec.disruption.consolidateAfter: 0s }, to: [10m, Never] }
     - { when: [drain], has: spec.disruption, vary: { spec.disruption.consolidationPolicy: WhenEmptyOrUnderutilized },
@@ -285,6 +324,17 @@
     - when: [lost]
       say: "the taint out-of-service on {lostNode}, at {lostAt}"
       with: { steps.+: [{ at: $lostAt, taint: { node: $lostNode, key: node.kubernetes.io/out-of-service, effect: NoExecute } }] }
+    - { when: [starved], each: cluster.nodes.*, vary: { reserved.memory: null }, to: [1Gi, x2] }
+    - { when: [starved], each: cluster.nodes.*, vary: { reserved.cpu: null }, to: [500m, x2] }
+    - { when: [badNode], say: "a drain of {badNode} at {badAt}, as after an alert of a node problem detector",
+        with: { steps.+: [{ at: $badAt, drain: $badNode, mayFail: true }] } }
+    - { when: [addresses], vary: { cluster.podNetwork.addressesPerNode: null, cluster.podNetwork.addressesPerZone.*: null },
+        to: [x2, x8] }
+    - { when: [dns], vary: { networking.dns.cacheFor: 0s }, to: [30s, 10m] }
+    - { when: [connections], vary: { networking.connections.*: null }, to: [x4, x32] }
+    - { when: [call], has: traffic.*.url, vary: { networking.ingress.timeout: 60s }, to: [x0.05, x0.005] }
+    - { when: [balancer], lacks: networking.loadBalancers.*, say: "health checks every 2 s for the load balancer of {balanced}",
+        with: { networking.loadBalancers: [{ service: $balanced, interval: 2s, unhealthyThreshold: 2 }] } }
     - when: [pending]
       say: "a default StorageClass"
       if: { $unbound: any }
@@ -332,7 +382,40 @@
     - { when: [requests], lacks: retries, vary: { retries: null }, to: [{ attempts: 3, backoff: 100ms }],
         is: [together, lastResort] }
     - { when: [requests], vary: { keepAlive: 0 }, to: [0], is: [together] }
+    - { when: [connections], vary: { keepAlive: 0 }, to: [16, 256], is: [together] }
+    - { when: [badNode, lost], vary: { outlierDetection: null }, to: [{ errors: 3, maxEjected: 50% }],
+        is: [together, lastResort] }
     - { when: [overload], has: retries, vary: { timeout: 1s }, to: [x5], is: [together, lastResort] }
+
+- of: scenario
+  each: networking.loadBalancers.*
+  rows:
+    - { when: [balancer], vary: { interval: 10s }, to: [x0.2] }
+    - { when: [balancer], vary: { unhealthyThreshold: 3, healthyThreshold: 3 }, to: [1] }
+    - { when: [balancer], vary: { targets: nodes }, to: [pods, nodes] }
+
+- of: scenario
+  each: behaviours.*.calls.* behaviours.*.containers.*.calls.* behaviours.*.images.*.calls.*
+  rows:
+    - { when: [call], vary: { timeout: 15s }, to: [300ms, x0.1, x5] }
+    - { when: [call], vary: { maxConcurrent: null }, to: [2, 10, x4] }
+    - { when: [call], lacks: retries, vary: { retries: null }, to: [{ attempts: 3 }], with: { timeout: 300ms },
+        say: "3 attempts of 300ms each for {of}" }
+    - { when: [overload, dns], has: retries, vary: { retries.budget: null }, to: [10%], is: [together] }
+    - { when: [overload, dns], vary: { retries: null }, to: [null], is: [together] }
+    - { when: [dns, connections], vary: { keepAlive: 0 }, to: [16, 256], is: [together] }
+    - { when: [call], vary: { keepAlive: 0 }, to: [0], is: [together] }
+    - { when: [call], vary: { outlierDetection: null }, to: [{ errors: 3, maxEjected: 50% }], is: [together] }
+    - { when: [call], vary: { optional: false }, to: [true], with: { timeout: 300ms }, is: [lastResort],
+        say: "an answer without {own.host} after 300ms, if the program can give one ({of})" }
+
+- of: scenario
+  each: behaviours.*.needs.* behaviours.*.containers.*.needs.* behaviours.*.images.*.needs.*
+  rows:
+    - { when: [probe, killed], lacks: exitsAfter, vary: { for: null }, to: [[start]],
+        say: "probes that don't ask {own.host} ({of})" }
+    - { when: [restarts], vary: { exitsAfter: null }, to: [null], with: { for: [start], exitCode: null },
+        say: "a program that waits instead of exiting ({of})" }
 
 - of: scenario
   each: behaviours.*.serving behaviours.*.containers.*.serving
@@ -345,6 +428,9 @@
   each: autoscaling.clusterAutoscaler
   rows:
     - { when: [pending], vary: { groups.*.max: null }, to: [x2, x8] }
+    - { when: [noMachine], each: autoscaling.clusterAutoscaler.groups.*, vary: { instanceType: null }, to: [$otherType] }
+    - { when: [noMachine, pending], each: autoscaling.clusterAutoscaler.groups.*, vary: { zones: null }, to: [$otherZones] }
+    - { when: [noMachine], each: autoscaling.clusterAutoscaler.groups.*, vary: { spot: null }, to: [false] }
     - { when: [pending, drain], vary: { groups.*.min: 0 }, to: ["+1", "+3"], is: [lastResort] }
     - { when: [pending], vary: { maxNodesTotal: null, coresTotal: null, memoryTotal: null, maxNodesPerScaleup: null },
         to: [null] }

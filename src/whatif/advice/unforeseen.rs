@@ -24,24 +24,29 @@ const BUDGET: u64 = 3_000_000;
 const MOST_TRIALS: u64 = 24;
 /// How many times the events of the original run a trial may have.
 const MOST_EFFORT: u64 = 4;
-/// A larger cluster has no time for enough trials.
-const MOST_OBJECTS: usize = 1_000;
 
 /// Gives the gravest finding a change of a manifest that removes it in all its seeds, if it has no
 /// advice yet.
 pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> Result<(), NoAnswer> {
+    let lacks_advice =
+        |it: &Finding| it.instead.is_none() || (it.has_real_requests && it.verdict_with_advice.is_none());
     // The load that a dump shows is not simulated, so no trial can tell what carries it.
     let is_open =
-        |it: &&Finding| it.class.verdict() <= Verdict::Harm && it.instead.is_none() && it.name.risk != Risk::Overload;
-    let is_small = experiment.plan.manifests().count() <= MOST_OBJECTS;
-    let Some(finding) = answer.findings.first().filter(is_open).filter(|_| is_small) else { return Ok(()) };
+        |it: &&Finding| it.class.verdict() <= Verdict::Harm && lacks_advice(it) && it.name.risk != Risk::Overload;
+
+    let Some(finding) = answer.findings.first().filter(is_open).filter(|_| super::is_small(experiment)) else {
+        return Ok(());
+    };
     let record = crate::record(experiment, finding.seeds[0])?;
     let mut harmed = finding.gauges.clone();
     if let About::Object(key) = &finding.subject {
         harmed.push(key.clone());
     }
     let blocked = [Sign::Step, Sign::Rollout].into_iter().filter(|_| finding.class == Class::Blocked);
-    let signs = Vec::from_iter(blocked.chain([Sign::Lack, Sign::Requests]));
+    // The run does not show the next pod.
+    let own =
+        if finding.class == Class::Latent { [Sign::Refused, Sign::Pending] } else { [Sign::Lack, Sign::Requests] };
+    let signs = Vec::from_iter(blocked.chain(own));
     let suspects = Suspects::new(&Model::new(&record), &experiment.plan, &harmed, &signs);
     let imported = experiment.plan.imported.as_ref().map_or(0, |it| it.objects.len());
     let site = |(number, object): (usize, &Object)| {
@@ -56,27 +61,32 @@ pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> R
         let trial =
             Experiment { most_events: MOST_EFFORT * record.counts.events, ..changed(experiment, &sites, edits)? };
         let after = trial.in_one_seed(finding.seeds[seed]).ok()?;
-        Some((remaining(finding, &after).is_none() && !is_made_worse(finding, &answer.findings, &after), after))
+        Some((remaining(finding, &after).is_none() && !is_made_worse(finding, answer, &after), after))
     };
     let trial = |change: &Change, seed: usize| {
         let (mut helps, after) = simulate(&change.edits, seed)?;
         let control = Vec::from_iter(change.restarts(&sites).filter_map(|site| sites[site].restart(site)));
         helps = helps && (seed > 0 || control.is_empty() || !simulate(&control, seed)?.0);
-        Some(Outcome { helps, share: if after.verdict > Verdict::Harm { 1.0 } else { 0.9 }, detail: after.verdict })
+        Some(Outcome { helps, share: if after.verdict > Verdict::Harm { 1.0 } else { 0.9 }, detail: after })
     };
     let runs = (BUDGET / (2 * cost(&record, 0))).min(MOST_TRIALS) as usize;
-    let seeds = finding.seeds.len().min(runs / 2 + 1);
+    let seeds = finding.seeds.len().min(2);
     let found = crate::threads(jobs).install(|| search(&knobs, seeds, runs, 1, &trial));
-    if let Some(best) = found.helpers.first() {
-        answer.findings[0].instead = Some(best.change.what.clone());
-        answer.findings[0].verdict_with_advice = best.outcomes.iter().map(|it| it.detail).min();
+    let Some(mut best) = found.helpers.into_iter().next() else { return Ok(()) };
+    let Some(trial) = changed(experiment, &sites, &best.change.edits) else { return Ok(()) };
+    let after = super::in_all_seeds(&trial, answer, best.outcomes.swap_remove(0).detail)?;
+    if remaining(finding, &after).is_none() {
+        let finding = &mut answer.findings[0];
+        finding.patch = best.change.patch(&sites);
+        finding.instead = Some(best.change.what);
+        finding.verdict_with_advice = Some(after.verdict);
     }
     Ok(())
 }
 
 /// The experiment with some edits. `sites` has one entry for each manifest of its plan.
 fn changed(experiment: &Experiment, sites: &[Site], edits: &[Edit]) -> Option<Experiment> {
-    let mut trial = experiment.trial();
+    let mut trial = experiment.asked_again();
     for (number, object) in objects_mut(&mut trial.plan).enumerate() {
         if edits.iter().any(|edit| edit.site == Some(number)) {
             let json = edited(&sites[number].json, number, edits)?;
@@ -88,7 +98,12 @@ fn changed(experiment: &Experiment, sites: &[Site], edits: &[Edit]) -> Option<Ex
     for edit in edits.iter().filter(|edit| edit.site.is_none()) {
         let kind = Object::from_json(edit.value.clone()).ok()?.kind();
         let object = Arc::new(made::created(kind, edit.value.clone())?);
-        trial.insert(0, "follow the advice", vec![Action::Apply(vec![object])]);
+        // The first pods may already need the object.
+        if trial.plan.imported.is_none() {
+            trial.plan.workload.insert(0, object);
+        } else {
+            trial.insert(0, "follow the advice", vec![Action::Apply(vec![object])]);
+        }
     }
     (trial.plan.initial != Initial::Running || is_admitted(&trial.plan)).then_some(trial)
 }

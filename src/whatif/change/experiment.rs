@@ -163,6 +163,10 @@ impl Experiment {
             }
         };
         let Loaded { mut plan, mut warnings, assumptions, graph, .. } = loaded;
+        // Old manifests are taken to work, so someone else has added the keys that they lack.
+        if question.manifests.is_some() {
+            plan.timings.kubelet.doubtful_references = Default::default();
+        }
         // Manifests don't show the settings of kubelets, so a new sysctl stays unknown.
         let sysctls = &mut plan.timings.kubelet.allowed_unsafe_sysctls;
         if question.manifests.is_some() && sysctls.is_empty() {

@@ -38,6 +38,9 @@ pub struct WeakPoint {
     pub(crate) position: usize,
 }
 
+/// The usual restart of a pod takes less.
+const SHORT: Duration = Duration::from_secs(60);
+
 impl WeakPoint {
     fn new(finding: &Finding, question: usize, position: usize) -> WeakPoint {
         let (verdict, finding) = (finding.class.verdict(), finding.clone());
@@ -45,10 +48,15 @@ impl WeakPoint {
         WeakPoint { verdict, finding, found_in, likewise, takes_down, question, position }
     }
 
-    /// A sort key. Among the harms to workloads, the number of entries that fail decides first.
+    /// A sort key. Lasting harm comes first, and then the harm that fails the most entries.
     pub(crate) fn rank(&self) -> impl Ord + use<> {
         let certain = self.takes_down.iter().filter(|it| it.certain).count();
-        let tier = (self.finding.class.min(Class::FailedEntry), self.verdict);
+        // Harm that may last outweighs a short one that no entry notices.
+        let is_minor = self.verdict >= Verdict::Harm
+            && self.finding.class != Class::ControlPlane
+            && !self.finding.may_last()
+            && (self.verdict > Verdict::Harm || (certain == 0 && self.finding.outage < SHORT));
+        let tier = (is_minor, self.finding.urgency(), self.finding.class != Class::SystemComponent);
         (tier, Reverse((certain, self.takes_down.len())), self.finding.gravity(), Reverse(self.found_in.len()))
     }
 

@@ -155,7 +155,7 @@ fn unless_pool_grows(run: &ObservedRun, workload: &Key, mut why: Explanation) ->
     }
     match &knowledge.node_autoscaler {
         Some(autoscaler) => why.unsure(&format!("the limits of {autoscaler} are not known")),
-        None => why.instead(Remedy::AddNodes),
+        None => why.instead(super::growth::more_nodes(run)),
     }
 }
 

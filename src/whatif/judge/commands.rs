@@ -1,6 +1,7 @@
 //! Finds the plain commands of manifests that are certain to fail. A run may end before they do, or
 //! not start them at all: a CronJob is not due, or an import has masked the old command.
 
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::{Key, Object};
 use clustersim_report::model::path_name;
 use clustersim_simulator::models::script::{Duty, Script, duties};
@@ -45,7 +46,7 @@ fn trouble(run: &ObservedRun, key: &Key, object: &Object) -> Option<String> {
     // The behaviours of an import are measurements of the old commands.
     let (spec, behaviour) = (object.pod_spec()?, run.behaviour(key).filter(|_| run.experiment.plan.imported.is_none()));
     duties(spec).find_map(|(container, duty)| {
-        let commands = spec.commands(container, None)?;
+        let commands = spec.commands(container, Instance::AllOf(object))?;
         let is_described = behaviour.is_some_and(|behaviour| behaviour.overrules(container, duty, &commands));
         let flaw = Script::read(&commands).flaw(duty).filter(|_| !is_described)?;
         Some(format!("the container {} {flaw}", container.name))
@@ -70,5 +71,7 @@ fn scripts(object: &Object, path: &str) -> Vec<(Script, Duty)> {
     let Some(spec) = object.pod_spec() else { return Vec::new() };
     let path = path.trim_end_matches(".command").trim_end_matches(".args");
     let meant = duties(spec).filter(|(container, _)| path.ends_with(&format!("ontainers[{}]", container.name)));
-    meant.map(|(container, duty)| (Script::of_template(spec, container), duty)).collect()
+    meant
+        .filter_map(|(container, duty)| Some((Script::read(&spec.commands(container, Instance::AllOf(object))?), duty)))
+        .collect()
 }

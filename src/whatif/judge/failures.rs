@@ -7,10 +7,14 @@ use clustersim_base::words::some_of;
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::reasons::Setback;
+use clustersim_report::Report;
+use clustersim_report::answer::{Answer, Damage, Scope};
 use clustersim_report::chains::{self, Chain};
 use clustersim_report::model::{path_name, service_of};
+use clustersim_report::origin::Origin;
 use clustersim_simulator::engine::remedy::Remedy;
 
+use super::Risk;
 use super::causes::why_fewer;
 use super::{About, Class, Explanation, Finding};
 use crate::advice::SLEEP;
@@ -43,8 +47,21 @@ pub fn judge(run: &ObservedRun, without: &Measured, services: &[&Key]) -> Vec<Fi
     let (mut found, mut without_hook, mut with_hook) = (Vec::new(), Vec::new(), Vec::new());
     let chains =
         LazyCell::new(|| if run.experiment.plan.has_calls() { chains::failed(run.record()) } else { Vec::new() });
+    let report = LazyCell::new(|| {
+        let report = Report::new(run.record());
+        let answer = Answer::new(&report, Scope { since: run.measured.begin, is_live: false });
+        (report, answer)
+    });
     for mut failing in services.iter().filter_map(|service| worst_minute(run, without, service)) {
         if let Some(why) = blocked(run, &failing) {
+            found.push(of_one_service(run, &failing, why));
+            continue;
+        }
+        let may_be_unwell = |workload: &&Key| run.behaviour(workload).is_some();
+        if (!run.experiment.has_test_traffic
+            || (run.experiment.plan.imported.is_none() && failing.workloads.iter().any(may_be_unwell)))
+            && let Some(why) = by_running_pods(&report, failing.service)
+        {
             found.push(of_one_service(run, &failing, why));
             continue;
         }
@@ -60,7 +77,53 @@ pub fn judge(run: &ObservedRun, without: &Measured, services: &[&Key]) -> Vec<Fi
     }
     found.extend(early_exits(run.experiment, &without_hook, false));
     found.extend(early_exits(run.experiment, &with_hook, true));
+    for finding in &mut found {
+        finding.has_real_requests = !run.experiment.has_test_traffic;
+    }
+    let fails_mostly = |all: Requests| all.failed > all.sent / 2;
+    let is_unmended = |service: &Key| {
+        run.measured.requests.get(service).is_some_and(|all| fails_mostly(requests::sum(&all[all.len() / 2..])))
+    };
+    found.extend(
+        failing_anyway(run, without).filter(|(service, all)| fails_mostly(*all) && is_unmended(service)).map(untested),
+    );
     found
+}
+
+/// The cause that `sim run` gives, if most requests have not failed for lack of a pod.
+fn by_running_pods((report, answer): &(Report, Answer), service: &Key) -> Option<Explanation> {
+    let harm =
+        answer.all().find(|harm| harm.damage() == Damage::Requests && harm.measure.object.as_ref() == Some(service))?;
+    match report.model.record.facts[harm.measure.fact?].fact.setback()?.deepest() {
+        Setback::NoEndpoint | Setback::NotListening { .. } | Setback::Blocked(_) | Setback::Call(_) => None,
+        Setback::TimedOut { is_busy: false, .. } if matches!(harm.origin, Origin::Fault(_)) => None,
+        Setback::TimedOut { .. }
+        | Setback::QueueFull
+        | Setback::UnknownHost
+        | Setback::Errors { .. }
+        | Setback::Slow { .. }
+        | Setback::TooManyCalls
+        | Setback::ExpiredCertificate => answer.cause(report, harm).map(Explanation::new),
+    }
+}
+
+/// The Services to which too many of the scenario's requests fail even without the changes.
+pub fn failing_anyway<'m>(run: &ObservedRun, without: &'m Measured) -> impl Iterator<Item = (&'m Key, Requests)> {
+    let sums = without
+        .requests
+        .iter()
+        .filter(|_| !run.experiment.has_test_traffic)
+        .map(|(service, seconds)| (service, requests::sum(seconds)));
+    sums.filter(|(_, all)| {
+        all.failed > 1 && f64::from(all.failed) > run.experiment.question.max_failed * f64::from(all.sent)
+    })
+}
+
+fn untested((service, Requests { sent, failed }): (&Key, Requests)) -> Finding {
+    let summary = format!("{failed} of {sent} requests to {} fail even without the change", path_name(service));
+    let why =
+        Explanation::new("so the run can't show what the change does to them").instead("find their cause with sim run");
+    Finding::unknown(Risk::Untested, service, summary, why)
 }
 
 /// What stops most of the failing requests on their way to the Service, such as its load balancer.

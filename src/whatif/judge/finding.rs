@@ -6,6 +6,7 @@ use std::fmt::Display;
 use clustersim_base::Duration;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Hindrance;
+use clustersim_report::answer::{Damage, Gravity};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::remedy::Remedy;
@@ -101,6 +102,12 @@ pub struct Finding {
     /// Empty if it is not known.
     pub cause: String,
     pub instead: Option<String>,
+    /// The manifests that the advice changes, as strategic merge patches in YAML.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub patch: String,
+    /// Whether the failed requests are those of the scenario.
+    #[serde(skip)]
+    pub(crate) has_real_requests: bool,
     /// The workloads that suffer, as `NAMESPACE/NAME`.
     pub workloads: Vec<String>,
     /// The entries that it takes down, or may take down.
@@ -165,6 +172,8 @@ impl Finding {
             cause: why.cause,
             instead: why.instead.as_ref().map(ToString::to_string),
             verdict_with_advice: None,
+            patch: String::new(),
+            has_real_requests: false,
             remedy: why.instead,
             would_be,
             workloads: Vec::new(),
@@ -246,13 +255,43 @@ impl Finding {
         rest.is_some_and(|namespace| namespace.is_empty() || namespace.ends_with('/'))
     }
 
-    /// A sort key that puts the gravest first. Among harms to workloads, that is the longest time
-    /// without any ready pod.
+    /// A sort key that puts the gravest first.
     pub fn gravity(&self) -> impl Ord + use<> {
-        let is_outage = self.outage > Duration::ZERO && self.class.verdict() == Verdict::Harm;
-        let (tier, outage) =
-            if is_outage { (Class::MissingReplicas, self.outage) } else { (self.class, Duration::ZERO) };
-        (tier, Reverse(outage), self.class, Reverse(self.seeds.len()))
+        let size = if self.class.verdict() == Verdict::Harm { self.outage.nanos() } else { 0 };
+        (self.urgency(), Gravity::new(self.lasts(), self.damage(), size), self.class, Reverse(self.seeds.len()))
+    }
+
+    /// The part of the order that comes before any size. A stopped control plane explains all else.
+    pub(crate) fn urgency(&self) -> impl Ord + use<> {
+        (self.class != Class::ControlPlane, self.class.verdict(), !self.lasts())
+    }
+
+    fn lasts(&self) -> bool {
+        self.class.verdict() == Verdict::Harm && self.may_last()
+    }
+
+    /// Whether it is harm that does not pass, if its cause is certain.
+    pub(crate) fn may_last(&self) -> bool {
+        self.would_be.verdict() == Verdict::Harm
+            && (self.outage == FOR_GOOD
+                || matches!(self.would_be, Class::LostPod | Class::MissingReplicas | Class::SystemComponent))
+    }
+
+    fn damage(&self) -> Damage {
+        match self.class {
+            Class::Blocked => Damage::Change,
+            Class::Unknown | Class::Dip => Damage::Risk,
+            Class::FailedEntry | Class::SystemComponent => Damage::Requests,
+            Class::LostPod => Damage::Work,
+            _ if self.outage > Duration::ZERO => Damage::Outage,
+            Class::CutCall | Class::NoEndpoint | Class::NoReadyPod => Damage::Outage,
+            // Its Service still has endpoints, so it follows the outages. Test traffic only stands
+            // for the missing pods.
+            Class::FailedRequests if self.has_real_requests => Damage::Outage,
+            Class::MissingReplicas | Class::BelowBudget | Class::BelowStrategy | Class::FailedRequests => Damage::Pods,
+            Class::ControlPlane => Damage::ControlPlane,
+            Class::Latent => Damage::Risk,
+        }
     }
 }
 

@@ -219,6 +219,9 @@ fn without_port(run: &ObservedRun, key: &Key) -> Option<Finding> {
     let service = run.get(key)?.as_service()?;
     let candidates = run.coverage().candidates(run.get(key)?);
     let port = missing_port(service, candidates.into_iter().filter_map(|workload| run.get(workload)))?;
+    if !port.is_named && run.experiment.plan.networking.has_open_ports {
+        return None;
+    }
     let old_pods = run.before.values().map(|stored| &*stored.object).filter(|it| it.kind() == Kind::Pod);
     if run.old(key).and_then(Object::as_service).and_then(|old| missing_port(old, old_pods)).is_some() {
         return None;

@@ -57,6 +57,7 @@ use crate::run::{Measured, ObservedRun};
 
 pub(crate) use calls::KnownGraph;
 pub use calls::{FailedEntry, SharedGraph};
+pub(crate) use failures::failing_anyway;
 pub use finding::{About, Class, Finding};
 pub(crate) use finding::{Explanation, FOR_GOOD};
 pub(crate) use names::MAYBE;
@@ -71,6 +72,7 @@ pub(crate) fn judge(run: &ObservedRun, without: &Measured, alone: Option<&Alone>
     found.extend(unknown::judge(run, alone));
     found.extend(autoscaled::pools::judge(run, alone));
     found.extend(autoscaled::spot::without_machines(run));
+    references::lead(&mut found);
     bad_image::replace_findings(run, without, &mut found);
     own_outage::name(run, &mut found);
     commands::add_findings(run, &mut found);

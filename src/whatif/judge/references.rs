@@ -1,6 +1,7 @@
 //! Finds the objects and keys that pods, Ingresses or bindings name, and that the changes leave
-//! missing. Simulated pods start without them.
+//! missing. Simulated pods mostly start without them.
 
+use clustersim_base::Order;
 use clustersim_base::SortedSet;
 use clustersim_objects::pod::pull_secrets;
 use clustersim_objects::print::look::{Look, plain};
@@ -62,19 +63,18 @@ fn needs(object: &Object) -> Vec<Need> {
         return services.chain(secrets.chain(class).map(optional)).collect();
     }
     let Some(spec) = object.pod_spec() else { return Vec::new() };
-    let mut all: Vec<Need> = spec.references().iter().map(|it| need(it.kind.name(), &it.name, None)).collect();
+    let mut all = Vec::new();
+    for reference in spec.all_references() {
+        for key in [None].into_iter().chain(reference.keys.iter().map(|key| Some(key.as_str()))) {
+            all.push(Need { is_optional: reference.is_optional, ..need(reference.kind.name(), &reference.name, key) });
+        }
+    }
     all.extend(pull_secrets(&spec.rest).iter().map(|name| need("Secret", name, None)));
     let named = |field: &str| spec.rest.get(field).and_then(Value::as_str).filter(|name| !name.is_empty());
     let account = named("serviceAccountName").or(named("serviceAccount")).filter(|name| *name != "default");
     all.extend(account.map(|name| need("ServiceAccount", name, None)));
     all.extend(named("runtimeClassName").map(|name| need("RuntimeClass", name, None)));
-    let lists = state::containers(object).filter_map(|it| it.rest.get("env")?.as_array());
-    let variables: Vec<&Value> = lists.flatten().map(|variable| &variable["valueFrom"]).collect();
-    let imports = || state::containers(object).filter_map(|it| it.rest.get("envFrom")).flat_map(|it| it.list(""));
-    for (kind, variable, import, volume) in [
-        ("ConfigMap", "configMapKeyRef", "configMapRef", "configMap"),
-        ("Secret", "secretKeyRef", "secretRef", "secret"),
-    ] {
+    for (kind, volume) in [("ConfigMap", "configMap"), ("Secret", "secret")] {
         let mounts = state::containers(object).filter_map(|it| it.rest.get("volumeMounts"));
         for mount in mounts.flat_map(|it| it.list("")).filter(|it| !it.text("subPath").is_empty()) {
             let source =
@@ -83,24 +83,14 @@ fn needs(object: &Object) -> Vec<Need> {
             let name = source.and_then(|it| it["name"].as_str().or(it["secretName"].as_str()));
             all.extend(name.map(|name| need(kind, name, Some(mount.text("subPath")))));
         }
-        let projected = spec.volumes.iter().filter_map(|it| it.rest.get("projected")).flat_map(|it| it.list("sources"));
-        let volumes = spec.volumes.iter().filter_map(|it| it.rest.get(volume)).chain(projected.map(|it| &it[volume]));
-        for source in variables.iter().map(|it| &it[variable]).chain(imports().map(|it| &it[import])).chain(volumes) {
-            let Some(name) = source["name"].as_str().or(source["secretName"].as_str()) else { continue };
-            let entries = source.list("items").iter().chain([source]).filter_map(|it| it["key"].as_str());
-            let is_optional = source.flag("optional");
-            let entries = entries.map(Some).chain(is_optional.then_some(None));
-            all.extend(entries.map(|entry| Need { is_optional, ..need(kind, name, entry) }));
-        }
     }
     all.retain(|need| need.object.name() != "kube-root-ca.crt");
     all
 }
 
 fn has_entry(object: &Object, entry: &str) -> bool {
-    let json = object.to_json();
-    ["data", "binaryData", "stringData"].iter().any(|field| json[field].get(entry).is_some())
-        || json.list("spec.ports").iter().any(|port| port.plain("port") == entry || port.text("name") == entry)
+    let mut ports = object.as_service().into_iter().flat_map(|service| &service.spec.ports);
+    object.has_key(entry) || ports.any(|port| port.port.to_string() == entry || *port.name == *entry)
 }
 
 /// Whether a custom resource makes its controller create this Secret.
@@ -206,4 +196,9 @@ fn missing_reference(run: &ObservedRun, user: &Key, need: &Need, was_used: bool,
     let risk = if replaces { Risk::BrokenReference } else { Risk::UnseenObject };
     let summary = format!("{name} needs {what}, which {fate}");
     Some(Finding::unknown(risk, user, summary, why.instead(instead)).named(path_name(needed)))
+}
+
+/// A missing key comes before the roll-out that it blocks.
+pub fn lead(findings: &mut [Finding]) {
+    findings.order_by_key(|finding| !(finding.class == Class::Blocked && finding.name.risk == Risk::MissingEntry));
 }

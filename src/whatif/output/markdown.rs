@@ -27,6 +27,10 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
     }
     field("Time", &duration(answer));
     field("Harmed", if answer.harmed.is_empty() { "none" } else { "" });
+    if let Some(first) = judged.first().filter(|first| !first.patch.is_empty()) {
+        // No text can end an indented block.
+        blocks.push(Vec::from_iter(first.patch.lines().map(|line| format!("    {}", printable(line)))).join("\n"));
+    }
     let (shown, further) = answer.harmed.split_at(answer.harmed.len().min(MOST_WORKLOADS));
     let row = |name: &String| {
         let harm = judged.iter().find(|finding| finding.workloads.contains(name))?;

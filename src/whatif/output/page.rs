@@ -10,7 +10,7 @@ use clustersim_report::page::{Curve, Figure, Interest, Lane, Line, Millis, Page,
 
 use super::{picture, text};
 use crate::NoAnswer;
-use crate::answer::{Answer, Verdict};
+use crate::answer::Answer;
 use crate::change::experiment::Experiment;
 use crate::judge::{Class, Finding};
 use crate::run::Measured;
@@ -20,13 +20,7 @@ use crate::run::gauges::Level;
 const MOST_LISTED: usize = 200;
 const RUNS: [&str; 2] = ["without", "with the change"];
 
-pub(crate) fn tone(verdict: Verdict) -> Tone {
-    match verdict {
-        Verdict::Blocked | Verdict::Harm => Tone::Bad,
-        Verdict::Unsure => Tone::Warn,
-        Verdict::NoHarmFound => Tone::Good,
-    }
-}
+pub(crate) use clustersim_report::page::tone;
 
 /// Simulates the shown seed again, unless the answer has kept its record.
 pub fn page(experiment: &Experiment, answer: &Answer) -> Result<Page, NoAnswer> {
@@ -36,7 +30,8 @@ pub fn page(experiment: &Experiment, answer: &Answer) -> Result<Page, NoAnswer> 
     let inferred = answer.graph.0.graph.calls.iter().filter(|(_, call)| call.matters());
     let inferred: Vec<(Key, Key)> = inferred.map(|(ends, _)| ends.clone()).collect();
     let workloads = first.map_or(&[][..], |first| &first.workloads);
-    let interest = Interest { since: begin, workloads, live: None, inferred: &inferred };
+    let entries = Vec::from_iter(answer.graph.0.graph.entries.keys().cloned());
+    let interest = Interest { since: begin, workloads, live: None, inferred: &inferred, entries: &entries };
     let mut page = Page::new(&Report::new(&record), interest);
     let begin = Millis::between(plan.start, begin);
     if page.answer.at < begin || first.is_none_or(|first| first.would_be >= Class::Latent) {
@@ -73,6 +68,11 @@ pub fn page(experiment: &Experiment, answer: &Answer) -> Result<Page, NoAnswer> 
     page.sections = sections(answer);
     let mut both: Vec<Lane> =
         picture::rows(answer).into_iter().map(|key| gauges(&page, answer, key, plan.start)).collect();
+    // A Service often has the name and the ready pods of its workload.
+    both.dedup_by(|one, other| {
+        one.label == other.label
+            && one.curves[0].points.iter().map(|it| it.1).eq(other.curves[0].points.iter().map(|it| it.1))
+    });
     both.extend(failures(answer, plan.start));
     let is_change = |lane: &&Lane| lane.curves.is_empty() && lane.children.is_empty();
     let place = page.lanes.iter().take_while(is_change).count();
@@ -98,6 +98,7 @@ fn sections(answer: &Answer) -> Vec<Section> {
     let of_nodes =
         text::node_lists(answer, MOST_LISTED).into_iter().map(|(title, lines)| list(title, Tone::Plain, &lines));
     let others = [
+        judged.first().and_then(|first| Section::verbatim("Patch", &first.patch)),
         list("Skipped", Tone::Warn, &answer.skipped),
         list("Warnings", Tone::Warn, &answer.warnings),
         list("Assumed", Tone::Warn, &answer.assumptions),

@@ -1,8 +1,11 @@
 //! The savings as text, Markdown, page and picture.
 
+use clustersim_base::Order;
+use clustersim_base::SortedSet;
 use clustersim_base::text::{printable, shorten};
 use clustersim_base::words::{count, grouped};
 use clustersim_canvas::{Canvas, HEADER, MARGIN, Swatch, WIDTH, palette};
+use clustersim_report::page::TableRow;
 use clustersim_report::page::{Figure, Page, Table, Tone};
 use clustersim_report::picture::legend;
 
@@ -13,11 +16,14 @@ use super::text::{some, word};
 use crate::NoAnswer;
 use crate::answer::Verdict;
 use crate::judge::Finding;
+use crate::savings::safest;
 use crate::savings::{Row, Savings, Survival, Survives};
 
 const COLUMNS: [&str; 7] = ["measure", "saves", "cost", "nodes", "disturbs", "survives a node", "survives a zone"];
 const LEGEND: &str = "Dollars per month. A numbered measure saves this on top of consolidation. The measures overlap, so \
     don't add them up. \"outage\": all pods come back, but a workload has no ready pod meanwhile.";
+const PAGE_LEGEND: &str = "Each row includes consolidation; a click shows its details. \"outage\": all pods come back, \
+                           but a workload has no ready pod meanwhile.";
 /// The columns of a line of text.
 const LINE: usize = 120;
 /// The entries of a list without `--verbose`.
@@ -29,8 +35,8 @@ fn signed(dollars: f64) -> String {
 }
 
 /// A row that has met an unknown never says that it saves nothing.
-fn saves(row: &Row) -> String {
-    match row.saves_dollars_per_month {
+fn saves(row: &Row, dollars: Option<f64>) -> String {
+    match dollars {
         _ if row.kind == "today" => String::new(),
         None => "unknown".to_owned(),
         Some(dollars) if dollars <= 0.0 && !row.is_sure => "unsure".to_owned(),
@@ -59,7 +65,15 @@ fn cells(row: &Row) -> [String; 7] {
         verdict => format!("{}, {}", count(pods, "pod"), word(verdict)),
     };
     let (cost, nodes) = (row.dollars_per_month.map_or("unknown".to_owned(), rounded), grouped(row.nodes as u64));
-    [row.measure.clone(), saves(row), cost, nodes, disturbs, survives(&row.node_loss), survives(&row.zone_loss)]
+    [
+        row.measure.clone(),
+        saves(row, row.saves_dollars_per_month),
+        cost,
+        nodes,
+        disturbs,
+        survives(&row.node_loss),
+        survives(&row.zone_loss),
+    ]
 }
 
 /// The summaries of the harm, the first with its remedy.
@@ -73,7 +87,7 @@ fn harm(findings: &[Finding], most: usize) -> Vec<String> {
 }
 
 /// The workloads that a loss harms. A measure has only those that suffer more than today.
-fn suffering(row: &Row, survival: &Survival, most: usize) -> Vec<String> {
+fn suffering(row: &Row, survival: &Survival, most: usize, doubts: &mut SortedSet<String>) -> Vec<String> {
     let is_shown = |name: &&String| row.kind == "today" || survival.worse_for.contains(name);
     let mut causes: Vec<(&String, Vec<String>)> = Vec::new();
     for (name, cause) in survival.lost.iter().filter(|(name, _)| is_shown(name)) {
@@ -89,11 +103,12 @@ fn suffering(row: &Row, survival: &Survival, most: usize) -> Vec<String> {
     let down = (!down.is_empty()).then(|| format!("no ready pod for a while: {}", some(&down, most).join(", ")));
     let doubt =
         survival.doubts.first().filter(|_| survival.survives == Survives::Unsure).map(|it| format!("unsure: {it}"));
+    let doubt = doubt.filter(|doubt| doubts.insert(doubt.clone()));
     some(&lost, most).into_iter().chain(down).chain(doubt).collect()
 }
 
-/// The parts of a row that the table lacks, each with its title.
-fn details(row: &Row, most: usize) -> Vec<(&'static str, Vec<String>)> {
+/// The parts of a row that the table lacks, each with its title. `doubts` has those that were told.
+fn details(row: &Row, most: usize, doubts: &mut SortedSet<String>) -> Vec<(&'static str, Vec<String>)> {
     let disturbed: Vec<String> =
         row.disturbed.iter().map(|it| format!("{} ({})", it.workload, count(it.pods, "pod"))).collect();
     let new_nodes: Vec<String> = row.new_nodes.iter().map(|(name, nodes)| format!("{nodes} {name}")).collect();
@@ -101,7 +116,8 @@ fn details(row: &Row, most: usize) -> Vec<(&'static str, Vec<String>)> {
         none if none.is_empty() => vec!["no harm found if the spot nodes of a zone are interrupted".to_owned()],
         found => found,
     });
-    let loss = |survival: &Option<Survival>| survival.as_ref().map(|it| suffering(row, it, most)).unwrap_or_default();
+    let mut loss =
+        |survival: &Option<Survival>| survival.as_ref().map(|it| suffering(row, it, most, doubts)).unwrap_or_default();
     let all = [
         ("Do", row.remedy.clone()),
         ("Seeds", Vec::from_iter(row.range.map(|[least, most]| format!("save {} to {}", signed(least), signed(most))))),
@@ -146,42 +162,42 @@ impl Savings {
         known.filter(|row| row.is_whole()).min_by(|one, other| rank(one).total_cmp(&rank(other))).unwrap_or(&self.today)
     }
 
+    fn safest(&self) -> Option<&Row> {
+        safest(&self.today, &self.as_configured, self.rows().skip(1))
+    }
+
+    /// What a row saves together with consolidation.
+    fn total_saving(&self, row: &Row) -> Option<f64> {
+        Some(self.today.dollars_per_month? - row.dollars_per_month?)
+    }
+
     fn headline(&self) -> String {
-        let (best, nodes) = (self.best(), count(self.today.nodes, "node"));
-        // A doubt that the cluster of today lacks is a new risk.
-        let is_no_worse = |own: &Option<Survival>, today: &Option<Survival>| {
-            let had_doubts = today.as_ref().is_some_and(|it| !it.doubts.is_empty());
-            own.as_ref()
-                .is_some_and(|it| it.worse_for.is_empty() && !it.is_partial && (had_doubts || it.doubts.is_empty()))
-        };
-        let is_safe = |row: &&Row| {
-            row.verdict == Verdict::NoHarmFound
-                && !row.may_miss_peaks
-                && is_no_worse(&row.node_loss, &self.today.node_loss)
-                && is_no_worse(&row.zone_loss, &self.today.zone_loss)
-        };
-        // A further measure comes after the moves of consolidation.
-        let rows = self.rows().filter(is_safe).filter(|_| is_safe(&&self.as_configured));
-        let safe = rows.filter_map(|row| row.dollars_per_month).fold(f64::INFINITY, f64::min);
+        let nodes = count(self.today.nodes, "node");
         let unsure = if self.doubts.is_empty() { "" } else { "UNSURE: " };
-        let result = match self.today.dollars_per_month.zip(best.dollars_per_month) {
-            Some((today, least)) if least < today => format!(
-                "{} a month for {nodes}: up to {} ({:.0} %) can be saved, {}",
-                rounded(today),
-                rounded(today - least),
-                100.0 * (today - least) / today,
-                match safe < today {
-                    true => format!("{} of it without harm or new risk", rounded(today - safe)),
-                    false => "but all of it may bring harm or a new risk".to_owned(),
-                }
-            ),
-            Some((today, _)) => format!("{} a month for {nodes}, and no simulated measure lowers that", rounded(today)),
-            None if best.nodes < self.today.nodes => {
-                format!("an unknown cost for {nodes}, of which {} could go", self.today.nodes - best.nodes)
-            }
-            None => format!("an unknown cost for {nodes}"),
+        let Some(today) = self.today.dollars_per_month else {
+            let fewer = self.today.nodes.saturating_sub(self.best().nodes);
+            let spare = if fewer > 0 { format!(", of which {fewer} could go") } else { String::new() };
+            return format!("{unsure}an unknown cost for {nodes}{spare}");
         };
-        format!("{unsure}{result}")
+        let most = self.total_saving(self.best()).unwrap_or(0.0);
+        let result = match (self.safest().and_then(|row| Some((row, self.total_saving(row)?))), self.doubts.first()) {
+            (Some((row, saved)), _) => {
+                let by = if row.kind == "asConfigured" {
+                    "consolidation".to_owned()
+                } else {
+                    format!("consolidation, and {}", row.measure)
+                };
+                format!(
+                    ": {} ({:.0} %) can be saved without harm or new risk ({by})",
+                    rounded(saved),
+                    100.0 * saved / today
+                )
+            }
+            (None, _) if most <= 0.0 => ", and no simulated measure lowers that".to_owned(),
+            (None, Some(doubt)) => format!(", and no saving is known to be safe: {doubt}"),
+            (None, None) => format!(": each saving, of up to {}, may bring harm or a new risk", rounded(most)),
+        };
+        format!("{unsure}{} a month for {nodes}{result}", rounded(today))
     }
 
     /// Each row with its number, which only the single measures have.
@@ -207,19 +223,26 @@ impl Savings {
         let most = if verbose { usize::MAX } else { FEW };
         let head = (String::new(), COLUMNS.map(str::to_uppercase));
         let rows = self.numbered().map(|(number, row)| (number, cells(row).map(|cell| printable(&cell).into_owned())));
-        let table: Vec<(String, [String; 7])> = [head].into_iter().chain(rows).collect();
-        let mut lines = vec![self.headline(), String::new()];
+        let table =
+            Vec::from_iter([head].into_iter().chain(rows).map(|(number, cells)| (number, self.shown_cells(cells))));
+        let mut lines = vec![printable(&self.headline()).into_owned(), String::new()];
         for (number, cells) in &table {
             let padded = cells.iter().enumerate().map(|(column, cell)| {
                 let width = table.iter().map(|(_, cells)| cells[column].chars().count()).max().unwrap_or(0);
-                if (1..=3).contains(&column) { format!("  {cell:>width$}") } else { format!("  {cell:width$}") }
+                if (1..cells.len() - 3).contains(&column) {
+                    format!("  {cell:>width$}")
+                } else {
+                    format!("  {cell:width$}")
+                }
             });
             lines.push(format!("{number:>2}{}", padded.collect::<String>()).trim_end().to_owned());
         }
         lines.extend([String::new()].into_iter().chain(wrapped(LEGEND, LINE, 0)));
+        let mut doubts = SortedSet::new();
         for (number, row) in self.numbered() {
-            let parts =
-                details(row, most).into_iter().flat_map(|(title, entries)| titled(&format!("    {title}:"), &entries));
+            let parts = details(row, most, &mut doubts)
+                .into_iter()
+                .flat_map(|(title, entries)| titled(&format!("    {title}:"), &entries));
             let parts: Vec<String> = parts.collect();
             if !parts.is_empty() {
                 lines.extend(
@@ -246,33 +269,62 @@ impl Savings {
         format!("\n{}\n\n```sh\n{}\n```\n\n", blocks.join("\n\n"), printable(command))
     }
 
-    /// The table, above the run with the lowest cost.
+    /// The table, above the run with the largest safe saving.
     pub fn page(&self) -> Result<Page, NoAnswer> {
         let (trial, answer) = &self.shown;
         let mut page = super::page::page(trial, answer)?;
         let tone = if self.doubts.is_empty() { Tone::Plain } else { Tone::Warn };
         page.subtitle = format!("savings · the map and the timeline show: {}", answer.changes.join(", then "));
         (page.answer.tone, page.answer.label, page.answer.headline) = (tone, "savings".to_owned(), self.headline());
-        page.answer.lines =
-            [LEGEND.to_owned()].into_iter().chain(self.doubts.first().map(|it| format!("Unsure: {it}"))).collect();
-        let figures = [(&self.today, "today"), (self.best(), "at least")].map(|(row, when)| {
-            let [_, _, cost, ..] = cells(row);
-            Figure::new(cost, &format!("a month for {} {when}", count(row.nodes, "node")), Tone::Plain)
+        page.answer.lines = vec![PAGE_LEGEND.to_owned()];
+        page.answer.lines.extend(
+            self.doubts
+                .first()
+                .filter(|doubt| !page.answer.headline.contains(*doubt))
+                .map(|it| format!("Unsure: {it}")),
+        );
+        page.figures.clear();
+        for (row, when) in [(Some(&self.today), "today"), (self.safest(), "without new risk")] {
+            let Some((row, cost)) = row.and_then(|row| Some((row, row.dollars_per_month?))) else { continue };
+            page.figures.push(Figure::new(
+                rounded(cost),
+                &format!("a month for {} {when}", count(row.nodes, "node")),
+                Tone::Plain,
+            ));
+        }
+        let mut rows = Vec::from_iter(self.rows());
+        rows.order_by_key(|row| (row.kind != "today", self.safest().is_none_or(|safest| !std::ptr::eq(safest, *row))));
+        let columns = ["risk"].into_iter().chain(self.shown_cells(COLUMNS)).map(str::to_owned).collect();
+        page.table = Some(Table {
+            title: "Savings".to_owned(),
+            columns,
+            rows: rows.into_iter().map(|row| self.table_row(row)).collect(),
         });
-        page.figures = figures.into();
-        let row = |row: &Row| {
-            let [measure, saves, others @ ..] = cells(row);
-            let saves = if saves.is_empty() { "today".to_owned() } else { saves };
-            let cells =
-                [vec![saves], [vec![measure], paragraphs(row)].concat()].into_iter().chain(others.map(|it| vec![it]));
-            (if row.kind == "today" { Tone::Plain } else { super::page::tone(row.verdict) }, cells.collect())
-        };
-        let mut columns = COLUMNS.map(str::to_owned).to_vec();
-        columns.swap(0, 1);
-        page.table = Some(Table { title: "Savings".to_owned(), columns, rows: self.rows().map(row).collect() });
         let lists = self.lists(usize::MAX).into_iter();
         page.sections = lists.filter_map(|(title, entries)| super::page::list(title, Tone::Warn, &entries)).collect();
         Ok(page)
+    }
+
+    fn table_row(&self, row: &Row) -> TableRow {
+        let (tone, risk) = match row.verdict {
+            _ if row.kind == "today" => (Tone::Plain, "today"),
+            _ if row.is_safe(&self.today) && self.as_configured.is_safe(&self.today) => (Tone::Good, "safe"),
+            Verdict::NoHarmFound => (Tone::Warn, "risky"),
+            verdict => (super::page::tone(verdict), word(verdict)),
+        };
+        let mut own = cells(row);
+        own[1] = saves(row, self.total_saving(row));
+        let cells = [risk.to_owned()].into_iter().chain(self.shown_cells(own)).map(|text| vec![text]).collect();
+        TableRow { tone, cells, details: paragraphs(row), code: String::new() }
+    }
+
+    /// Without prices, a table has no columns with dollars.
+    fn shown_cells<T>(&self, cells: [T; 7]) -> Vec<T> {
+        let mut cells = Vec::from(cells);
+        if self.rows().all(|row| row.dollars_per_month.is_none()) {
+            cells.drain(1..3);
+        }
+        cells
     }
 
     /// One bar for the cost after each measure, and one for its nodes.
@@ -328,7 +380,10 @@ impl Savings {
 }
 
 fn paragraphs(row: &Row) -> Vec<String> {
-    details(row, FEW).into_iter().map(|(title, entries)| format!("{title}: {}", entries.join("; "))).collect()
+    details(row, FEW, &mut SortedSet::new())
+        .into_iter()
+        .map(|(title, entries)| format!("{title}: {}", entries.join("; ")))
+        .collect()
 }
 
 /// The lines of a list, with its title before the first.

@@ -1,5 +1,6 @@
 //! `report.html` of a survey: the table of weak points, and the gravest case.
 
+use clustersim_report::page::TableRow;
 use clustersim_report::page::{Figure, Line, Page, Section, Table, Tone};
 
 use super::page::{self, caveats, list, tone};
@@ -25,11 +26,15 @@ impl Survey {
             let parts = parts.iter().filter(|(_, text)| !text.is_empty());
             let texts = [summary].into_iter().chain(parts.map(|(title, text)| format!("{title}: {text}")));
             let verdict = vec![word(point.verdict).to_owned()];
-            (tone(point.verdict), vec![verdict, some(&point.found_in, MOST_NAMES), texts.collect()])
+            let cells = vec![verdict, texts.collect(), some(&point.found_in, MOST_NAMES)];
+            let case = &ranking.questions[point.question];
+            let details =
+                case.findings.iter().take(MOST_NAMES).map(|it| format!("{}: {}", case.name, it.summary)).collect();
+            TableRow { tone: tone(point.verdict), cells, details, code: point.finding.patch.clone() }
         };
         page.table = (!ranking.weak_points.is_empty()).then(|| Table {
             title: "Weak points".to_owned(),
-            columns: ["verdict", ranking.each.noun(), "weak point"].map(str::to_owned).to_vec(),
+            columns: ["verdict", "weak point", ranking.each.noun()].map(str::to_owned).to_vec(),
             rows: ranking.weak_points.iter().map(row).collect(),
         });
         let case = |case: &Case| Line::new(tone(case.verdict), format!("{}: {}", case.name, word(case.verdict)));

@@ -13,12 +13,7 @@ use crate::run::fleet::FleetChange;
 const FEW: usize = 8;
 
 pub(crate) fn word(verdict: Verdict) -> &'static str {
-    match verdict {
-        Verdict::Blocked => "blocked",
-        Verdict::Harm => "harm",
-        Verdict::Unsure => "unsure",
-        Verdict::NoHarmFound => "no harm found",
-    }
+    verdict.word()
 }
 
 /// `BLOCKED (5 of 5 seeds): the drain does not finish within 30 min`
@@ -123,6 +118,7 @@ pub fn text(answer: &Answer, verbose: bool) -> String {
     let others: Vec<String> = others.map(|finding| sentence(answer, finding)).collect();
     let dips: Vec<String> = dips.iter().map(|finding| summary(answer, finding)).collect();
     let last = [
+        ("Patch", judged.iter().take(1).flat_map(|first| first.patch.lines().map(str::to_owned)).collect()),
         ("Effects", some(&answer.effects, most)),
         ("Smaller dips", some(&dips, most)),
         ("Time", vec![duration(answer)]),

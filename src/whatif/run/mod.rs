@@ -33,6 +33,7 @@ use std::sync::Arc;
 use alone::Alone;
 use clustersim_base::Name;
 use clustersim_objects::Key;
+use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use rayon::prelude::*;
@@ -112,13 +113,17 @@ fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<See
 
 fn judged(with: ObservedRun, without: Measured, alone: Option<&Alone>) -> SeedResult {
     let (findings, assumptions) = judge::judge(&with, &without, alone);
+    let mut unhealthy = with.unhealthy.clone();
+    for (service, all) in judge::failing_anyway(&with, &without) {
+        unhealthy.push(format!("the Service {} ({} of {} requests fail)", path_name(service), all.failed, all.sent));
+    }
     SeedResult {
         seed: with.seed(),
         findings,
         effects: judge::effects::describe(&with),
         nodes: fleet::due_to_changes(&with, alone),
         left_alone: alone.and_then(|alone| alone.change.clone()),
-        unhealthy: with.unhealthy.clone(),
+        unhealthy,
         assumptions,
         took: with.last_effect.since(with.measured.begin),
         is_steady: with.is_steady,

@@ -108,6 +108,8 @@ pub struct ObservedRun<'e> {
     record: OnceCell<Record>,
     /// The cache of `judge/growth.rs`.
     pub helped_by_growth: OnceCell<SortedSet<Key>>,
+    /// How many copies of each node would make room for the Pending pods.
+    pub nodes_to_add: OnceCell<SortedMap<Name, usize>>,
 }
 
 impl<'e> ObservedRun<'e> {
@@ -124,6 +126,7 @@ impl<'e> ObservedRun<'e> {
             before: SortedMap::new(),
             owners: SortedMap::new(),
             unhealthy: Vec::new(),
+            nodes_to_add: OnceCell::new(),
             steps: SortedMap::new(),
             refused_base: None,
             begun: Vec::new(),

@@ -19,7 +19,7 @@ const LEAST_RATE: u64 = 500;
 /// Adds a client for each Service with a selector and an address. Returns whether there is any.
 pub fn add_test_traffic(plan: &mut Plan) -> bool {
     let is_served = |service: &Service| {
-        !service.spec.selector.is_empty() && service.spec.cluster_ip != "None" && service.spec.kind != "ExternalName"
+        !service.spec.selector.is_empty() && !service.is_headless() && service.spec.kind != "ExternalName"
     };
     let services = plan.manifests().filter(|object| object.as_service().is_some_and(is_served));
     let is_balanced = |object: &Object| object.as_service().is_some_and(Balancer::is_implied_by);

@@ -13,6 +13,12 @@ impl Experiment {
         Experiment { is_trial: true, keeps_record_of: None, ..self.clone() }
     }
 
+    /// A copy to which a remedy is applied. It keeps all judges, so the original is its control: a
+    /// finding can't vanish because no judge has looked for it.
+    pub(crate) fn asked_again(&self) -> Experiment {
+        Experiment { keeps_record_of: None, ..self.clone() }
+    }
+
     /// Adds a change at this position among the others. Returns the subject of findings about it.
     pub(crate) fn insert(&mut self, position: usize, description: &str, actions: Vec<Action>) -> About {
         let steps = actions.into_iter().map(|action| add_step(&mut self.plan, description, action)).collect();

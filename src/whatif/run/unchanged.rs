@@ -12,6 +12,7 @@
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use clustersim_base::{Duration, SortedMap, Time};
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::{Key, Kind, Object, Phase, Pod, TaintEffect};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::usage::{Level, Usage};
@@ -171,7 +172,7 @@ pub fn is_idle(run: &ObservedRun) -> bool {
     let has_script = |pod: &Pod| {
         let mut containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
         (plan.imported.is_none() || pod.meta.creation_timestamp >= Some(plan.start))
-            && containers.any(|it| pod.spec.commands(it, Some(pod)).is_some())
+            && containers.any(|it| pod.spec.commands(it, Instance::Pod(pod)).is_some())
     };
     let stays =
         |pod: &Pod| pod.is_active() && pod.is_ready() && pod.spec.active_deadline_seconds.is_none() && !has_script(pod);

@@ -10,7 +10,7 @@ use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::pod::ResourceList;
 use clustersim_objects::{Key, Kind, Labels, Object, Pod, ServedKinds};
 use clustersim_protocol::wire::scaling::{CapacityType, Owner};
-use clustersim_scenario::pools::is_control_plane;
+use clustersim_scenario::pools::{self, is_control_plane};
 use clustersim_simulator::engine::plan::{Action, CloudPlan, NodePlan, Plan};
 use serde_json::{Value, json};
 
@@ -125,7 +125,11 @@ pub fn autoscale(plan: &mut Plan) -> Option<String> {
     // An autoscaler without known groups may have flags that would keep all nodes.
     cloud.autoscalers.groups.iter_mut().filter(|it| it.groups.is_empty()).for_each(|it| it.scale_down_enabled = true);
     pools.iter().for_each(|(name, nodes)| add_group(&mut cloud, name, nodes, (1, 2 * nodes.len())));
-    let names = some_of(pools.first_key_value().map(|_| pools.keys())?.map(Name::to_string));
+    let nodes = Vec::from_iter(pools.values().flatten().copied());
+    if nodes.is_empty() {
+        return None;
+    }
+    let names = some_of(pools::of(&nodes).into_iter().map(|pool| pool.name));
     plan.cloud = Some(Arc::new(cloud));
     Some(format!("let the Cluster Autoscaler resize {names}, from 1 node to twice the present size"))
 }

@@ -118,7 +118,7 @@ pub struct Savings {
     pub unhealthy_before: Vec<String>,
     pub assumptions: Vec<String>,
     pub seeds: Vec<u64>,
-    /// The run with the lowest cost, for the page.
+    /// The run with the largest safe saving, for the page.
     #[serde(skip)]
     pub(crate) shown: (Experiment, Answer),
 }
@@ -276,7 +276,32 @@ impl Tried {
     }
 }
 
+/// The row with the largest saving that brings no harm and no new risk. Each measure comes after
+/// the moves of `consolidation`.
+pub(crate) fn safest<'r>(today: &Row, consolidation: &Row, rows: impl Iterator<Item = &'r Row>) -> Option<&'r Row> {
+    let cost = |row: &Row| row.dollars_per_month.unwrap_or(f64::INFINITY);
+    let safe = rows.filter(|row| consolidation.is_safe(today) && row.is_safe(today) && cost(row) < cost(today));
+    safe.min_by(|one, other| cost(one).total_cmp(&cost(other)))
+}
+
 impl Row {
+    /// Whether it is known to do no harm, and to survive each loss as well as the cluster of today.
+    pub(crate) fn is_safe(&self, today: &Row) -> bool {
+        let is_no_worse = |own: &Option<Survival>, today: &Option<Survival>| {
+            let Some(own) = own else { return false };
+            let is_old = |doubt: &String| today.as_ref().is_some_and(|today| today.doubts.contains(doubt));
+            own.worse_for.is_empty()
+                && !own.is_partial
+                && own.survives != survival::Survives::Unsure
+                && own.doubts.iter().all(is_old)
+        };
+        self.verdict == Verdict::NoHarmFound
+            && self.is_sure
+            && !self.may_miss_peaks
+            && is_no_worse(&self.node_loss, &today.node_loss)
+            && is_no_worse(&self.zone_loss, &today.zone_loss)
+    }
+
     /// Whether the cost is that of a cluster which runs all its pods.
     pub(crate) fn is_whole(&self) -> bool {
         self.findings.iter().all(|it| it.class != Class::MissingReplicas)
@@ -284,11 +309,6 @@ impl Row {
 
     fn saving_in_seed(&self, seed: u64) -> Option<String> {
         Some(format!("{} saves ${:.0} a month (seed {seed})", self.measure, self.saves_dollars_per_month?))
-    }
-
-    /// Whether the cost falls, or else, without prices, the number of nodes.
-    fn gains(&self, nodes_before: usize) -> bool {
-        self.saves_dollars_per_month.map_or(self.nodes < nodes_before, |dollars| dollars > 0.0)
     }
 
     /// Takes in the same row of another seed. The worse risks count.
@@ -378,10 +398,11 @@ impl Savings {
         let doubts =
             lacking.into_iter().chain(unknowns.filter(|it| seen.insert(it.name.to_string())).map(doubt)).collect();
         let assumptions = Assumption::sentences(all().flat_map(|it| &it.answer.assumed));
-        let best = tried.first().filter(|it| it.row.gains(first.row.nodes));
+        let safest = safest(&today, &first.row, all().map(|it| &it.row));
+        let shown = all().find(|it| safest.is_some_and(|row| std::ptr::eq(row, &it.row))).unwrap_or(&first);
         let (measures, total) =
             (tried.iter().map(|it| it.row.clone()).collect(), together.as_ref().map(|it| it.row.clone()));
-        let best = best.is_some().then(|| tried.swap_remove(0));
+
         Ok(Savings {
             format: 1,
             cluster: first.answer.cluster.clone(),
@@ -395,7 +416,7 @@ impl Savings {
             unhealthy_before: first.answer.unhealthy_before.clone(),
             assumptions,
             seeds: vec![seed],
-            shown: together.or(best).map_or((first.trial, first.answer), |it| (it.trial, it.answer)),
+            shown: (shown.trial.clone(), shown.answer.clone()),
         })
     }
 

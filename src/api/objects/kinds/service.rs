@@ -185,3 +185,10 @@ impl Service {
         }
     }
 }
+
+impl Service {
+    /// Whether it has no address of its own, so that clients connect to its pods directly.
+    pub fn is_headless(&self) -> bool {
+        self.spec.cluster_ip == "None"
+    }
+}

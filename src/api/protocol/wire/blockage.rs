@@ -78,6 +78,13 @@ pub enum Blockage {
     NoLocalPort {
         ports: u64,
     },
+    /// The Service has ready pods, but the rules of a node don't lead to them. Without a `delay`,
+    /// its kube-proxy has stalled.
+    OldRules {
+        service: Key,
+        delay: Option<Duration>,
+        why: Box<Setback>,
+    },
 }
 
 fn path(key: &Key) -> String {
@@ -138,6 +145,15 @@ impl fmt::Display for Blockage {
                     | Setback::ExpiredCertificate
                     | Setback::TooManyCalls => write!(f, "a pod of {} does not answer", path(service)),
                 }
+            }
+            Blockage::OldRules { service, delay: Some(delay), .. } => write!(
+                f,
+                "kube-proxy sends to pods of {} that are gone, since its rules are {} late (kubeProxy.delay)",
+                path(service),
+                span(*delay)
+            ),
+            Blockage::OldRules { service, delay: None, .. } => {
+                write!(f, "a stalled kube-proxy still has old endpoints of {}", path(service))
             }
             Blockage::Lost => f.write_str("the network loses queries"),
             Blockage::WithoutApi => f.write_str("a DNS pod has started without an API server"),

@@ -202,6 +202,30 @@ pub struct PodIdentity {
     /// Whether the pod uses the network of its node, and so needs no address.
     #[serde(default)]
     pub host_network: bool,
+    #[serde(default)]
+    pub volumes: Volumes,
+}
+
+/// What a kubelet must mount for a pod.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub enum Volumes {
+    #[default]
+    None,
+    /// Only volumes without a PersistentVolumeClaim, such as the token of its ServiceAccount.
+    Local,
+    Claims,
+}
+
+impl Volumes {
+    fn of(pod: &Pod) -> Volumes {
+        if pod.claims().next().is_some() {
+            Volumes::Claims
+        } else if pod.spec.mounts_token() || !pod.spec.volumes.is_empty() {
+            Volumes::Local
+        } else {
+            Volumes::None
+        }
+    }
 }
 
 impl PodIdentity {
@@ -218,7 +242,13 @@ impl PodIdentity {
             }
         };
         let host_network = pod.spec.host_network;
-        PodIdentity { namespace: meta.namespace.clone(), pod: meta.name.clone(), workload, host_network }
+        PodIdentity {
+            namespace: meta.namespace.clone(),
+            pod: meta.name.clone(),
+            workload,
+            host_network,
+            volumes: Volumes::of(pod),
+        }
     }
 }
 
@@ -401,6 +431,10 @@ pub enum RuntimeError {
     NoAddress,
     /// The agent of the network plugin does not run on the node.
     NoNetworkAgent,
+    /// A volume of the pod could not be mounted.
+    MountFailed,
+    /// The mount of a volume has not returned.
+    MountHangs,
 }
 
 impl RuntimeError {
@@ -418,6 +452,8 @@ impl RuntimeError {
             RuntimeError::NoAddress => {
                 "failed to setup network for sandbox: failed to assign an IP address to container"
             }
+            RuntimeError::MountFailed => "MountVolume.SetUp failed: mount failed: exit status 32",
+            RuntimeError::MountHangs => "context deadline exceeded",
             RuntimeError::NoNetworkAgent => "failed to setup network for sandbox: the network plugin is not ready",
         }
     }

@@ -47,6 +47,8 @@ pub enum Hindrance {
     SlowAnswer { takes: Duration, timeout: Duration },
     /// The command of a probe names no program, so the probe has no result.
     ProbeCannotStart,
+    /// The node can't mount the pod's volumes.
+    Mount { hangs: bool },
 }
 
 /// What the containers of a starved node leave too little of.
@@ -100,6 +102,8 @@ impl fmt::Display for Hindrance {
             Hindrance::BusyNode { starts } => {
                 write!(f, "{starts} containers that start at once share the node's cores")
             }
+            Hindrance::Mount { hangs: true } => f.write_str("the mounts of its node hang"),
+            Hindrance::Mount { hangs: false } => f.write_str("its node fails to mount volumes"),
             Hindrance::DiskFull => f.write_str("the node's disk is full"),
             Hindrance::NoAddress => f.write_str("no IP address is left for the pod"),
             Hindrance::NoNetworkAgent => f.write_str("the network plugin's agent does not run on its node"),

@@ -89,7 +89,9 @@ impl Setback {
     /// The deepest setback, or that of the DNS query or the balancer's target behind it.
     pub fn innermost(&self) -> &Setback {
         match self.blockage() {
-            Some(Blockage::Lookup { why, .. } | Blockage::StaleTarget { why, .. }) => why.innermost(),
+            Some(Blockage::Lookup { why, .. } | Blockage::StaleTarget { why, .. } | Blockage::OldRules { why, .. }) => {
+                why.innermost()
+            }
             _ => self.deepest(),
         }
     }

@@ -36,6 +36,11 @@ impl<'t> Failure<'t> {
         missing().or_else(no_target).unwrap_or(Failure::Other(message))
     }
 
+    /// Whether a message says that no pod of the cluster has a known usage.
+    pub fn lacks_usage(message: &str) -> bool {
+        message.ends_with(super::NO_METRICS_SERVER)
+    }
+
     /// The last part of a message, which names its cause.
     pub fn cause_in(message: &str) -> &str {
         message.rsplit_once(FIRST_ERROR).map_or(message, |(_, cause)| cause)

@@ -96,8 +96,7 @@ impl<'r> Tracer<'r> {
                     let deepest = self.services.entry(deepest).or_default();
                     deepest.load = deepest.load.max(load);
                 }
-                let cause = self.of_call(at, call, until, recorded);
-                self.or_aftermath(call, until, cause.or_else(|| self.of_unknown_host(call)))
+                self.of_call(at, call, until, recorded).or_else(|| self.of_unknown_host(call))
             }
             (setback, Some(key)) => self.of_setback(at, (key, setback), until, recorded),
             (_, None) => recorded,
@@ -118,17 +117,6 @@ impl<'r> Tracer<'r> {
         let is_same = self.entry(need).cause == exit.cause || recorded.is_some_and(|it| self.is_of_slice(it));
         let is_of_this_run = pod.deleted.is_none() && pod.exit < Some(need);
         (is_same && is_of_this_run).then_some(need)
-    }
-
-    /// Calls that began during a trouble end after it, and keep others waiting. So a failure
-    /// without a cause has that of the failures just before it.
-    fn or_aftermath(&mut self, call: &'r FailedCall, until: Time, cause: Link) -> Link {
-        let Some(hop) = call.deepest() else { return cause };
-        let waits = matches!(call.setback, Setback::Slow { .. } | Setback::TimedOut { .. } | Setback::TooManyCalls);
-        let earlier = self.failed_calls.get(hop).filter(|(last, _)| waits && until <= *last + PAUSE);
-        let cause = cause.or(earlier.and_then(|(_, cause)| *cause));
-        self.failed_calls.insert(hop, (until, cause));
-        cause
     }
 
     /// A chain of calls has the cause of its deepest call.
@@ -170,10 +158,12 @@ impl<'r> Tracer<'r> {
                 pod.exit.max(boot).or(pod.deleted).or(created)
             }
             // A step may have brought the release that is slow or fails.
-            Some(Setback::Errors { pod } | Setback::Slow { pod }) => {
-                let template = self.pod_of_uid.get(pod).and_then(|pod| self.pods[*pod].template);
-                recorded.or(template.filter(|it| self.source(Some(*it)) != Source::Unknown))
-            }
+            Some(Setback::Errors { pod } | Setback::Slow { pod }) => recorded.or_else(|| {
+                let pod = &self.pods[*self.pod_of_uid.get(pod)?];
+                let template = pod.template.filter(|it| self.source(Some(*it)) != Source::Unknown)?;
+                let workload = pod.owner.and_then(|owner| self.workloads.get_mut(owner));
+                Some(workload.map_or(template, |workload| workload.first_failing(template)))
+            }),
             Some(Setback::QueueFull | Setback::TimedOut { is_busy: true, .. }) => self.of_overload(key, at, recorded),
             Some(Setback::TimedOut { pod, from, .. }) => {
                 let node = self.pod_of_uid.get(pod).map_or("", |pod| self.pods[*pod].node);
@@ -248,7 +238,7 @@ impl<'r> Tracer<'r> {
         self.services.iter().filter_map(|(key, it)| it.load.filter(|_| self.selects(key, workload))).max()
     }
 
-    fn selects(&self, key: &Key, workload: &Key) -> bool {
+    pub(super) fn selects(&self, key: &Key, workload: &Key) -> bool {
         let (service, labels) =
             (self.object(key).and_then(Object::as_service), self.object(workload).and_then(Object::pod_labels));
         key.namespace() == workload.namespace()
@@ -269,6 +259,6 @@ impl<'r> Tracer<'r> {
     }
 }
 
-fn is_rise(entry: &Entry) -> bool {
+pub(super) fn is_rise(entry: &Entry) -> bool {
     matches!(entry.fact.what, What::LoadChanged { before_milli, rate_milli } if rate_milli > before_milli)
 }

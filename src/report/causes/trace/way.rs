@@ -14,7 +14,10 @@ const PAUSE: Duration = Duration::from_secs(60);
 impl<'r> Tracer<'r> {
     pub(super) fn of_blockage(&mut self, at: usize, blockage: &'r Blockage, until: Time, recorded: Link) -> Link {
         let (service, setback) = match blockage {
-            Blockage::Lookup { service, why } | Blockage::StaleTarget { service, why, .. } => (service, &**why),
+            Blockage::OldRules { delay: None, .. } => return recorded,
+            Blockage::Lookup { service, why }
+            | Blockage::OldRules { service, why, .. }
+            | Blockage::StaleTarget { service, why, .. } => (service, &**why),
             Blockage::NoLocalEndpoint { service, .. } | Blockage::NoTarget { service } => {
                 (service, &Setback::NoEndpoint)
             }

@@ -1,6 +1,9 @@
 //! How the boxes and arrows of the map of services do over time.
 
 use clustersim_base::{Duration, SortedMap, SortedSet};
+use clustersim_objects::Key;
+use clustersim_protocol::wire::blockage::Blockage;
+use clustersim_simulator::engine::record::Record;
 
 use crate::chains::Edge;
 use crate::model::Traffic;
@@ -55,13 +58,18 @@ struct Period {
     /// The first fact that reports a failure.
     fact: Option<FactNumber>,
     is_slow: bool,
+    /// Some calls have not found the callee.
+    is_unreached: bool,
 }
 
 fn of_periods(periods: SortedMap<Millis, Period>) -> Vec<Health> {
     let mut states = Vec::new();
-    for (since, Period { sent, failed, fact, is_slow }) in periods.into_iter().filter(|(_, it)| it.sent > 0) {
+    for (since, Period { sent, failed, fact, is_slow, is_unreached }) in
+        periods.into_iter().filter(|(_, it)| it.sent > 0)
+    {
         // Tenths are exact enough, and keep the page small.
         let (tone, text) = match (failed * 10 + sent / 2) / sent {
+            _ if failed == 0 && is_unreached => (Tone::Plain, "its look-up fails".to_owned()),
             _ if failed == 0 && is_slow => (Tone::Warn, "answers slowly".to_owned()),
             _ if failed == 0 => (Tone::Good, "no request fails".to_owned()),
             _ if failed == sent => (Tone::Bad, "all requests fail".to_owned()),
@@ -75,13 +83,18 @@ fn of_periods(periods: SortedMap<Millis, Period>) -> Vec<Health> {
 }
 
 /// Calls count as slow if they take 100 ms, and five times as long as in their fastest period.
-pub fn of_calls(items: &Items, edge: &Edge) -> Vec<Health> {
+/// A call that fails at its look-up counts only for the arrow `to_dns`.
+pub fn of_calls(items: &Items, edge: &Edge, to_dns: bool) -> Vec<Health> {
     let fastest = edge.periods.iter().filter(|(_, it)| it.ok > 0).map(|(_, it)| it.mean).min().unwrap_or_default();
     let slow = (fastest * 5).max(Duration::from_millis(100));
     let mut periods: SortedMap<Millis, Period> = SortedMap::new();
     for (fact, calls) in &edge.periods {
         let period = periods.entry(items.millis(calls.since)).or_default();
         period.sent += u64::from(calls.sent);
+        if failed_dns(items.model.record, *fact).is_some() != to_dns {
+            period.is_unreached |= !to_dns;
+            continue;
+        }
         period.failed += u64::from(calls.sent.saturating_sub(calls.ok));
         period.fact = period.fact.or((calls.ok < calls.sent).then_some(FactNumber(*fact)));
         period.is_slow |= calls.mean > slow;
@@ -153,4 +166,10 @@ fn inferred_from(boxes: &[Service], from: usize) -> Vec<usize> {
         next += 1;
     }
     reached
+}
+
+/// The DNS Service that has failed the calls of this fact. Deeper calls don't count.
+pub fn failed_dns(record: &Record, fact: usize) -> Option<&Key> {
+    let call = record.facts[fact].fact.setback()?.call().filter(|call| call.hops.len() == 1)?;
+    if let Blockage::Lookup { service, .. } = call.setback.blockage()? { Some(service) } else { None }
 }

@@ -5,10 +5,12 @@ mod layout;
 
 use clustersim_base::words::grouped;
 use clustersim_base::{Map, Order, SortedMap};
+use clustersim_objects::Kind;
 use clustersim_objects::service::selects;
 use clustersim_objects::{Key, Object};
 use clustersim_protocol::wire::calls::Callee;
 
+use super::Interest;
 use super::items::Items;
 use super::{Arrow, Health, ItemId, Page, Service, Tone};
 use crate::chains;
@@ -28,7 +30,7 @@ struct Drawing<'a, 'm, 'r> {
     pods: Map<ItemId, Vec<ItemId>>,
 }
 
-pub fn add(items: &Items, inferred: &[(Key, Key)], page: &mut Page) {
+pub fn add(items: &Items, Interest { inferred, entries, .. }: Interest, page: &mut Page) {
     let model = items.model;
     let edges = chains::edges(model.record);
     if edges.is_empty() && inferred.is_empty() {
@@ -42,20 +44,30 @@ pub fn add(items: &Items, inferred: &[(Key, Key)], page: &mut Page) {
             Callee::Container(_) => continue,
         };
         let caller = drawing.position(&edge.hop.namespace, &edge.hop.caller);
-        drawing.connect(caller, &callees, edge.hop.is_optional, &health::of_calls(items, edge));
+        drawing.connect(caller, &callees, edge.hop.is_optional, &health::of_calls(items, edge, false));
+        if let Some(dns) = edge.periods.iter().find_map(|(fact, _)| health::failed_dns(model.record, *fact)) {
+            let servers = drawing.mark(dns, "DNS");
+            drawing.connect(caller, &servers, false, &health::of_calls(items, edge, true));
+        }
     }
     for (caller, service) in inferred {
         let (caller, callees) = (drawing.position(caller.namespace(), caller.name()), drawing.servers(service));
         drawing.connect(caller, &callees, true, &[]);
     }
+    let dns = Key::new(Kind::Service, "kube-system", "kube-dns");
+    if drawing.objects.contains_key(&dns) {
+        drawing.mark(&dns, "DNS");
+    }
+    for entry in entries {
+        drawing.mark(entry, "entry");
+    }
     // A Service that nothing else calls and that calls nothing would only fill the map.
     for traffic in &model.traffic {
         let names = drawing.names_of_servers(traffic.service);
         let callees = names.iter().filter_map(|name| drawing.positions.get(name).copied());
-        let is_entry =
-            |to: &usize| inferred.is_empty() || drawing.boxes.iter().flat_map(|it| &it.calls).all(|it| it.to != *to);
-        let callees: Vec<usize> = callees.filter(is_entry).collect();
-        if !callees.is_empty() {
+        let callees: Vec<usize> = callees.collect();
+        if !callees.is_empty() && (inferred.is_empty() || entries.contains(traffic.service)) {
+            drawing.mark(traffic.service, "entry");
             let clients = drawing.position("", "clients");
             drawing.connect(clients, &callees, false, &health::of_requests(items, traffic));
         }
@@ -95,7 +107,7 @@ impl<'a, 'm, 'r> Drawing<'a, 'm, 'r> {
             let pods = item.and_then(|item| self.pods.get(&item)).map_or(&[][..], Vec::as_slice);
             let states = workload.map_or_else(Vec::new, |number| health::of_pods(self.items, number, pods));
             let name = item.map_or_else(|| name.to_owned(), |item| self.items[item].name.clone());
-            self.boxes.push(Service { name, item, column: 0, row: 0, states, calls: Vec::new() });
+            self.boxes.push(Service { name, item, states, ..Service::default() });
         }
         position
     }
@@ -117,12 +129,21 @@ impl<'a, 'm, 'r> Drawing<'a, 'm, 'r> {
         self.names_of_servers(service).iter().map(|(namespace, name)| self.position(namespace, name)).collect()
     }
 
+    /// Gives the servers of a Service a role, and returns them.
+    fn mark(&mut self, service: &Key, role: &'static str) -> Vec<usize> {
+        let servers = self.servers(service);
+        for server in &servers {
+            self.boxes[*server].role = role;
+        }
+        servers
+    }
+
     /// Adds arrows. An inferred call has no states, and gets no arrow beside a simulated one.
     fn connect(&mut self, from: usize, callees: &[usize], is_weak: bool, states: &[Health]) {
         let calls = &mut self.boxes[from].calls;
         for &to in callees.iter().filter(|to| **to != from) {
             if !states.is_empty() || calls.iter().all(|it| it.to != to) {
-                calls.push(Arrow { to, is_weak, states: states.to_vec() });
+                calls.push(Arrow { to, via: Vec::new(), is_weak, states: states.to_vec() });
             }
         }
     }

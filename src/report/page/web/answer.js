@@ -1,8 +1,8 @@
-// The verdict with its figures, and the table of a survey.
+// The verdict with its figures, and the table of a survey, of savings or of advice.
 
 import { h } from "sim/dom";
 import { badge } from "sim/shapes";
-import { run, showAnswer, update } from "sim/state";
+import { run, showAnswer, state, update } from "sim/state";
 
 export function answer() {
   const { answer, figures, leftOut } = run.page;
@@ -30,21 +30,41 @@ export function answer() {
   );
 }
 
+/** @param {string[]} texts */
+const paragraphs = (texts) => texts.map((text) => h("p", {}, text));
+
 /** @param {Table} data */
 export function table({ columns, rows }) {
-  const cell = (/** @type {string[]} */ paragraphs) =>
-    h(
-      "td",
-      {},
-      paragraphs.map((text) => h("p", {}, text)),
-    );
   const head = h(
     "tr",
     {},
     columns.map((column) => h("th", {}, column)),
   );
-  const body = rows.map(([tone, [[label], ...cells]]) =>
-    h("tr", {}, h("td", {}, badge({ label, tone })), cells.map(cell)),
-  );
+  const body = rows.flatMap((row, number) => tableRow(row, `row/${number}`, columns));
   return h("div.table", { tabindex: 0 }, h("table", {}, h("thead", {}, head), h("tbody", {}, body)));
+}
+
+/**
+ * A row, and below it its details if the user has opened them.
+ * @param {TableRow} row
+ * @param {string} id
+ * @param {string[]} columns
+ */
+function tableRow({ tone, cells: [[label], main, ...others], details, code }, id, columns) {
+  const isOpen = Boolean(state.opened[id]);
+  const hasDetails = details.length > 0 || code !== "";
+  const onclick = () => update({ opened: { ...state.opened, [id]: hasDetails && !isOpen } });
+  return [
+    h(
+      "tr",
+      { onclick },
+      h("td", {}, badge({ label, tone })),
+      h("td.main", {}, hasDetails ? h("button", { "aria-expanded": isOpen }, paragraphs(main)) : paragraphs(main)),
+      others.map((texts, number) =>
+        h("td", { "data-column": texts[0] ? columns[number + 2] : undefined }, paragraphs(texts)),
+      ),
+    ),
+    isOpen &&
+      h("tr", {}, h("td.details", { colspan: columns.length }, paragraphs(details), code && h("pre", {}, code))),
+  ];
 }

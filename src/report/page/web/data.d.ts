@@ -45,13 +45,22 @@ interface Page {
 
 type Style = { label: string; tone: Tone; shape: Shape };
 type Line = { text: string; tone: Tone; at: Millis | null; fact: FactNumber | null };
-type Table = { title: string; columns: string[]; rows: [Tone, string[][]][] };
+type Table = { title: string; columns: string[]; rows: TableRow[] };
+type TableRow = { tone: Tone; cells: string[][]; details: string[]; code: string };
 type Truth = { from: Millis; until: Millis | null; look: Look; text: string; fact: FactNumber };
 type Action = { label: string; method: string; path: string; body: string; amount: number | null };
 type Group = { title: string; item: ItemId | null; members: ItemId[] };
 type Health = [at: Millis, tone: Tone, text: string, fact: FactNumber | null];
-type Arrow = { to: number; isWeak: boolean; states: Health[] };
-type Service = { name: string; item: ItemId | null; column: number; row: number; states: Health[]; calls: Arrow[] };
+type Arrow = { to: number; via: number[]; isWeak: boolean; states: Health[] };
+type Service = {
+  name: string;
+  role: string;
+  item: ItemId | null;
+  column: number;
+  row: number;
+  states: Health[];
+  calls: Arrow[];
+};
 type Lane = { label: string; note: string; item: ItemId | null; curves: Curve[]; children: Lane[]; open: boolean };
 type Curve = { label: string; tone: Tone; stroke: "area" | "line" | "target" | "hatch"; points: [Millis, number][] };
 

@@ -20,7 +20,8 @@ const painted = new WeakMap();
  * @param {Lane} [lane]
  */
 export function paint(canvas, axis, lane) {
-  const [subject, key] = [lane ?? run, [axis.key, canvas.clientWidth, devicePixelRatio, state.isDark, end()].join()];
+  const subject = lane ?? run;
+  const key = [axis.key, canvas.clientWidth, canvas.clientHeight, devicePixelRatio, state.isDark, end()].join();
   const last = painted.get(canvas);
   if (last?.[0] === subject && last[1] === key) return;
   painted.set(canvas, [subject, key]);

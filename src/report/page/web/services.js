@@ -37,6 +37,7 @@ export function services() {
 /** @param {Service} service */
 function box(service) {
   const [now, item, all] = [health(service), run.item(service.item), run.page.services];
+  if (!service.name) return h("div.gap", { "data-service": all.indexOf(service) });
   const calls = service.calls.map((call) => `calls ${all[call.to].name}: ${health(call).text}`);
   const title = [now.text ? `${service.name}: ${now.text}` : service.name, ...calls].join("\n");
   const select = () => (now.fact ? selectFact(now.fact) : item && selectItem(item));
@@ -49,7 +50,7 @@ function box(service) {
       title,
       onclick: select,
     },
-    h("div", {}, icon(now), h("b", {}, service.name)),
+    h("div", {}, icon(now), h("b", {}, service.name), service.role && h("em", {}, service.role)),
     h("small", {}, now.text),
   );
 }
@@ -70,13 +71,20 @@ function drawArrows(canvas) {
     const way = to.x > from.x ? 1 : -1;
     const [x0, x1] = way > 0 ? [from.right, to.left] : [from.left, to.right];
     const [y0, y1] = [from, to].map((it) => it.y + it.height * (way > 0 ? 0.5 : 0.8));
-    const bend = way * Math.max(20, Math.abs(x1 - x0) / 2);
     const ink = colour(isTrouble(arrow) ? arrow.tone : "plain");
     Object.assign(pen, { strokeStyle: ink, fillStyle: ink, lineWidth: isTrouble(arrow) ? 2.5 : 1 });
     pen.setLineDash(arrow.isWeak ? [5, 4] : []);
     pen.beginPath();
     pen.moveTo(x0, y0);
-    pen.bezierCurveTo(x0 + bend, y0, x1 - bend, y1, x1 - 6 * way, y1);
+    let [x, y] = [x0, y0];
+    for (const gap of (way > 0 ? arrow.via : arrow.via.toReversed()).map((it) => frames[it])) {
+      const [near, far] = way > 0 ? [gap.left, gap.right] : [gap.right, gap.left];
+      const middle = gap.y + gap.height / 2;
+      pen.bezierCurveTo((x + near) / 2, y, (x + near) / 2, middle, near, middle);
+      pen.lineTo(far, middle);
+      [x, y] = [far, middle];
+    }
+    pen.bezierCurveTo((x + x1) / 2, y, (x + x1) / 2, y1, x1 - 6 * way, y1);
     pen.stroke();
     pen.fill(new Path2D(`M${x1} ${y1}l${-8 * way} -4v8z`));
   }

@@ -29,8 +29,7 @@ use super::{causes, words};
 use crate::origin::Source;
 
 pub use leaders::{leaderless, missed_because, outages};
-pub use node::pods_of_lost_node;
-pub use workload::{lack, never_ran};
+pub use workload::never_ran;
 pub use world::World;
 
 /// The sentences, without full stops. Empty if the facts say nothing about the topic. `outages` are

@@ -59,12 +59,6 @@ fn terminating(world: &World, pod: &Pod) -> Option<String> {
     })
 }
 
-/// What happens to the pods of a lost node, as a sentence that names it.
-pub fn pods_of_lost_node(world: &World, key: &Key) -> Option<String> {
-    let node = world.nodes.get(key.name()).filter(|node| !node.is_ready && node.removed.is_none())?;
-    fate(world, key, node, &pods_on(world, key), &format!("On {},", key.name()))
-}
-
 fn pods_on<'w, 'r>(world: &'w World<'r>, key: &Key) -> Vec<&'w Pod<'r>> {
     let is_there = |pod: &&Pod| pod.removed.is_none() && pod.node == Some(key.name()) && !pod.phase.is_terminal();
     world.pods.values().filter(is_there).collect()

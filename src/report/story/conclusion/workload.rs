@@ -10,7 +10,6 @@ use clustersim_simulator::engine::record::Entry;
 
 use super::world::{Pod, World};
 use super::{capital, leaders, others, reason, shortage, since, trouble};
-use crate::model::path_name;
 use crate::{jobs, updates, waiting};
 
 /// Reasons of events about a controller that can't create pods.
@@ -99,39 +98,6 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     }));
     lines.extend(others::autoscaler_of(world, key));
     lines
-}
-
-/// What a workload lacks and why, in sentences: `default/web lacks 6 of 10 pods. 6 pods are
-/// Pending, because 2 nodes lack CPU`. `None` if it lacks nothing.
-pub fn lack(world: &World, key: &Key) -> Option<String> {
-    let pods: Vec<&Pod> = world.pods_of(key).collect();
-    let (wanted, available) = numbers(world, key, &pods);
-    let missing = wanted.checked_sub(available).filter(|missing| *missing > 0)?;
-    let are = |pods: usize| if pods == 1 { "is" } else { "are" };
-    let found: Vec<Obstacle> =
-        pods.iter().filter_map(|it| trouble::obstacle(world, it).or_else(|| young(world, it))).collect();
-    let same = |one: &Obstacle| found.iter().filter(|it| trouble::text(it) == trouble::text(one)).count();
-    // A large workload has many pods with few obstacles.
-    let commonest = found.iter().take(20).map(|it| (same(it), it)).rev().max_by_key(|(pods, _)| *pods);
-    let why = match (refused(world, key).0.or_else(|| pinned(world, key)), commonest) {
-        (Some(obstacle), _) => format!(", because {obstacle}"),
-        (None, None) => String::new(),
-        (None, Some((pods, obstacle))) => {
-            let why = match (obstacle, obstacle.to_string()) {
-                (_, why) if why.is_empty() => why,
-                (Obstacle::NodeLost { .. } | Obstacle::Young(_) | Obstacle::Failed(_), why) => format!(" ({why})"),
-                (_, why) => format!(", because {why}"),
-            };
-            let state = match obstacle {
-                Obstacle::Failed(_) => "in the phase Failed",
-                Obstacle::Image { .. } => "waiting for an image",
-                _ => obstacle.state(),
-            };
-            format!(". {} {} {state}{why}", plain_count(pods, "pod"), are(pods))
-        }
-    };
-    let pods = if wanted == 1 { "its only pod".to_owned() } else { format!("{missing} of {wanted} pods") };
-    Some(format!("{} lacks {pods}{why}", path_name(key)))
 }
 
 /// The facts about this very object.

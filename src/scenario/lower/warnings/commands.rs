@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clustersim_base::words::some_of;
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::Concern;
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::{Container, Reference};
 use clustersim_simulator::engine::plan::Behaviour;
 use clustersim_simulator::models::script::{Duty, Script, duties};
@@ -26,10 +27,12 @@ impl Lowering<'_> {
     pub fn commands(&mut self, behaviours: &BTreeMap<Name, Behaviour>) {
         let (mut assumed, mut flaws) = (SortedMap::<&str, SortedSet<String>>::new(), Vec::new());
         let mut known = SortedMap::new();
-        for (key, spec) in self.written_objects().filter_map(|(key, object)| Some((key, object.pod_spec()?))) {
+        for (key, object) in self.written_objects() {
+            let Some(spec) = object.pod_spec() else { continue };
             for (container, duty) in duties(spec) {
                 let has_command = ["command", "args"].iter().any(|field| container.rest.get(field).is_some());
-                let Some(commands) = spec.commands(container, None).or(has_command.then(Default::default)) else {
+                let Some(commands) = spec.commands(container, Instance::Example).or(has_command.then(Default::default))
+                else {
                     continue;
                 };
                 let behaviour = behaviours.get(&of_one(key)).or_else(|| behaviours.get(key.name()));
@@ -67,6 +70,9 @@ impl Lowering<'_> {
                     assumed.entry(text).or_default().insert(Reference::to(key).to_string());
                 }
                 let flaw = script.flaw(duty).filter(|_| has_command || script.main.is_none());
+                // The flaw may come from the invented values of the example.
+                let flaw =
+                    flaw.and_then(|_| Script::read(&spec.commands(container, Instance::AllOf(object))?).flaw(duty));
                 flaws.extend(
                     flaw.map(|flaw| format!("{}: the container {} {flaw}", Reference::to(key), container.name)),
                 );

@@ -3,4 +3,5 @@
 pub(super) mod commands;
 pub(super) mod dangling;
 pub(super) mod doubts;
+mod keys;
 pub(super) mod unplaceable;

@@ -245,7 +245,9 @@ impl Obstacle {
                 Refuser::PriorityClass(name) => format!("create the PriorityClass {name} first").into(),
                 Refuser::Other => return None,
             },
-            TooLarge { resource, .. } => format!("request less {resource}, or add a larger node").into(),
+            TooLarge { resource, .. } => {
+                format!("add a larger node, unless the request of {resource} is a mistake").into()
+            }
             NoStorageClass(class) => Remedy::CreateStorageClass { class: class.clone() },
             NoSuchNode(_) | Rejected { .. } => "replace nodeName by a nodeSelector or node affinity".into(),
             VolumeInUse { holder: Some(_), .. } => {
@@ -311,6 +313,7 @@ fn against(hindrance: &Hindrance) -> Remedy {
         }
         Hindrance::DiskFull => "free space on the node's disk".into(),
         Hindrance::NoAddress => "enlarge the subnet, or lower maxPods to the addresses of a node".into(),
+        Hindrance::Mount { .. } => "cordon that node, and delete the pod".into(),
         Hindrance::NoNetworkAgent => "bring the pod of the network plugin back on that node".into(),
     }
 }

@@ -59,6 +59,9 @@ macro_rules! every_fault {
             no_capacity      "noCapacity"      NoCapacity      "no capacity"      undone;
             never_joins      "neverJoins"      NeverJoins      "never joins"      undone;
             spot_interruption "spotInterruption" SpotInterruption "spot interruption" at_once;
+            mount_failure    "mountFailure"    MountFailure    "mount failure"    undone;
+            kube_proxy_stall "kubeProxyStall"  KubeProxyStall  "kube-proxy stall" undone;
+            route_loss       "routeLoss"       RouteLoss       "route loss"       undone;
         }
     };
 }
@@ -95,6 +98,27 @@ pub struct Reboot {
     pub on: Machines,
     /// From the shutdown until the machine boots.
     pub takes: Duration,
+}
+
+/// Kubelets can't mount the volumes of new pods.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MountFailure {
+    pub on: Machines,
+    /// Mounts and unmounts wait until the fault ends. Otherwise mounts fail at once.
+    pub hangs: bool,
+    pub only_claims: bool,
+}
+
+/// The rules of nodes for Services stay as they are.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KubeProxyStall {
+    pub on: Machines,
+}
+
+/// No packet passes to or from the pods that run on these nodes when the fault begins.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RouteLoss {
+    pub on: Machines,
 }
 
 /// No message passes between two groups of machines.

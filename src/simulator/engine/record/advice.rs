@@ -36,7 +36,7 @@ pub struct Harm {
 pub struct Amount {
     /// In the unit of the [`HarmKind`].
     pub value: f64,
-    /// For pod-seconds: the time in which they added up.
+    /// For pod-seconds and requests: the time in which they added up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
 }
@@ -48,6 +48,12 @@ pub struct Helpful {
     pub change: String,
     /// The values of `--set` that repeat it.
     pub set: Vec<String>,
+    /// Its changes of manifests as YAML, in the form of strategic merge patches.
+    #[serde(default)]
+    pub patch: String,
+    /// Whether it needs a setting that managed clusters rarely offer.
+    #[serde(default)]
+    pub is_of_control_plane: bool,
     pub better: Vec<Difference>,
     pub worse: Vec<Difference>,
 }
@@ -94,6 +100,8 @@ pub enum HarmKind {
     /// The step failed or had not ended.
     FailedStep,
     FailedExpectation,
+    /// Seconds in which a roll-out stood still, before it went on.
+    StalledSeconds,
 
     // The price of a remedy. These are no harm by themselves.
     PendingPods,

@@ -116,6 +116,7 @@ impl Writer<'_> {
             Hindrance::UndeclaredPort { port } => self.number(12u8).number(u32::from(*port)),
             Hindrance::SlowAnswer { takes, timeout } => self.number(13u8).number(takes.nanos()).number(timeout.nanos()),
             Hindrance::ProbeCannotStart => self.number(14u8),
+            Hindrance::Mount { hangs } => self.number(15u8).number(u8::from(*hangs)),
             Hindrance::NoAddress => self.number(40u8),
             Hindrance::NoNetworkAgent => self.number(41u8),
             Hindrance::Needs(call) => self.number(61u8).text(&call.path()),

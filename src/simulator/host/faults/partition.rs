@@ -51,6 +51,7 @@ fn cut(host: &mut SimHost, partition: &Partition, change: Change<'_>) {
         host.machine(*machine).holds.begin(fault, Hold::Cut, cause);
     }
     host.update_api_reach(now);
+    host.check_isolation(now, queue);
     for conn in host.connections.all() {
         let Some(connection) = host.connections.get(conn) else { continue };
         let (a, b) = (connection.ends[0].machine, connection.ends[1].machine);
@@ -71,6 +72,7 @@ fn connect(host: &mut SimHost, partition: &Partition, now: Time, fault: u32, que
         host.machine(*machine).holds.end(now, fault, Hold::Cut);
     }
     host.update_api_reach(now);
+    host.check_isolation(now, queue);
     host.send_held_messages(now, |_, _| false, queue);
 }
 

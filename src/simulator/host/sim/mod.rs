@@ -555,7 +555,7 @@ impl Host for SimHost {
             HostEvent::SharedContainerRuntime => self.wake_shared_runtime(now, queue),
             HostEvent::Registry => self.wake_registry(now, queue),
             HostEvent::Synced(number) => self.synced(now, number, cause, queue),
-            HostEvent::HealthChecked(server) => self.check_health(server),
+            HostEvent::HealthChecked(server) => self.check_health(now, server, queue),
             HostEvent::BalancerChecks(number) => self.check_targets(now, number, queue),
             HostEvent::ProcessStarted(address) => SimHost::push_life(queue, now, address, LifeChange::Start, cause),
             HostEvent::ShutDown { fault, machine } => self.end_shutdown(now, fault, machine, queue),

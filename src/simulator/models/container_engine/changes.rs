@@ -30,8 +30,15 @@ impl ContainerEngine {
     /// A fault has changed the behaviour of a running container. Its memory follows at once, and
     /// its kubelet probes it again.
     pub fn behaviour_changed(&mut self, now: Time, cause: Cause, id: &ContainerId, workloads: &Workloads) {
-        self.containers.get_mut(id).into_iter().for_each(|container| container.cause = cause);
+        let used =
+            |engine: &Self| engine.usage.memory.amounts(now).find(|(other, _)| *other == id).map(|(_, bytes)| bytes);
+        let before = used(self);
         self.count_memory(now, id, workloads);
+        let has_grown = used(self) > before;
+        if let Some(container) = self.containers.get_mut(id) {
+            container.cause = cause;
+            container.inflated_by = if has_grown { cause } else { Cause::NONE };
+        }
         let at = self.frozen.unwrap_or(now);
         self.push(now, at, Pending::ProbesChanged(id.clone(), cause));
     }

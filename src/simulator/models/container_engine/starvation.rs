@@ -11,9 +11,11 @@ use crate::models::workload::Workloads;
 
 /// The start of a container counts as the cause of a starvation for this long (our choice).
 const RECENT: Duration = Duration::from_secs(600);
+/// Containers that start within this time count as starting together (our choice).
+const TOGETHER: Duration = Duration::from_secs(15);
 
-/// The pod that has grown by a tenth of all usage, or else the largest one. The cause is that of
-/// the start that has tipped the machine over.
+/// The pod whose change has tipped the machine over: by a fault, by its growth, or by its start.
+/// Without any change, it is the largest one.
 pub struct Culprit {
     pub pod: Key,
     pub cause: Cause,
@@ -38,7 +40,8 @@ impl ContainerEngine {
         let memory = Some(&self.usage.memory).filter(|memory| memory.is_starved())?;
         let amounts: Vec<_> = memory.amounts(now).collect();
         let grown = memory.most_grown(now).filter(|(_, bytes)| *bytes >= sum(&amounts) / 10);
-        self.culprit(now, &amounts, grown.map(|(id, _)| id))
+        self.changed_by_fault(&amounts, &|id| Some(self.containers.get(id)?.inflated_by))
+            .or_else(|| self.culprit(now, &amounts, grown.map(|(id, _)| id)))
     }
 
     /// Returns the culprit if the containers want too much of the CPU. `requests_milli` gives the
@@ -58,19 +61,34 @@ impl ContainerEngine {
             Some((id, wants.min(container.cpu_milli.unwrap_or(u64::MAX))))
         });
         let wanted: Vec<_> = wanted.collect();
-        self.culprit(now, &wanted, None).filter(|_| sum(&wanted) > level)
+        if sum(&wanted) <= level {
+            return None;
+        }
+        self.changed_by_fault(&wanted, &|id| Some(workloads.changed_by(&self.sandboxes.get(&id.pod)?.identity)))
+            .or_else(|| self.culprit(now, &wanted, None))
+    }
+
+    fn changed_by_fault(
+        &self,
+        amounts: &[(&ContainerId, u64)],
+        fault_of: &dyn Fn(&ContainerId) -> Option<Cause>,
+    ) -> Option<Culprit> {
+        let changed = large(amounts).filter(|(id, _)| fault_of(id).is_some_and(|cause| !cause.is_none()));
+        let (id, _) = changed.max_by_key(|(_, amount)| *amount)?;
+        self.blame(id, fault_of(id)?)
     }
 
     fn culprit(&self, now: Time, amounts: &[(&ContainerId, u64)], grown: Option<&ContainerId>) -> Option<Culprit> {
-        let largest = grown.or(amounts.iter().max_by_key(|(_, amount)| *amount).map(|(id, _)| *id))?;
-        let identity = &self.sandboxes.get(&largest.pod)?.identity;
-        let tenth = sum(amounts) / 10;
-        let starts = amounts.iter().filter(|(_, amount)| *amount >= tenth).filter_map(|(id, _)| {
-            let container = self.containers.get(id)?;
-            Some((container.process.as_ref()?.started_at, container.cause))
-        });
-        let latest = starts.max_by_key(|(at, _)| *at).filter(|(at, _)| now <= *at + RECENT);
-        let cause = latest.map_or(Cause::NONE, |(_, cause)| cause);
+        let start = |id: &ContainerId| Some(self.containers.get(id)?.process.as_ref()?.started_at);
+        let starts = large(amounts).filter_map(|(id, _)| Some((start(id)?, self.containers.get(id)?.cause)));
+        let (latest, cause) =
+            starts.max_by_key(|(at, _)| *at).filter(|(at, _)| now <= *at + RECENT).unwrap_or_default();
+        let newest = amounts.iter().filter(|(id, _)| start(id) >= Some(latest - TOGETHER));
+        self.blame(grown.or(newest.max_by_key(|(_, amount)| *amount).map(|(id, _)| *id))?, cause)
+    }
+
+    fn blame(&self, id: &ContainerId, cause: Cause) -> Option<Culprit> {
+        let identity = &self.sandboxes.get(&id.pod)?.identity;
         Some(Culprit { pod: Key::pod(&identity.namespace, &identity.pod), cause })
     }
 
@@ -94,4 +112,10 @@ impl ContainerEngine {
 
 fn sum(amounts: &[(&ContainerId, u64)]) -> u64 {
     amounts.iter().fold(0, |sum, (_, amount)| sum.saturating_add(*amount))
+}
+
+/// The containers with at least a tenth of all usage.
+fn large<'a>(amounts: &[(&'a ContainerId, u64)]) -> impl Iterator<Item = (&'a ContainerId, u64)> {
+    let tenth = sum(amounts) / 10;
+    amounts.iter().copied().filter(move |(_, amount)| *amount >= tenth)
 }

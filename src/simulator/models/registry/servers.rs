@@ -165,6 +165,8 @@ impl Servers {
             | RuntimeError::NoProgram
             | RuntimeError::NoAddress
             | RuntimeError::NoNetworkAgent
+            | RuntimeError::MountFailed
+            | RuntimeError::MountHangs
             | RuntimeError::NoSpace => None,
         }
     }

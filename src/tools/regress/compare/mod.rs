@@ -20,6 +20,7 @@ use super::figures::shown;
 use super::text;
 use crate::layout::{columns, indented};
 use crate::sweep;
+use crate::sweep::figure::What;
 use crate::sweep::slide::{self, LaneGroup, WantedFigure};
 
 /// A run. Reports call the two runs A and B.
@@ -82,6 +83,11 @@ impl<'r> RunComparison<'r> {
             table.push([printable(&row.words).into_owned(), a, b, change, row.unit.to_owned()]);
         }
         text.push_str(&indented(&columns(&table, true), 2));
+        if self.rows.iter().any(|row| row.unit == What::Unavailable.unit() && !rows::is_empty(row)) {
+            text.push_str(
+                "  Missing pods are the control plane's view: they count only from when it notices their loss.\n",
+            );
+        }
         if !self.expectations.is_empty() {
             let mark = |held: Option<Option<bool>>| match held {
                 None => " ",

@@ -96,7 +96,9 @@ impl ComparedFigure {
     /// They get more if they differ and would look the same.
     pub fn cells(&self) -> [String; 3] {
         let [a, b] = self.values.map(Option::flatten);
-        let rounded = |step: i64| [a, b].map(|value| Some(value?.saturating_add(step / 2) / step * step));
+        // The summary of a run truncates its times.
+        let half = |step: i64| if self.unit == What::Detected.unit() { 0 } else { step / 2 };
+        let rounded = |step: i64| [a, b].map(|value| Some(value?.saturating_add(half(step)) / step * step));
         let is_small = a.max(b).is_none_or(|largest| largest < 10_000_000) || self.unit == What::Cost.unit();
         let steps = [100_000, 10_000, 1_000, 100, 10].into_iter().skip(usize::from(is_small));
         let [a, b] = steps.map(rounded).find(|[one, other]| (one == other) == (a == b)).unwrap_or([a, b]);

@@ -32,7 +32,7 @@ pub fn without_new_node(run: &ObservedRun, workload: &Key, mut why: Explanation)
     }
     let remedies = reasons.iter().filter_map(|(owner, why)| remedy(owner.as_ref(), why));
     let best = remedies.min_by_key(|remedy| matches!(remedy, Remedy::Other(_)));
-    let by_hand = || helped_by_growth(run).contains(workload).then_some(Remedy::AddNodes);
+    let by_hand = || helped_by_growth(run).contains(workload).then(|| crate::judge::growth::more_nodes(run));
     Explanation { instead: best.or_else(by_hand).or(why.instead), ..why }
 }
 
@@ -69,7 +69,7 @@ fn unknown_source(run: &ObservedRun, workload: &Key, reasons: &[(Option<Owner>, 
         }
     };
     reasons.iter().any(lacks_type).then(|| {
-        let instead = "request less, or allow other types in the NodePool; --set cloud.prices=FILE adds types";
+        let instead = "allow other types in the NodePool; --set cloud.prices=FILE adds types";
         (unknown::FEW_TYPES.to_owned(), instead.to_owned())
     })
 }
@@ -81,7 +81,7 @@ fn remedy(owner: Option<&Owner>, why: &NoNode) -> Option<Remedy> {
             Some(Owner::Pool(name)) => Remedy::RaiseLimits { pool: Key::new(Kind::node_pool(), "", name) },
             Some(Owner::Group(_)) | None => format!("raise {limit} first").into(),
         },
-        NoNode::TooLarge(_) => format!("request less, or allow larger instance types in {}", owner?).into(),
+        NoNode::TooLarge(_) => format!("allow larger instance types in {}", owner?).into(),
         NoNode::Requirement(label) => format!("let the pod and {} agree on {label}", owner?).into(),
         NoNode::NoType(label) => format!("change the requirements of {} for {label}", owner?).into(),
         NoNode::Refused(Refusal::Quota) => "raise the limit of the cloud account first".into(),

@@ -3,6 +3,7 @@
 
 use clustersim_base::words::some_of;
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
+use clustersim_clients::network::connection::{DNS_PORT, Filter, dialled_port};
 use clustersim_manifest::nearest;
 use clustersim_objects::imported::REDACTED;
 use clustersim_objects::kinds::service::ServicePort;
@@ -14,11 +15,11 @@ use clustersim_scenario::graph::hosts::Host;
 use clustersim_scenario::graph::{
     Application, Call, Evidence, Graph, Mention, Necessity, has_entries, is_exposed, short_name,
 };
+use clustersim_simulator::engine::plan::Networking;
 use clustersim_simulator::engine::remedy::Remedy;
 use clustersim_simulator::network::names::{CLUSTER_DOMAIN, Resolver};
 use clustersim_simulator::network::policy::{Denial, NETWORK_POLICY, Peer, Policies};
-use clustersim_simulator::network::ports::{Port, Protocol, declared_instead, target_port};
-use serde_json::json;
+use clustersim_simulator::network::ports::{Protocol, target_port};
 
 use super::{Break, before, is_accepted};
 use crate::judge::inputs::lacks_dump;
@@ -57,7 +58,7 @@ enum Cut {
 
 /// Whether a Service leads only to the pods on the node of its client.
 pub fn is_local(service: &Service) -> bool {
-    service.spec.cluster_ip != "None" && service.spec.rest.get("internalTrafficPolicy").is_some_and(|it| it == "Local")
+    !service.is_headless() && service.spec.rest.get("internalTrafficPolicy").is_some_and(|it| it == "Local")
 }
 
 fn no_resolver(from: Peer) -> Option<Cut> {
@@ -75,29 +76,39 @@ fn is_route(key: &Key) -> bool {
 struct Network<'o> {
     application: Application<'o>,
     policies: Policies,
-    /// The workload of the cluster's DNS, or one like it.
-    dns: Option<Object>,
-    dns_service: &'o Key,
+    settings: &'o Networking,
     /// The ready pods, if any Service [`is_local`].
     pods: PodsByLabel<'o>,
 }
 
 impl<'o> Network<'o> {
-    fn new(application: Application<'o>, objects: &'o SortedMap<Key, Stored>, dns_service: &'o Key) -> Network<'o> {
+    fn new(application: Application<'o>, objects: &'o SortedMap<Key, Stored>, settings: &'o Networking) -> Network<'o> {
         let read = [NETWORK_POLICY, Kind::Namespace].into_iter().flat_map(|kind| state::of_kind(objects, kind));
         let policies = Policies::new(read.map(|(_, object)| object));
-        let servers = application.behind(dns_service);
-        let usual = || {
-            let ports = [json!({ "name": "dns", "containerPort": 53, "protocol": "UDP" })];
-            let meta = json!({ "name": "coredns", "namespace": "kube-system", "labels": { "k8s-app": "kube-dns" } });
-            let pod = json!({ "metadata": meta, "spec": { "containers": [{ "name": "coredns", "ports": ports }] } });
-            Object::from_json_as(Kind::Pod, pod).ok()
-        };
-        let dns = servers.first().and_then(|key| application.get(key)).cloned().or_else(usual);
         let has_local = state::of_kind(objects, Kind::Service).filter_map(|(_, it)| it.as_service()).any(is_local);
         let pods = state::of_kind(objects, Kind::Pod).take_while(|_| has_local).filter_map(|(_, it)| it.as_pod());
         let pods = PodsByLabel::new(pods.filter(|pod| pod.is_ready() && pod.is_active()));
-        Network { application, policies, dns, dns_service, pods }
+        Network { application, policies, settings, pods }
+    }
+
+    fn filter(&self) -> Filter<'_> {
+        let policies = (!self.settings.ignores_policies).then_some(&self.policies);
+        Filter { policies, has_open_ports: self.settings.has_open_ports }
+    }
+
+    /// What stops the DNS queries of a pod.
+    fn at_dns(&self, from: Peer) -> Option<Cut> {
+        let Peer::Pod(_) = from else { return None };
+        let key = &self.settings.dns.service;
+        let blockage = match self.application.behind(key).first().and_then(|server| self.application.get(server)) {
+            Some(server) => {
+                let port = dialled_port(self.application.service(key)?, Some(DNS_PORT), Protocol::Udp)?;
+                self.filter().denial(from, Peer::of(server)?, target_port(&port, server.pod_spec()?)?)
+            }
+            None => self.filter().at_unknown_dns(from),
+        };
+        let Some(Blockage::Denied { policies, is_egress, .. }) = blockage else { return None };
+        Some(Cut::NoDns(Denial { is_egress, policies }))
     }
 
     /// The nodes of the ready pods that have these labels.
@@ -124,30 +135,27 @@ impl<'o> Network<'o> {
             let object = self.application.get(workload).filter(|it| it.pods() > 0 || it.kind() == Kind::DaemonSet)?;
             let lacking = |is_certain| Some(Cut::NoTarget { workload: workload.clone(), is_certain });
             let Some(target) = target_port(port, object.pod_spec()?) else { return lacking(true) };
-            let denial = self.policies.denial(from, Peer::of(object)?, target);
-            let closed = || declared_instead(object.pod_spec()?, target.number).and_then(|_| lacking(false));
-            denial.map(|denial| Cut::Denied { denial, port: target.number }).or_else(closed)
+            let blockage = self.filter().at_endpoint(from, service, Peer::of(object)?, target)?;
+            let Blockage::Denied { policies, is_egress, port, .. } = blockage else { return lacking(false) };
+            Some(Cut::Denied { denial: Denial { is_egress, policies }, port })
         })
     }
 
     /// What stops a connection to each of these ports. A client without a known port may use any.
     fn obstacle(&self, from: Peer, key: &Key, ports: &[u16]) -> Option<Cut> {
         let Some(service @ Service { spec, .. }) = self.application.service(key) else { return Some(Cut::NoService) };
-        let is_direct = spec.cluster_ip == "None" || spec.kind == "ExternalName";
-        let at = |number: &u16| match spec.ports.iter().find(|it| it.port == *number) {
-            Some(port) => self.at_port(from, key, port),
-            None => (!is_direct).then_some(Cut::NoPort(*number)),
+        // The graph does not know the protocol of a call.
+        let dialled = |number| {
+            [Protocol::Tcp, Protocol::Udp, Protocol::Sctp]
+                .into_iter()
+                .find_map(|protocol| dialled_port(service, Some(number), protocol))
         };
-        let no_dns = || {
-            let server = self.dns.as_ref().filter(|_| matches!(from, Peer::Pod(_)))?;
-            let own = self.application.service(self.dns_service);
-            let own = own.and_then(|it| it.spec.ports.iter().find(|it| it.port == 53 && it.protocol == "UDP"));
-            let port = own.and_then(|port| target_port(port, server.pod_spec()?));
-            let port = port.unwrap_or(Port { number: 53, protocol: Protocol::Udp });
-            self.policies.denial(from, Peer::of(server)?, port).map(Cut::NoDns)
+        let at = |number: &u16| match dialled(*number) {
+            Some(port) => self.at_port(from, key, &port),
+            None => (spec.kind != "ExternalName").then_some(Cut::NoPort(*number)),
         };
         let closed = ports.iter().map(at).collect::<Option<Vec<Cut>>>().and_then(|all| all.into_iter().next());
-        closed.or_else(|| no_resolver(from)).or_else(no_dns).or_else(|| self.far_node(from, service))
+        closed.or_else(|| no_resolver(from)).or_else(|| self.at_dns(from)).or_else(|| self.far_node(from, service))
     }
 
     fn ports(&self, service: &Key) -> Vec<u16> {
@@ -371,9 +379,12 @@ pub fn find(run: &ObservedRun, known: &Graph, found: &mut Vec<Finding>, breaks: 
     let masked: Vec<&Object> =
         run.applied().filter(|_| run.experiment.plan.imported.is_some()).filter(is_masked).collect();
     let after = Application::new(&mut objects.values().map(|stored| &*stored.object).chain(masked.iter().copied()));
-    let dns = &run.experiment.plan.networking.dns.service;
-    let both =
-        Comparison { run, old: Network::new(before(run), &run.before, dns), new: Network::new(after, objects, dns) };
+    let settings = &run.experiment.plan.networking;
+    let both = Comparison {
+        run,
+        old: Network::new(before(run), &run.before, settings),
+        new: Network::new(after, objects, settings),
+    };
     let (changed, after) = (both.changed_settings(&masked), &both.new.application);
     let mut graph = known.clone();
     graph.calls.retain(|ends, call| {

@@ -47,8 +47,11 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     for (key, old, new) in altered(run) {
         let is_unknown = |it: &Changed| !it.is_assumed || (!it.is_annotation && system::is_essential(new));
         let mut seen = SortedSet::new();
-        let unknown = changed(old, new)
-            .filter(|it| is_unknown(it) && !has_same_targets(run, key, it) && seen.insert(it.name.clone()));
+        let all = Vec::from_iter(changed(old, new).filter(|it| is_unknown(it) && !has_same_targets(run, key, it)));
+        // The fields of a new container are part of one edit.
+        let wholes = Vec::from_iter(all.iter().map(|it| format!("{}.", it.path)));
+        let is_part = |it: &Changed| wholes.iter().any(|whole| it.path.starts_with(whole));
+        let unknown = all.into_iter().filter(|it| !is_part(it) && seen.insert(it.name.clone()));
         fields.extend(unknown.filter(|_| !is_unused(run, old, new)).map(|field| unknown_field(key, new, field)));
         found.extend(unlisted_probe_port(key, old, new));
         found.extend(doubtful_limits(run, key, old, new));

@@ -27,6 +27,7 @@ pub fn only_wider(run: &ObservedRun) -> Premise {
     let cases = written.map(|key| {
         let is_policy = key.kind().group() != RBAC;
         let loss = match (run.old(key), run.get(key)) {
+            _ if is_policy && run.experiment.plan.networking.ignores_policies => None,
             (_, None) => Some("it is deleted".to_owned()),
             (None, Some(new)) if is_policy && isolates_old_pods(run, key, new) => {
                 Some("it isolates pods that run".into())

@@ -6,7 +6,8 @@ use clustersim_base::SortedMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Container, Hook, Pod, PodSpec, Probe, RequestedPort, Surroundings};
+use super::environment::{Environment, Instance, Resolver, UNKNOWN, expand};
+use super::{Container, Hook, PodSpec, Probe, RequestedPort, Surroundings};
 use crate::image_reference::is_bare;
 use crate::imported::REDACTED;
 
@@ -64,9 +65,8 @@ pub struct TerminationMessage {
 }
 
 impl PodSpec {
-    /// The command lines of a container. `None` if it has no known ones. Without `pod`, the fields
-    /// that differ between the pods of a template have the value 0.
-    pub fn commands(&self, container: &Container, pod: Option<&Pod>) -> Option<Commands> {
+    /// The command lines of a container. `None` if it has no known ones.
+    pub fn commands(&self, container: &Container, instance: Instance<'_>) -> Option<Commands> {
         let field = |name: &str| container.rest.get(name).unwrap_or(&Value::Null);
         let (command, args) = (list(field("command")), list(field("args")));
         let probes = [&container.liveness_probe, &container.readiness_probe, &container.startup_probe];
@@ -89,12 +89,11 @@ impl PodSpec {
         {
             return None;
         }
-        let variables = variables(container, pod);
+        let Environment { variables, has_others, .. } =
+            Resolver { spec: self, container, instance, sources: None }.environment();
+        let is_known = |text: &String| !text.contains(UNKNOWN);
         let expanded = |words: &[Value]| -> Option<Vec<String>> {
-            words
-                .iter()
-                .map(|word| expand(word.as_str()?, &variables, container.rest.get("envFrom").is_some()))
-                .collect()
+            words.iter().map(|word| expand(word.as_str()?, &variables, has_others).filter(is_known)).collect()
         };
         let probe = |probe: &Probe| {
             Some((expanded(list(probe.exec.as_ref()?.get("command")?))?, probe.timeout_seconds.unwrap_or(1).max(1)))
@@ -119,7 +118,8 @@ impl PodSpec {
         let lines = commands.probes.iter().flatten().map(|(words, _)| words).chain(&commands.main).chain(hooks);
         let used =
             variables.into_iter().filter(|(name, _)| lines.clone().flatten().any(|word| word.contains(name.as_str())));
-        commands.environment = used.filter_map(|(name, value)| Some((name, value?))).collect();
+        commands.environment =
+            used.map(|(name, variable)| (name, variable.value)).filter(|(_, value)| is_known(value)).collect();
         Some(commands)
     }
 
@@ -152,59 +152,6 @@ impl PodSpec {
     }
 }
 
-/// The value of each variable. It is `None` if another object has it, or if it is masked.
-pub(super) type Variables = SortedMap<String, Option<String>>;
-
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
-}
-
-fn variables(container: &Container, pod: Option<&Pod>) -> Variables {
-    let own = |path: &str| {
-        let Some(pod) = pod else { return Some("0".to_owned()) };
-        let value = match path.trim_end_matches("']").split_once("['").unwrap_or((path, "")) {
-            ("metadata.name", _) => &pod.meta.name,
-            ("metadata.namespace", _) => &pod.meta.namespace,
-            ("spec.nodeName", _) => pod.node.as_ref()?,
-            ("metadata.labels", key) => pod.meta.label(key)?,
-            ("metadata.annotations", key) => pod.meta.annotations.get(key)?,
-            _ => return None,
-        };
-        Some(value.to_string()).filter(|value| value != REDACTED)
-    };
-    // The Job controller adds the index to each pod of an indexed Job.
-    let mut variables = Variables::from_iter(pod.is_none().then(|| ("JOB_COMPLETION_INDEX".to_owned(), own(""))));
-    for variable in container.rest.get("env").map_or(&[][..], list) {
-        let value = match variable.get("valueFrom").filter(|source| !source.is_null()) {
-            Some(source) => source["fieldRef"]["fieldPath"].as_str().and_then(own),
-            None => expand(
-                variable["value"].as_str().unwrap_or_default(),
-                &variables,
-                container.rest.get("envFrom").is_some(),
-            ),
-        };
-        variables.insert(variable["name"].as_str().unwrap_or_default().to_owned(), value);
-    }
-    variables
-}
-
-/// Replaces `$(NAME)` and `$$` (k/k `third_party/forked/golang/expansion`). A reference to no
-/// variable stays, unless the container `has_others`: by custom, these have no small letters.
-pub(super) fn expand(text: &str, variables: &Variables, has_others: bool) -> Option<String> {
-    /// A value can repeat earlier ones, and so grow without bounds. This is Linux's limit.
-    const LONGEST: usize = 128 << 10;
-    let (mut expanded, mut rest) = (String::new(), Some(text).filter(|text| !text.contains(REDACTED))?);
-    while let Some((before, after)) = rest.split_once('$').filter(|_| expanded.len() <= LONGEST) {
-        expanded.push_str(before);
-        let reference = after.strip_prefix('(').and_then(|inner| inner.split_once(')'));
-        rest = reference.map_or(after.strip_prefix('$').unwrap_or(after), |(_, rest)| rest);
-        let may_exist = |name: &str| has_others && name.chars().all(|it| matches!(it, 'A'..='Z' | '0'..='9' | '_'));
-        match reference.map(|(name, _)| (name, variables.get(name))) {
-            None => expanded.push('$'),
-            Some((_, Some(value))) => expanded.push_str(value.as_ref()?),
-            Some((name, None)) if may_exist(name) => return None,
-            Some((name, None)) => expanded.extend(["$(", name, ")"]),
-        }
-    }
-    Some(expanded + rest).filter(|expanded| expanded.len() <= LONGEST)
 }

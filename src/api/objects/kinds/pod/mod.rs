@@ -6,6 +6,7 @@ mod defaults;
 mod describe;
 mod describe_template;
 mod describe_volumes;
+pub mod environment;
 mod ephemeral;
 mod label_keys;
 mod ports;

@@ -4,7 +4,10 @@ use clustersim_base::Name;
 use serde_json::Value;
 
 use super::PodSpec;
+use super::environment::data;
 use crate::kinds::Kind;
+use crate::print::look::Look;
+use crate::{Key, Object};
 
 /// A ConfigMap or Secret that a pod refers to.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -13,12 +16,43 @@ pub struct Reference {
     pub name: Name,
     /// The path of the reference in the pod's spec, for example `volumes[0].configMap`.
     pub path: String,
+    /// The keys that it names.
+    pub keys: Vec<Name>,
+    pub is_optional: bool,
+}
+
+impl Reference {
+    pub fn key(&self, namespace: &str) -> Key {
+        Key::new(self.kind, namespace, &self.name)
+    }
+
+    /// The first of its keys that the ConfigMap or Secret lacks.
+    pub fn missing_key(&self, object: &Object) -> Option<&Name> {
+        self.keys.iter().find(|key| !object.has_key(key))
+    }
+}
+
+impl Object {
+    /// Whether this ConfigMap or Secret has a key.
+    pub fn has_key(&self, key: &str) -> bool {
+        !data(self, Some(key), true).is_empty()
+    }
+
+    /// Whether this ConfigMap or Secret waits for a controller to fill it.
+    pub fn is_placeholder(&self) -> bool {
+        data(self, None, true).is_empty()
+    }
 }
 
 impl PodSpec {
     /// The ConfigMaps and Secrets that must exist: those of volumes and environment variables, but
     /// none that is marked as optional.
     pub fn references(&self) -> Vec<Reference> {
+        self.all_references().into_iter().filter(|reference| !reference.is_optional).collect()
+    }
+
+    /// The same, with the optional ones.
+    pub fn all_references(&self) -> Vec<Reference> {
         let mut found = Vec::new();
         for (number, volume) in self.volumes.iter().enumerate() {
             let at = format!("volumes[{number}]");
@@ -60,9 +94,16 @@ fn add_sources<'a>(field: impl Fn(&str) -> Option<&'a Value>, at: &str, found: &
 }
 
 fn add(kind: &str, source: Option<&Value>, field: &str, path: String, found: &mut Vec<Reference>) {
-    let Some(source) = source.filter(|source| source["optional"] != true) else { return };
+    let Some(source) = source else { return };
     if let (Some(kind), Some(name)) = (Kind::find("v1", kind), source[field].as_str()) {
-        found.push(Reference { kind, name: Name::new(name), path });
+        let keys = source.list("items").iter().chain([source]).filter_map(|item| item["key"].as_str());
+        found.push(Reference {
+            kind,
+            name: Name::new(name),
+            path,
+            keys: keys.map(Name::new).collect(),
+            is_optional: source.flag("optional"),
+        });
     }
 }
 

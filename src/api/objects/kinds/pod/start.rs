@@ -6,6 +6,11 @@ use super::{Container, PodSpec, ResourceList};
 use crate::quantity::Quantity;
 
 impl PodSpec {
+    /// Whether the pod gets a volume with the token of its ServiceAccount.
+    pub fn mounts_token(&self) -> bool {
+        self.rest.get("automountServiceAccountToken").is_none_or(|wanted| *wanted != false)
+    }
+
     /// The types of the conditions that must be true for the pod to be ready.
     pub fn readiness_gates(&self) -> impl Iterator<Item = &str> {
         let gates = self.rest.get("readinessGates").and_then(Value::as_array);

@@ -2,6 +2,7 @@
 
 use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_objects::kinds::service::selects;
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::{Commands, PodIp};
 use clustersim_objects::{Container, Key, Kind, Pod};
 use clustersim_protocol::wire::container::PodIdentity;
@@ -43,7 +44,7 @@ impl Run {
 
     /// The plain command that an attempt of a container runs, and how long its preStop hook takes.
     pub fn plain_command(&self, pod: &Pod, container: &Container, attempt: u32) -> Option<(PlainCommand, Duration)> {
-        let (behaviour, mut commands) = (self.behaviour_of(pod), pod.spec.commands(container, Some(pod))?);
+        let (behaviour, mut commands) = (self.behaviour_of(pod), pod.spec.commands(container, Instance::Pod(pod))?);
         let init = !container.is_sidecar() && pod.spec.init_containers.contains(container);
         let is_replaced = behaviour.replaces(behaviour.entry(&container.name, &container.image), init, &commands);
         let (concealed, real) = self.surroundings(pod, container, attempt)?;

@@ -89,6 +89,7 @@ impl SimHost {
         }
         self.registry.abort(now, id);
         self.forget_runtime_pauses(now, id, queue);
+        self.reset_routes(id);
         self.arm_registry(queue);
         self.end_callers(now, id, in_order, cause, queue);
         for address in self.connections.pods_on(id) {

@@ -1,4 +1,5 @@
-//! A pod gets its sandbox only if an address is left, and if its node's network agent runs.
+//! A pod gets its sandbox only if its volumes can be mounted, if an address is left, and if its
+//! node's network agent runs.
 
 use clustersim_base::{Cause, Incarnation, Time};
 use clustersim_objects::pod::PodIp;
@@ -8,7 +9,7 @@ use clustersim_protocol::wire::container::{ContainerOp, PodIdentity, RuntimeErro
 use crate::host::sim::SimHost;
 
 impl SimHost {
-    /// Refuses the operation if it asks for a sandbox that can't get a network. Returns whether it
+    /// Refuses the operation if it asks for a sandbox that can't be made. Returns whether it
     /// did.
     pub(in crate::host::sim) fn refuses_sandbox(
         &mut self,
@@ -19,12 +20,16 @@ impl SimHost {
     ) -> bool {
         let ContainerOp::RunSandbox { pod, identity } = op else { return false };
         let runtime = &self.runtimes[&machine];
-        if identity.host_network || runtime.is_paused() || runtime.address(pod).is_some() {
+        if runtime.is_paused() || runtime.address(pod).is_some() {
             return false;
         }
         let lost = self.lost_agents.get(&machine).copied();
         let needs_agent = (lost.is_some() || self.plan.pod_network.is_agent_required) && !self.is_agent(identity);
-        let (error, cause) = if needs_agent && !runtime.has_started_up(now, &|it| self.is_agent(it)) {
+        let (error, cause) = if let Some(refusal) = runtime.mount_error(identity) {
+            refusal
+        } else if identity.host_network {
+            return false;
+        } else if needs_agent && !runtime.has_started_up(now, &|it| self.is_agent(it)) {
             (RuntimeError::NoNetworkAgent, lost.unwrap_or_default().or(cause))
         } else if self.is_out_of_addresses(machine) {
             (RuntimeError::NoAddress, cause)

@@ -115,7 +115,8 @@ impl SimHost {
                 return self.push_input(queue, at, dial.from, Input::Refused(conn), cause);
             }
         };
-        if let Some(silence) = self.machine_unreachable(here, there) {
+        let unrouted = || self.without_route(dial.from).or(self.without_route(target));
+        if let Some(silence) = self.machine_unreachable(here, there).or_else(unrouted) {
             return self.dial_later(now, (conn, dial), silence, None, queue);
         }
         let link = self.links.between(here, there);
@@ -137,6 +138,7 @@ impl SimHost {
                 process => self.processes.get(&process).map_or(Cause::NONE, |process| process.holds.cause(now)),
             };
             let setback = Setback::NotListening { pod: self.pod_at(there, target) };
+            let setback = self.with_late_rules(dial.from, target, setback);
             self.note_refusal(now..back, (conn, &dial), behind.or(cause), setback);
             self.push_input(queue, back, dial.from, Input::Refused(conn), behind.or(cause));
             return;
@@ -496,6 +498,7 @@ impl SimHost {
             .get(&to)
             .filter(|process| process.holds.any(Hold::Still))
             .map(|process| process.holds.stopped_by())
+            .or_else(|| self.without_route(to))
     }
 
     fn close(&mut self, now: Time, from: Address, conn: Conn, cause: Cause, queue: &mut Queue) {
@@ -631,10 +634,17 @@ impl SimHost {
     }
 
     /// A health check has noticed a change of this API server.
-    pub(in crate::host::sim) fn check_health(&mut self, server: Server) {
+    pub(in crate::host::sim) fn check_health(&mut self, now: Time, server: Server, queue: &mut Queue) {
         let server = Address::Api(server);
         let process = &self.processes[&server];
         let sees = process.healthy && process.up && !process.holds.any(Hold::Still) && self.runs(process.machine);
-        self.processes.get_mut(&server).expect("the host knows every process").balanced = sees;
+        let is_cut_off = self.leaves_balancer(process.machine);
+        self.processes.get_mut(&server).expect("the host knows every process").balanced = sees && !is_cut_off;
+        if is_cut_off {
+            // No link of these clients is ever cut, so they would not notice it by themselves.
+            for client in [Address::Operator, Address::Proxy, Address::Outside] {
+                self.reset_connections(now, client, &[server], queue);
+            }
+        }
     }
 }

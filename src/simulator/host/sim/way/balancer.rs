@@ -5,6 +5,7 @@ use clustersim_base::{Cause, Duration, SortedMap, SortedSet, Time};
 use clustersim_clients::network::ports::Protocol;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Kind, Object};
+use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::reasons::Setback;
@@ -121,6 +122,7 @@ impl SimHost {
                 Target::Node(node) => is_up(node) && (policy.is_none_or(|it| it != "Local") || serving.contains(&node)),
                 Target::Pod(ip) => {
                     self.pod(ip).is_some_and(|(_, machine)| is_up(machine) && self.listens(now, ip, machine))
+                        && self.without_route(Address::Pod(ip)).is_none()
                 }
             };
             health.streak = if passes == (health.is_healthy == Some(true)) { 0 } else { health.streak + 1 };

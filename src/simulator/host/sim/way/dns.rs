@@ -1,14 +1,13 @@
 //! Look-ups in the cluster's DNS. Each query picks an endpoint by the rules of the client's node.
 //! An answer takes no time and costs no event; only the wait for a lost query does.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use clustersim_base::{Cause, Duration, Name, Time};
 use clustersim_clients::network::names::Resolver;
-use clustersim_clients::network::policy::{Peer, PodView};
-use clustersim_clients::network::ports::{Port, Protocol};
-use clustersim_objects::pod::{ContainerPort, PodIp};
-use clustersim_objects::{Key, Kind, Labels, Pod, PodSpec};
+use clustersim_clients::network::ports::Protocol;
+use clustersim_objects::pod::PodIp;
+use clustersim_objects::{Key, Kind, Pod};
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::container::ContainerEvent;
 use clustersim_protocol::wire::reasons::Setback;
@@ -19,7 +18,8 @@ use super::service::Entrance;
 use super::{Client, Progress, Sender, SimHost, Stop, Walk};
 use crate::engine::Host;
 
-pub(super) const PORT: u16 = 53;
+pub(super) use clustersim_clients::network::connection::DNS_PORT as PORT;
+
 /// A resolver asks for A and AAAA records together.
 const QUERIES_PER_TRY: u64 = 2;
 /// How long NodeLocal DNSCache keeps an answer: `cache 30` in its Corefile.
@@ -27,18 +27,6 @@ const NODE_CACHE_TTL: Duration = Duration::from_secs(30);
 
 /// How long after a timeout its retries still count as the reason of many queries (our choice).
 const SURGE: Duration = Duration::from_secs(10);
-
-/// The DNS pods of a scenario that has none: the namespace, labels and spec of those of kubeadm and
-/// of OpenShift, and their ports. An egress policy has to allow one of them.
-static STAND_INS: LazyLock<[(&str, Labels, PodSpec, u16); 2]> = LazyLock::new(|| {
-    let openshift = ("openshift-dns", "dns.operator.openshift.io/daemonset-dns", "default", 5353);
-    [("kube-system", "k8s-app", "kube-dns", PORT), openshift].map(|(namespace, label, value, container_port)| {
-        let port = ContainerPort { name: "dns".into(), container_port, protocol: "UDP".into(), ..Default::default() };
-        let container = clustersim_objects::Container { ports: vec![port], ..Default::default() };
-        let spec = PodSpec { containers: vec![container], ..PodSpec::default() };
-        (namespace, Labels::from([(label.into(), value.into())]), spec, container_port)
-    })
-});
 
 /// How one pod looks up one host.
 pub(super) struct Search {
@@ -135,12 +123,7 @@ impl Walk<'_> {
     ) -> Search {
         let resolver = Resolver::of(&pod.meta.namespace, &pod.spec, &self.host.plan.networking.dns.searches);
         let names: Vec<_> = resolver.candidates(host).into_iter().map(|it| (Name::from(it.0), it.1)).collect();
-        let denials = STAND_INS.iter().map(|(namespace, labels, spec, number)| {
-            let to = Peer::Pod(PodView { namespace, labels, spec, ip: None });
-            let stop = self.denial(from, None, to, Port { number: *number, protocol: Protocol::Udp })?;
-            matches!(stop.blockage(), Some(Blockage::Denied { is_egress: true, .. })).then_some(stop)
-        });
-        let denial = denials.collect::<Option<Vec<Stop>>>().and_then(|all| all.into_iter().next());
+        let denial = self.filtered(from, None, &|filter, sender| filter.at_unknown_dns(sender));
         Search {
             found: names.iter().position(|it| exists(&it.0, &resolver)),
             host: host.into(),

@@ -9,6 +9,7 @@ mod balancer;
 mod dns;
 mod ingress;
 mod limits;
+mod node_faults;
 mod objects;
 mod questions;
 pub(super) mod route;
@@ -44,6 +45,7 @@ pub(super) struct Network {
     /// Whether anything in the run opens connections to pods.
     pub is_used: bool,
     objects: Objects,
+    faults: node_faults::NodeFaults,
     /// In the order of the plan's balancers.
     targets: Vec<balancer::Targets>,
     /// The name and the zone of each node, and the machine of each name.
@@ -59,7 +61,8 @@ pub(super) struct Network {
 pub(super) struct Memory {
     stream: Stream,
     /// The Services as known to each machine's proxy, and the phase of the proxy's updates.
-    tables: Map<MachineId, (NodeTable, Duration)>,
+    /// The flag marks the view of clients that bypass a stalled proxy.
+    tables: Map<(MachineId, bool), (NodeTable, Duration)>,
     /// These three follow from the objects, and are cleared when those change.
     dialled: Map<(Key, Option<u16>, Protocol), Arc<Dialled>>,
     verdicts: Map<(Sender, PodIp, u32), Option<Box<Stop>>>,
@@ -135,6 +138,7 @@ impl Network {
         let mut network = Network {
             is_used: !plan.traffic.is_empty() || plan.served.is_some() || plan.has_calls(),
             objects: Objects::default(),
+            faults: Default::default(),
             surge: (Time::ZERO, Cause::NONE),
             targets: plan.networking.balancers.values().map(|_| Default::default()).collect(),
             nodes: Map::default(),
@@ -282,6 +286,9 @@ impl Walk<'_> {
     /// The pods that share all new connections equally, if nothing on the way can stop or delay
     /// one. The list is empty for a host outside the cluster.
     pub(super) fn clear_pods(&mut self, from: Sender, to: &Destination) -> Option<Vec<PodIp>> {
+        if !self.host.way.faults.lost_routes.is_empty() || self.host.proxy_stall(from.machine).is_some() {
+            return None;
+        }
         if self.has_limits() || self.search_for(from, to).is_some_and(|search| !self.is_dns_clear(from, &search)) {
             return None;
         }
@@ -336,7 +343,8 @@ impl Walk<'_> {
 
     /// Whether packets get from one machine to another, on which `pod` may be.
     fn reach_machine(&self, here: MachineId, there: MachineId, pod: Option<PodIp>) -> Result<(), Stop> {
-        let Some(cause) = self.host.machine_unreachable(here, there) else { return Ok(()) };
+        let unrouted = || self.host.without_route(Address::Pod(pod?));
+        let Some(cause) = self.host.machine_unreachable(here, there).or_else(unrouted) else { return Ok(()) };
         let pod = pod.map(|ip| self.host.pod_at(there, Address::Pod(ip))).unwrap_or_default();
         let setback = Setback::TimedOut { pod, from: Name::default(), is_busy: false };
         Err(Stop { is_silent: true, ..Stop::refused(cause, setback) })

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Order};
+use clustersim_clients::network::controllers::is_ingress_controller;
 use clustersim_clients::network::names::{Meaning, Resolver};
 use clustersim_clients::network::ports::{Port, Protocol};
 use clustersim_containers::shell::network::{Lookup, NoAddress, Reply};
@@ -22,8 +23,6 @@ use crate::engine::plan::Url;
 const DNS_ADDRESS: &str = "10.96.0.10";
 /// The address of every host outside the cluster. It is reserved for tests (RFC 2544).
 const OUTSIDE: &str = "198.19.0.1";
-/// Parts of the names of the images of ingress controllers.
-const CONTROLLERS: [&str; 3] = ["ingress", "traefik", "envoy"];
 
 /// What has a name or an address.
 enum Found {
@@ -223,7 +222,7 @@ impl Walk<'_> {
     fn response(&mut self, at: Arrival, url: Option<&Url>) -> Reply {
         let pod = self.pod_at(at.machine, at.pod);
         let mut images = pod.into_iter().flat_map(|it| &it.spec.containers).map(|it| &it.image);
-        match url.filter(|_| images.any(|image| CONTROLLERS.iter().any(|it| image.contains(it)))) {
+        match url.filter(|_| images.any(|image| is_ingress_controller(image))) {
             Some(url) if !self.host.way.objects.routes.is_empty() => {
                 self.routed(Sender { machine: at.machine, pod: Some(at.pod), is_external: false }, url)
             }

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Name, Time};
+use clustersim_base::{Cause, Duration, Time};
+use clustersim_clients::network::connection::{Filter, dialled_port};
 use clustersim_clients::network::policy::{Peer, PodView};
-use clustersim_clients::network::ports::{Port, Protocol, declared_instead, service_port, target_port};
+use clustersim_clients::network::ports::{Port, Protocol, declared_instead, target_port};
 use clustersim_clients::proxy::{NodeTable, Scope, Selection};
 use clustersim_objects::int_or_string::IntOrString;
 use clustersim_objects::kinds::service::ServicePort;
@@ -38,6 +39,13 @@ pub(super) struct Dialled {
     pub is_external_local: bool,
 }
 
+impl Dialled {
+    /// Whether the rules of kube-proxy choose the endpoint.
+    fn is_proxied(&self, by: Entrance) -> bool {
+        !self.is_headless && by != Entrance::Direct
+    }
+}
+
 /// How a connection finds its endpoint.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Entrance {
@@ -56,12 +64,8 @@ impl<'a> Walk<'a> {
         }
         let found = self.host.way.objects.service(service);
         let setting = |name: &str| found.and_then(|it| it.spec.rest.get(name)).and_then(Value::as_str);
-        let is_headless = found.is_some_and(|it| it.spec.cluster_ip == "None");
-        // Without a proxy in between, the client dials the port of the pod.
-        let port = match number.filter(|_| is_headless) {
-            Some(port) => Some(ServicePort { port, protocol: protocol.name().into(), ..ServicePort::default() }),
-            None => found.and_then(|it| service_port(it, number, protocol)).cloned(),
-        };
+        let is_headless = found.is_some_and(|it| it.is_headless());
+        let port = found.and_then(|service| dialled_port(service, number, protocol));
         let internal = match (setting("internalTrafficPolicy"), setting("trafficDistribution")) {
             _ if is_headless => Scope::All,
             (Some("Local"), _) => Scope::OnlyNode,
@@ -89,7 +93,9 @@ impl<'a> Walk<'a> {
         let (host, memory) = (self.host, &mut *self.memory);
         let (config, machine) = (&host.plan.timings.proxy, &host.machines[here.0 as usize]);
         let has_calls = host.workloads.has_calls();
-        let (table, phase) = memory.tables.entry(here).or_insert_with(|| {
+        let stall = host.proxy_stall(here);
+        let is_bypass = stall.is_some() && !to.is_proxied(by);
+        let (table, phase) = memory.tables.entry((here, is_bypass)).or_insert_with(|| {
             // The order in which machines first dial depends on which requests are counted.
             let mut own = has_calls.then(|| Seed(host.plan.seed).stream(&format!("proxy of {here}")));
             let stream = own.as_mut().unwrap_or(&mut memory.stream);
@@ -97,6 +103,7 @@ impl<'a> Walk<'a> {
         });
         // A node that is cut off from the API servers receives no changes.
         let heard = machine.lost_api_at.unwrap_or(self.now);
+        let heard = stall.filter(|_| !is_bypass).map_or(heard, |stall| heard.min(stall.since));
         let first = if has_calls { FIRST_RULES } else { Duration::ZERO };
         table.catch_up(&host.log, config, *phase, Time::NEVER, heard.min(host.plan.start + first));
         table.catch_up(&host.log, config, *phase, self.now, heard);
@@ -128,6 +135,10 @@ impl<'a> Walk<'a> {
         }
         let (pods, cause) = self.endpoints(here, to, by);
         if pods.is_empty() {
+            let is_local = if by == Entrance::NodePort { to.is_external_local } else { to.internal == Scope::OnlyNode };
+            if to.is_proxied(by) && !is_local {
+                self.check_rules(here, &to.service, None)?;
+            }
             if !self.endpoints(here, to, Entrance::Direct).0.is_empty() {
                 return Err(Stop::dropped(cause, Blockage::NoLocalEndpoint { service: to.service.clone(), lag: None }));
             }
@@ -140,6 +151,9 @@ impl<'a> Walk<'a> {
             return Err(Stop::refused(cause, Setback::NoEndpoint));
         }
         let pod = pods[self.draws().index(pods.len())];
+        if to.is_proxied(by) {
+            self.check_rules(here, &to.service, Some(pod))?;
+        }
         self.arrive(from, to, pod, cause)
     }
 
@@ -157,12 +171,14 @@ impl<'a> Walk<'a> {
     fn judge(&self, from: Sender, to: &Dialled, (ip, machine): (PodIp, MachineId)) -> Option<Stop> {
         let (pod, objects) = (self.pod_at(machine, ip)?, &self.host.way.objects);
         let port = target_port(to.port.as_ref()?, &pod.spec)?;
-        self.denial(from, Some((pod, ip, machine)), view(pod, ip), port).or_else(|| {
-            let is_trusted = objects.undeclared.contains(&(to.service.clone(), port.number));
-            let declared = self.declared_instead(pod, port.number).filter(|_| !is_trusted)?;
-            let cause = latest([&to.service, &pod.key()].map(|key| objects.change_of(key)));
-            let blockage = Blockage::ClosedPort { service: to.service.clone(), port: port.number, declared };
-            Some(Stop::refused(cause, Setback::Blocked(Box::new(blockage))))
+        let is_trusted = objects.undeclared.contains(&(to.service.clone(), port.number));
+        self.filtered(from, Some((pod, ip, machine)), &|filter, sender| {
+            Filter { has_open_ports: filter.has_open_ports || is_trusted, ..filter }.at_endpoint(
+                sender,
+                &to.service,
+                view(pod, ip),
+                port,
+            )
         })
     }
 
@@ -186,18 +202,34 @@ impl<'a> Walk<'a> {
         to: Peer<'_>,
         port: Port,
     ) -> Option<Stop> {
-        let objects = &self.host.way.objects;
-        if objects.policies.is_empty() || self.host.plan.networking.unfiltered == Some(from.machine) {
+        if self.host.way.objects.policies.is_empty() {
             return None;
         }
+        self.filtered(from, receiver, &|filter, sender| filter.denial(sender, to, port))
+    }
+
+    /// Lets `decide` judge a connection with the rules that apply to it, and finds the cause.
+    pub(super) fn filtered(
+        &self,
+        from: Sender,
+        receiver: Option<(&Pod, PodIp, MachineId)>,
+        decide: &dyn Fn(Filter<'_>, Peer<'_>) -> Option<Blockage>,
+    ) -> Option<Stop> {
+        let objects = &self.host.way.objects;
+        let settings = &self.host.plan.networking;
         let sender = from.pod.and_then(|ip| Some((self.pod_at(from.machine, ip)?, ip)));
         // A pod always reaches itself, and its node always reaches it.
         let is_node = !from.is_external && sender.is_none_or(|(pod, _)| pod.spec.host_network);
-        if receiver.is_some_and(|(_, ip, machine)| from.pod == Some(ip) || (is_node && machine == from.machine)) {
-            return None;
-        }
+        let is_exempt = settings.unfiltered == Some(from.machine)
+            || receiver.is_some_and(|(_, ip, machine)| from.pod == Some(ip) || (is_node && machine == from.machine));
+        let filter =
+            Filter { policies: (!is_exempt).then_some(&objects.policies), has_open_ports: settings.has_open_ports };
         let unknown = if from.is_external { Peer::Outside(None) } else { Peer::Anyone };
-        let denial = objects.policies.denial(sender.map_or(unknown, |(pod, ip)| view(pod, ip)), to, port)?;
+        let blockage = decide(filter, sender.map_or(unknown, |(pod, ip)| view(pod, ip)))?;
+        if let (Blockage::ClosedPort { service, .. }, Some((pod, ..))) = (&blockage, receiver) {
+            let cause = latest([service, &pod.key()].map(|key| objects.change_of(key)));
+            return Some(Stop::refused(cause, Setback::Blocked(Box::new(blockage))));
+        }
         let pods = sender.map(|it| it.0).into_iter().chain(receiver.map(|it| it.0));
         // A pod that has lost a label is to blame only if it is newer than the policies.
         let of_pods = pods.flat_map(|pod| {
@@ -206,8 +238,6 @@ impl<'a> Walk<'a> {
                 objects.policy_changes.get(&pod.meta.namespace).copied().unwrap_or_default(),
             ]
         });
-        let (policies, protocol) = (denial.policies, Name::new(port.protocol.name()));
-        let blockage = Blockage::Denied { policies, is_egress: denial.is_egress, port: port.number, protocol };
         Some(Stop::dropped(latest(of_pods), blockage))
     }
 }

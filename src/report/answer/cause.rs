@@ -1,0 +1,210 @@
+//! Words the cause of a harm: what began it, and by which means.
+
+use clustersim_containers::docker::host::UpResult;
+use clustersim_objects::Key;
+use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::Setback;
+use clustersim_simulator::engine::record::Entry;
+use clustersim_simulator::engine::record::advice::HarmKind;
+
+use super::{Answer, Harm};
+use crate::causes::chain;
+use crate::deciding::{Effect, Setting};
+use crate::model::Model;
+use crate::model::path_name;
+use crate::origin::Origin;
+use crate::{Report, chains, failures, overload, story, waiting};
+
+/// The most facts between a missing pod and its own trouble.
+const NEAR: usize = 6;
+
+impl Answer {
+    /// The outage behind failed requests. It has their origin, and the name of their deepest
+    /// callee.
+    fn outage_behind(&self, model: &Model, requests: &Harm) -> Option<&Harm> {
+        let setback = model.record.facts[requests.measure.fact?].fact.setback()?;
+        let callee = setback.call().and_then(|call| call.deepest()?.callee.service());
+        let name = callee.map_or(requests.subject.clone(), path_name);
+        self.harms.iter().find(|other| {
+            other.kind == HarmKind::SecondsWithoutPods && other.subject == name && other.origin == requests.origin
+        })
+    }
+
+    /// The trouble of a harm's own pods, or else a setting that decided. A probe that kills comes
+    /// before the back-off that follows.
+    fn means(&self, report: &Report, harm: &Harm) -> Option<String> {
+        let is_own = |setting: &&Setting| {
+            setting.concerns().any(|key| Some(key) == harm.measure.object.as_ref())
+                && (harm.kind == HarmKind::FailedRequests || !setting.effect.only_fails_requests())
+        };
+        let own = || self.settings.iter().filter(is_own).filter(|setting| fits(&report.model, setting, harm.origin));
+        let words = |setting: &Setting| setting.sentence(report.model.record);
+        let probe = own().find(|setting| matches!(setting.effect, Effect::Restarts { .. }));
+        let shared_node = own().find(|setting| matches!(setting.effect, Effect::SharesNode(_)));
+        let probe = probe.filter(|_| harm.kind != HarmKind::FailedRequests && harm.measure.obstacle.is_none());
+        probe.map(words).or_else(|| harm.means(report)).or_else(|| shared_node.or(own().next()).map(words))
+    }
+
+    /// `None` if the record does not tell.
+    pub fn cause(&self, report: &Report, harm: &Harm) -> Option<String> {
+        let outage = self.outage_behind(&report.model, harm);
+        let means = self.means(report, harm).or_else(|| self.means(report, outage?));
+        let cause = match (harm.origin_words(report), means) {
+            (Some(origin), Some(means)) if harm.origin != Origin::Behaviour => format!("{origin}: {means}"),
+            (origin, means) => means.or(origin)?,
+        };
+        let model = &report.model;
+        let of_obstacle = harm.measure.obstacle.and_then(|fact| model.fault_of(fact)).map(Origin::Fault);
+        let second = of_obstacle
+            .filter(|origin| *origin != harm.origin)
+            .or(harm.measure.second_origin)
+            .or_else(|| outage?.measure.second_origin);
+        let second = second.filter(|second| model.description(*second) != model.description(harm.origin));
+        Some(
+            second
+                .and_then(|origin| named(model, origin))
+                .map_or(cause.clone(), |second| format!("{cause}; also {second}")),
+        )
+    }
+}
+
+fn named(model: &Model, origin: Origin) -> Option<String> {
+    let description = model.description(origin);
+    match origin {
+        Origin::Start | Origin::Unknown => None,
+        Origin::Step(_) => Some(format!("the step \"{description}\"")),
+        Origin::Fault(_) | Origin::Autoscaler | Origin::Client(_) | Origin::Load(_) | Origin::Behaviour => {
+            Some(description.to_owned())
+        }
+    }
+}
+
+impl Harm {
+    /// The fault, step, client or load that began it.
+    pub fn origin_words(&self, report: &Report) -> Option<String> {
+        if let (Some(results), Some(note)) = (report.docker(), self.measure.note) {
+            let story = &results.record.story;
+            let first = &story.notes[story.causes(note).last().unwrap_or(note)];
+            return Some(format!("{} {}", first.container, first.text).trim().to_owned());
+        }
+        let is_own_origin = self.kind == HarmKind::FailedStep && matches!(self.origin, Origin::Step(_));
+        named(&report.model, self.origin).filter(|_| !is_own_origin)
+    }
+
+    /// How its origin has led to it.
+    pub fn means(&self, report: &Report) -> Option<String> {
+        use HarmKind::*;
+        let model = &report.model;
+        let record = model.record;
+        let entry = self.measure.fact.map(|fact| &record.facts[fact]);
+        match self.kind {
+            FailedRequests => self.of_requests(model, entry?),
+            FailedStep => {
+                let step =
+                    record.failed_steps.iter().chain(&record.unfinished).find(|it| *it.description == *self.subject);
+                step.map(|step| step.reason.to_string()).or_else(|| of_up(&report.docker()?.record.up))
+            }
+            FailedExpectation => {
+                let verdict =
+                    record.expectations.iter().find(|it| *it.description == *self.subject && !it.seen.is_empty());
+                verdict.map(|verdict| verdict.seen.to_string())
+            }
+            MissingPodSeconds | SecondsWithoutPods | StalledSeconds | UnfinishedRollout | UnfinishedJobs
+            | JobSeconds | WaitingPodSeconds | LostPods | Restarts | OomKills | Evictions | Preemptions => {
+                self.of_pods(model, entry)
+            }
+            LeaderlessSeconds => failures::refusal(model, entry?),
+            SlowSeconds | MissedRuns | LateRuns | LeaderChanges | FullSeconds | PendingPods | WantedPods | Nodes
+            | Dollars | StepSeconds => None,
+        }
+    }
+
+    fn of_pods(&self, model: &Model, entry: Option<&Entry>) -> Option<String> {
+        let record = model.record;
+        if let Some(trouble) = self.measure.object.as_ref().and_then(|key| hidden_trouble(model, key)) {
+            return Some(trouble);
+        }
+        let at_end =
+            self.measure.object.as_ref().filter(|_| self.measure.lasts).map(|key| waiting::of_workload(record, key));
+        if let Some(why) = at_end.filter(|why| !why.is_empty()) {
+            return Some(why);
+        }
+        if let Some(hold_up) = &self.measure.hold_up {
+            return Some(hold_up.to_string());
+        }
+        let near = entry.into_iter().flat_map(|entry| [entry].into_iter().chain(chain(record, entry)).take(NEAR));
+        let obstacle = self.measure.obstacle.map(|fact| &record.facts[fact]);
+        near.chain(obstacle)
+            .find_map(|entry| failures::trouble_of_pod(model, entry))
+            .or_else(|| starvation(model, entry?))
+    }
+
+    fn of_requests(&self, model: &Model, entry: &Entry) -> Option<String> {
+        let setback = entry.fact.setback()?;
+        let call = chains::call_behind(model.record, entry);
+        let last = call.as_ref().map_or(setback, |call| &call.setback);
+        let is_overload = matches!(last, Setback::QueueFull | Setback::TimedOut { is_busy: true, .. });
+        let path = call.as_ref().map(ToString::to_string).or(setback.blockage().map(ToString::to_string));
+        // A chain that goes on through a need has named the trouble of the pod.
+        let trouble = (last == setback.deepest()).then(|| failures::trouble(model, entry)).flatten();
+        let trouble = starvation(model, entry).or(failures::refusal(model, entry)).or(trouble);
+        let own = match setback {
+            _ if is_overload => Some("its pods were overloaded"),
+            Setback::Errors { .. } => Some("its pods answered with errors"),
+            Setback::Slow { .. } => Some("its pods answered too slowly"),
+            _ => None,
+        };
+        let words = match (path.or(own.map(str::to_owned)), trouble) {
+            (Some(path), Some(trouble)) if own.is_none() => format!("{path} ({trouble})"),
+            (path, trouble) => path.or(trouble)?,
+        };
+        let retries = self
+            .measure
+            .object
+            .as_ref()
+            .filter(|_| is_overload)
+            .and_then(|service| overload::retries(model.record, service));
+        Some(retries.map_or(words.clone(), |retries| format!("{words}, and {retries}")))
+    }
+}
+
+/// The starved node on the way from the origin to this fact.
+fn starvation(model: &Model, entry: &Entry) -> Option<String> {
+    let starved = [entry]
+        .into_iter()
+        .chain(chain(model.record, entry))
+        .find(|cause| matches!(cause.fact.what, What::Starved { .. }))?;
+    Some(story::sentence(model.record, starved))
+}
+
+fn of_up(up: &UpResult) -> Option<String> {
+    match up {
+        UpResult::Started(_) => None,
+        UpResult::Failed { message, .. } => Some(message.clone()),
+        UpResult::Waiting { service, dependency } => Some(format!("{service} still waits for {dependency}")),
+    }
+}
+
+/// What the last status of a workload's pods does not tell: a container keeps a Job running, or a
+/// probe has killed the one that backs off.
+fn hidden_trouble(model: &Model, key: &Key) -> Option<String> {
+    let workload = model.workloads.iter().position(|workload| workload.key == key)?;
+    let mut unready = model.pods_of(workload).filter(|pod| pod.alive_at(model.end) && !pod.is_ready);
+    unready.find_map(|pod| {
+        if let Some(outlived) = model.outlived(pod) {
+            return Some(outlived.to_string());
+        }
+        let cause = chain(model.record, &model.record.facts[*pod.exits.last()?]).next()?;
+        failures::trouble_of_pod(model, cause).filter(|_| matches!(cause.fact.what, What::ProbeFailed { .. }))
+    })
+}
+
+/// False if a setting had its effect on a node that this fault has not hit.
+fn fits(model: &Model, setting: &Setting, origin: Origin) -> bool {
+    let (Effect::Tolerates { node, .. } | Effect::SharesNode(node), Origin::Fault(fault)) = (&setting.effect, origin)
+    else {
+        return true;
+    };
+    let hit = model.nodes_hit(&model.faults()[fault]);
+    hit.is_empty() || model.node_number(node).is_some_and(|node| hit.contains(&node))
+}

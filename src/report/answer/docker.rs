@@ -1,0 +1,97 @@
+//! Measures the harm on Docker hosts. A container counts like a workload with one pod.
+
+use crate::Report;
+use crate::picture::containers::{self, Condition};
+use clustersim_base::Time;
+use clustersim_containers::docker::host::UpResult;
+use clustersim_containers::docker::results::HostResults;
+use clustersim_simulator::engine::record::advice::HarmKind;
+
+use super::measures::{BRIEF, Measures};
+use HarmKind::*;
+
+/// A time in which a container should have served. It counts from the start of the host.
+struct Outage {
+    from: Time,
+    until: Option<Time>,
+    has_failed: bool,
+}
+
+/// The outages that begin with a failure, or that last until the end.
+fn outages(lane: &containers::Lane) -> Vec<Outage> {
+    let mut all: Vec<Outage> = Vec::new();
+    let mut before = None;
+    for &(at, condition) in &lane.changes {
+        let has_failed = match condition {
+            Some(Condition::Failed | Condition::Restarting) => true,
+            Some(Condition::NoEngine | Condition::NotServing) => before == Some(Condition::Serving),
+            Some(Condition::Serving | Condition::Done | Condition::Idle) | None => false,
+        };
+        let is_down = has_failed || condition == Some(Condition::NotServing);
+        match all.last_mut().filter(|last| last.until.is_none()) {
+            Some(open) if is_down || condition == Some(Condition::NoEngine) => open.has_failed |= has_failed,
+            Some(open) => {
+                open.until = Some(at);
+                // A container that was asked to stop ends its service first.
+                open.has_failed &= !(before == Some(Condition::NotServing) && condition != Some(Condition::Serving));
+            }
+            None if is_down => all.push(Outage { from: at, until: None, has_failed }),
+            None => {}
+        }
+        before = condition;
+    }
+    all.retain(|outage| outage.has_failed || outage.until.is_none());
+    all
+}
+
+impl Measures {
+    pub(super) fn docker_hosts(&mut self, report: &Report, results: &HostResults) {
+        let end = Time::ZERO + report.duration();
+        let in_run = |at: Time| report.model.start + at.since(Time::ZERO);
+        let notes = &results.record.story.notes;
+        let note_at = |container: &str, at: Time| {
+            notes[..notes.partition_point(|note| note.at <= at)].iter().rposition(|note| *note.container == *container)
+        };
+        for lane in containers::lanes(&results.record.facts) {
+            let served =
+                lane.changes.iter().find(|(_, condition)| *condition == Some(Condition::Serving)).map(|(at, _)| *at);
+            for Outage { from, until, has_failed } in outages(&lane) {
+                let is_start = served.is_none_or(|at| from < at);
+                if self.scope.is_live && !has_failed {
+                    continue;
+                }
+                let failures = lane.changes.iter().filter(|(at, it)| {
+                    (from..until.unwrap_or(Time::NEVER)).contains(at)
+                        && matches!(it, Some(Condition::Failed | Condition::Restarting))
+                });
+                let measure = if is_start && until.is_some() {
+                    self.count(Restarts, lane.name, failures.clone().count() as f64)
+                } else {
+                    self.count(SecondsWithoutPods, lane.name, until.unwrap_or(end).since(from).as_secs_f64())
+                };
+                let shown = failures.map(|(at, _)| *at).next().unwrap_or(from);
+                measure.is_harm = true;
+                measure.lasts = until.is_none();
+                measure.from.get_or_insert(in_run(shown));
+                measure.note = measure.note.or_else(|| note_at(lane.name, shown));
+            }
+        }
+        for served in &results.requests {
+            let (Some((first, _)), Some((last, _))) = (served.failed.first(), served.failed.last()) else { continue };
+            let is_down = self.all.get(&(SecondsWithoutPods, served.container.to_string())).is_some_and(|it| it.lasts);
+            let measure = self.count(
+                FailedRequests,
+                &served.container,
+                served.failed.iter().map(|(_, count)| *count as f64).sum(),
+            );
+            measure.from = Some(in_run(*first));
+            measure.lasts = is_down && served.end.min(end).since(*last) <= BRIEF;
+            measure.note = note_at(&served.container, *first);
+        }
+        let record = report.model.record;
+        let is_reported = !record.failed_steps.is_empty() || !record.unfinished.is_empty();
+        if !matches!(results.record.up, UpResult::Started(_)) && !is_reported && !self.scope.is_live {
+            self.count(FailedStep, "up", 1.0).lasts = true;
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Measures the requests that failed or were slow, for Services and for etcd.
+
+use std::mem::discriminant;
+
+use super::control_plane::{beginning, fault_near};
+use crate::Report;
+use crate::availability::SLOW;
+use crate::causes::of_delay;
+use crate::model::FailedRequests as Failed;
+use crate::model::{Bucket, Model, Traffic};
+use clustersim_base::{Duration, Map, Order, Time};
+use clustersim_objects::Key;
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::record::advice::HarmKind;
+
+use super::measures::{BRIEF, Measure, Measures};
+use crate::origin::Origin;
+use HarmKind::*;
+
+/// Failures with at most this time between them are one period.
+const PAUSE: Duration = Duration::from_secs(10);
+
+impl Measures {
+    pub(super) fn requests(&mut self, model: &Model, base: Option<&Measures>) {
+        let mut failures: Map<&Key, Vec<&Failed>> = Map::default();
+        for failed in &model.failed_requests {
+            failures.entry(failed.service).or_default().push(failed);
+        }
+        for Traffic { service, buckets } in &model.traffic {
+            let (since, slow) = base
+                .and_then(|base| base.services.get(*service).copied())
+                .unwrap_or_else(|| yardsticks(model, buckets));
+            let since = since.max(self.scope.since);
+            let counted = &buckets[buckets.partition_point(|bucket| bucket.at <= since)..];
+            let measure = self.count_of(FailedRequests, service, counted.iter().map(|it| f64::from(it.failed())).sum());
+            describe(measure, counted);
+            let own = failures.get(service).into_iter().flatten().filter(|failed| failed.at > since);
+            let parts = Vec::from_iter(own.map(|failed| (failed.fact, u128::from(failed.requests))));
+            measure.blame(model, &parts);
+            measure.fact = measure.fact.and_then(|first| typical_failure(model, &parts, model.origin(first)));
+
+            let answered = counted.iter().filter(|bucket| bucket.ok > 0);
+            let slow_seconds = Vec::from_iter(answered.clone().filter(|bucket| bucket.p99 > slow));
+            let slowness = self.count_of(SlowSeconds, service, slow_seconds.len() as f64);
+            slowness.is_harm = slow_seconds.len() as u64 > BRIEF.as_secs();
+            slowness.from = slow_seconds.first().map(|bucket| bucket.at);
+            let periods = slow_seconds.chunk_by(|one, next| next.at.since(one.at) <= PAUSE);
+            let longest =
+                periods.max_by_key(|period| period.len()).filter(|period| period.len() as u64 > BRIEF.as_secs());
+            slowness.fact = longest.and_then(|period| change_before(model, period[0].at));
+            slowness.due = answered.count() as f64;
+            self.services.insert((*service).clone(), (since, slow));
+        }
+    }
+
+    /// The operations of etcd's own clients. Their facts are sums, which name no cause.
+    pub(super) fn operations(&mut self, report: &Report) {
+        let measure = self.count(FailedRequests, "etcd", report.clients.sum(Bucket::failed) as f64);
+        describe(measure, &report.clients.buckets);
+        measure.fact = measure.from.and_then(|from| fault_near(&report.model, from));
+    }
+}
+
+/// The time from which the failures of a Service count, and from which an answer is slow.
+fn yardsticks(model: &Model, buckets: &[Bucket]) -> (Time, Duration) {
+    // Requests before the first pods have started are no harm.
+    let started = model.pods.first().map_or(model.start, |pod| pod.created) + SLOW;
+    let first = buckets.iter().find(|it| it.ok > 0).map(|it| it.at).filter(|at| *at <= started);
+    let is_early = first.is_some_and(|first| buckets.iter().any(|it| it.at <= first && it.failed() > 0));
+    let mut times = Vec::from_iter(buckets.iter().filter(|it| it.ok > 0).map(|it| it.p99));
+    times.order();
+    let usual = times.get(times.len() / 4).copied().unwrap_or_default();
+    let slow = (usual * 5).max(Duration::from_millis(250));
+    (first.filter(|_| is_early).unwrap_or(Time::ZERO), slow)
+}
+
+/// Fills in when requests began to fail, for how long they did, and whether they still do.
+fn describe(measure: &mut Measure, buckets: &[Bucket]) {
+    let second = Duration::from_secs(1);
+    let failing = Vec::from_iter(buckets.iter().filter(|bucket| bucket.failed() > 0).map(|bucket| bucket.at));
+    let periods = failing.chunk_by(|one, next| next.since(*one) <= PAUSE);
+    let seconds: u64 = periods.map(|period| (period[period.len() - 1].since(period[0]) + second).as_secs()).sum();
+    measure.amount.seconds = Some(seconds as f64);
+    measure.from = failing.first().map(|end| *end - second);
+    measure.due = buckets.iter().map(|bucket| f64::from(bucket.sent)).sum();
+    // A rare error near the end is no lasting harm: one in twenty of the last requests must fail.
+    let last = || buckets.iter().rev().filter(|bucket| bucket.sent > 0).take(BRIEF.as_secs() as usize);
+    let failed: u64 = last().map(|bucket| u64::from(bucket.failed())).sum();
+    measure.lasts = failed > 1 && 20 * failed >= last().map(|bucket| u64::from(bucket.sent)).sum();
+}
+
+/// The first fact with the commonest kind of failure that an origin has caused.
+fn typical_failure(model: &Model, parts: &[(usize, u128)], origin: Origin) -> Option<usize> {
+    let mut kinds: Map<_, (u128, usize)> = Map::default();
+    for (fact, requests) in parts.iter().filter(|(fact, _)| model.origin(*fact) == origin) {
+        let kind = model.record.facts[*fact].fact.setback().map(|setback| {
+            (
+                setback.call().map(|call| &call.hops),
+                setback.blockage().map(discriminant),
+                discriminant(setback.innermost()),
+            )
+        });
+        kinds.entry(kind).or_insert((0, *fact)).0 += requests;
+    }
+    let total: u128 = kinds.values().map(|(requests, _)| requests).sum();
+    // A failed call comes before the full queues and failed probes that follow from it.
+    let is_telling = |requests: u128, fact: usize| {
+        10 * requests >= total && model.record.facts[fact].fact.setback().is_some_and(|it| it.call().is_some())
+    };
+    kinds
+        .into_values()
+        .max_by_key(|&(requests, fact)| (is_telling(requests, fact), requests, fact))
+        .map(|(_, fact)| fact)
+}
+
+/// The last step, change of load or delaying fault shortly before answers became slow. An answer
+/// that arrives names no cause.
+fn change_before(model: &Model, onset: Time) -> Option<usize> {
+    let facts = &model.record.facts;
+    let earlier = &facts[..facts.partition_point(|entry| entry.at <= onset)];
+    let change =
+        earlier.iter().rposition(|entry| matches!(entry.fact.what, What::StepBegan { .. } | What::LoadChanged { .. }));
+    let fault = of_delay(model.record, onset - PAUSE..=onset, &|_| true).and_then(|number| beginning(model, number));
+    fault.max(change.filter(|fact| onset.since(facts[*fact].at) <= SLOW))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failures_have_a_duration_and_last_only_if_many_fail_at_the_end() {
+        for (failing, each, expected) in
+            [(&[11, 15, 20][..], 50, (10.0, false)), (&[11, 59, 60], 50, (3.0, true)), (&[59, 60], 1, (2.0, false))]
+        {
+            let bucket = |at| Bucket {
+                at: Time::from_secs(at),
+                sent: 100,
+                refused: if failing.contains(&at) { each } else { 0 },
+                ..Bucket::default()
+            };
+            let mut measure = Measure::default();
+            describe(&mut measure, &Vec::from_iter((1..=60).map(bucket)));
+            assert_eq!((measure.amount.seconds.unwrap(), measure.lasts), expected, "{failing:?}");
+        }
+    }
+}

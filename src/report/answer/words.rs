@@ -1,0 +1,234 @@
+//! The sentences of an answer.
+
+use clustersim_base::words::{count, grouped, some_of};
+use clustersim_simulator::engine::record::advice::{Amount, HarmKind};
+use serde_json::{Value, json};
+
+use super::{Answer, Doubt, Harm, Verdict};
+use crate::Report;
+use crate::model::path_name;
+use crate::origin::Origin;
+
+/// The most further harms below the headline.
+const FEW: usize = 2;
+/// The most harms, and dips, in `summary.json`.
+const MOST: usize = 100;
+
+impl Answer {
+    /// The sentence that follows the verdict.
+    pub fn headline(&self, report: &Report) -> String {
+        match self.verdict {
+            Verdict::Blocked | Verdict::Harm => self.harms[0].sentence(report),
+            Verdict::Unsure => self.doubts[0].sentence(report),
+            Verdict::NoHarmFound => self.without_harm(report),
+        }
+    }
+
+    fn without_harm(&self, report: &Report) -> String {
+        let model = &report.model;
+        let state = if report.docker().is_some() {
+            "no container failed"
+        } else if !report.has_nodes() {
+            "etcd kept working"
+        } else if model.pods.is_empty() {
+            "the cluster has no pods"
+        } else if model.workloads.iter().all(|workload| workload.key.kind().is_finite()) {
+            "no pod was lost or stuck"
+        } else if self.dips.is_empty() {
+            "each workload got its pods, and kept them"
+        } else {
+            "each workload kept enough pods"
+        };
+        if model.faults().is_empty() {
+            return state.to_owned();
+        }
+        let faults = some_of(model.faults().iter().map(|fault| fault.description.to_string()));
+        let untested = if report.has_nodes() && model.traffic.is_empty() { "; no requests were sent" } else { "" };
+        format!("{state}, despite {faults}{untested}")
+    }
+
+    /// The lines below the headline: its cause, the next harms, and the doubts.
+    pub fn details(&self, report: &Report) -> Vec<String> {
+        let first = self.harms.first().filter(|_| self.verdict <= Verdict::Harm);
+        let mut lines =
+            Vec::from_iter(first.and_then(|harm| self.cause(report, harm)).map(|cause| format!("Cause: {cause}")));
+        let others = self.harms.iter().skip(usize::from(first.is_some()));
+        for harm in others.filter(|harm| !self.is_repetition(harm)).take(FEW) {
+            let origin = harm
+                .origin_words(report)
+                .filter(|_| harm.origin != Origin::Behaviour)
+                .filter(|origin| first.is_none_or(|it| it.origin_words(report).as_ref() != Some(origin)));
+            lines.push(format!(
+                "Also: {}{}",
+                harm.sentence(report),
+                origin.map(|it| format!(" ({it})")).unwrap_or_default()
+            ));
+        }
+        if self.harms.is_empty() {
+            lines.extend(self.dips.first().map(|dip| format!("Smaller dip: {}", dip.sentence(report))));
+        }
+        let doubts = self.doubts.iter().skip(usize::from(self.verdict == Verdict::Unsure));
+        let telling =
+            doubts.filter(|doubt| !matches!(doubt, Doubt::Starting(_) | Doubt::Unnoticed(_) | Doubt::Dormant(_)));
+        lines.extend(telling.take(FEW).map(|doubt| format!("Unsure: {}", doubt.sentence(report))));
+        lines
+    }
+
+    /// Whether the outage of the same workload says about as much as these missing pods.
+    fn is_repetition(&self, harm: &Harm) -> bool {
+        let is_outage = |other: &Harm| {
+            other.kind == HarmKind::SecondsWithoutPods
+                && other.subject == harm.subject
+                && Some(2.0 * other.measure.amount.value) >= harm.seconds()
+        };
+        harm.kind == HarmKind::MissingPodSeconds && self.harms.iter().any(is_outage)
+    }
+
+    /// The field `answer` of `summary.json`.
+    pub(crate) fn json(&self, report: &Report) -> Value {
+        let model = &report.model;
+        let round = |number: f64| (number * 1e3).round() / 1e3;
+        let harm = |harm: &Harm| {
+            json!({
+                "kind": harm.kind,
+                "subject": harm.subject,
+                "value": round(harm.measure.amount.value),
+                "from": harm.measure.from.map(|from| round(from.since(model.start).as_secs_f64())),
+                "seconds": harm.seconds().map(round),
+                "lasts": harm.measure.lasts,
+                "origin": harm.origin_words(report),
+                "text": harm.sentence(report),
+                "cause": self.cause(report, harm),
+            })
+        };
+        let [harms, dips] = [&self.harms, &self.dips].map(|all| Vec::from_iter(all.iter().take(MOST).map(harm)));
+        let doubts = Vec::from_iter(self.doubts.iter().map(|doubt| doubt.sentence(report)));
+        json!({ "verdict": self.verdict, "text": self.headline(report), "harm_count": self.harms.len(), "harms": harms, "dips": dips, "doubts": doubts })
+    }
+}
+
+impl Harm {
+    /// How long it took, if it has a duration.
+    pub fn seconds(&self) -> Option<f64> {
+        use HarmKind::*;
+        let is_time = matches!(
+            self.kind,
+            SecondsWithoutPods | SlowSeconds | JobSeconds | StalledSeconds | LeaderlessSeconds | FullSeconds
+        );
+        self.measure.amount.seconds.or(is_time.then_some(self.measure.amount.value))
+    }
+
+    pub fn sentence(&self, report: &Report) -> String {
+        let Harm { kind, subject, measure, .. } = self;
+        let end = if measure.lasts { ", until the end" } else { "" };
+        let plain = words(*kind, subject, measure.amount).0;
+        let Some(length) = self.seconds().map(time) else {
+            let example = measure.object.as_ref().filter(|_| subject.is_empty());
+            return example.map_or(plain.clone(), |pod| format!("{plain}, such as {}", path_name(pod)));
+        };
+        match (kind, measure.pods) {
+            (HarmKind::FailedRequests, _) => format!("{plain} during {length}{end}"),
+            (HarmKind::SecondsWithoutPods, _) if report.docker().is_some() => {
+                format!("{subject} did not serve for {length}{end}")
+            }
+            (HarmKind::MissingPodSeconds, _) if measure.has_never_served => {
+                format!("{subject} got no ready pod in {length}")
+            }
+            (HarmKind::MissingPodSeconds, Some((missing, wanted))) => {
+                let wanted = count(wanted as usize, "pod");
+                if measure.lasts {
+                    format!("{subject} lacked pods for {length}, and still lacks {missing} of {wanted}")
+                } else {
+                    format!(
+                        "{subject} lacked {}{missing} of {wanted} for {length}",
+                        if missing > 1 { "up to " } else { "" }
+                    )
+                }
+            }
+            _ => format!("{plain}{end}"),
+        }
+    }
+}
+
+impl Doubt {
+    pub fn sentence(&self, report: &Report) -> String {
+        let record = report.model.record;
+        match self {
+            Doubt::BrokenInvariant(what) => format!("an invariant broke: {what}"),
+            Doubt::NotSimulated(what) => format!("some workloads are not simulated: {what}"),
+            Doubt::Unchecked(number) => format!("the run ended too early for {}", count(*number, "expectation")),
+            Doubt::HeldAtBoot(position) => {
+                let description = record.expectations.get(*position).map_or("", |it| &it.description);
+                format!("the expectation \"{description}\" held only during the boot")
+            }
+            Doubt::UnderWay(step) => format!("the step \"{}\" is still under way: {}", step.description, step.reason),
+            Doubt::Dormant(fault) => {
+                format!("a fault lasts that may hit the next pod: {}", record.scenario.faults[*fault].description)
+            }
+            Doubt::Starting(workload) => format!("pods of {} are still starting", path_name(workload)),
+            Doubt::Unnoticed(fault) => {
+                format!("it is too early to see the effects of {}", record.scenario.faults[*fault].description)
+            }
+        }
+    }
+}
+
+/// A harm as a sentence, and the label of its figure. A harm without a figure has its opposite as
+/// the label.
+pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String) {
+    use HarmKind::*;
+    let (n, some) = (figure(kind, amount), |noun: &str| count(amount.value as usize, noun));
+    match kind {
+        MissingPodSeconds => (format!("{of} lacked pods for {n}"), format!("{of} lacks pods")),
+        SecondsWithoutPods => (format!("{of} had no ready pod for {n}"), format!("{of} has no pod")),
+        FailedRequests => (format!("{} to {of} failed", some("request")), format!("failed requests to {of}")),
+        SlowSeconds => (format!("{of} answered slowly for {n}"), format!("{of} answers slowly")),
+        Restarts => (format!("{of} had {}", some("restart")), format!("restarts of {of}")),
+        OomKills => (format!("{of} had {}", some("OOM kill")), format!("OOM kills of {of}")),
+        Evictions => (format!("kubelets evicted {} of {of}", some("pod")), format!("evicted pods of {of}")),
+        Preemptions => (format!("the scheduler preempted {} of {of}", some("pod")), format!("preempted pods of {of}")),
+        WaitingPodSeconds => {
+            (format!("pods without a controller waited for {n}"), "pods without a controller wait".to_owned())
+        }
+        LostPods => (format!("the cluster lost {} for good", some("pod")), "pods that are lost for good".to_owned()),
+        UnfinishedJobs => (format!("{} of {of} did not complete", some("Job")), format!("incomplete Jobs of {of}")),
+        JobSeconds => (format!("a Job of {of} was not complete for {n}"), format!("the time of a Job of {of}")),
+        MissedRuns => (format!("{of} missed {}", some("run")), format!("missed runs of {of}")),
+        LateRuns => (format!("{} of {of} began late", some("run")), format!("late runs of {of}")),
+        LeaderlessSeconds => (format!("{of} had no leader for {n}"), format!("{of} has no leader")),
+        LeaderChanges => (format!("etcd had {}", some("new leader")), "new leaders of etcd".to_owned()),
+        FullSeconds => (format!("etcd was full for {n}"), "etcd is full".to_owned()),
+        UnfinishedRollout => (format!("the roll-out of {of} did not finish"), format!("the roll-out of {of} finishes")),
+        StalledSeconds => {
+            (format!("the roll-out of {of} stood still for {n}"), format!("the roll-out of {of} stands still"))
+        }
+        FailedStep => (format!("the step \"{of}\" failed or did not end"), format!("the step \"{of}\" succeeds")),
+        FailedExpectation => (format!("the expectation \"{of}\" failed"), format!("the expectation \"{of}\" holds")),
+        PendingPods => (n, "Pending pods at the end".to_owned()),
+        WantedPods => (n, format!("the most pods that {of} wants")),
+        Nodes => (n, "the most nodes".to_owned()),
+        Dollars => (n, "cost".to_owned()),
+        StepSeconds => (n, format!("the step \"{of}\" takes")),
+    }
+}
+
+pub(crate) fn figure(kind: HarmKind, Amount { value, seconds }: Amount) -> String {
+    use HarmKind::*;
+    match (kind, seconds) {
+        (MissingPodSeconds, Some(seconds)) if value >= seconds + 1.0 => {
+            format!("{} ({} pod-seconds)", time(seconds), whole(value))
+        }
+        (Dollars, _) => format!("${value:.3}"),
+        (MissingPodSeconds | SecondsWithoutPods | SlowSeconds | WaitingPodSeconds, _)
+        | (JobSeconds | LeaderlessSeconds | FullSeconds | StepSeconds | StalledSeconds, _) => time(value),
+        _ => whole(value),
+    }
+}
+
+fn whole(number: f64) -> String {
+    grouped(number.round() as u64)
+}
+
+fn time(seconds: f64) -> String {
+    if seconds < 9.95 && seconds.fract() > 0.0 { format!("{seconds:.1} s") } else { format!("{} s", whole(seconds)) }
+}

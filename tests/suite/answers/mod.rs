@@ -1,0 +1,47 @@
+//! A run has one answer, with the true cause and with remedies that work.
+//!
+//! `SIM_SEEDS=100..400` draws other applications. A failure names a file with its scenario.
+
+mod cases;
+mod generator;
+mod outputs;
+mod remedies;
+mod twins;
+
+use std::fs;
+
+use clustersim_scenario::Source;
+use clustersim_simulator::engine::record::Record;
+use serde_json::Value;
+
+use crate::program::{complaints, printed, sim, status};
+use crate::runs::{load_source, simulate_plan};
+
+fn simulate(scenario: &Value) -> Record {
+    let source = Source { file: "application.json".into(), text: scenario.to_string().into(), folder: None };
+    simulate_plan(load_source(&source, &[]).plan)
+}
+
+/// Writes a scenario to the folder of a test, and returns its path.
+fn save(scenario: &Value, test: &str) -> String {
+    write(scenario, test, scenario["name"].as_str().unwrap())
+}
+
+fn write(document: &Value, test: &str, name: &str) -> String {
+    let folder = format!("{}/{test}", env!("CARGO_TARGET_TMPDIR"));
+    fs::create_dir_all(&folder).unwrap();
+    let file = format!("{folder}/{name}.json");
+    fs::write(&file, document.to_string()).unwrap();
+    file
+}
+
+/// The JSON that a command prints. It writes no files.
+fn ask(arguments: &[&str]) -> Value {
+    let output = sim(".", &[arguments, &["--json", "--no-output"]].concat());
+    assert!([0, 1, 4].contains(&status(&output)), "{arguments:?}: {}", complaints(&output));
+    serde_json::from_str(printed(&output)).unwrap()
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}

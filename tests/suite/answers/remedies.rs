@@ -1,0 +1,123 @@
+//! Follows each printed remedy as a user would, and asks again.
+
+use clustersim_fields::{Schema, patch};
+use clustersim_manifest::Syntax;
+use serde_json::{Value, json};
+
+use super::generator::Application;
+use super::{ask, items, save};
+use crate::runs::{effort, for_seeds};
+
+/// Applies the YAML of a remedy to the manifests of a scenario, also to those of its steps.
+fn patched(scenario: &Value, yaml: &str) -> Value {
+    let mut scenario = scenario.clone();
+    for document in clustersim_manifest::parse("patch.yaml", yaml.as_bytes(), Syntax::Yaml).unwrap() {
+        let change = document.to_json();
+        if !patch_within(&mut scenario, &change) {
+            scenario["workload"].as_array_mut().unwrap().push(json!({ "manifest": change }));
+        }
+    }
+    scenario
+}
+
+/// Returns whether the value contains the object of the patch.
+fn patch_within(value: &mut Value, change: &Value) -> bool {
+    if value["kind"] == change["kind"] && value["metadata"]["name"] == change["metadata"]["name"] {
+        let schema = Schema::of_kind(change["apiVersion"].as_str().unwrap(), change["kind"].as_str().unwrap());
+        patch::strategic(schema.unwrap(), value, change).unwrap();
+        return true;
+    }
+    let parts: Vec<&mut Value> = match value {
+        Value::Array(items) => items.iter_mut().collect(),
+        Value::Object(fields) => fields.values_mut().collect(),
+        _ => Vec::new(),
+    };
+    parts.into_iter().fold(false, |is_found, part| is_found | patch_within(part, change))
+}
+
+/// The figure of a harm in a summary.
+fn amount(summary: &Value, harm: &Value) -> f64 {
+    let mut all = items(&summary["answer"]["harms"]).iter().chain(items(&summary["answer"]["dips"]));
+    let same = all.find(|other| other["kind"] == harm["kind"] && other["subject"] == harm["subject"]);
+    same.map_or(0.0, |same| same["value"].as_f64().unwrap())
+}
+
+/// The random draws of a what-if and of a run differ, so only a clear harm must show in both.
+fn assert_agree(what_if: &Value, run: &Value, seed: u64) {
+    let is_clear = |harm: &Value| harm["kind"] == "failed_requests" && harm["value"].as_f64() > Some(30.0);
+    if items(&run["harms"]).iter().any(is_clear) {
+        assert_ne!(what_if["verdict"], "noHarmFound", "seed {seed}: {run}");
+    }
+}
+
+#[test]
+fn a_what_if_finds_the_harm_of_a_run_and_its_advice_removes_that() {
+    let followed = for_seeds(effort(8, 40), |seed| {
+        let mut application = Application::new(seed);
+        let ([flag, value], with_change) = application.question();
+        let what_if =
+            |scenario, folder| ask(&["whatif", &save(scenario, folder), &flag, &value, "--seed", "1", "--until", "8m"]);
+        let before = what_if(&application.scenario, "what-if");
+        assert_agree(&before, &ask(&["run", &save(&with_change, "changed")])["answer"], seed);
+        let finding = &before["findings"][0];
+        let Some(yaml) = finding["patch"].as_str() else { return false };
+        let mut changed = application.scenario.clone();
+        if flag == "--apply" {
+            // The patch may be for the applied file.
+            changed["applied"] = with_change["steps"][0]["apply"][0]["manifest"].clone();
+        }
+        let mut changed = patched(&changed, yaml);
+        if let Some(applied) = changed.as_object_mut().unwrap().remove("applied") {
+            std::fs::write(&value, applied.to_string()).unwrap();
+        }
+        let after = what_if(&changed, "what-if-advised");
+        let remains = items(&after["findings"])
+            .iter()
+            .any(|other| other["name"] == finding["name"] && other["class"] == finding["class"]);
+        assert!(items(&after["unhealthyBefore"]).len() <= items(&before["unhealthyBefore"]).len(), "seed {seed}");
+        assert!(
+            !remains && after["verdict"] == finding["verdictWithAdvice"],
+            "seed {seed}, {flag} {value}: {finding}\n{}",
+            after["findings"]
+        );
+        true
+    });
+    assert!(followed.contains(&true));
+}
+
+#[test]
+fn each_remedy_of_a_run_gives_what_it_promises() {
+    let followed = for_seeds(effort(2, 12), |seed| {
+        let mut application = Application::new(seed);
+        application.disturb();
+        application.scenario["duration"] = "3m".into();
+        let file = save(&application.scenario, "advise");
+        let before = ask(&["run", &file, "--advise", "--advise-runs", "20"]);
+        if let Some(gravest) = items(&before["answer"]["harms"]).first() {
+            let advised = &before["advice"]["harms"][0];
+            assert!(
+                advised["kind"] == gravest["kind"] && advised["subject"] == gravest["subject"],
+                "{file}: {advised}"
+            );
+        }
+        let remedies = items(&before["advice"]["remedies"]);
+        for remedy in remedies {
+            let sets = items(&remedy["set"]).iter().flat_map(|set| ["--set", set.as_str().unwrap()]);
+            let after = ask(&Vec::from_iter(["run", &file].into_iter().chain(sets)));
+            // More replicas can lack more pods, so a promise counts only those that were wanted
+            // before.
+            for promise in
+                items(&remedy["better"]).iter().filter(|it| it["seed"] == seed && it["kind"] != "missing_pod_seconds")
+            {
+                assert!(amount(&after, promise) < amount(&before, promise), "{file}: {remedy}");
+            }
+            let is_of_manifests = items(&remedy["set"]).iter().all(|set| set.as_str().unwrap().starts_with("workload"));
+            if is_of_manifests {
+                let changed = patched(&application.scenario, remedy["patch"].as_str().unwrap());
+                assert_eq!(ask(&["run", &save(&changed, "advised")])["answer"], after["answer"], "{file}: {remedy}");
+            }
+        }
+        remedies.len()
+    });
+    assert!(followed.iter().sum::<usize>() > 0);
+}

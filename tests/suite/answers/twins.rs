@@ -1,0 +1,83 @@
+//! Checks causes against twin runs, which lack some faults and steps.
+
+use clustersim_report::Report;
+use clustersim_report::answer::Harm;
+use clustersim_report::causes::chain;
+use clustersim_report::origin::Origin;
+use serde_json::Value;
+
+use super::generator::Application;
+use super::{items, save, simulate};
+use crate::runs::{effort, for_seeds};
+
+/// At most one in so many runs may have a wrong origin.
+const WRONG_ONE_IN: usize = 200;
+
+/// The scenario with only the faults and steps at some seconds.
+fn twin(scenario: &Value, keeps: impl Fn(u64) -> bool) -> Value {
+    let mut twin = scenario.clone();
+    for list in ["faults", "steps"] {
+        let second = |entry: &Value| entry["at"].as_str().unwrap().trim_end_matches('s').parse().unwrap();
+        twin[list] = items(&scenario[list]).iter().filter(|entry| keeps(second(entry))).cloned().collect();
+    }
+    twin
+}
+
+fn amount_in(scenario: &Value, harm: &Harm) -> f64 {
+    let record = simulate(scenario);
+    let report = Report::new(&record);
+    let same = report.answer().all().find(|other| other.kind == harm.kind && other.subject == harm.subject);
+    same.map_or(0.0, |same| same.measure.amount.value)
+}
+
+/// What is wrong with the origins of a run. `None` if it has no harm, or has some by itself.
+pub fn wrong_origins(scenario: &Value) -> Option<Vec<String>> {
+    let record = simulate(scenario);
+    let report = Report::new(&record);
+    let model = &report.model;
+    let gravest = report.answer().harms.first()?;
+    if Report::new(&simulate(&twin(scenario, |_| false))).answer().all().next().is_some() {
+        return None;
+    }
+    let is_given = |origin| matches!(origin, Origin::Fault(_) | Origin::Step(_));
+    let mut wrong = Vec::new();
+    let losses = model.workloads.iter().enumerate().flat_map(|(number, workload)| {
+        let spans = model.shortages(number).iter().flat_map(|shortage| &shortage.spans);
+        spans.filter(|span| span.is_loss).map(|span| workload.steps[span.index].fact)
+    });
+    let requests = model.failed_requests.iter().map(|failed| failed.fact);
+    let harms = report.answer().harms.iter().filter_map(|harm| harm.measure.fact);
+    if let Some(fact) = losses.chain(requests).chain(harms).filter(|fact| !is_given(model.origin(*fact))).min() {
+        let root = chain(&record, &record.facts[fact]).last().unwrap_or(&record.facts[fact]);
+        let recorded = record.facts.iter().find(|entry| Some(entry.id) == root.cause).map(|entry| &entry.fact.what);
+        wrong.push(format!("a chain ends at {} with {:?}, after {recorded:?}", root.at, root.fact));
+    }
+    if is_given(gravest.origin) {
+        let blamed = model.began(gravest.origin).since(model.start).as_secs();
+        let is_needed = amount_in(&twin(scenario, |second| second != blamed), gravest) < gravest.measure.amount.value;
+        // Of two faults that each suffice, neither is needed.
+        if !is_needed && amount_in(&twin(scenario, |second| second == blamed), gravest) == 0.0 {
+            wrong.push(format!("{}, also without {}", gravest.sentence(&report), model.description(gravest.origin)));
+        }
+    } else if wrong.is_empty() {
+        wrong.push(format!("{}: no origin", gravest.sentence(&report)));
+    }
+    Some(wrong)
+}
+
+#[test]
+fn the_origins_of_random_outages_agree_with_twin_runs() {
+    let results = for_seeds(effort(20, 200), |seed| {
+        let mut application = Application::new(seed);
+        application.disturb();
+        let wrong = wrong_origins(&application.scenario)?;
+        if !wrong.is_empty() {
+            println!("{}: {}", save(&application.scenario, "twins"), wrong.join("; "));
+        }
+        Some(wrong.is_empty())
+    });
+    let judged = results.iter().flatten().count();
+    let wrong = results.iter().filter(|is_right| **is_right == Some(false)).count();
+    println!("{wrong} of {judged} judged runs have a wrong origin");
+    assert!(2 * judged >= results.len() && wrong <= judged / WRONG_ONE_IN);
+}
