@@ -27,15 +27,22 @@ pub(crate) fn overload(record: &Record, attempts: &Attempts, service: &Key) -> O
         let (pods, any) = (count(idle as usize, "pod"), if requests_of_idle == 0 { "no" } else { "hardly any" });
         text.push_str(&format!("; {pods} got {any} request, because the clients keep their connections"));
     }
+    text.extend(found.cpu_limit_milli.map(|limit| format!("; {}", throttled(limit))));
     text.extend(multiplied(sent, repeated).map(|words| format!("; {words}")));
     Some(text)
 }
 
-/// What retries added to the load while the pods of a Service were overloaded.
-pub(crate) fn retries(record: &Record, service: &Key) -> Option<String> {
-    let found = record.ending.overloads.iter().find(|overload| overload.service == *service)?;
+/// What made the overload of a Service worse: a CPU limit, and retries.
+pub(crate) fn aggravations(record: &Record, service: &Key) -> Vec<String> {
+    let Some(found) = record.ending.overloads.iter().find(|overload| overload.service == *service) else {
+        return Vec::new();
+    };
     let (sent, repeated) = Attempts::new(record).between(service, found.first, found.last + Duration::from_secs(1));
-    multiplied(sent, repeated)
+    found.cpu_limit_milli.map(throttled).into_iter().chain(multiplied(sent, repeated)).collect()
+}
+
+fn throttled(limit_milli: u64) -> String {
+    format!("a CPU limit of {limit_milli}m throttled them")
 }
 
 fn multiplied(sent: u64, repeated: u64) -> Option<String> {

@@ -387,6 +387,11 @@ fn the_terminal_tells_the_story_and_ends_with_the_digest() {
 node-failure  seed 1, 6 nodes, 15 min of virtual time
   fault  120.0 s to the end  power loss of worker-3
 
+HARM: 2,048 requests to default/web failed during 49 s
+  Cause: power loss of worker-3
+  Also: default/web lacked up to 2 of 10 pods for 351 s
+  Also: the expectation \"web is whole within 5 min of the fault\" failed
+
         5.5 s  default/web has its 10 pods available
       120.0 s  fault began: power loss of worker-3
       168.0 s  worker-3 is found not Ready, 48.0 s after the fault

@@ -65,12 +65,14 @@ pub enum CallFailure {
     NoAnswer,
     BadCertificate,
     ExpiredCertificate,
+    ServerError,
 }
 
 const FAILED: &str = "Internal error occurred: failed calling webhook \"";
 const TIMEOUT: &str = "Timeout: request did not complete within requested timeout - context deadline exceeded";
 const MISMATCH: &str = "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead";
 const WITH_BINDING: &str = "' with binding '";
+const SERVER_ERROR: &str = "an error on the server has prevented the request from succeeding";
 const NO_ANSWER: &str = "context deadline exceeded";
 const BAD_CERTIFICATE: &str = "tls: failed to verify certificate: x509: certificate signed by unknown authority";
 const EXPIRED_CERTIFICATE: &str =
@@ -88,6 +90,7 @@ impl fmt::Display for Refusal {
                     CallFailure::NoEndpoints => write!(f, "no endpoints available for service \"{service}\""),
                     CallFailure::Refused(address) => write!(f, "dial tcp {address}: connect: connection refused"),
                     CallFailure::NoAnswer => f.write_str(NO_ANSWER),
+                    CallFailure::ServerError => f.write_str(SERVER_ERROR),
                     CallFailure::BadCertificate => f.write_str(BAD_CERTIFICATE),
                     CallFailure::ExpiredCertificate => f.write_str(EXPIRED_CERTIFICATE),
                 }
@@ -173,6 +176,7 @@ impl Refusal {
                     CallFailure::NoEndpoints => format!("{service} has no ready endpoint"),
                     CallFailure::Refused(_) => format!("a pod of {service} refuses connections"),
                     CallFailure::NoAnswer => format!("{service} does not answer in time"),
+                    CallFailure::ServerError => format!("a pod of {service} answers with errors"),
                     CallFailure::BadCertificate => "its certificate is not trusted".to_owned(),
                     CallFailure::ExpiredCertificate => "its certificate has expired".to_owned(),
                 };
@@ -205,6 +209,7 @@ impl Refusal {
                     "keep a pod of the webhook ready, and leave its own namespace out of its namespaceSelector"
                         .to_owned()
                 }
+                CallFailure::ServerError => "go back to a release of the webhook that works".to_owned(),
                 CallFailure::BadCertificate => "renew the certificate, or the webhook's caBundle".to_owned(),
                 CallFailure::ExpiredCertificate => "renew the certificate".to_owned(),
             },
@@ -236,6 +241,7 @@ impl CallFailure {
             ("service \"", CallFailure::NoService),
             ("no endpoints available", CallFailure::NoEndpoints),
             (NO_ANSWER, CallFailure::NoAnswer),
+            (SERVER_ERROR, CallFailure::ServerError),
             (BAD_CERTIFICATE, CallFailure::BadCertificate),
             (EXPIRED_CERTIFICATE, CallFailure::ExpiredCertificate),
         ];
@@ -270,6 +276,7 @@ mod tests {
             CallFailure::NoPort(443),
             CallFailure::NoEndpoints,
             CallFailure::Refused("10.244.1.2:8443".into()),
+            CallFailure::ServerError,
             CallFailure::NoAnswer,
             CallFailure::BadCertificate,
             CallFailure::ExpiredCertificate,

@@ -290,6 +290,9 @@ impl Actor for ApiServer {
             Some(Input::Closed(conn, clustersim_protocol::wire::CloseReason::ExpiredCertificate)) => {
                 self.webhook_dialled(now, conn, Some(|_| crate::CallFailure::ExpiredCertificate), out);
             }
+            Some(Input::Closed(conn, clustersim_protocol::wire::CloseReason::ServerError)) => {
+                self.webhook_dialled(now, conn, Some(|_| crate::CallFailure::ServerError), out);
+            }
             Some(Input::Closed(conn, _)) => self.drop_client(conn),
             Some(Input::Opened(conn)) => self.webhook_dialled(now, conn, None, out),
             Some(Input::Refused(conn)) => self.webhook_dialled(now, conn, Some(crate::CallFailure::Refused), out),

@@ -158,13 +158,11 @@ impl Harm {
             (Some(path), Some(trouble)) if own.is_none() => format!("{path} ({trouble})"),
             (path, trouble) => path.or(trouble)?,
         };
-        let retries = self
-            .measure
-            .object
-            .as_ref()
-            .filter(|_| is_overload)
-            .and_then(|service| overload::retries(model.record, service));
-        Some(retries.map_or(words.clone(), |retries| format!("{words}, and {retries}")))
+        let mut parts = vec![words];
+        if is_overload && let Some(service) = &self.measure.object {
+            parts.extend(overload::aggravations(model.record, service));
+        }
+        Some(parts.join(", and "))
     }
 }
 

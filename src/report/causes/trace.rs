@@ -104,6 +104,8 @@ struct Node {
     evicts: Link,
     /// Its latest removal from the API.
     removed: Link,
+    /// It has not registered again since then.
+    is_gone: bool,
 }
 
 struct Tracer<'r> {
@@ -297,8 +299,8 @@ impl<'r> Tracer<'r> {
         let node = self.nodes.entry(key.name()).or_default();
         let (was_ready, lost, started) = (node.is_ready, node.lost, node.started);
         match &entry.fact.what {
-            What::Created { .. } => node.evicts = None,
-            What::Removed { .. } => node.removed = Some(at),
+            What::Created { .. } => (node.evicts, node.is_gone) = (None, false),
+            What::Removed { .. } => (node.removed, node.is_gone) = (Some(at), true),
             What::NodeReady { status, .. } => {
                 node.is_ready = *status == "True";
                 node.lost = if was_ready || *status == "Unknown" { Some(at) } else { lost };
@@ -549,7 +551,7 @@ impl<'r> Tracer<'r> {
         let node = self.nodes.get(pod.node);
         let lost = node.and_then(|node| node.lost.filter(|it| !node.is_ready || Some(*it) > pod.ready));
         let started = node.and_then(|node| node.started).filter(|it| Some(*it) > pod.ready);
-        let removed = node.and_then(|node| node.removed).filter(|it| Some(*it) > pod.ready);
+        let removed = node.and_then(|node| node.removed.filter(|it| node.is_gone || Some(*it) > pod.ready));
         let is_direct = self.is_fault(recorded) && recorded > pod.ready;
         if is_direct { recorded } else { self.settle(recorded, &[pod.trouble, lost, started, removed, pod.deleted]) }
     }

@@ -173,6 +173,9 @@ pub struct Overload {
     /// Set if clients kept their connections, and some pods were idle when the last of them failed.
     #[serde(default)]
     pub imbalance: Option<Imbalance>,
+    /// The CPU limit that throttled the pod when the first of them failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cpu_limit_milli: Option<u64>,
 }
 
 /// How the requests of a few seconds were spread over the pods of a Service.

@@ -151,6 +151,12 @@ impl Servers {
         self.deadline
     }
 
+    /// The CPU limit of a pod, if its requests would run faster without it.
+    pub fn throttling_limit(&self, pod: PodIp) -> Option<u64> {
+        let server = self.busy.get(&pod)?;
+        server.capacity.cpu_milli.filter(|limit| *limit < server.full_demand_milli().min(self.cores_milli))
+    }
+
     /// A request has arrived at a pod. `answered` receives the requests whose answers are ready.
     pub fn request(
         &mut self,

@@ -269,7 +269,7 @@
       say: "a namespaceSelector for {of} that leaves out {to}"
       to: [[kube-system, kube-node-lease], [kube-system, kube-node-lease, $own.clientConfig.service.namespace]]
       with: { namespaceSelector.matchExpressions.+: [{ key: kubernetes.io/metadata.name, operator: NotIn, values: $to }] }
-    - { when: [webhook], vary: { rules.*.resources: null }, to: [[pods]] }
+    - { when: [webhook], if: { rules.*.resources: [["*"], ["*/*"]] }, vary: { rules.*.resources: null }, to: [[pods]] }
 
 - of: Namespace
   rows:

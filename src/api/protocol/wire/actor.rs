@@ -127,6 +127,8 @@ pub enum CloseReason {
     TimedOut,
     /// The TLS handshake failed, because the certificate of one side has expired.
     ExpiredCertificate,
+    /// A webhook has answered with an error. Its call is modelled as a connection without data.
+    ServerError,
 }
 
 /// How soon this side of a connection notices a silent peer.

@@ -4,9 +4,10 @@ use clustersim_objects::image_reference::{host, repository};
 
 /// The words in the repository of each product, and its default class. The last ones follow routes,
 /// but their images don't tell which.
-const PRODUCTS: [(&[&str], Option<&str>); 6] = [
+const PRODUCTS: [(&[&str], Option<&str>); 7] = [
     (&["nginx", "ingress"], Some("nginx")),
     (&["haproxy", "ingress"], Some("haproxy")),
+    (&["haproxytech", "ingress"], Some("haproxy")),
     (&["kong"], Some("kong")),
     (&["traefik"], Some("traefik")),
     (&["ingress"], None),

@@ -136,7 +136,10 @@ impl Requester {
                 self.connections.closed(conn);
                 let failure = match reason {
                     CloseReason::TimedOut => Failure::Timeout,
-                    CloseReason::Reset | CloseReason::Fin | CloseReason::ExpiredCertificate => Failure::Reset,
+                    CloseReason::Reset
+                    | CloseReason::Fin
+                    | CloseReason::ExpiredCertificate
+                    | CloseReason::ServerError => Failure::Reset,
                 };
                 self.failed(now, conn, cause, failure);
             }

@@ -166,6 +166,12 @@ impl SimHost {
         Some((Probe::new(container.clone(), *probe, *timeout, Some(turn)), load))
     }
 
+    /// Draws whether a pod fails a request that takes no slot of its server.
+    pub(in crate::host::sim) fn answers_with_error(&mut self, now: Time, machine: MachineId, pod: PodIp) -> bool {
+        let rate = self.answerer(now, machine, pod).map_or(0.0, |answerer| answerer.error_rate);
+        rate > 0.0 && self.served.chance(rate)
+    }
+
     /// A client closes a connection. If its request is still at the pod, it has timed out.
     pub(in crate::host::sim) fn abandoned(&mut self, now: Time, conn: Conn) {
         if self.due_if_idle.remove(&conn).is_some_and(|due| due < now)
@@ -184,6 +190,8 @@ impl SimHost {
         if client.state != EndState::Open || machine.frozen.is_some() || !machine.powered {
             return None;
         }
+        let cpu_limit_milli =
+            if let Address::Pod(ip) = pod.address { machine.servers.throttling_limit(ip) } else { None };
         let client = self.clients.get(client.address)?;
         let (to, keeps_connections) = (client.to.clone(), client.keeps_connections);
         let service = to.callee.service()?;
@@ -191,8 +199,15 @@ impl SimHost {
             self.follow_endpoints();
             self.loads.compare(now, service, self.endpoints.usable(service))
         });
-        let new =
-            || Overload { service: service.clone(), first: now, last: now, refused: 0, timed_out: 0, imbalance: None };
+        let new = || Overload {
+            service: service.clone(),
+            first: now,
+            last: now,
+            refused: 0,
+            timed_out: 0,
+            imbalance: None,
+            cpu_limit_milli,
+        };
         let overload = self.overloads.entry(service.clone()).or_insert_with(new);
         (overload.last, overload.imbalance) = (now, imbalance.unwrap_or(overload.imbalance));
         Some(overload)

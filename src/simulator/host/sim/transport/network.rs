@@ -148,6 +148,12 @@ impl SimHost {
             self.push_input(queue, back, dial.from, Input::Closed(conn, CloseReason::ExpiredCertificate), expiry);
             return;
         }
+        if let (Address::Api(_), Address::Pod(webhook)) = (dial.from, target)
+            && self.answers_with_error(now, there, webhook)
+        {
+            let cause = self.changed_by(there, webhook).or(dial.cause);
+            return self.push_input(queue, back, dial.from, Input::Closed(conn, CloseReason::ServerError), cause);
+        }
         self.connections.open(conn, link, (dial.from, here, dial.keep_alive), (target, there));
         let connection = self.connections.get(conn).expect("the connection was opened above");
         connection.ends[0].for_heartbeats = light;
