@@ -218,6 +218,9 @@ impl<'m> PodFacts<'m> {
             let most =
                 original[..original.partition_point(|(from, _)| *from <= at)].last().map_or(0, |(_, wanted)| *wanted);
             let has = step.ready.saturating_sub(dead as u64);
+            // A daemon on a further node stands in for no other.
+            let most =
+                if model.workloads[workload].key.kind() == Kind::DaemonSet { most.max(step.wanted) } else { most };
             series.counts.push((at, has, step.wanted.max(has).min(most)));
             series.facts.push(stopped_by.unwrap_or(step.fact));
         }

@@ -446,6 +446,10 @@ fn run(pod: &mut Stored, node: &NodePlan, at: Time, host: &mut SimHost) {
     let bound = pod_mut(pod);
     bound.node = Some(node.shape.name.clone());
     bound.status.conditions.set(Condition::new("PodScheduled", true, "", at));
+    // The pod stays bound, and its kubelet will report why it can't start.
+    if !bound.spec.host_network && host.is_out_of_addresses(node.machine) {
+        return;
+    }
     let seen = clustersim_kubelet::run(pod.clone(), at);
     let (engine, workloads) = host.place(node.machine);
     let containers = seen.containers(&node.shape);

@@ -45,7 +45,7 @@ impl SimHost {
         self.plan.pod_network.agents.iter().any(|agent| agent.has(pod))
     }
 
-    fn is_out_of_addresses(&self, machine: MachineId) -> bool {
+    pub(in crate::host::sim) fn is_out_of_addresses(&self, machine: MachineId) -> bool {
         let network = &self.plan.pod_network;
         let zone_of = |machine: MachineId| &self.machines[machine.0 as usize].zone;
         let used_in_zone = || {
