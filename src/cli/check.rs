@@ -7,6 +7,7 @@ use clustersim_containers::compose::run::own_failures;
 use clustersim_manifest::Concern;
 use clustersim_scenario::InputError;
 use clustersim_simulator::docker::{self, DockerPlan};
+use clustersim_simulator::engine::plan::PlanKind;
 use clustersim_simulator::engine::plan::{Action, Plan};
 
 use super::compose::{ComposeOptions, Selection, shell_variable};
@@ -90,7 +91,9 @@ impl Check {
                     if let Some(docker) = &plan.docker {
                         let own = check_hosts(name, plan, docker, project.is_some());
                         outcome = if own == Outcome::Held || outcome == Outcome::BadInput { outcome } else { own };
-                        continue;
+                        if matches!(plan.kind(), PlanKind::Docker(_)) {
+                            continue;
+                        }
                     }
                     let steps = plan.steps.iter().filter(|step| !step.is_workload);
                     print_out(&format!(
@@ -137,7 +140,10 @@ fn check_hosts(name: &str, plan: &Plan, hosts: &DockerPlan, is_plain: bool) -> O
                 count(hosts.hosts().count(), "Docker host")
             },
             count(hosts.commands.len(), "command"),
-            count(plan.expectations.len(), "expectation"),
+            count(
+                if let PlanKind::Docker(_) = plan.kind() { plan.expectations.len() } else { hosts.expectations.len() },
+                "expectation"
+            ),
             plan.duration.as_secs()
         ),
     };

@@ -90,7 +90,8 @@ enum Action {
     /// Its running containers use CPU and memory and serve accordingly. The other fields apply from
     /// their next start.
     Behave {
-        /// [KIND/][NAMESPACE/]NAME. With KIND, the workload need not exist yet.
+        /// [KIND/][NAMESPACE/]NAME. With KIND, the workload need not exist yet. For Docker:
+        /// container/NAME.
         workload: String,
         /// An entry of `behaviours` in YAML or JSON, such as '{ readyAfter: { constant: 2m } }'.
         #[arg(value_parser = document)]
@@ -235,7 +236,11 @@ impl Ctl {
         let is_served =
             |file: &PathBuf| std::fs::read_to_string(file).is_ok_and(|it| Client::from_kubeconfig(&it).is_ok());
         match (of_cluster, of_docker.as_deref().map(beside)) {
-            (Some(cluster), Some(docker)) if is_served(&cluster) && is_served(&docker) => {
+            (Some(cluster), Some(docker))
+                if is_served(&cluster)
+                    && is_served(&docker)
+                    && std::fs::read(&cluster).ok() != std::fs::read(&docker).ok() =>
+            {
                 Err(refuse("KUBECONFIG and DOCKER_HOST name two servers (expected --kubeconfig or --host)"))
             }
             (_, Some(docker)) if is_served(&docker) => Ok(docker),
@@ -316,7 +321,13 @@ impl Action {
             ),
         ];
         let states: Vec<String> = states.into_iter().filter_map(|(holds, words)| holds.then_some(words)).collect();
-        format!("at {} ({}): {}\n", time(&status["elapsed"]), text(&status["time"]), states.join(", "))
+        let mut lines = format!("at {} ({}): {}\n", time(&status["elapsed"]), text(&status["time"]), states.join(", "));
+        if matches!(self, Action::Status) {
+            for address in status["addresses"].as_array().into_iter().flatten() {
+                lines += &format!("{}: {}\n", text(&address["to"]), text(&address["url"]));
+            }
+        }
+        lines
     }
 }
 

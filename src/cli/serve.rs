@@ -34,14 +34,16 @@ Examples:
   sim serve --without scheduler
   sim serve --skip-waits -- helm install shop ./chart --wait
   sim serve --docker
+  sim serve --docker --nodes 3
   sim serve --docker --skip-waits -- docker compose up --wait")]
 pub struct Serve {
     /// A scenario file, the name of a shipped scenario, the dump of a cluster, Kubernetes
     /// manifests, or a Compose file. Default: an empty cluster of three nodes.
     scenario: Option<String>,
     /// Serve the Engine API of a Docker host on a Unix socket. Without a scenario, the host has no
-    /// containers, and only the image busybox:latest.
-    #[arg(long, conflicts_with = "without")]
+    /// containers, and only the image busybox:latest. With --nodes, it shares its registries with a
+    /// cluster.
+    #[arg(long)]
     docker: bool,
     /// Run this command with KUBECONFIG or DOCKER_HOST set, and stop when it ends. If the scenario
     /// has expectations, the rest of its duration is then simulated to decide them.
@@ -167,17 +169,29 @@ impl Serve {
         let (named, compose) = (self.scenario.as_deref(), ComposeOptions::from(self.compose.clone()));
         let wrong = |option: &str, message: &str| vec![InputError::new(option, None, "", message.to_owned())];
         let project = compose.find(named);
-        if let Some(option) = self.plain.given().next().filter(|_| self.docker || project.is_some()) {
+        if let Some(option) = self.plain.given().next().filter(|_| project.is_some()) {
             return Err(wrong(option, "is for clusters, and this is a Docker host"));
         }
+        let is_empty = named.is_none() && self.plain.given().all(|option| option != "--cluster");
+        let of_cluster = Vec::from_iter(
+            is_empty.then(|| "cluster.images.usualFigures=true".to_owned()).into_iter().chain(sets.iter().cloned()),
+        );
         let loaded = match (project, named) {
             (Some(project), _) => return project.load(sets, &shell_variable),
-            (None, None) if self.docker => clustersim_scenario::load(&served::empty_host(), sets)?,
-            (None, _) => self.plain.load_cluster(named, sets)?,
+            (None, None) if self.docker && self.plain.given().next().is_none() => {
+                clustersim_scenario::load(&served::empty_host(), sets)?
+            }
+            (None, _) => self.plain.load_cluster(named, &of_cluster)?,
         };
         compose.unused().map_err(|message| wrong("scenario", &message))?;
         if self.docker && loaded.plan.docker.is_none() {
-            return Err(wrong("--docker", &format!("\"{}\" has no Docker host", loaded.plan.name)));
+            if named.is_some() {
+                return Err(wrong(
+                    "--docker",
+                    &format!("\"{}\" has no Docker host (--set docker={{}} adds one)", loaded.plan.name),
+                ));
+            }
+            return self.plain.load_cluster(named, &[&of_cluster[..], &["docker={}".to_owned()]].concat());
         }
         Ok(loaded)
     }
@@ -188,12 +202,16 @@ impl Serve {
                 if !self.quiet {
                     eprintln!("serving at {url} until Ctrl-C or sim ctl stop");
                     eprintln!("page: {page}");
+                    if variables.iter().any(|(name, _)| name == "KUBECONFIG") {
+                        eprintln!("public images are assumed to exist: sim ctl remove-image IMAGE lets one be missing");
+                    }
                 }
                 print_out(&format!("{}\n", export(variables)));
             }
             Notice::Ready { variables, .. } if !self.quiet => eprintln!("{}", export(variables)),
             Notice::Warning(text) if !self.quiet => eprintln!("warning: {text}"),
-            Notice::Ready { .. } | Notice::Warning(_) => {}
+            Notice::Note(text) if !self.quiet => eprintln!("{text}"),
+            Notice::Note(_) | Notice::Ready { .. } | Notice::Warning(_) => {}
             Notice::Open(file) => super::view::open(file),
             Notice::Error(text) => eprintln!("error: {text}"),
         }

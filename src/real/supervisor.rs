@@ -106,7 +106,7 @@ pub fn unsupported(plan: &Plan) -> Vec<String> {
     if plan.study.is_some() || plan.scheduler_alone.is_some() {
         why.push("the scheduler alone can only be simulated".to_owned());
     } else if plan.docker.is_some() {
-        why.push("a Docker host without a cluster can only be simulated".to_owned());
+        why.push("a Docker host can only be simulated".to_owned());
     } else if plan.is_etcd_only() {
         why.push("a cluster of etcd alone can only be simulated".to_owned());
     } else if !plan.etcd_load.is_empty() || !plan.etcd_steps.is_empty() || plan.etcd.len() > plan.etcd_initial {

@@ -8,18 +8,20 @@ use clustersim_apiserver::webhooks::outside::{CallId, Reply};
 use clustersim_base::digest::fnv32a;
 use clustersim_base::{Duration, Name, Revision};
 use clustersim_containers::docker::api::{Connection, Input};
+use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Edition, Key};
 use clustersim_protocol::wire::api::{Part, Patch, Scope, Verb};
 use clustersim_protocol::wire::container::ContainerId;
 use clustersim_protocol::wire::submission::{Change, FieldValidation, Submission};
 use clustersim_protocol::wire::user::UserInfo;
+use clustersim_simulator::engine::plan::Touch;
 use serde::Deserialize;
 use serde_json::Value;
 
 /// The name of the journal in the folder of a served run.
 pub const FILE: &str = "journal.jsonl";
 /// `rules` must grow whenever the same inputs give a served cluster other revisions or times.
-pub const HEADER: &str = r#"{"format":2,"rules":2}"#;
+pub const HEADER: &str = r#"{"format":2,"rules":3}"#;
 /// Begins a line in which confidential values are replaced.
 pub const MASKED: &str = r#"{"masked":true,"#;
 
@@ -51,6 +53,9 @@ pub enum Entry {
     AddNode(Name),
     /// The user of a container's shell has left it with this code.
     Exit(ContainerId, i32),
+    Touch(Touch),
+    /// A request from outside has reached the pod with this address.
+    Hit(PodIp),
     /// The reply of a webhook.
     Reply {
         call: CallId,
@@ -94,6 +99,8 @@ impl Entry {
             Entry::Fault { written, workloads } => {
                 format!(r#""fault":{written},"workloads":{}"#, serde_json::to_value(workloads).ok()?)
             }
+            Entry::Touch(touch) => format!(r#""touch":{}"#, serde_json::to_string(touch).ok()?),
+            Entry::Hit(pod) => format!(r#""hit":{}"#, serde_json::to_string(pod).ok()?),
             Entry::EndFault(number) => format!(r#""endFault":{number}"#),
             Entry::AddNode(like) => format!(r#""addNode":{}"#, Value::from(like.as_str())),
             Entry::Exit(container, code) => {
@@ -146,6 +153,10 @@ impl Entry {
             Entry::Fault { written: line["fault"].clone(), workloads: field(line, "workloads")? }
         } else if has("endFault") {
             Entry::EndFault(field(line, "endFault")?)
+        } else if has("touch") {
+            Entry::Touch(field(line, "touch")?)
+        } else if has("hit") {
+            Entry::Hit(field(line, "hit")?)
         } else if has("addNode") {
             Entry::AddNode(field(line, "addNode")?)
         } else if has("exit") {

@@ -6,6 +6,7 @@ use clustersim_containers::docker::host::Act;
 use clustersim_manifest::InputError;
 use clustersim_objects::image_reference::{self, canonical};
 use clustersim_simulator::docker::DockerPlan;
+use clustersim_simulator::engine::plan::PlanKind;
 use clustersim_simulator::engine::plan::{Behaviour, Fault, OutsideInput};
 use serde_json::{Value, json};
 
@@ -17,10 +18,11 @@ use super::{Loaded, Source};
 /// start time.
 pub fn open(loaded: &Loaded, without: &[String], now: Time) -> Result<Loaded, Vec<InputError>> {
     let plan = &loaded.plan;
-    if plan.docker.is_none() {
+    let has_cluster = !matches!(plan.kind(), PlanKind::Docker(_));
+    if has_cluster {
         loaded.needs_cluster("serve").map_err(|error| vec![error])?;
     }
-    if plan.docker.is_none() && plan.is_etcd_only() {
+    if has_cluster && plan.is_etcd_only() {
         let message = format!("\"{}\" has no API server: there is nothing to serve", plan.name);
         return Err(vec![InputError::new("scenario", None, "", message).expecting("a cluster with Kubernetes")]);
     }
@@ -32,7 +34,7 @@ pub fn open(loaded: &Loaded, without: &[String], now: Time) -> Result<Loaded, Ve
     if scenario["startTime"].is_null() {
         let start = Time::from_nanos(now.nanos().saturating_sub(plan.warm_up().nanos())).truncate_to_second();
         // Hosts need no warm-up, and their clients ask for logs and events by the wall clock.
-        scenario["startTime"] = if plan.docker.is_some() { now.with_decimals(3) } else { start.to_rfc3339() }.into();
+        scenario["startTime"] = if has_cluster { start.to_rfc3339() } else { now.with_decimals(3) }.into();
     }
     if let Some(docker) = plan.docker.as_ref().filter(|docker| docker.host.managed.is_none()) {
         scenario["docker"]["images"] = json!({ "list": preloaded(docker) });
@@ -58,8 +60,7 @@ fn preloaded(docker: &DockerPlan) -> Value {
 /// The scenario of `sim serve --docker`: one host that has only `busybox`.
 pub fn empty_host() -> Source {
     let list = json!({ "busybox:latest": { "preloaded": true, "size": "2M" } });
-    let scenario =
-        json!({ "version": 1, "name": "docker", "duration": "1h", "docker": { "images": { "list": list } } });
+    let scenario = json!({ "version": 1, "name": "docker", "duration": "1h", "docker": { "images": { "list": list, "usualFigures": true } } });
     Source { file: "the empty host".to_owned(), text: scenario.to_string().into(), folder: None }
 }
 

@@ -72,6 +72,7 @@ shipped! {
     "etcd-compaction": "etcd watchers and followers fall behind, and old revisions are compacted away",
     "docker-restart-policies": "Docker without Kubernetes: restart policies after failures, a stop by hand and a loss of power",
     "docker-build-deploy": "two Docker hosts and a registry: build, push, pull, run, stop and remove, for two versions",
+    "docker-to-service": "a Docker host builds and pushes, and a cluster rolls the image out; the second version crashes",
     "openb-random": "the scheduler alone on a trace of GPU pods, policy: any node that fits",
     "openb-dot-product": "the scheduler alone on a trace of GPU pods, policy: smallest dot product",
     "openb-gpu-clustering": "the scheduler alone on a trace of GPU pods, policy: similar pods together",

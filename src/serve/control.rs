@@ -212,6 +212,7 @@ pub(crate) fn status<R: Simulation>(session: &mut Session<R>, faults: Option<Vec
         "activeFaults": all.iter().filter(|fault| matches!(state(fault, now), State::Active)).count(),
         "watches": R::waiting(session).streams,
         "rewinds": session.epoch,
+        "addresses": Vec::from_iter(session.doors.addresses().iter().map(|(to, url)| json!({ "to": to, "url": url }))),
         "hasCommand": session.has_command,
         "digest": digest.to_string(),
         "brokenInvariant": session.violation(),

@@ -156,8 +156,12 @@ impl Journal {
     }
 }
 
-/// The input of a Docker client with stand-ins. `None` if the entry needs none.
+/// The input of a Docker client, or of `kubectl exec`, with stand-ins. `None` if the entry needs
+/// none.
 pub(crate) fn concealed(entry: &Entry, concealer: &mut Concealer) -> Option<Entry> {
+    if let Entry::Touch(touch) = entry {
+        return Some(concealer.conceal_files(touch)).filter(|concealed| concealed != touch).map(Entry::Touch);
+    }
     let Entry::Docker(host, connection, input) = entry else { return None };
     let concealed = concealer.conceal(*connection, input);
     (concealed != **input).then(|| Entry::Docker(*host, *connection, Box::new(concealed)))

@@ -15,7 +15,7 @@
 //!
 //! `docker` has the sockets of Docker hosts. It shares all but the routes with clusters.
 //!
-//! Not served: port forwarding and proxies.
+//! `doors` lets requests in: published ports, load balancers, port forwarding and proxies.
 //!
 //! Invariants:
 //! - This crate reads the wall clock, but the run does not. Every input is in the `journal`, so a
@@ -30,6 +30,7 @@ mod command;
 mod control;
 pub mod discovery;
 mod docker;
+mod doors;
 mod exec;
 pub mod http;
 mod journal;

@@ -42,7 +42,6 @@ pub(crate) struct Shared<R: Simulation> {
     /// A client has asked the server to end.
     pub end_request: Notify,
     pub logs: RefCell<crate::logs::Index>,
-    pub written: RefCell<crate::exec::Written>,
     /// The certificate that clients find in `kube-root-ca.crt`.
     pub authority: RefCell<String>,
 }
@@ -50,8 +49,8 @@ pub(crate) struct Shared<R: Simulation> {
 impl<R: Simulation> Link<R> {
     pub(crate) fn new(session: Session<R>) -> Link<R> {
         let [bell, end_request] = [(); 2].map(|()| Notify::new());
-        let (session, (logs, written, authority)) = (RefCell::new(session), Default::default());
-        Link(Rc::new(Shared { session, bell, end_request, logs, written, authority }))
+        let (session, (logs, authority)) = (RefCell::new(session), Default::default());
+        Link(Rc::new(Shared { session, bell, end_request, logs, authority }))
     }
 
     /// Reads the state of the run. `read` must not use the link.

@@ -10,6 +10,7 @@ use clustersim_objects::print::look::Look;
 use clustersim_objects::{ContainerState, Key, Kind, Meta, Pod};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Body, Reason, Verb};
+use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_simulator::host::sim::{Reach, Run};
 use serde_json::{Value, json};
 
@@ -20,8 +21,7 @@ use crate::{Link, selectors};
 const API_VERSION: &str = "metrics.k8s.io/v1beta1";
 /// The time over which the CPU usage is averaged: the resolution of metrics-server.
 const WINDOW: Duration = Duration::from_secs(15);
-const UNKNOWN_USAGE: &str =
-    "the scenario does not give the usage of all containers; the simulation counts 0 for those without one";
+const UNKNOWN_USAGE: &str = "the scenario does not give the usage of all containers; the simulation counts 0 or an assumed figure for those without one";
 
 /// Billionths of a core, and bytes.
 #[derive(Clone, Copy, Default)]
@@ -55,9 +55,18 @@ impl<'r> Meter<'r> {
             let now = self.run.engine.now();
             let age = now.since(started_at.min(now));
             let usage = &behaviour.of_container(behaviour.entry(&status.name, &status.image)).usage;
+            self.has_gaps |= usage.cpu.is_none() || usage.memory.is_none();
+            let hits = self.run.given_usage().hits();
+            let usage = hits.complete(
+                usage,
+                &PodIdentity::of(pod),
+                &status.image,
+                pod.spec.containers.first().is_some_and(|first| first.name == status.name),
+            );
+            let requests = requests + pod.status.pod_ip.map_or(0, |ip| hits.rate(ip, now - WINDOW, now));
             let cpu = usage.cpu.as_ref().map(|it| it.mean(age.saturating_sub(WINDOW), age, requests));
             let memory = usage.memory.as_ref().map(|it| it.at(age, requests));
-            self.has_gaps |= cpu.is_none() || memory.is_none();
+
             let spec = pod.spec.init_containers.iter().chain(&pod.spec.containers).find(|it| it.name == status.name);
             let limit = spec.and_then(|spec| spec.resources.limits.get("cpu"));
             let limit = limit.map_or(u64::MAX, |limit| limit.milli_value().unsigned_abs().saturating_mul(1_000_000));

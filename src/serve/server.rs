@@ -15,6 +15,7 @@ use clustersim_report::folder;
 use clustersim_scenario::secrets::Masks;
 use clustersim_scenario::{Loaded, served};
 use clustersim_simulator::docker::HostsRun;
+use clustersim_simulator::engine::plan::PlanKind;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim::Run;
 use nix::sys::signal::Signal;
@@ -53,6 +54,8 @@ pub enum Notice<'a> {
     /// This file leads a browser to the page. Other users could read the token of the page's
     /// address in the browser's command line.
     Open(&'a Path),
+    /// A local address, or why a request to one has got no answer.
+    Note(&'a str),
     /// Something about the scenario.
     Warning(&'a str),
     /// A broken invariant, a command that can't start, or a journal that can't be written.
@@ -77,7 +80,7 @@ pub struct Ended {
 /// Serves a scenario from [`served::open`] until a signal, a request or the end of the command
 /// stops it.
 pub fn serve(loaded: Loaded, options: &Options, notify: &mut dyn FnMut(Notice)) -> io::Result<Ended> {
-    let serve = if loaded.plan.docker.is_some() { serve_as::<HostsRun> } else { serve_as::<Run> };
+    let serve = if let PlanKind::Docker(_) = loaded.plan.kind() { serve_as::<HostsRun> } else { serve_as::<Run> };
     serve(loaded, options, notify)
 }
 
@@ -107,6 +110,7 @@ fn serve_as<R: Simulation>(loaded: Loaded, options: &Options, notify: &mut dyn F
         let opener = options.opens_page.then(|| PrivateFile::write(folder.join("open.html"), &redirect)).transpose()?;
         opener.iter().for_each(|file| notify(Notice::Open(&file.0)));
         link.change(|session| session.clock.command.follow(remote.clone()));
+        link.change(|session| crate::doors::update(&link, session, notify));
         if let Some(program) = options.command.first() {
             match Command::start(&options.command, &variables, &remote) {
                 Ok(command) => _ = spawn_local(end_with(command, link.clone(), status.clone())),
@@ -145,6 +149,7 @@ async fn drive<R: Simulation>(link: &Link<R>, notify: &mut dyn FnMut(Notice)) {
             }
             let rest = session.turn();
             R::after_turn(link, &mut session);
+            crate::doors::update(link, &mut session, notify);
             if let (false, Err(error)) =
                 (std::mem::replace(&mut was_broken, session.violation().is_some()), session.check())
             {

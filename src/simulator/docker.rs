@@ -37,6 +37,8 @@ pub struct DockerPlan {
     /// The faults of a served run, whose clients can end them. In other runs, they are among the
     /// acts of the hosts and the troubles of the registries.
     pub faults: Vec<HostFault>,
+    /// Beside a cluster: the expectations about the hosts. Otherwise the plan has them.
+    pub expectations: Vec<Expectation>,
 }
 
 impl DockerPlan {
@@ -49,6 +51,8 @@ impl DockerPlan {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SharedImages {
     pub catalog: Arc<ImageCatalog>,
+    /// The field of the scenario that describes them.
+    pub field: &'static str,
     /// The bandwidth of each host in each direction, in bytes per second.
     pub bandwidth: u64,
     /// The repositories and tags that commands create. A registry has them only after a push.

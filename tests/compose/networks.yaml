@@ -1,7 +1,7 @@
 # The API survives the loss of one replica, but not that of its network. The proxy never reaches db.
 name: net
 services:
-  db: { image: postgres, scale: 2, networks: [back] }
+  db: { image: mongo, scale: 2, networks: [back] }
   api: { image: api, networks: [front, back], x-sim: { needs: { db: { exitsAfter: 5s } } } }
   sidecar: { image: agent, network_mode: "service:api", x-sim: { needs: [db] } }
   proxy: { image: nginx, networks: [front], x-sim: { needs: { db: { exitsAfter: 5s } } } }

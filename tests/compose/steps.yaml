@@ -1,6 +1,6 @@
 name: shop
 services:
-  db: { image: postgres:18 }
+  db: { image: mongo:8 }
   api:
     image: shop/api
     depends_on:

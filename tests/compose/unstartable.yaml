@@ -1,3 +1,3 @@
 services:
   web: { image: "shop/web:${SHOP_TAG}", depends_on: [db] }
-  db: { image: postgres:18 }
+  db: { image: mongo:8 }

@@ -26,6 +26,11 @@ fn shell(script: &str) -> Value {
     json!({ "name": "main", "image": "busybox", "command": ["sh", "-c", script] })
 }
 
+/// A script in an image that may have any program.
+fn shell_of_app(script: &str) -> Value {
+    with(shell(script), json!({ "image": "app:1" }))
+}
+
 fn pod(name: &str, spec: Value) -> Value {
     json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": name }, "spec": spec })
 }
@@ -195,11 +200,12 @@ fn only_what_the_pod_itself_decides_is_simulated() {
         ),
         (with(shell("sleep $N"), json!({ "env": [value("N", "<redacted>")] })), None),
         (shell("cat /etc/app.conf"), None),
-        (shell("echo \"`serve`\""), None),
+        (shell_of_app("echo \"`serve`\""), None),
+        (shell("serve"), Some((127, 0))),
         (shell(once), Some((1, 0))),
         (shell("touch /a.lock; rm -f /*.lock; test ! -f /a.lock"), None),
-        (shell("touch /w/a; rm -rf /w; test ! -f /w/a"), None),
-        (with(shell(once), json!({ "volumeMounts": mounts })), None),
+        (shell("touch /w/a; rm -rf /w; test ! -f /w/a"), Some((0, 0))),
+        (with(shell(once), json!({ "volumeMounts": mounts })), Some((1, 0))),
         (with(shell("touch /data/a"), json!({ "volumeMounts": mounts, "securityContext": locked })), Some((0, 0))),
         (with(shell("touch /database"), json!({ "volumeMounts": mounts, "securityContext": locked })), Some((1, 0))),
         (json!({ "args": ["false"] }), None),
@@ -240,7 +246,7 @@ fn a_behaviour_wins_over_the_command_in_what_it_says() {
 fn exec_probes_see_the_files_of_the_command() {
     let probed = |script: &str, kind: &str, test: Value| {
         let probe = json!({ "exec": { "command": test }, "initialDelaySeconds": 5, "periodSeconds": 5 });
-        simulate(&[pod("p", json!({ "containers": [with(shell(script), json!({ kind: probe }))] }))], json!({}))
+        simulate(&[pod("p", json!({ "containers": [with(shell_of_app(script), json!({ kind: probe }))] }))], json!({}))
     };
     // Three probes fail after the file is gone. The shell then ignores SIGTERM for 30 s.
     let record =
@@ -327,7 +333,7 @@ fn manifests_are_judged_by_their_commands_and_assumptions_are_named() {
         (job("j", 6, one(shell("exit 1"))), 1, "BackoffLimitExceeded"),
         (job("j", 0, one(shell("sleep 3000"))), 0, ""),
         (job("j", 0, one(shell("sleep infinity"))), 1, ""),
-        (job("j", 0, one(shell("migrate"))), 0, "each container runs for 10s and succeeds"),
+        (job("j", 0, one(shell_of_app("migrate"))), 0, "each container runs for 10s and succeeds"),
         (cron_job("Never"), 1, "no pod of cronjob/default/c has failed"),
         (cron_job("OnFailure"), 1, "restarts"),
         (pod("p", never(shell("echo hi"))), 0, ""),
@@ -336,7 +342,7 @@ fn manifests_are_judged_by_their_commands_and_assumptions_are_named() {
         (deployment(one(shell("sleep 400; exit 1"))), 1, "exits after 6 min 40 s with code 1"),
         (deployment(one(shell("sleep 900; exit 1"))), 1, "restart"),
         (deployment(one(shell("sleep 3600"))), 0, ""),
-        (deployment(one(shell("serve"))), 0, "the commands of deployment/web are not simulated"),
+        (deployment(one(shell_of_app("serve"))), 0, "the commands of deployment/web are not simulated"),
         (deployment(one(with(shell("sleep infinity"), probe))), 1, "the command opens no port"),
         (
             deployment(json!({ "initContainers": [shell("false")], "containers": [{ "name": "a", "image": "a" }] })),

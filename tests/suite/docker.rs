@@ -49,7 +49,7 @@ fn a_command_that_fails_makes_the_run_fail_unless_it_may() {
 #[test]
 fn mistakes_are_reported_with_their_places() {
     for (fields, path, message) in [
-        (r#""cluster": { "nodes": [] }"#, "cluster", "cannot be combined with a Docker host"),
+        (r#""behaviours": { "web": {} }"#, "behaviours", "cannot be combined with a Docker host"),
         (r#""steps": [{ "at": "1s", "run": "docker stpo web" }]"#, "steps[0].run", "did you mean \"stop\"?"),
         (r#""steps": [{ "at": "1s", "cordon": "worker-1" }]"#, "steps[0].cordon", "needs a cluster"),
         (r#""faults": [{ "at": "1s", "kill": ["etcd-1"] }]"#, "faults[0].kill", "only the engine"),
@@ -105,8 +105,7 @@ fn a_container_starts_as_slowly_as_the_profile_of_its_host_says() {
     let runs_by = |time: &str| json!({ "by": time, "container": { "name": "db", "state": "running" } });
     let scenario = json!({
         "version": 1, "name": "slow", "duration": "10s", "docker": {}, "profile": profile.to_string(),
-        "steps": [{ "at": "0s", "run": "docker run -d --name db postgres" }],
-        "expectations": [runs_by("6.8s"), runs_by("7.2s")],
+        "steps": [{ "at": "0s", "run": "docker run -d --name db redis" }], "expectations": [runs_by("6.8s"), runs_by("7.2s")],
     });
     let source = clustersim_scenario::Source { text: scenario.to_string().into(), ..Default::default() };
     let record = clustersim_tools::sweep::simulate(runs::load_source(&source, &[]).plan).unwrap();

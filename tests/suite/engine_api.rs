@@ -156,11 +156,11 @@ fn commands_wait_for_their_input() {
 #[test]
 fn an_unknown_program_never_succeeds() {
     let mut engine = Engine::new();
-    let attached = engine.run("db", json!({"Image": "postgres"}));
+    let attached = engine.run("db", json!({"Image": "postgres", "Env": ["POSTGRES_PASSWORD=a"]}));
     assert!(engine.frames(attached)[1].starts_with("[simulated] the software"));
     let refusal = [String::new(), "pg_isready: this program is not simulated\n".to_owned()];
     assert_eq!(engine.exec("db", json!(["pg_isready"])), (refusal, json!(126)));
-    for script in ["psql -c 'select 1'", "wget -q localhost", "nc -z db 5432 2>/dev/null", "ps"] {
+    for script in ["psql -c 'select 1'", "pg_dump 2>/dev/null", "ps"] {
         let ([_, errors], code) = engine.exec("db", json!(["sh", "-c", script]));
         assert!(code == 127 && errors.contains("not simulated"), "{script}: {code} {errors}");
     }
@@ -202,7 +202,8 @@ fn a_new_container_takes_the_lowest_free_address() {
 #[test]
 fn a_file_of_unknown_content_has_its_size_and_says_so() {
     let mut engine = Engine::new();
-    let attached = engine.run("box", json!({"Cmd": ["sh", "-c", "dd if=/dev/zero of=/x bs=1k count=3; wc -c /x"]}));
+    let attached =
+        engine.run("box", json!({"Cmd": ["sh", "-c", "dd if=/dev/zero of=/x bs=1k count=3; wc -c /x; cat /x"]}));
     assert_eq!(engine.frames(attached), ["3072 /x\n", "[simulated] only the size of /x is known\n"]);
     assert_eq!(engine.call("GET /containers/box/archive?path=/x", Value::Null).0, 501);
 }

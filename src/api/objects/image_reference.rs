@@ -54,15 +54,6 @@ pub fn is_named(image: &str, name: &str) -> bool {
     is_same(image, name) || image.split_once('@').is_some_and(|(tagged, _)| is_same(tagged, name))
 }
 
-/// Whether an image has only a system or an interpreter: it has no entrypoint, and its default
-/// command only reads its input. Mirrors of these official images count, and every `busybox`.
-pub fn is_bare(image: &str) -> bool {
-    const BARE: &str =
-        "almalinux alpine amazonlinux archlinux centos debian fedora golang python rockylinux ruby ubuntu";
-    let name = image.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).unwrap_or(image);
-    name == "busybox" || BARE.split(' ').any(|bare| bare == name) && (is_official(image) || image.contains("/library/"))
-}
-
 /// Checks a name. The error has the words of the engine.
 pub fn check(name: &str) -> Result<(), &'static str> {
     if is_valid(name) {
@@ -115,6 +106,16 @@ fn is_component(part: &str) -> bool {
     let valid =
         |separator: &str| matches!(separator, "." | "_" | "__") || separator.chars().all(|letter| letter == '-');
     part.starts_with(is_plain) && part.ends_with(is_plain) && separators.into_iter().all(valid)
+}
+
+/// The last parts of host names that no public registry has (RFC 6761 and RFC 6762).
+const RESERVED: [&str; 7] = ["localhost", "example", "test", "invalid", "local", "internal", "example.com"];
+
+/// Whether a name is in a registry that cannot be a public one.
+pub fn is_private(name: &str) -> bool {
+    let host = host(name).rsplit_once(':').map_or(host(name), |(host, _)| host);
+    let is_reserved = |end: &&str| host.strip_suffix(*end).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
+    RESERVED.iter().any(is_reserved) || !host.contains('.') || host.parse::<std::net::Ipv4Addr>().is_ok()
 }
 
 #[cfg(test)]

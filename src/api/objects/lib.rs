@@ -20,6 +20,7 @@ mod change;
 pub mod condition;
 pub mod disruption;
 pub mod image_reference;
+pub mod images;
 pub mod imported;
 pub mod int_or_string;
 pub mod intake;

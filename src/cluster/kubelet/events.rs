@@ -221,7 +221,7 @@ impl PodWorker {
 /// Why the container runtime could not create or start something.
 pub(super) fn runtime_failure(error: RuntimeError) -> &'static str {
     use RuntimeError::*;
-    if matches!(error, NoSpace | NoProgram | NoAddress | NoNetworkAgent) {
+    if matches!(error, NoSpace | NoProgram | ImageOfRoot | ImageOfNamedUser | NoAddress | NoNetworkAgent) {
         error.words()
     } else {
         "the container runtime failed"

@@ -355,6 +355,11 @@ impl PodWorker {
                 self.operation = Operation::Start(id.index);
                 env.out.container(ContainerOp::Start { container: id.clone() });
             }
+            Err(error @ (RuntimeError::ImageOfRoot | RuntimeError::ImageOfNamedUser)) => {
+                self.extras.get_or_insert_default().errors.insert(id.index, error.words().to_owned());
+                self.record_hindrance_once(Some(id.index), Hindrance::RunsAsRoot, env);
+                self.hold(id.index, Waiting::CreateContainerConfigError, sync_retry(env.now, env.stream));
+            }
             Err(error) => {
                 if error == RuntimeError::NoSpace {
                     self.record_hindrance_once(Some(id.index), Hindrance::DiskFull, env);

@@ -483,6 +483,8 @@ impl PodWorker {
             cpu_request_milli,
             commands,
             surroundings: None,
+            forbids_root: *self.pod().spec.security(spec, "runAsNonRoot") == true
+                && self.pod().spec.security(spec, "runAsUser").is_null(),
         }
     }
 

@@ -2,7 +2,10 @@
 //! if they can be. `x-sim` replaces what it describes, and the rest is assumed.
 
 use clustersim_base::{Duration, SortedMap, SortedSet};
-use clustersim_objects::image_reference::{is_bare, is_official, repository};
+use clustersim_objects::image_reference::is_official;
+use clustersim_objects::images::is_bare;
+use clustersim_objects::images::{Contents, Role, well_known};
+use std::sync::Arc;
 
 use super::project::{Health, Project, Service};
 use crate::build::stages::SCRATCH;
@@ -141,7 +144,15 @@ fn runs_command_as_it_is(service: &Service) -> bool {
 
 /// What the commands of a service know about their surroundings.
 fn context(service: &Service) -> Context {
-    Context::new(&service.working_dir, &service.mounts, &service.environment)
+    let mut context = Context::new(&service.working_dir, &service.mounts, &service.environment);
+    Arc::make_mut(&mut context.interior).image = known_image(service).cloned().unwrap_or_default();
+    context
+}
+
+/// A well-known image that `x-sim` describes may stand for another one.
+fn known_image(service: &Service) -> Option<&'static Arc<Contents>> {
+    let is_as_it_is = service.build.is_none() && !service.conduct.as_ref().is_some_and(Conduct::describes_anything);
+    well_known(service.image.as_ref().filter(|_| is_as_it_is)?)
 }
 
 fn course(service: &Service, is_awaited: bool, is_killed: bool) -> Course {
@@ -150,7 +161,7 @@ fn course(service: &Service, is_awaited: bool, is_killed: bool) -> Course {
     let is_shell_by_default =
         has_bare_image(service) && !is_killed && !service.conduct.as_ref().is_some_and(Conduct::describes_anything);
     let Some(words) = service.command.clone().or(is_shell_by_default.then(|| vec!["sh".to_owned()])) else {
-        let greets = service.inherited_image().is_some_and(|image| repository(image) == "hello-world");
+        let greets = service.inherited_image().and_then(well_known).is_some_and(|image| image.role == Role::Ends);
         return if is_awaited || greets { unknown(0, READY) } else { Course::default() };
     };
     let is_shell =
@@ -243,7 +254,7 @@ fn start_error(service: &Service) -> Option<String> {
 
 fn health(service: &Service, conduct: &Conduct, program: &Program, demands: &Demands) -> (Option<HealthCheck>, Probe) {
     match &service.health {
-        Health::Check(check) => (Some(check.clone()), probe(&check.test, conduct, program, &context(service))),
+        Health::Check(check) => (Some(check.clone()), probe(&check.test, conduct, program, service)),
         Health::Off => (None, Probe::Assumed),
         Health::OfImage(timings) => {
             // Without a check, a wait for the service's health fails. Official images have none
@@ -260,9 +271,12 @@ pub fn has_official_image(service: &Service) -> bool {
     service.build.is_none() && service.image.as_deref().is_some_and(is_official)
 }
 
-fn probe(test: &[String], conduct: &Conduct, program: &Program, context: &Context) -> Probe {
+fn probe(test: &[String], conduct: &Conduct, program: &Program, service: &Service) -> Probe {
+    let is_script = service.command.iter().flatten().next().is_some_and(|word| word.ends_with("sh"));
     let files = if let Program::Command(words) = program { Survey::of(words).writes } else { SortedSet::new() };
-    match probe_source(test, &files, context) {
+    let mut context = context(service);
+    Arc::make_mut(&mut context.interior).may_install = is_script && matches!(program, Program::Behaviour(_));
+    match probe_source(test, &files, &context) {
         Probe::Simulated | Probe::WithFiles if conduct.describes_readiness() => Probe::OnceReady,
         source => source,
     }

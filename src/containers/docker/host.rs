@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::api::{Connection, Input, Listener, Output};
 use super::client::Client;
 use super::client::command::{Command, Refusal};
+use super::engine::questions::Published;
 use super::engine::timing::{Calibration, Phase};
 use super::engine::{Engine, Power};
 use super::images::transfers::{Message, Shipped, TransferError, Transferred};
@@ -27,6 +28,7 @@ use super::story::{NoteId, Story};
 use super::up::{ComposeCommand, Up};
 pub use super::up::{Dependency, Service};
 use crate::compose::Project;
+use crate::shell::network::{Reply, Request};
 
 /// What to simulate.
 #[derive(Clone, Debug, PartialEq)]
@@ -113,6 +115,8 @@ pub enum Act {
     Signal { container: Name, signal: Signal },
     /// Process 1 of a container exits with this code. The kernel did it if memory ran out.
     Crash { container: Name, code: i32, out_of_memory: bool },
+    /// A container gets another behaviour, or with `None` its own again.
+    Behave { container: Name, conduct: Option<Box<Conduct>> },
     /// The engine gets a signal: TERM ends it in order, KILL at once.
     EndEngine(Signal),
     /// `systemctl restart docker`.
@@ -158,6 +162,7 @@ pub fn describe(act: &Act) -> String {
         Act::Compose(command) => command.line.clone(),
         Act::Signal { container, signal } => format!("{container} gets the signal {signal}"),
         Act::Crash { container, code, .. } => format!("{container} crashes with exit code {code}"),
+        Act::Behave { container, .. } => format!("{container} gets another behaviour"),
         Act::EndEngine(signal) => format!("the engine gets the signal {signal}"),
         Act::RestartEngine => "the engine is restarted".to_owned(),
         Act::StartEngine => "the engine is started".to_owned(),
@@ -335,7 +340,7 @@ impl Host {
         let engine = &mut self.engine;
         let kind = match act {
             Act::Command(_) | Act::Compose(_) => "a command",
-            Act::Signal { .. } | Act::Crash { .. } | Act::LosePower => "a fault",
+            Act::Signal { .. } | Act::Crash { .. } | Act::Behave { .. } | Act::LosePower => "a fault",
             Act::EndEngine(_) | Act::RestartEngine | Act::StartEngine | Act::Edit(_) => "a change on the host",
         };
         engine.note_act(now, format!("{kind}: {}", describe(&act)));
@@ -352,6 +357,7 @@ impl Host {
             Act::Crash { container, code, out_of_memory } => engine.crash(now, &container, code, out_of_memory),
             Act::EndEngine(signal) => engine.end(now, signal),
             Act::RestartEngine => engine.restart(now),
+            Act::Behave { container, conduct } => engine.behave(now, &container, conduct.map(|conduct| *conduct)),
             Act::LosePower => engine.lose_power(now),
             Act::StartEngine => engine.start_engine(now),
             Act::Edit(paths) => engine.shelf.change_files(&paths),
@@ -438,6 +444,16 @@ impl Host {
     /// A copy of the record so far.
     pub fn snapshot(&self) -> HostRecord {
         self.record(self.engine.facts.clone(), self.engine.story.clone())
+    }
+
+    /// The published TCP ports of the running containers.
+    pub fn published(&self) -> Vec<Published> {
+        self.engine.published()
+    }
+
+    /// The reply to a request at a published port.
+    pub fn visit(&self, now: Time, port: u16, request: &Request) -> Reply {
+        self.engine.visit(now, port, request)
     }
 
     pub fn finish(mut self) -> HostRecord {

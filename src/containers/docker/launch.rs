@@ -7,8 +7,10 @@ use clustersim_base::SortedMap;
 
 use super::engine::{Failure, FailureKind};
 use super::spec::{FileKind, Image};
-use crate::shell::interior::Interior;
+use crate::shell::disk::{Disk, Program, absolute};
+use crate::shell::interior::{Inside, Interior};
 use crate::shell::tools::{self, Effect};
+use clustersim_objects::images::Files;
 
 /// The engine adds this to every error that a path through a file causes (moby `daemon/errors.go`).
 pub const MOUNT_HINT: &str = "Are you trying to mount a directory onto a file (or vice-versa)? Check if the specified \
@@ -20,8 +22,7 @@ pub struct Context {
     pub workdir: String,
     pub environment: SortedMap<String, String>,
     pub mounts: Mounts,
-    /// Set if the files of the container are known.
-    pub interior: Option<Arc<Interior>>,
+    pub interior: Arc<Interior>,
 }
 
 /// For each volume of a container, by its path: whether it is writable. The path `/` stands for the
@@ -62,9 +63,27 @@ impl Mounts {
 }
 
 impl Context {
+    pub fn inside(&self) -> Inside {
+        Inside { interior: self.interior.clone(), mounts: self.mounts.clone(), ..Inside::default() }
+    }
+
+    /// Whether it is certain that a new container can't start this program.
+    pub fn lacks(&self, word: &str) -> bool {
+        matches!(self.program(word, &mut self.interior.image.files.clone()), Program::Lacking(_))
+    }
+
+    /// What the first word of a command stands for, in a container with these files.
+    pub fn program(&self, word: &str, files: &mut Files) -> Program {
+        Disk { inside: &self.inside(), workdir: &self.interior.workdir, files }
+            .program(word, self.environment.get("PATH"))
+    }
+
     /// Later `NAME=VALUE` entries replace earlier ones.
     pub fn new<'a>(workdir: &str, mounts: &Mounts, entries: impl IntoIterator<Item = &'a String>) -> Context {
         let mut context = Context { workdir: workdir.to_owned(), mounts: mounts.clone(), ..Context::default() };
+        let interior = Arc::make_mut(&mut context.interior);
+        interior.workdir = absolute("/", workdir);
+        interior.mounts = mounts.0.keys().filter(|path| *path != "/").map(|path| (path.clone(), false)).collect();
         for (name, value) in entries.into_iter().filter_map(|entry| entry.split_once('=')) {
             context.environment.insert(name.to_owned(), value.to_owned());
         }

@@ -66,6 +66,9 @@ pub struct ContainerSpec {
     pub user: Option<String>,
     pub config: Config,
     pub image_use: ImageUse,
+    pub contents: std::sync::Arc<clustersim_objects::images::Contents>,
+    /// The command line for which `program` stands, if it is known.
+    pub words: Vec<String>,
     /// Set if a client of the Engine API has created it.
     pub asked: Option<Box<Asked>>,
 }
@@ -94,6 +97,8 @@ impl ContainerSpec {
             config: Config::default(),
             image_use: ImageUse::default(),
             asked: None,
+            contents: Default::default(),
+            words: Vec::new(),
         }
     }
 }
@@ -199,7 +204,7 @@ pub enum FileKind {
 /// Folders that every image with a shell has, and files that the engine puts there.
 pub(crate) const FOLDERS: [&str; 11] =
     ["/", "/bin", "/dev", "/etc", "/home", "/proc", "/root", "/sys", "/tmp", "/usr", "/var"];
-const DATA: [&str; 5] = ["/etc/group", "/etc/hostname", "/etc/hosts", "/etc/passwd", "/etc/resolv.conf"];
+pub const DATA: [&str; 5] = ["/etc/group", "/etc/hostname", "/etc/hosts", "/etc/passwd", "/etc/resolv.conf"];
 
 impl Image {
     /// What there is at a path. `None`: nothing.

@@ -2,10 +2,10 @@
 
 use std::rc::Rc;
 
-use super::syntax::{Node, Part, Simple, Word};
+use super::syntax::{Node, Part, Redirection, Simple, Word};
 
 /// A step of a script. Places are indices into the list.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum Step {
     Simple(Simple),
     /// With `set -e`, ends the shell if the last command failed.
@@ -22,8 +22,22 @@ pub enum Step {
     Succeed,
     Background(Rc<Vec<Step>>),
     Subshell(Rc<Vec<Step>>),
-    /// Makes the output of a command the input of the next steps, or ends that input.
-    Feed(Option<Rc<Node>>),
+    /// Runs steps as a subshell would, but in this process.
+    Apart(Rc<Vec<Step>>, Purpose),
+    /// Redirects the steps up to a `Restore`, or jumps behind that if it fails.
+    Redirect {
+        redirections: Vec<Redirection>,
+        end: usize,
+    },
+    Restore,
+    /// Jumps to the first branch of a `case` that matches.
+    Choose {
+        word: Word,
+        branches: Vec<(Vec<Word>, usize)>,
+    },
+    Define(String, Rc<Vec<Step>>),
+    /// Notes the exit code of a loop's body, which `Forget` makes that of the loop.
+    Round,
     /// Expands the words of a `for` and remembers them.
     Items(Vec<Word>),
     /// Takes the next word, or jumps if there is none.
@@ -31,8 +45,19 @@ pub enum Step {
         variable: String,
         end: usize,
     },
-    /// Forgets the words of the innermost `for`.
+    /// Leaves the innermost loop.
     Forget,
+}
+
+/// Why steps run apart.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Purpose {
+    /// Their output is the value of the `$(...)` at this place.
+    Value(usize),
+    /// They stand before a pipe.
+    Producer,
+    /// They stand after one.
+    Consumer,
 }
 
 pub fn compile(node: &Node) -> Rc<Vec<Step>> {
@@ -45,6 +70,8 @@ pub fn compile(node: &Node) -> Rc<Vec<Step>> {
 struct Writer {
     steps: Vec<Step>,
     loops: Vec<Loop>,
+    /// What a `break` has to undo: a step for each open loop and redirection.
+    exits: Vec<Step>,
     /// The exit code of what is being written is tested, so that `set -e` does not apply.
     is_tested: bool,
 }
@@ -53,6 +80,8 @@ struct Writer {
 struct Loop {
     start: usize,
     breaks: Vec<usize>,
+    /// The number of `exits` in its body.
+    depth: usize,
 }
 
 impl Writer {
@@ -67,11 +96,20 @@ impl Writer {
                 self.steps.push(Step::Not);
             }
             Node::Background(inner) => self.steps.push(Step::Background(compile(inner))),
-            Node::Subshell(inner) => self.checked(Step::Subshell(compile(inner))),
+            Node::Subshell(inner) => self.checked(Step::Subshell(self.inner(inner))),
             Node::Pipe(left, right) => {
-                self.steps.push(Step::Feed(Some(left.clone())));
-                self.tested(right);
-                self.checked(Step::Feed(None));
+                self.steps.push(Step::Apart(self.inner(left), Purpose::Producer));
+                self.checked(Step::Apart(self.inner(right), Purpose::Consumer));
+            }
+            Node::Case { word, branches } => self.case(word, branches),
+            Node::Function { name, body } => self.steps.push(Step::Define(name.clone(), compile(body))),
+            Node::Redirected(inner, redirections) => {
+                redirections.iter().for_each(|redirection| self.substitutions(&redirection.word));
+                let start = self.hole();
+                self.exits.push(Step::Restore);
+                self.node(inner);
+                self.steps.extend(self.exits.pop());
+                self.steps[start] = Step::Redirect { redirections: redirections.clone(), end: self.steps.len() };
             }
             Node::If { condition, then, otherwise } => {
                 self.tested(condition);
@@ -86,14 +124,16 @@ impl Writer {
                 self.steps[end] = Step::Jump(self.steps.len());
             }
             Node::Loop { condition, until, body } => {
+                self.steps.push(Step::Items(Vec::new()));
                 let start = self.steps.len();
                 self.tested(condition);
                 let leave = self.hole();
                 self.body(body, start);
                 self.steps[leave] = Step::JumpIf { success: *until, to: self.steps.len() };
-                self.steps.push(Step::Succeed);
+                self.steps.push(Step::Forget);
             }
             Node::For { variable, words, body } => {
+                words.iter().for_each(|word| self.substitutions(word));
                 self.steps.push(Step::Items(words.clone()));
                 let start = self.hole();
                 self.body(body, start);
@@ -116,8 +156,11 @@ impl Writer {
 
     /// Writes a body that goes back to `start`. Its `break`s go to the step after it.
     fn body(&mut self, body: &Node, start: usize) {
-        self.loops.push(Loop { start, breaks: Vec::new() });
+        self.exits.push(Step::Forget);
+        self.loops.push(Loop { start, breaks: Vec::new(), depth: self.exits.len() });
         self.node(body);
+        self.exits.pop();
+        self.steps.push(Step::Round);
         self.steps.push(Step::Jump(start));
         let ended = self.loops.pop().expect("the loop was pushed above");
         for place in ended.breaks {
@@ -139,19 +182,56 @@ impl Writer {
         self.steps[skip] = Step::JumpIf { success: skip_after, to: self.steps.len() };
     }
 
-    fn simple(&mut self, simple: &Simple) {
-        let name = match simple.words.first().map(Vec::as_slice) {
-            Some([Part::Text(name)]) => name.as_str(),
-            _ => "",
-        };
-        let place = self.steps.len();
-        match (name, self.loops.last_mut()) {
-            ("break", Some(around)) => {
-                around.breaks.push(place);
-                self.hole();
+    /// The steps of a subshell.
+    fn inner(&self, node: &Node) -> Rc<Vec<Step>> {
+        let mut writer = Writer { is_tested: self.is_tested, ..Writer::default() };
+        writer.node(node);
+        Rc::new(writer.steps)
+    }
+
+    /// Runs each `$(...)` of a word before the step that expands it, so that it can wait.
+    fn substitutions(&mut self, word: &Word) {
+        for part in word {
+            match part {
+                Part::Output { script, place, .. } => {
+                    self.steps.push(Step::Apart(compile(script), Purpose::Value(*place)))
+                }
+                Part::Parameter { change: Some((_, inner)), .. } | Part::Sum(inner) => self.substitutions(inner),
+                Part::Parameter { .. } | Part::Text(_) | Part::Wildcard(_) => {}
             }
-            ("continue", Some(around)) => self.steps.push(Step::Jump(around.start)),
-            _ => self.checked(Step::Simple(simple.clone())),
         }
+    }
+
+    fn case(&mut self, word: &Word, written: &[(Vec<Word>, Node)]) {
+        self.substitutions(word);
+        written.iter().flat_map(|(patterns, _)| patterns).for_each(|pattern| self.substitutions(pattern));
+        let choice = self.hole();
+        let (mut ends, mut branches) = (vec![self.hole()], Vec::new());
+        for (patterns, body) in written {
+            branches.push((patterns.clone(), self.steps.len()));
+            self.node(body);
+            ends.push(self.hole());
+        }
+        self.steps[choice] = Step::Choose { word: word.clone(), branches };
+        for end in ends {
+            self.steps[end] = Step::Jump(self.steps.len());
+        }
+    }
+
+    fn simple(&mut self, simple: &Simple) {
+        let plain = |place: usize| {
+            if let Some([Part::Text(text)]) = simple.words.get(place).map(Vec::as_slice) { text.as_str() } else { "" }
+        };
+        if matches!(plain(0), "break" | "continue") && !self.loops.is_empty() {
+            let around = self.loops.len().saturating_sub(plain(1).parse().unwrap_or(1).max(1));
+            self.steps.extend(self.exits[self.loops[around].depth..].iter().rev().cloned());
+            self.loops[around].breaks.extend((plain(0) == "break").then_some(self.steps.len() + 2));
+            return self.steps.extend([Step::Succeed, Step::Round, Step::Jump(self.loops[around].start)]);
+        }
+        let values = simple.assignments.iter().map(|(_, word)| word);
+        for word in values.chain(&simple.words).chain(simple.redirections.iter().map(|redirection| &redirection.word)) {
+            self.substitutions(word);
+        }
+        self.checked(Step::Simple(simple.clone()));
     }
 }

@@ -1,27 +1,42 @@
-//! Expansion of words: parameters, command substitution, arithmetic and splitting.
+//! Expansion of words: parameters, command substitution, arithmetic, splitting and patterns.
 
 use std::cell::Cell;
 use std::rc::Rc;
 
-use clustersim_base::SortedMap;
+use clustersim_base::{SortedMap, SortedSet};
+use clustersim_objects::images::Files;
+use clustersim_objects::pod::surroundings::UNKNOWN;
 
-use super::interior::Inside;
-use super::interpreter::output_of;
-use super::syntax::{self, Node, Part, Word};
-use super::tools::Files;
-use crate::docker::launch::Mounts;
+use super::arithmetic::sum;
+use super::disk::Disk;
+use super::interior::{Inside, is_unknown};
+use super::pattern::{Pattern, WILDCARDS, literal};
+use super::syntax::{Operator, Part, Word};
 
 /// The longest value, in bytes. A real shell goes on until memory runs out.
 pub const LONGEST: usize = 32 << 20;
-
 /// The length of text whose expansion costs as much as a command.
-const BYTES_PER_COMMAND: u64 = 64;
+pub(super) const BYTES_PER_COMMAND: u64 = 64;
+/// The longest value from which a pattern is removed. The work grows with its square.
+const LONGEST_TRIMMED: usize = 4096;
+
+/// Why a command can't be run.
+#[derive(Debug)]
+pub enum Trouble {
+    /// A real shell might go on.
+    NotSimulated(String),
+    /// A real shell ends, with the code 2.
+    Fatal(String),
+    /// The command fails with the code 1.
+    Failed(String),
+}
 
 /// What a shell knows when it expands a word.
 #[derive(Clone, Debug, Default)]
 pub struct Variables {
     pub named: SortedMap<String, String>,
-    pub mounts: Mounts,
+    /// The variables that other programs don't get.
+    pub unexported: SortedSet<String>,
     /// `$?`.
     pub status: i32,
     /// `$$`.
@@ -30,19 +45,50 @@ pub struct Variables {
     pub background: Option<u32>,
     /// `$0`, `$1`, ...
     pub arguments: Vec<String>,
-    /// `set -e`.
+    /// `set -e`, `set -u`, `set -a` and `set -o pipefail`.
     pub is_strict: bool,
-    /// The number of `$(...)` around the shell.
-    pub depth: u32,
+    pub refuses_unset: bool,
+    pub exports_all: bool,
+    pub has_pipefail: bool,
+    /// The latest value of each `$(...)`, by its place.
+    pub outputs: SortedMap<usize, String>,
     /// Counts the commands of this shell and its copies.
     pub work: Rc<Cell<u64>>,
-    /// Set in a container whose variables and files are known.
-    pub inside: Option<Rc<Inside>>,
+    pub inside: Rc<Inside>,
+}
+
+/// The pieces of a field, each with whether its wildcards count.
+type Field = Vec<(String, bool)>;
+
+fn pattern_of(field: &Field) -> String {
+    field.iter().map(|(text, is_open)| if *is_open { text.clone() } else { literal(text) }).collect()
 }
 
 impl Variables {
-    pub fn parse(&self, script: &str) -> Result<Node, String> {
-        if self.inside.is_some() { syntax::parse_with_streams(script) } else { syntax::parse(script) }
+    /// The files as this shell sees them.
+    pub(super) fn disk<'a>(&'a self, files: &'a mut Files) -> Disk<'a> {
+        Disk { inside: &self.inside, workdir: self.workdir(), files }
+    }
+
+    pub(super) fn workdir(&self) -> &str {
+        self.named.get("PWD").unwrap_or(&self.inside.interior.workdir)
+    }
+
+    /// The variables that a program gets.
+    pub(super) fn exported(&self) -> SortedMap<String, String> {
+        let mut all = self.named.clone();
+        all.retain(|name, _| !self.unexported.contains(name));
+        all
+    }
+
+    pub(super) fn set(&mut self, name: &str, value: String) {
+        if self.named.insert(name.to_owned(), value).is_none() && !self.exports_all {
+            self.unexported.insert(name.to_owned());
+        }
+    }
+
+    pub(super) fn separators(&self) -> &str {
+        self.named.get("IFS").map_or(" \t\n", String::as_str)
     }
 
     fn value(&self, name: &str) -> Option<String> {
@@ -51,155 +97,168 @@ impl Variables {
             "$" => Some(self.process.to_string()),
             "!" => self.background.map(|process| process.to_string()),
             "#" => Some(self.arguments.len().saturating_sub(1).to_string()),
-            "@" | "*" => self.arguments.get(1..).filter(|rest| !rest.is_empty()).map(|rest| rest.join(" ")),
+            "@" | "*" => Some(self.arguments.get(1..).unwrap_or_default().join(" ")),
+            "PWD" => Some(super::disk::absolute(self.workdir(), ".")),
             digits if digits.starts_with(|first: char| first.is_ascii_digit()) => {
                 self.arguments.get(digits.parse::<usize>().ok()?).cloned()
             }
-            name => self.named.get(name).cloned().or_else(|| self.inside.as_ref()?.unset(name)),
+            name => self.named.get(name).cloned().or_else(|| self.inside.unset(name)),
         }
     }
 
     /// Expands words into the fields of a command.
-    pub fn fields(&self, words: &[Word], files: &mut Files) -> Result<Vec<String>, String> {
-        let mut fields = Vec::new();
+    pub fn fields(&mut self, words: &[Word], files: &mut Files) -> Result<Vec<String>, Trouble> {
+        let mut fields: Vec<String> = Vec::new();
         let mut length = 0;
         for word in words {
-            let mut field: Option<String> = None;
-            for part in word {
-                let (text, quoted) = self.part(part, files)?;
-                length += text.len();
-                self.work.set(self.work.get() + text.len() as u64 / BYTES_PER_COMMAND);
-                if length > LONGEST {
-                    return Err("out of memory".to_owned());
-                }
-                if quoted {
-                    field.get_or_insert_default().push_str(&text);
-                    continue;
-                }
-                // Unquoted values are split: blanks end a field.
-                let mut pieces = text.split(char::is_whitespace);
-                if let Some(first) = pieces.next().filter(|first| !first.is_empty()) {
-                    field.get_or_insert_default().push_str(first);
-                }
-                for piece in pieces {
-                    fields.extend(field.take());
-                    field = Some(piece.to_owned()).filter(|piece| !piece.is_empty());
-                }
+            let declares = fields.first().is_some_and(|name| matches!(name.as_str(), "export" | "local" | "readonly"));
+            if declares && matches!(word.first(), Some(Part::Text(text)) if text.contains('=')) {
+                fields.push(self.text(word)?);
+                continue;
             }
-            fields.extend(field);
+            for field in self.split(word, &mut length)? {
+                let is_pattern =
+                    field.iter().any(|(text, is_open)| *is_open && text.contains(WILDCARDS) && !is_unknown(text));
+                let paths = if is_pattern { self.disk(files).matches(&pattern_of(&field)) } else { Vec::new() };
+                if paths.is_empty() {
+                    fields.push(field.into_iter().map(|(text, _)| text).collect());
+                }
+                fields.extend(paths);
+            }
         }
         Ok(fields)
     }
 
+    /// The fields of one word. `length` counts the bytes of the whole command.
+    fn split(&mut self, word: &Word, length: &mut usize) -> Result<Vec<Field>, Trouble> {
+        let (mut fields, mut field) = (Vec::new(), Field::new());
+        for part in word {
+            if matches!(part, Part::Parameter { name, change: None, quoted: true } if name == "@") {
+                field.retain(|(text, _)| !text.is_empty());
+                for (place, argument) in self.arguments.iter().skip(1).enumerate() {
+                    fields.extend((place > 0).then(|| std::mem::take(&mut field)));
+                    self.count(argument.len() + BYTES_PER_COMMAND as usize, length)?;
+                    field.push((argument.clone(), false));
+                }
+                continue;
+            }
+            let (text, is_open) = self.part(part)?;
+            self.count(text.len(), length)?;
+            if !is_open {
+                field.push((text, false));
+                continue;
+            }
+            let is_separator = |letter| self.separators().contains(letter);
+            for piece in text.split_inclusive(is_separator) {
+                let own = piece.strip_suffix(is_separator);
+                field.extend(Some((own.unwrap_or(piece).to_owned(), true)).filter(|(text, _)| !text.is_empty()));
+                if own.is_some() && !(field.is_empty() && piece.ends_with(char::is_whitespace)) {
+                    fields.push(std::mem::take(&mut field));
+                }
+            }
+        }
+        fields.extend((!field.is_empty()).then_some(field));
+        Ok(fields)
+    }
+
+    fn count(&self, bytes: usize, length: &mut usize) -> Result<(), Trouble> {
+        *length += bytes;
+        self.work.set(self.work.get() + bytes as u64 / BYTES_PER_COMMAND);
+        if *length > LONGEST { Err(Trouble::NotSimulated("out of memory".to_owned())) } else { Ok(()) }
+    }
+
     /// Expands a word without splitting it, as in an assignment.
-    pub fn text(&self, word: &Word, files: &mut Files) -> Result<String, String> {
+    pub fn text(&mut self, word: &Word) -> Result<String, Trouble> {
         let mut text = String::new();
         for part in word {
-            text.push_str(&self.part(part, files)?.0);
+            text.push_str(&self.part(part)?.0);
             if text.len() > LONGEST {
-                return Err("out of memory".to_owned());
+                return Err(Trouble::NotSimulated("out of memory".to_owned()));
             }
         }
         Ok(text)
     }
 
-    /// The value of a part, and whether it stays one field.
-    fn part(&self, part: &Part, files: &mut Files) -> Result<(String, bool), String> {
+    pub(super) fn pattern(&mut self, word: &Word) -> Result<Pattern, Trouble> {
+        let field = word.iter().map(|part| self.part(part)).collect::<Result<Field, _>>()?;
+        Ok(Pattern::new(&pattern_of(&field)))
+    }
+
+    /// The value of a part, and whether it is split and its wildcards count.
+    fn part(&mut self, part: &Part) -> Result<(String, bool), Trouble> {
         Ok(match part {
-            Part::Text(text) => (text.clone(), true),
-            Part::Parameter { name, default, quoted } => {
-                let value = self.value(name).filter(|value| default.is_none() || !value.is_empty());
-                let text = match (value, default) {
-                    (Some(value), _) => value,
-                    (None, Some(word)) => self.text(word, files)?,
-                    (None, None) => String::new(),
-                };
-                (text, *quoted)
+            Part::Text(text) => (text.clone(), false),
+            Part::Wildcard(letter) => (letter.to_string(), true),
+            Part::Parameter { name, change: Some((operator, word)), quoted } => {
+                if matches!(
+                    operator,
+                    Operator::Length | Operator::WithoutPrefix { .. } | Operator::WithoutSuffix { .. }
+                ) {
+                    self.required(name)?;
+                }
+                (self.changed(name, *operator, word)?, !quoted)
             }
-            Part::Output { script, quoted } => {
-                let output = output_of(script, self.clone(), files)?;
-                (output.trim_end_matches('\n').to_owned(), *quoted)
-            }
+            Part::Parameter { name, change: None, quoted } => (self.required(name)?, !quoted),
+            Part::Output { place, quoted, .. } => (self.outputs.get(place).cloned().unwrap_or_default(), !quoted),
             Part::Sum(word) => {
-                let text = self.text(word, files)?;
-                (sum(&text, &self.named)?.to_string(), true)
+                let text = self.text(word)?;
+                let names = text
+                    .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
+                    .filter(|name| super::syntax::is_name(name));
+                if is_unknown(&text) || names.filter_map(|name| self.value(name)).any(|value| is_unknown(&value)) {
+                    return Ok((UNKNOWN.to_owned(), false));
+                }
+                (sum(&text, &self.named).map_err(Trouble::NotSimulated)?.to_string(), false)
             }
         })
     }
-}
 
-/// Evaluates an arithmetic expression: `+ - * / %`, comparisons and parentheses on whole numbers.
-fn sum(text: &str, variables: &SortedMap<String, String>) -> Result<i64, String> {
-    if text.matches(['(', '-']).count() > 100 {
-        return Err("$((...)) is too long".to_owned());
-    }
-    let mut reader = Sum { letters: text.chars().filter(|letter| !letter.is_whitespace()).collect(), at: 0, variables };
-    let value = reader.binary(0)?;
-    if reader.at < reader.letters.len() { Err(format!("$(({text})) is not simulated")) } else { Ok(value) }
-}
-
-struct Sum<'a> {
-    letters: Vec<char>,
-    at: usize,
-    variables: &'a SortedMap<String, String>,
-}
-
-/// Binary operators by how strongly they bind. Longer ones come before their beginnings.
-const OPERATORS: [&[&str]; 4] = [&["==", "!="], &["<=", ">=", "<", ">"], &["+", "-"], &["*", "/", "%"]];
-
-impl Sum<'_> {
-    fn binary(&mut self, level: usize) -> Result<i64, String> {
-        let Some(operators) = OPERATORS.get(level) else { return self.operand() };
-        let mut left = self.binary(level + 1)?;
-        while let Some(operator) = operators.iter().find(|operator| {
-            operator.chars().enumerate().all(|(offset, letter)| self.letters.get(self.at + offset) == Some(&letter))
-        }) {
-            self.at += operator.len();
-            let right = self.binary(level + 1)?;
-            let value = match *operator {
-                "==" => Some(i64::from(left == right)),
-                "!=" => Some(i64::from(left != right)),
-                "<=" => Some(i64::from(left <= right)),
-                ">=" => Some(i64::from(left >= right)),
-                "<" => Some(i64::from(left < right)),
-                ">" => Some(i64::from(left > right)),
-                "+" => left.checked_add(right),
-                "-" => left.checked_sub(right),
-                "*" => left.checked_mul(right),
-                "/" => left.checked_div(right),
-                _ => left.checked_rem(right),
-            };
-            left = value.ok_or("divide by zero")?;
+    /// The value of a variable that `set -u` requires.
+    fn required(&self, name: &str) -> Result<String, Trouble> {
+        match self.value(name) {
+            None if self.refuses_unset => Err(Trouble::Fatal(format!("{name}: parameter not set"))),
+            value => Ok(value.unwrap_or_default()),
         }
-        Ok(left)
     }
 
-    fn operand(&mut self) -> Result<i64, String> {
-        match self.letters.get(self.at) {
-            Some('(') => {
-                self.at += 1;
-                let value = self.binary(0)?;
-                self.at += 1;
-                return Ok(value);
+    /// The value of `${NAME OPERATOR WORD}`.
+    fn changed(&mut self, name: &str, operator: Operator, word: &Word) -> Result<String, Trouble> {
+        let value = self.value(name);
+        let is_missing = |or_empty: bool| value.as_ref().is_none_or(|value| or_empty && value.is_empty());
+        let text = value.as_deref().unwrap_or_default();
+        Ok(match operator {
+            _ if is_unknown(text) => UNKNOWN.to_owned(),
+            Operator::Default { or_empty } if is_missing(or_empty) => self.text(word)?,
+            Operator::Assign { or_empty } if is_missing(or_empty) => {
+                let new = self.text(word)?;
+                self.set(name, new.clone());
+                new
             }
-            Some('-') => {
-                self.at += 1;
-                return Ok(self.operand()?.wrapping_neg());
+            Operator::Required { or_empty } if is_missing(or_empty) => {
+                return Err(Trouble::Fatal(format!("{name}: {}", self.text(word)?)));
             }
-            _ => {}
-        }
-        let start = self.at;
-        while self.letters.get(self.at).is_some_and(|letter| letter.is_ascii_alphanumeric() || *letter == '_') {
-            self.at += 1;
-        }
-        let text: String = self.letters[start..self.at].iter().collect();
-        let value = if text.starts_with(|first: char| first.is_ascii_digit()) {
-            Some(text.as_str())
-        } else if text.is_empty() {
-            None
-        } else {
-            Some(self.variables.get(&text).map_or("0", |value| if value.is_empty() { "0" } else { value }))
-        };
-        value.and_then(|value| value.parse().ok()).ok_or_else(|| format!("\"{text}\" is no number"))
+            Operator::Alternative { or_empty } if !is_missing(or_empty) => self.text(word)?,
+            Operator::Default { .. }
+            | Operator::Assign { .. }
+            | Operator::Required { .. }
+            | Operator::Alternative { .. } => text.to_owned(),
+            Operator::Length => text.chars().count().to_string(),
+            _ if text.len() > LONGEST_TRIMMED => {
+                return Err(Trouble::NotSimulated(format!("the value of {name} is too long to simulate")));
+            }
+            Operator::WithoutPrefix { longest } => {
+                let pattern = self.pattern(word)?;
+                let mut ends =
+                    (0..=text.len()).filter(|at| text.get(..*at).is_some_and(|start| pattern.matches(start)));
+                let end = if longest { ends.next_back() } else { ends.next() };
+                text[end.unwrap_or(0)..].to_owned()
+            }
+            Operator::WithoutSuffix { longest } => {
+                let pattern = self.pattern(word)?;
+                let mut starts = (0..=text.len()).filter(|at| text.get(*at..).is_some_and(|end| pattern.matches(end)));
+                let start = if longest { starts.next() } else { starts.next_back() };
+                text[..start.unwrap_or(text.len())].to_owned()
+            }
+        })
     }
 }

@@ -1,23 +1,25 @@
-//! A small shell and the tools that scripts call, for containers whose behaviour is given as a
-//! command. It simulates what a script does in time: waits, exit codes, traps, files and memory.
+//! The shell of all containers, for their commands, probes and hooks, and for `exec`. It follows
+//! busybox. What it can't simulate leaves a [gap](interior).
 //!
 //! A shell is a process of a [`sandbox::Sandbox`]: it runs until it waits, and the sandbox
 //! wakes it. [`syntax`] reads a script, [`code`] turns it into steps that can be interrupted,
-//! [`expand`] expands words, and [`tools`] has the commands that are no part of the shell.
-//! [`survey`] finds out what a script can do, without running it. In a container whose files
-//! are known ([`interior`]), further tools report them. A [`rehearsal`] runs a command without a
-//! host, and a [`console`] those of a user.
+//! [`expand`] expands words, and [`tools`] has the commands that are no part of the shell. These
+//! see a [`disk`], and ask the owner of the sandbox about the [`network`].
+//! [`survey`] finds out what a script can do, without running it. A [`rehearsal`] runs a command
+//! without a host. [`server`] says what a container answers.
 
+mod arithmetic;
 pub mod code;
-pub mod console;
+pub mod disk;
 pub mod expand;
 pub mod interior;
 pub mod interpreter;
 pub mod network;
+mod pattern;
 pub mod rehearsal;
 pub mod sandbox;
+pub mod server;
 pub mod streams;
 pub mod survey;
 pub mod syntax;
 pub mod tools;
-pub(crate) mod utilities;

@@ -3,18 +3,18 @@
 //! [`as_started`] gives the words that the first process runs. If their [`Survey`] is predictable,
 //! a [`Rehearsal`] runs them in a [`Sandbox`] of its own, whose clock starts at zero.
 
-use std::rc::Rc;
-
 use clustersim_base::{Duration, SortedSet, Time};
 
-use super::interior::Inside;
+use super::interior::Software;
+use super::network::Answer;
 use super::sandbox::{FIRST, Notice, Sandbox};
 use super::survey::{Survey, is_no_program};
-use super::tools::Files;
+use crate::docker::images::written::visible;
 use crate::docker::launch::{Context, only_reads_input};
 use crate::docker::program::Exit;
 use crate::docker::signal::Signal;
-use crate::docker::spec::{Image, Probe};
+use crate::docker::spec::Probe;
+use clustersim_objects::images::Files;
 
 /// The work of a short rehearsal, in commands: enough for about a thousand rounds of a loop.
 pub const SHORT: u64 = 20_000;
@@ -45,7 +45,7 @@ pub fn probe_source(test: &[String], files: &SortedSet<String>, context: &Contex
 
 /// One run of a command line.
 pub struct Rehearsal {
-    pub(crate) sandbox: Sandbox,
+    pub sandbox: Sandbox,
     /// The time of the last step.
     pub age: Duration,
     pub end: Option<Exit>,
@@ -53,27 +53,61 @@ pub struct Rehearsal {
     pub lines: Vec<(Duration, String)>,
     /// The number of commands after which it takes no further step.
     pub budget: u64,
+    /// Whether it has asked about another host before any gap, and whether about its own.
+    pub asks_others: bool,
+    pub asks_itself: bool,
+    has_gap: bool,
 }
 
 impl Rehearsal {
     /// Starts a command line as process 1, or below an init process, in a container with `files`.
     pub fn start(words: &[String], context: &Context, files: Files, has_init: bool) -> Rehearsal {
-        Rehearsal::within(Rehearsal::sandbox(context, files), words, has_init)
-    }
-
-    pub(crate) fn sandbox(context: &Context, files: Files) -> Sandbox {
         let mut sandbox = Sandbox::new(u64::MAX - 1);
         (sandbox.context, sandbox.files) = (context.clone(), files);
-        sandbox.inside = context.interior.clone().map(|interior| Rc::new(Inside { interior, ..Inside::default() }));
-        sandbox
-    }
-
-    pub(crate) fn within(mut sandbox: Sandbox, words: &[String], has_init: bool) -> Rehearsal {
-        let failure = sandbox.start(Time::ZERO, words, &Image::default(), has_init).err();
-        let end = failure.map(|error| Exit { after: Duration::ZERO, code: error.below_init().code });
-        let mut rehearsal = Rehearsal { sandbox, age: Duration::ZERO, end, lines: Vec::new(), budget: SHORT };
+        sandbox.start_command(Time::ZERO, words, None, has_init);
+        let mut rehearsal = Rehearsal {
+            sandbox,
+            age: Duration::ZERO,
+            end: None,
+            lines: Vec::new(),
+            budget: SHORT,
+            asks_others: false,
+            asks_itself: false,
+            has_gap: false,
+        };
         rehearsal.read_notices();
         rehearsal
+    }
+
+    /// Whether a command line meets nothing unknown in a new container.
+    pub fn is_whole(words: &[String], context: &Context) -> bool {
+        let mut rehearsal = Rehearsal::start(words, context, context.interior.image.files.clone(), false);
+        rehearsal.run_alone();
+        !rehearsal.has_gap
+    }
+
+    /// Takes steps until one depends on something unknown, or on a host.
+    pub fn run_alone(&mut self) {
+        while !self.has_gap && !self.needs_host() && self.step(Duration::MAX) {}
+    }
+
+    /// Whether the command has used the network, a writable volume or much memory before any gap.
+    pub fn needs_host(&self) -> bool {
+        self.asks_others || self.sandbox.first().is_some_and(|inside| inside.needs_host.get())
+    }
+
+    /// Runs a command line up to its first program that is not simulated.
+    pub fn software(words: &[String], context: &Context, files: Files) -> Software {
+        let mut rehearsal = Rehearsal::start(words, context, files, false);
+        while rehearsal.sandbox.first().is_some_and(|inside| inside.software.borrow().is_none())
+            && rehearsal.step(Duration::MAX)
+        {}
+        let found = rehearsal.sandbox.first().and_then(|inside| inside.software.take());
+        found.unwrap_or_else(|| Software {
+            words: words.to_vec(),
+            workdir: context.interior.workdir.clone(),
+            files: rehearsal.sandbox.files,
+        })
     }
 
     /// How a command line ends if it is left alone. `None` if it runs on after a short rehearsal.
@@ -87,7 +121,7 @@ impl Rehearsal {
         let is_due = due < Time::NEVER && due <= Time::ZERO + until && !self.is_exhausted();
         if is_due {
             self.age = due.since(Time::ZERO);
-            self.sandbox.inside.iter().for_each(|inside| inside.now.set(due));
+
             self.sandbox.wake(due);
             self.read_notices();
         }
@@ -117,7 +151,7 @@ impl Rehearsal {
 
     /// Whether the command has met something that its interior does not know.
     pub fn has_gap(&self) -> bool {
-        self.sandbox.inside.as_ref().is_some_and(|inside| inside.has_gap.get())
+        self.has_gap
     }
 
     pub fn files(&self) -> &Files {
@@ -125,15 +159,20 @@ impl Rehearsal {
     }
 
     fn read_notices(&mut self) {
-        for notice in self.sandbox.notices.drain(..) {
-            match notice {
-                Notice::Ended { code, .. } => self.end = Some(Exit { after: self.age, code }),
-                Notice::Printed { line, .. } => self.lines.push((self.age, line)),
-                Notice::Wrote { .. } | Notice::OutOfMemory { .. } => {}
+        while !self.sandbox.notices.is_empty() {
+            for notice in std::mem::take(&mut self.sandbox.notices) {
+                match notice {
+                    Notice::Ended { code, .. } => self.end = Some(Exit { after: self.age, code }),
+                    Notice::Printed { line, .. } => self.lines.push((self.age, visible(line))),
+                    Notice::Gap { .. } => self.has_gap = true,
+                    Notice::Asks { asker, question } => {
+                        *if question.is_local() { &mut self.asks_itself } else { &mut self.asks_others } |=
+                            !self.has_gap;
+                        self.sandbox.answer(Time::ZERO + self.age, asker, Answer::assumed(&question));
+                    }
+                    Notice::Wrote { .. } | Notice::OutOfMemory { .. } => {}
+                }
             }
-        }
-        if let (Some(inside), None) = (&self.sandbox.inside, &self.sandbox.transcript) {
-            self.lines.extend(inside.errors.take().lines().map(|line| (self.age, line.to_owned())));
         }
     }
 }

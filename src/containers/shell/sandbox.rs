@@ -13,16 +13,20 @@ use std::rc::Rc;
 use clustersim_base::{Duration, SortedMap, Time};
 
 pub use self::clients::{Listed, Stream};
+use super::disk::Program;
 use super::expand::Variables;
 use super::interior::Inside;
 use super::interpreter::{Shell, Turn};
+use super::network::{Answer, Question};
+use super::streams::Streams;
 use super::survey::Survey;
-use super::syntax::{Node, Part, Simple, call};
-use super::tools::{self, Effect, Files};
+use super::syntax::{Node, Part, Simple};
+use super::tools::Effect;
 use crate::docker::launch::{Context, StartError};
 use crate::docker::program::{BehaviourRun, is_simulated};
 use crate::docker::signal::{DefaultAction, Signal};
 use crate::docker::spec::{FileKind, Image, Probe};
+use clustersim_objects::images::Files;
 
 /// The number of the first process of a container.
 pub const FIRST: u32 = 1;
@@ -37,6 +41,9 @@ const FORK: Duration = Duration::from_millis(1);
 /// How long a described program takes to answer a command that runs beside it.
 const ANSWER: Duration = Duration::from_millis(5);
 
+/// How long a tool runs before it has used up the memory.
+const OUT_OF_MEMORY: Duration = Duration::from_millis(20);
+
 /// What the engine learns from the processes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
@@ -48,6 +55,10 @@ pub enum Notice {
     Wrote { process: u32, stream: Stream, text: String },
     /// The kernel killed a process because memory ran out.
     OutOfMemory { process: u32 },
+    /// A process that the engine started has met its first [gap](super::interior).
+    Gap { process: u32, why: String },
+    /// A process waits for [`Sandbox::answer`].
+    Asks { asker: u32, question: Question },
 }
 
 #[derive(Debug)]
@@ -62,6 +73,8 @@ enum Job {
         child: u32,
     },
     Behaviour(Box<BehaviourRun>),
+    /// Stands for a process 1 that is simulated elsewhere.
+    Absent,
     /// A command beside a described program. A health check succeeds if the program is ready.
     Answer {
         is_probe: bool,
@@ -99,7 +112,7 @@ pub struct Sandbox {
     processes: SortedMap<u32, Process>,
     /// Processes that have something to do now.
     ready: VecDeque<u32>,
-    pub(crate) files: Files,
+    pub files: Files,
     next: u32,
     frozen: bool,
     /// Signals that came while the container was paused.
@@ -109,15 +122,12 @@ pub struct Sandbox {
     pub context: Context,
     /// The beginning of a line, by the process that the engine started.
     unfinished: SortedMap<u32, String>,
-    /// Set if the context has an interior.
-    pub(crate) inside: Option<Rc<Inside>>,
-    /// The processes that clients started.
-    streams: SortedMap<u32, Rc<Inside>>,
-    /// If set, it takes all output as it is, in place of notices.
-    pub(crate) transcript: Option<String>,
-    /// With a transcript: `$?` at the start, and process 1 once it has ended as a shell.
-    pub(crate) status: i32,
-    pub(crate) ended: Option<Box<Shell>>,
+    /// By the processes that the engine started.
+    insides: SortedMap<u32, Rc<Inside>>,
+    /// The health checks among them.
+    probes: clustersim_base::SortedSet<u32>,
+    /// The signals that [`Sandbox::start_absent`] has received.
+    pub passed_on: Vec<Signal>,
 }
 
 impl Sandbox {
@@ -136,11 +146,9 @@ impl Sandbox {
             memory,
             context: Context::default(),
             unfinished: SortedMap::new(),
-            inside: None,
-            streams: SortedMap::new(),
-            transcript: None,
-            status: 0,
-            ended: None,
+            insides: SortedMap::new(),
+            probes: Default::default(),
+            passed_on: Vec::new(),
         }
     }
 
@@ -151,7 +159,7 @@ impl Sandbox {
 
     /// Starts process 1 with a command. The files of earlier runs are still there.
     pub fn start(&mut self, now: Time, words: &[String], image: &Image, init: bool) -> Result<(), StartError> {
-        let job = match self.job(words, image) {
+        let job = match self.job(FIRST, words, image) {
             Err(error) if init => self.tool(error.below_init()),
             job => job?,
         };
@@ -162,6 +170,11 @@ impl Sandbox {
     /// Starts process 1 with a described behaviour.
     pub fn start_behaviour(&mut self, now: Time, run: BehaviourRun, init: bool) {
         self.begin(now, Job::Behaviour(Box::new(run)), init);
+    }
+
+    /// Starts a process 1 that does nothing, so that other processes can run beside it.
+    pub fn start_absent(&mut self, now: Time) {
+        self.begin(now, Job::Absent, false);
     }
 
     fn begin(&mut self, now: Time, job: Job, init: bool) {
@@ -189,7 +202,8 @@ impl Sandbox {
     ) -> Result<u32, StartError> {
         let probe = match (is_probe, self.probe, self.behaviour()) {
             (false, _, None) | (_, Probe::Guessed, None) if image.is_some() || is_simulated(words) => Probe::Simulated,
-            (false, _, _) | (_, Probe::Guessed, _) => match Survey::of(words) {
+            (false, _, _) if is_simulated(words) => Probe::Simulated,
+            (false, _, _) | (_, Probe::Guessed, _) => match Survey::within(words, &self.context) {
                 survey if survey.is_predictable() => Probe::OnceReady,
                 survey if survey.may_succeed => Probe::Assumed,
                 _ => Probe::Fails,
@@ -199,11 +213,17 @@ impl Sandbox {
         let fails =
             || Job::Tool { effect: Effect { after: ANSWER, code: 1, ..Effect::default() }, out_of_memory: false };
         let job = match probe {
-            Probe::Guessed | Probe::Assumed => Job::Answer { is_probe },
+            Probe::Guessed | Probe::Assumed => {
+                let why =
+                    format!("{} is not simulated, and is assumed to succeed", words.first().map_or("", String::as_str));
+                self.notices.extend((!is_probe).then_some(Notice::Gap { process: self.next, why }));
+                Job::Answer { is_probe }
+            }
             Probe::Fails => fails(),
             Probe::OnceReady if is_probe && self.behaviour().is_some_and(|run| !run.is_ready(now)) => fails(),
             Probe::OnceReady | Probe::Simulated | Probe::WithFiles => {
-                self.job(words, image.unwrap_or(&Image::default()))?
+                self.probes.extend(is_probe.then_some(self.next));
+                self.job(self.next, words, image.unwrap_or(&Image::default()))?
             }
         };
         let process = self.add(now, None, job);
@@ -212,54 +232,76 @@ impl Sandbox {
     }
 
     /// The job for a command line. Fails as runc does if there is no such program.
-    fn job(&mut self, words: &[String], image: &Image) -> Result<Job, StartError> {
-        if let Some(inside) = self.inside.clone() {
-            return Ok(self.shell_within(words, inside));
-        }
-        let outer = self.variables(None);
+    fn job(&mut self, root: u32, words: &[String], image: &Image) -> Result<Job, StartError> {
         let path = words.first().map(String::as_str).unwrap_or_default();
-        let name = path.rsplit('/').next().unwrap_or(path);
-        // An unknown image is assumed to have the shell that a command asks for.
-        let path = if name == "bash" && *image == Image::default() { "/bin/sh" } else { path };
-        if image.program(&self.context.workdir, path)? == FileKind::UnknownFormat {
-            let output = format!("exec {path}: exec format error\n");
-            return Ok(self.tool(Effect { code: 1, output, ..Effect::default() }));
+        match self.context.program(path, &mut self.files) {
+            Program::Lacking(lack) => return Err(StartError { path: path.to_owned(), lack }),
+            Program::Unknown if image.program(&self.context.workdir, path)? == FileKind::UnknownFormat => {
+                let output = format!("exec {path}: exec format error\n");
+                return Ok(self.tool(Effect { code: 1, output, ..Effect::default() }));
+            }
+            Program::Unknown
+            | Program::Shell
+            | Program::Tool
+            | Program::Script { .. }
+            | Program::WithoutInterpreter => {}
         }
-        Ok(match Shell::of_command(words, &outer) {
-            Some(Ok(shell)) => Job::Shell(Box::new(shell)),
-            Some(Err(error)) => {
-                let effect = Effect { code: 2, output: format!("sh: {error}\n"), ..Effect::default() };
-                Job::Tool { effect, out_of_memory: false }
-            }
-            None => {
-                let effect = tools::run(words, &mut self.files, &self.context.mounts).unwrap_or_default();
-                self.tool(effect)
-            }
-        })
+        Ok(self.command(root, words, None))
     }
 
-    fn variables(&self, inside: Option<Rc<Inside>>) -> Variables {
-        let (named, mounts) = (self.context.environment.clone(), self.context.mounts.clone());
-        Variables { named, mounts, inside, ..Variables::default() }
+    /// The job of the process `root`. A shell finds its program, and reports errors.
+    fn command(&mut self, root: u32, words: &[String], streams: Option<Rc<Streams>>) -> Job {
+        let inside = Rc::new(Inside { streams, ..self.context.inside() });
+        self.insides.insert(root, Rc::clone(&inside));
+        let words = ["exec".to_owned()].iter().chain(words).map(|word| vec![Part::Text(word.clone())]).collect();
+        let variables = Variables { named: self.context.environment.clone(), inside, ..Variables::default() };
+        Job::Shell(Box::new(Shell::new(&Node::Simple(Simple { words, ..Simple::default() }), variables)))
     }
 
-    /// The job for a command line in an interior. The shell knows the tools, and reports errors.
-    fn shell_within(&self, words: &[String], inside: Rc<Inside>) -> Job {
-        let outer = self.variables(Some(inside));
-        let mut shell = Shell::of_command(words, &outer).and_then(Result::ok).unwrap_or_else(|| {
-            let exec = (call(words).is_none()).then(|| "exec".to_owned());
-            let words = exec.into_iter().chain(words.iter().cloned()).map(|word| vec![Part::Text(word)]).collect();
-            Shell::new(&Node::Simple(Simple { words, ..Simple::default() }), outer)
-        });
-        shell.variables.status = self.status;
-        Job::Shell(Box::new(shell))
+    /// The state of process 1 and its children, also after its end.
+    pub fn first(&self) -> Option<&Inside> {
+        self.insides.get(&FIRST).map(|inside| &**inside)
+    }
+
+    /// Lets a process go on after [`Notice::Asks`].
+    pub fn answer(&mut self, now: Time, asker: u32, answer: Answer) {
+        if let Some(Process { job: Job::Shell(shell), .. }) = self.processes.get_mut(&asker) {
+            shell.answer = Some(answer);
+            self.ready.push_back(asker);
+            self.settle(now);
+        }
+    }
+
+    /// Lets loops without a wait look again at files that were changed from outside.
+    pub fn disturb(&mut self, now: Time) {
+        for process in self.processes.values_mut() {
+            if let Job::Shell(shell) = &mut process.job {
+                shell.disturb();
+                process.due = process.due.min(now + BUSY);
+            }
+        }
+    }
+
+    /// A signal to process 1 from another process of the container.
+    pub fn signal_from_inside(&mut self, now: Time, signal: Signal) {
+        self.kill(now, &[(FIRST, signal)]);
+        self.settle(now);
+    }
+
+    /// Sends the signals of `kill`. Returns whether all of their processes exist.
+    fn kill(&mut self, now: Time, signals: &[(u32, Signal)]) -> bool {
+        let exist = signals.iter().all(|(target, _)| self.processes.contains_key(target));
+        for (target, signal) in signals.iter().filter(|(_, signal)| signal.0 != 0) {
+            self.deliver(now, *target, *signal, false);
+        }
+        exist
     }
 
     /// A tool, which is killed if it needs more memory than there is left.
     fn tool(&self, mut effect: Effect) -> Job {
         let out_of_memory = effect.memory > self.memory;
         if out_of_memory {
-            effect.after = Duration::from_millis(20).min(effect.after);
+            effect.after = OUT_OF_MEMORY.min(effect.after);
             effect.code = Signal::KILL.exit_code();
             effect.output.clear();
         }
@@ -279,7 +321,7 @@ impl Sandbox {
             // A fork takes time, so that a loop of them does not stop the clock.
             Job::Shell(_) => now + if parent.is_some() { FORK } else { Duration::ZERO },
             Job::Tool { effect, .. } => now + effect.after,
-            Job::Init { .. } => Time::NEVER,
+            Job::Init { .. } | Job::Absent => Time::NEVER,
             Job::Behaviour(run) => run.deadline(),
             Job::Answer { .. } => now + ANSWER,
         };
@@ -298,6 +340,13 @@ impl Sandbox {
             Job::Behaviour(run) => Some(&**run),
             _ => None,
         })
+    }
+
+    pub fn replace_behaviour(&mut self, run: BehaviourRun) {
+        if let Some(process) = self.processes.values_mut().find(|process| matches!(process.job, Job::Behaviour(_))) {
+            process.due = run.deadline();
+            process.job = Job::Behaviour(Box::new(run));
+        }
     }
 
     /// Tells a described program whether the containers that it needs are there.
@@ -345,7 +394,8 @@ impl Sandbox {
     /// The machine has no power: all processes are gone without a trace.
     pub fn lose_power(&mut self) {
         self.processes.clear();
-        self.streams.clear();
+        self.insides.clear();
+        self.probes.clear();
         self.ready.clear();
         self.frozen = false;
     }
@@ -394,6 +444,7 @@ impl Sandbox {
                 process.due = run.deadline();
                 handled
             }
+            Job::Absent => return self.passed_on.push(signal),
             Job::Tool { .. } | Job::Answer { .. } => false,
         };
         if handled {
@@ -431,10 +482,9 @@ impl Sandbox {
             Job::Tool { effect, out_of_memory } if process.due <= now => {
                 let (code, out_of_memory) = (effect.code, *out_of_memory);
                 let (output, signals) = (std::mem::take(&mut effect.output), std::mem::take(&mut effect.signals));
+                self.insides.get(&process.root).iter().for_each(|inside| inside.complain(&effect.errors));
                 self.print(number, &output);
-                for (target, signal) in signals {
-                    self.deliver(now, target, signal, false);
-                }
+                let code = if self.kill(now, &signals) { code } else { 1 };
                 if out_of_memory {
                     self.notices.push(Notice::OutOfMemory { process: number });
                 }
@@ -454,32 +504,39 @@ impl Sandbox {
                 let ready = self.behaviour().is_none_or(|run| run.is_ready(now));
                 self.end(number, i32::from(is_probe && !ready));
             }
-            Job::Init { .. } | Job::Tool { .. } | Job::Answer { .. } => {}
+            Job::Absent | Job::Init { .. } | Job::Tool { .. } | Job::Answer { .. } => {}
         }
     }
 
     fn run_shell(&mut self, now: Time, number: u32) {
         let Some(process) = self.processes.get_mut(&number) else { return };
         let Job::Shell(shell) = &mut process.job else { return };
-        if let Some(inside) = shell.variables.inside.as_ref()
-            && let Some(streams) = &inside.streams
-        {
-            inside.now.set(now);
-            streams.starves.set(false);
-        }
+        let inside = Rc::clone(&shell.variables.inside);
+        inside.now.set(now);
+        let had_gap = inside.has_gap();
         let turn = shell.turn(&mut self.files);
+        let gap = inside.gap.borrow().clone().filter(|_| !had_gap);
         let called = std::mem::take(&mut shell.called);
         process.reads = matches!(turn, Turn::Reads);
         let done = shell.variables.work.take();
         *if matches!(turn, Turn::Busy | Turn::Spins) { &mut self.work.computed } else { &mut self.work.commands } +=
             done;
-        let (printed, memory) = (std::mem::take(&mut shell.printed), shell.memory());
+        let (mut printed, memory) = (std::mem::take(&mut shell.printed), shell.memory());
         process.due = Time::NEVER;
+        if let Some(why) = gap {
+            // The owner may give the script up at its gap, so the earlier lines come first.
+            let (root, certain) = (process.root, if inside.streams.is_none() { shell.certain } else { 0 });
+            let rest = printed.split_off(certain.min(printed.len()));
+            self.print_lines(root, &std::mem::replace(&mut printed, rest));
+            self.notices.push(Notice::Gap { process: root, why });
+        }
+        let Some(process) = self.processes.get_mut(&number) else { return };
         let (child, background) = match turn {
             Turn::Tool(effect) => (self.tool(effect), false),
             Turn::Shell { shell, background } => (Job::Shell(shell), background),
             Turn::Becomes(effect) => {
-                process.due = now + effect.after;
+                process.due =
+                    now + if effect.memory > self.memory { effect.after.min(OUT_OF_MEMORY) } else { effect.after };
                 let job = self.tool(effect);
                 self.processes.entry(number).and_modify(|process| process.job = job);
                 self.name(number, called);
@@ -489,10 +546,16 @@ impl Sandbox {
             Turn::Signals(signals) => {
                 process.due = now + FORK;
                 self.print(number, &printed);
-                for (target, signal) in signals {
-                    self.deliver(now, target, signal, false);
+                if !self.kill(now, &signals)
+                    && let Some(Process { job: Job::Shell(shell), .. }) = self.processes.get_mut(&number)
+                {
+                    shell.variables.status = 1;
                 }
                 return;
+            }
+            Turn::Asks(question) => {
+                self.print(number, &printed);
+                return self.notices.push(Notice::Asks { asker: number, question });
             }
             Turn::Busy => {
                 process.due = now + BUSY;
@@ -535,9 +598,6 @@ impl Sandbox {
             self.ready.clear();
         }
         let Some(process) = self.processes.remove(&number) else { return };
-        if let (FIRST, Some(_), Job::Shell(shell)) = (number, &self.transcript, process.job) {
-            self.ended = Some(shell);
-        }
         let Some(parent) = process.parent else { return self.report_end(number, code) };
         match self.processes.get_mut(&parent).map(|parent| &mut parent.job) {
             Some(Job::Shell(shell)) => {
@@ -553,18 +613,23 @@ impl Sandbox {
     fn report_end(&mut self, process: u32, code: i32) {
         let line = self.unfinished.remove(&process).filter(|line| !line.is_empty());
         self.notices.extend(line.map(|line| Notice::Printed { process, line }));
-        self.streams.remove(&process);
+        let inside = if process == FIRST { None } else { self.insides.remove(&process) };
+        // A health check that can't be simulated is assumed to succeed.
+        let is_assumed = self.probes.remove(&process)
+            && code < 128
+            && inside.is_some_and(|inside| inside.software.borrow().is_some());
+        let code = if is_assumed { 0 } else { code };
         self.notices.push(Notice::Ended { process, code });
     }
 
     fn print(&mut self, number: u32, text: &str) {
         let root = self.processes.get(&number).map_or(number, |process| process.root);
-        if let Some(errors) = self.streams.get(&root).map(|inside| inside.errors.take()) {
+        let inside = self.insides.get(&root);
+        let errors = inside.map(|inside| inside.errors.take()).unwrap_or_default();
+        if inside.is_some_and(|inside| inside.streams.is_some()) {
             self.write(root, text, &errors);
-        } else if let Some(transcript) = &mut self.transcript {
-            transcript.push_str(text);
-        } else if !text.is_empty() {
-            self.print_lines(root, text);
+        } else if !(text.is_empty() && errors.is_empty()) {
+            self.print_lines(root, &(text.to_owned() + &errors));
         }
     }
 

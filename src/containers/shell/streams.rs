@@ -1,4 +1,4 @@
-//! The standard input of a command that a client of the Engine API started. The client may write
+//! The standard input of a command. A client may write
 //! to it at any time, so a command that needs more input waits and is then repeated.
 
 use std::cell::{Cell, RefCell};
@@ -20,6 +20,14 @@ pub struct Streams {
 impl Streams {
     pub fn new(has_terminal: bool, is_open: bool) -> Streams {
         Streams { has_terminal, is_open: Cell::new(is_open), ..Streams::default() }
+    }
+
+    /// An input that has all of its text.
+    pub(super) fn of(text: &str) -> std::rc::Rc<Streams> {
+        let streams = Streams::new(false, true);
+        streams.write(text);
+        streams.close();
+        streams.into()
     }
 
     /// Adds input. It is dropped while too much is unread.

@@ -4,9 +4,9 @@
 use clustersim_base::{Duration, SortedSet};
 
 use super::interpreter::MUCH;
-use super::syntax::{Call, Node, Part, Simple, Word, call, parse, strictness};
+use super::syntax::{Access, Call, Node, Part, Redirection, Simple, Word, call, parse, strictness};
 use super::tools;
-use crate::docker::launch::{Context, Mounts};
+use crate::docker::launch::Context;
 
 /// The deepest nesting of scripts in `sh -c`, `eval` and `trap`.
 const DEEPEST: u32 = 5;
@@ -66,7 +66,7 @@ impl Survey {
     pub fn within(words: &[String], context: &Context) -> Survey {
         let mut walk = Walk {
             assigned: context.environment.keys().cloned().collect(),
-            mounts: context.mounts.clone(),
+            context: context.clone(),
             ..Walk::default()
         };
         let may_succeed = walk.program(words).ok;
@@ -105,7 +105,13 @@ pub fn is_no_program(words: &[String]) -> bool {
 struct Walk {
     found: Survey,
     assigned: SortedSet<String>,
-    mounts: Mounts,
+    context: Context,
+    /// The functions that it has defined.
+    functions: SortedSet<String>,
+    /// Its input is a pipe, a file or a document.
+    has_input: bool,
+    /// It has set `PATH` or changed its folder.
+    has_own_path: bool,
     /// The ways in which the current shell ends before its last command.
     exits: Ways,
     is_strict: bool,
@@ -138,7 +144,7 @@ impl Walk {
     }
 
     fn is_read_only(&self, path: &str) -> bool {
-        path != VARIABLE && self.mounts.is_read_only(path)
+        path != VARIABLE && self.context.mounts.is_read_only(path)
     }
 
     /// Reads a script that the current shell runs.
@@ -199,7 +205,26 @@ impl Walk {
                 let Ways { ok, failed } = self.tested(inner);
                 Ways { ok: failed, failed: ok }
             }
-            Node::Pipe(..) => self.unknown(),
+            Node::Pipe(left, right) => {
+                self.apart(&mut |walk| walk.node(left));
+                let before = std::mem::replace(&mut self.has_input, true);
+                self.apart(&mut |walk| walk.node(right));
+                self.has_input = before;
+                self.outside()
+            }
+            Node::Case { word, branches } => {
+                self.word(word);
+                branches.iter().for_each(|(_, body)| _ = self.node(body));
+                self.outside()
+            }
+            Node::Function { name, body } => {
+                self.functions.insert(name.clone());
+                self.node(body);
+                self.outside()
+            }
+            Node::Redirected(inner, redirections) => {
+                self.redirections(redirections).unwrap_or_else(|| self.node(inner))
+            }
             Node::Background(inner) => {
                 self.apart(&mut |walk| walk.node(inner));
                 OK
@@ -222,7 +247,7 @@ impl Walk {
                 BOTH
             }
             Node::For { variable, words, body } => {
-                // The interpreter has neither patterns nor ranges.
+                // Patterns depend on files, and ranges on the kind of shell.
                 if words.iter().map(|word| self.word(word)).collect::<String>().contains(['*', '?', '{']) {
                     self.outside();
                 }
@@ -243,9 +268,13 @@ impl Walk {
                     text.iter_mut().for_each(|text| text.push_str(piece));
                     continue;
                 }
-                Part::Parameter { name, default, .. } => {
+                Part::Wildcard(letter) => {
+                    text.iter_mut().for_each(|text| text.push(*letter));
+                    continue;
+                }
+                Part::Parameter { name, change, .. } => {
                     self.variable(name);
-                    default.iter().for_each(|word| _ = self.word(word));
+                    change.iter().for_each(|(_, word)| _ = self.word(word));
                 }
                 Part::Output { script, .. } => {
                     let before = std::mem::replace(&mut self.is_captured, !self.is_printed);
@@ -273,11 +302,31 @@ impl Walk {
 
     /// A concealed value such as `%DELAY%` is as unknown as one of the environment.
     fn assign(&mut self, name: &str, value: &str) {
+        self.has_own_path |= name == "PATH";
         if value.matches('%').count() < 2 {
             self.assigned.insert(name.to_owned());
         } else {
             self.assigned.remove(name);
         }
+    }
+
+    /// Returns the ways of a command if its redirections decide them.
+    fn redirections(&mut self, redirections: &[Redirection]) -> Option<Ways> {
+        for Redirection { access, word, .. } in redirections {
+            let path = self.word(word);
+            match access {
+                // With these paths, bash connects to a port.
+                _ if path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/") => return Some(self.unknown()),
+                Access::Write | Access::Append if self.is_read_only(&path) => return Some(FAILED),
+                Access::Write | Access::Append => self.found.writes.extend((path != "/dev/null").then_some(path)),
+                Access::Read | Access::Document => {
+                    self.has_input = true;
+                    self.outside();
+                }
+                Access::Duplicate => {}
+            }
+        }
+        None
     }
 
     fn simple(&mut self, simple: &Simple) -> Ways {
@@ -289,22 +338,22 @@ impl Walk {
             let value = self.word(word);
             self.assign(name, &value);
         }
-        if let Some(redirection) = &simple.output {
-            let path = self.word(&redirection.file);
-            // With these paths, bash connects to a port.
-            if path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/") {
-                return self.unknown();
-            }
-            if self.is_read_only(&path) {
-                return FAILED;
-            }
-            self.found.writes.insert(path);
+        if let Some(ways) = self.redirections(&simple.redirections) {
+            return ways;
         }
         let Some((name, arguments)) = words.split_first() else { return BOTH };
+        self.has_own_path |= name == "cd" || name == "export" && arguments.iter().any(|word| word == VARIABLE);
         self.ways_out += u32::from(matches!(name.as_str(), "break" | "exec" | "exit" | "kill"));
         match name.as_str() {
             ":" | "break" | "continue" | "umask" | "unset" => OK,
             "cd" | "wait" => BOTH,
+            name if self.functions.contains(name) || name == "shift" || name == "read" && self.has_input => {
+                self.outside()
+            }
+            "return" if !self.functions.is_empty() => BOTH,
+            "alias" | "command" | "declare" | "getopts" | "hash" | "jobs" | "let" | "read" | "type" | "ulimit" => {
+                self.unknown()
+            }
             "set" => {
                 self.is_strict = strictness(arguments).unwrap_or(self.is_strict);
                 OK
@@ -342,7 +391,15 @@ impl Walk {
         let Some((path, arguments)) = words.split_first() else { return self.unknown() };
         let folders = ["/bin/", "/sbin/", "/usr/bin/", "/usr/sbin/"];
         let name = folders.iter().find_map(|folder| path.strip_prefix(folder)).unwrap_or(path);
-        if let Some(Call { script, is_strict, .. }) = call(words).filter(|_| !name.contains('/')) {
+        let is_unchanged =
+            !self.found.has_unknown && !self.found.looks_outside && self.found.writes.is_empty() && !self.has_own_path;
+        if is_unchanged && path != VARIABLE && !matches!(name, "echo" | "printf") && self.context.lacks(path) {
+            self.found.failure = self.found.failure.or(Some(127));
+            return FAILED;
+        }
+        if let Some(Call { script, is_strict, .. }) =
+            call(words).filter(|_| !name.contains('/') || name == clustersim_objects::images::STAND_IN)
+        {
             let is_tested = std::mem::take(&mut self.is_tested);
             let ways = self.apart(&mut |walk| {
                 walk.is_strict = is_strict;
@@ -355,10 +412,9 @@ impl Walk {
         let has_flag = |letters: &[char]| arguments.iter().any(|word| word.starts_with('-') && word.contains(letters));
         match name {
             "seq" if !arguments.iter().any(|word| word == VARIABLE) => {
-                let effect = tools::run(words, &mut tools::Files::new(), &Mounts::default()).unwrap_or_default();
-                if effect.code == 0 && effect.output.len() <= MUCH { OK } else { self.unknown() }
+                if tools::sequence(arguments).is_some_and(|output| output.len() <= MUCH) { OK } else { self.unknown() }
             }
-            // The interpreter has no formats.
+            // The interpreter has only some formats.
             "printf" if arguments.len() > 1 => {
                 self.outside();
                 OK
@@ -392,7 +448,7 @@ impl Walk {
                 self.found.may_last = true;
                 BOTH
             }
-            // The interpreter has neither patterns nor folders.
+            // The survey has neither patterns nor folders.
             "rm" if operands().any(|path| self.may_cover_written_files(&path)) => self.outside(),
             "rm" if has_flag(&['f']) => BOTH,
             "mkdir" if has_flag(&['p']) && !operands().any(|path| self.is_read_only(&path)) => OK,
@@ -404,15 +460,23 @@ impl Walk {
                 BOTH
             }
             // These call other programs, or wait for input.
-            "sh" | "ash" | "busybox" | "cat" => self.unknown(),
+            "cat" if self.has_input => self.outside(),
+            "sh" | "ash" | "busybox" | "cat" | "nohup" => self.unknown(),
+            "timeout" => {
+                self.program(arguments.get(1..).unwrap_or_default());
+                self.outside()
+            }
+            "ping" if !has_flag(&['c']) => self.unknown(),
+            "nc" if has_flag(&['l']) => self.unknown(),
             "env" if operands().any(|word| !word.contains('=')) => self.unknown(),
             // Other software has commands with these names, which don't end.
-            "nc" | "wget" | "mount" | "sync" | "dd" => {
+            "curl" | "nc" | "wget" | "mount" | "sync" | "dd" => {
                 self.found.may_last = true;
                 self.outside()
             }
-            "date" | "env" | "hostname" | "id" | "ls" | "printenv" | "pwd" | "uname" | "whoami"
-                if !self.is_captured && operands().all(|word| word.starts_with('+')) =>
+            name if tools::REPORTERS.contains(&name)
+                && !self.is_captured
+                && operands().all(|word| word.starts_with('+')) =>
             {
                 self.found.prints_unknown = true;
                 OK

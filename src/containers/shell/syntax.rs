@@ -1,7 +1,7 @@
-//! The part of the shell's language that the interpreter simulates: lists, `&&` and `||`,
-//! background commands, `if`, `while`, `until`, `for`, groups, subshells, redirections, parameters,
-//! command substitution and arithmetic (POSIX "Shell Command Language"). Everything else is an
-//! error that names it: pipelines, functions, `case` and here-documents.
+//! Reads the language of the shell (POSIX "Shell Command Language"). What only bash has is an
+//! error that names it.
+
+mod words;
 
 use std::rc::Rc;
 
@@ -14,53 +14,41 @@ pub enum Node {
     Or(Box<Node>, Box<Node>),
     Not(Box<Node>),
     Background(Box<Node>),
-    If {
-        condition: Box<Node>,
-        then: Box<Node>,
-        otherwise: Option<Box<Node>>,
-    },
-    Loop {
-        condition: Box<Node>,
-        until: bool,
-        body: Box<Node>,
-    },
-    For {
-        variable: String,
-        words: Vec<Word>,
-        body: Box<Node>,
-    },
+    If { condition: Box<Node>, then: Box<Node>, otherwise: Option<Box<Node>> },
+    Loop { condition: Box<Node>, until: bool, body: Box<Node> },
+    For { variable: String, words: Vec<Word>, body: Box<Node> },
     Subshell(Box<Node>),
-    /// Only [`parse_with_streams`] gives it.
-    Pipe(Rc<Node>, Box<Node>),
+    Pipe(Box<Node>, Box<Node>),
+    Case { word: Word, branches: Vec<(Vec<Word>, Node)> },
+    Function { name: String, body: Box<Node> },
+    Redirected(Box<Node>, Vec<Redirection>),
 }
 
-/// Assignments, a command with arguments, and where its output goes.
+/// Assignments, and a command with its arguments.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Simple {
     pub assignments: Vec<(String, Word)>,
     pub words: Vec<Word>,
-    pub output: Option<Redirection>,
-    /// `>&2`. Only [`parse_with_streams`] sets this field and the next.
-    pub prints_to_errors: bool,
-    pub errors: Errors,
+    pub redirections: Vec<Redirection>,
 }
 
-/// Where the errors of a command go.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub enum Errors {
-    #[default]
-    Shown,
-    /// `2>&1`
-    Output,
-    /// `2> FILE`
-    Dropped,
-}
-
-/// `> FILE` and `>> FILE` of the standard output.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Redirection {
-    pub file: Word,
-    pub append: bool,
+    pub descriptor: u32,
+    pub access: Access,
+    pub word: Word,
+}
+
+/// What the word of a redirection means.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Access {
+    Read,
+    Write,
+    Append,
+    /// `>&`: the word is another descriptor.
+    Duplicate,
+    /// `<<`: the word is the input.
+    Document,
 }
 
 /// A word before its expansion.
@@ -69,34 +57,44 @@ pub type Word = Vec<Part>;
 #[derive(Clone, Debug, PartialEq)]
 pub enum Part {
     Text(String),
-    /// `$name`, `${name}` and `${name:-default}`. Unquoted values are split at white space.
+    /// `*`, `?` or `[` without quotes.
+    Wildcard(char),
+    /// `$name`, or `${name}` with an operator. Unquoted values are split into fields.
     Parameter {
         name: String,
-        default: Option<Word>,
+        change: Option<(Operator, Word)>,
         quoted: bool,
     },
-    /// `$(...)`.
+    /// `$(...)`, with its place in the script.
     Output {
         script: Rc<Node>,
+        place: usize,
         quoted: bool,
     },
     /// `$((...))`.
     Sum(Word),
 }
 
-/// Reads a script. The error says what the interpreter doesn't know.
-pub fn parse(text: &str) -> Result<Node, String> {
-    Reader::new(text, false).script()
+/// An operator of `${...}`. With `or_empty`, an empty value counts as none.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Operator {
+    Default { or_empty: bool },
+    Assign { or_empty: bool },
+    Alternative { or_empty: bool },
+    Required { or_empty: bool },
+    WithoutPrefix { longest: bool },
+    WithoutSuffix { longest: bool },
+    Length,
 }
 
-/// Like [`parse`], but also reads pipelines and keeps the redirections of errors.
-pub fn parse_with_streams(text: &str) -> Result<Node, String> {
-    Reader::new(text, true).script()
+/// Reads a script. The error says what the interpreter doesn't know.
+pub fn parse(text: &str) -> Result<Node, String> {
+    Reader::new(text).script()
 }
 
 /// Whether a script ends within a command, so that a shell would read another line.
 pub fn is_unfinished(text: &str) -> bool {
-    let mut reader = Reader::new(text, true);
+    let mut reader = Reader::new(text);
     text.ends_with("\\\n") || (reader.script().is_err() && reader.peek().is_none())
 }
 
@@ -137,7 +135,7 @@ pub fn strictness(options: &[String]) -> Option<bool> {
 
 /// Splits a command line into words, as a shell does for a command without expansions.
 pub fn words(line: &str) -> Result<Vec<String>, String> {
-    let mut reader = Reader::new(line, false);
+    let mut reader = Reader::new(line);
     let mut words = Vec::new();
     loop {
         reader.blanks(true);
@@ -150,6 +148,10 @@ pub fn words(line: &str) -> Result<Vec<String>, String> {
         }
         let mut text = String::new();
         for part in reader.word()? {
+            if let Part::Wildcard(letter) = part {
+                text.push(letter);
+                continue;
+            }
             let Part::Text(piece) = part else {
                 return Err("$ needs single quotes or a backslash: there is no shell that expands it".to_owned());
             };
@@ -169,24 +171,22 @@ struct Reader {
     at: usize,
     depth: u32,
     links: u32,
-    has_streams: bool,
 }
 
-const BACKQUOTE: &str = "command substitution with ` is not simulated: use $(...)";
-const RESERVED: [&str; 12] = ["then", "else", "elif", "fi", "do", "done", "in", "case", "esac", "function", "{", "}"];
+const RESERVED: [&str; 12] = ["then", "else", "elif", "fi", "do", "done", "in", "[[", "esac", "function", "{", "}"];
 
 fn is_operator(letter: char) -> bool {
     matches!(letter, ';' | '&' | '|' | '(' | ')' | '<' | '>')
 }
 
-fn is_name(text: &str) -> bool {
+pub(super) fn is_name(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
         && text.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
 }
 
 impl Reader {
-    fn new(text: &str, has_streams: bool) -> Reader {
-        Reader { letters: text.chars().collect(), at: 0, depth: 0, links: 0, has_streams }
+    fn new(text: &str) -> Reader {
+        Reader { letters: text.chars().collect(), at: 0, depth: 0, links: 0 }
     }
 
     fn script(&mut self) -> Result<Node, String> {
@@ -252,7 +252,7 @@ impl Reader {
         loop {
             self.blanks(true);
             let keyword = self.keyword();
-            if self.peek().is_none_or(|letter| letter == ')') || ends.contains(&keyword.as_str()) {
+            if self.peek().is_none_or(|letter| letter == ')') || ends.contains(&keyword.as_str()) || self.starts(";;") {
                 break;
             }
             let node = self.and_or()?;
@@ -262,7 +262,12 @@ impl Reader {
                 nodes.push(Node::Background(Box::new(node)));
             } else {
                 nodes.push(node);
-                if !self.take(";") && !self.take("\n") && self.peek().is_some_and(|letter| letter != ')') {
+                if !self.starts(";;")
+                    && !ends.contains(&self.keyword().as_str())
+                    && !self.take(";")
+                    && !self.take("\n")
+                    && self.peek().is_some_and(|letter| letter != ')')
+                {
                     return Err(format!("unexpected \"{}\" in a shell command", self.keyword()));
                 }
             }
@@ -287,7 +292,7 @@ impl Reader {
             let right = Box::new(self.command()?);
             left = if is_and { Node::And(Box::new(left), right) } else { Node::Or(Box::new(left), right) };
         }
-        if self.peek() == Some('|') { Err("pipelines are not simulated".to_owned()) } else { Ok(left) }
+        Ok(left)
     }
 
     /// Counts a level of nesting around `read`.
@@ -299,19 +304,30 @@ impl Reader {
     }
 
     fn command(&mut self) -> Result<Node, String> {
-        let mut node = self.nested(Reader::any_command)?;
+        let mut node = self.nested(Reader::redirected)?;
         self.blanks(false);
-        while self.has_streams && self.links < MOST_LINKS && !self.starts("||") && self.take("|") {
+        while self.links < MOST_LINKS && !self.starts("||") && self.take("|") {
             self.links += 1;
             self.blanks(true);
-            node = Node::Pipe(Rc::new(node), Box::new(self.nested(Reader::any_command)?));
+            node = Node::Pipe(Box::new(node), Box::new(self.nested(Reader::redirected)?));
             self.blanks(false);
         }
         Ok(node)
     }
 
+    /// A command with the redirections behind it.
+    fn redirected(&mut self) -> Result<Node, String> {
+        let node = self.any_command()?;
+        let mut redirections = Vec::new();
+        while self.redirection(&mut redirections)? {}
+        Ok(if redirections.is_empty() { node } else { Node::Redirected(Box::new(node), redirections) })
+    }
+
     fn any_command(&mut self) -> Result<Node, String> {
         self.blanks(false);
+        if self.starts("((") {
+            return Err("((...)) is not simulated".to_owned());
+        }
         if self.take("(") {
             let body = self.list(&[])?;
             return if self.take(")") { Ok(Node::Subshell(Box::new(body))) } else { Err("expected \")\"".to_owned()) };
@@ -341,6 +357,14 @@ impl Reader {
             "for" => {
                 self.at += length;
                 self.after_for()
+            }
+            "case" => {
+                self.at += length;
+                self.after_case()
+            }
+            name if is_name(name) && (self.take(&format!("{name}()")) || self.take(&format!("{name} ()"))) => {
+                self.blanks(true);
+                Ok(Node::Function { name: name.to_owned(), body: Box::new(self.nested(Reader::redirected)?) })
             }
             word if RESERVED.contains(&word) => Err(format!("\"{word}\" is not simulated here")),
             _ => self.simple(),
@@ -386,37 +410,51 @@ impl Reader {
             self.blanks(false);
             match self.peek() {
                 None | Some(';' | '\n') => break,
-                Some(_) => words.push(self.word()?),
+                Some(_) => words.push(self.required_word()?),
             }
         }
         self.at = self.letters.len().min(self.at + 1);
         Ok(Node::For { variable, words, body: Box::new(self.body()?) })
     }
 
+    fn after_case(&mut self) -> Result<Node, String> {
+        let word = self.required_word()?;
+        self.expect("in")?;
+        let mut branches = Vec::new();
+        while self.expect("esac").is_err() {
+            self.take("(");
+            let mut patterns = Vec::new();
+            while patterns.is_empty() || self.take("|") {
+                patterns.push(self.required_word()?);
+                self.blanks(false);
+            }
+            if !self.take(")") {
+                return Err("expected \")\" after a pattern of case".to_owned());
+            }
+            branches.push((patterns, self.list(&["esac"])?));
+            self.take(";;");
+        }
+        Ok(Node::Case { word, branches })
+    }
+
+    fn required_word(&mut self) -> Result<Word, String> {
+        self.blanks(false);
+        Some(self.word()?)
+            .filter(|word| !word.is_empty())
+            .ok_or_else(|| "expected a word in a shell command".to_owned())
+    }
+
     fn simple(&mut self) -> Result<Node, String> {
         let mut simple = Simple::default();
         loop {
-            self.blanks(false);
-            match self.peek() {
-                None | Some('\n' | ';' | ')' | '|') => break,
-                Some('&') if self.starts("&>") => {
-                    self.at += 1;
-                    self.redirection("1", &mut simple)?;
-                }
-                Some('&') => break,
-                Some('<' | '(') => return Err("input redirections and functions are not simulated".to_owned()),
-                Some('>') => self.redirection("1", &mut simple)?,
-                Some(digit @ ('1' | '2')) if self.letters.get(self.at + 1) == Some(&'>') => {
-                    self.at += 1;
-                    self.redirection(&digit.to_string(), &mut simple)?;
-                }
-                Some(_) => {
-                    let word = self.word()?;
-                    match assignment(&word).filter(|_| simple.words.is_empty()) {
-                        Some(assignment) => simple.assignments.push(assignment),
-                        None => simple.words.push(word),
-                    }
-                }
+            while self.redirection(&mut simple.redirections)? {}
+            if matches!(self.peek(), None | Some('\n' | ';' | ')' | '|' | '&')) {
+                break;
+            }
+            let word = self.required_word()?;
+            match assignment(&word).filter(|_| simple.words.is_empty()) {
+                Some(assignment) => simple.assignments.push(assignment),
+                None => simple.words.push(word),
             }
         }
         if simple == Simple::default() {
@@ -425,149 +463,33 @@ impl Reader {
         Ok(Node::Simple(simple))
     }
 
-    /// Reads `>FILE`, `>>FILE` or `>&2`. Output to another descriptor goes nowhere.
-    fn redirection(&mut self, descriptor: &str, simple: &mut Simple) -> Result<(), String> {
-        self.at += 1;
-        let append = self.take(">");
-        let duplicates = self.take("&");
+    /// Reads a redirection, and returns whether there was one.
+    fn redirection(&mut self, all: &mut Vec<Redirection>) -> Result<bool, String> {
+        const SIGNS: [(&str, u32, Access); 5] = [
+            ("<<", 0, Access::Document),
+            ("<", 0, Access::Read),
+            (">>", 1, Access::Append),
+            (">&", 1, Access::Duplicate),
+            (">", 1, Access::Write),
+        ];
         self.blanks(false);
-        let file = self.word()?;
-        if descriptor == "1" && !duplicates {
-            simple.output = Some(Redirection { file, append });
-        } else if self.has_streams && descriptor == "1" {
-            simple.prints_to_errors = file == [Part::Text("2".to_owned())];
-        } else if self.has_streams {
-            simple.errors = if duplicates { Errors::Output } else { Errors::Dropped };
-        }
-        Ok(())
-    }
-
-    fn word(&mut self) -> Result<Word, String> {
-        let mut parts: Word = Vec::new();
-        while let Some(letter) = self.peek() {
-            if letter.is_whitespace() || is_operator(letter) {
-                break;
-            }
-            self.at += 1;
-            match letter {
-                '\'' => {
-                    let start = self.at;
-                    while self.peek().is_some_and(|letter| letter != '\'') {
-                        self.at += 1;
-                    }
-                    add(&mut parts, &self.letters[start..self.at].iter().collect::<String>());
-                    self.close('\'')?;
-                }
-                '"' => {
-                    add(&mut parts, "");
-                    while self.peek().is_some_and(|letter| letter != '"') {
-                        self.quoted(&mut parts)?;
-                    }
-                    self.close('"')?;
-                }
-                '\\' if self.take("\n") => {}
-                '\\' => {
-                    add(&mut parts, &self.peek().map(String::from).unwrap_or_default());
-                    self.at = self.letters.len().min(self.at + 1);
-                }
-                '$' => self.dollar(&mut parts, false)?,
-                '`' => return Err(BACKQUOTE.to_owned()),
-                other => add(&mut parts, &other.to_string()),
-            }
-        }
-        Ok(parts)
-    }
-
-    fn close(&mut self, quote: char) -> Result<(), String> {
-        if self.peek() != Some(quote) {
-            return Err(format!("a quote {quote} is not closed"));
-        }
-        self.at += 1;
-        Ok(())
-    }
-
-    /// One character or expansion between double quotes.
-    fn quoted(&mut self, parts: &mut Word) -> Result<(), String> {
-        let letter = self.letters[self.at];
-        self.at += 1;
-        match (letter, self.peek()) {
-            ('\\', Some('\n')) => self.at += 1,
-            ('\\', Some(escaped @ ('$' | '`' | '"' | '\\'))) => {
-                self.at += 1;
-                add(parts, &escaped.to_string());
-            }
-            ('$', _) => self.dollar(parts, true)?,
-            ('`', _) => return Err(BACKQUOTE.to_owned()),
-            _ => add(parts, &letter.to_string()),
-        }
-        Ok(())
-    }
-
-    /// An expansion after its `$`.
-    fn dollar(&mut self, parts: &mut Word, quoted: bool) -> Result<(), String> {
-        if self.take("((") {
-            let mut inner: Word = Vec::new();
-            let mut depth = 0;
-            while !(depth == 0 && self.starts("))")) {
-                match self.peek().ok_or("$(( is not closed")? {
-                    '(' => depth += 1,
-                    ')' => depth -= 1,
-                    _ => {}
-                }
-                self.nested(|reader| reader.quoted(&mut inner))?;
-            }
-            self.at += 2;
-            parts.push(Part::Sum(inner));
-        } else if self.take("(") {
-            let script = Rc::new(self.list(&[])?);
-            if !self.take(")") {
-                return Err("$( is not closed".to_owned());
-            }
-            parts.push(Part::Output { script, quoted });
-        } else if self.take("{") {
-            let name = self.parameter_name();
-            let default = if self.take(":-") || self.take("-") {
-                let mut word: Word = Vec::new();
-                while self.peek().is_some_and(|letter| letter != '}') {
-                    self.nested(|reader| reader.quoted(&mut word))?;
-                }
-                Some(word)
-            } else {
-                None
-            };
-            if name.is_empty() || !self.take("}") {
-                return Err("this form of ${...} is not simulated".to_owned());
-            }
-            parts.push(Part::Parameter { name, default, quoted });
-        } else {
-            match self.parameter_name() {
-                name if name.is_empty() => add(parts, "$"),
-                name => parts.push(Part::Parameter { name, default: None, quoted }),
-            }
-        }
-        Ok(())
-    }
-
-    /// A name, a digit, or one of the special parameters.
-    fn parameter_name(&mut self) -> String {
         let start = self.at;
-        match self.peek() {
-            Some('?' | '!' | '$' | '#' | '@' | '*' | '0'..='9') => self.at += 1,
-            _ => {
-                while self.peek().is_some_and(|letter| letter.is_ascii_alphanumeric() || letter == '_') {
-                    self.at += 1;
-                }
-            }
+        let is_of_both = self.starts("&>");
+        let number = self.peek().and_then(|digit| digit.to_digit(10));
+        self.at += usize::from(is_of_both || number.is_some());
+        let Some((_, usual, access)) = SIGNS.into_iter().find(|(sign, ..)| self.take(sign)) else {
+            self.at = start;
+            return Ok(false);
+        };
+        if number > Some(2) {
+            return Err("descriptors above 2 are not simulated".to_owned());
         }
-        self.letters[start..self.at].iter().collect()
-    }
-}
-
-/// Appends text to the last part if that is text, too.
-fn add(parts: &mut Word, text: &str) {
-    match parts.last_mut() {
-        Some(Part::Text(last)) => last.push_str(text),
-        _ => parts.push(Part::Text(text.to_owned())),
+        let word = if access == Access::Document { self.document()? } else { self.required_word()? };
+        all.push(Redirection { descriptor: number.unwrap_or(usual), access, word });
+        if is_of_both {
+            all.push(Redirection { descriptor: 2, access: Access::Duplicate, word: vec![Part::Text("1".to_owned())] });
+        }
+        Ok(true)
     }
 }
 
@@ -599,9 +521,9 @@ mod tests {
     #[test]
     fn what_is_not_simulated_is_named() {
         for (script, part) in [
-            ("cat x | sort", "pipelines"),
-            ("case $x in a) ;; esac", "case"),
-            ("f() { :; }", "functions"),
+            ("[[ a ]]", "[["),
+            ("exec 3>a", "descriptors"),
+            ("echo ${a/b/c}", "${...}"),
             ("while :; do x", "done"),
             ("echo $(date", "not closed"),
             ("fi", "fi"),

@@ -101,7 +101,8 @@ impl Measures {
         let mut found = Measures { scope, ..Measures::default() };
         if let Some(results) = report.docker() {
             found.docker_hosts(report, results);
-        } else if report.has_cluster() {
+        }
+        if report.has_cluster() {
             found.cluster(report, base);
             found.prices(report);
         }

@@ -26,7 +26,7 @@ impl Answer {
 
     fn without_harm(&self, report: &Report) -> String {
         let model = &report.model;
-        let state = if report.docker().is_some() {
+        let state = if report.docker().is_some() && !report.has_cluster() {
             "no container failed"
         } else if !report.has_nodes() {
             "etcd kept working"
@@ -128,7 +128,7 @@ impl Harm {
         };
         match (kind, measure.pods) {
             (HarmKind::FailedRequests, _) => format!("{plain} during {length}{end}"),
-            (HarmKind::SecondsWithoutPods, _) if report.docker().is_some() => {
+            (HarmKind::SecondsWithoutPods, _) if report.docker().is_some() && self.measure.object.is_none() => {
                 format!("{subject} did not serve for {length}{end}")
             }
             (HarmKind::MissingPodSeconds, _) if measure.has_never_served => {
@@ -188,7 +188,7 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
         Evictions => (format!("kubelets evicted {} of {of}", some("pod")), format!("evicted pods of {of}")),
         Preemptions => (format!("the scheduler preempted {} of {of}", some("pod")), format!("preempted pods of {of}")),
         WaitingPodSeconds => {
-            (format!("pods without a controller waited for {n}"), "pods without a controller wait".to_owned())
+            (format!("pods without a controller waited for {n} in all"), "pods without a controller wait".to_owned())
         }
         LostPods => (format!("the cluster lost {} for good", some("pod")), "pods that are lost for good".to_owned()),
         UnfinishedJobs => (format!("{} of {of} did not complete", some("Job")), format!("incomplete Jobs of {of}")),

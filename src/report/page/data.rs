@@ -51,6 +51,9 @@ pub struct Page {
     pub services: Vec<Service>,
     pub lanes: Vec<Lane>,
     pub facts: Facts,
+    /// The local addresses of a live page, each after the words for what it leads to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub addresses: Vec<(String, String)>,
     /// The buttons of a live page that need no selection.
     pub actions: Vec<Action>,
 }

@@ -31,15 +31,19 @@ pub fn add(report: &Report, results: &HostResults, page: &mut Page) {
         page.items.push(item);
     }
     let host = |(name, members)| Group { title: format!("Docker host {name}"), item: None, members };
-    page.zones = hosts.into_iter().map(host).collect();
+    page.zones.extend(hosts.into_iter().map(host));
     for (number, (at, text)) in (1..).zip(&results.acts) {
-        let mut item = Item::new(format!("step/{number}"), "Step", text.clone());
+        let mut item = Item::new(
+            format!("{}/{number}", if report.has_cluster() { "command" } else { "step" }),
+            "Step",
+            text.clone(),
+        );
         item.states = vec![(millis(*at), Look::Step), (Millis(millis(*at).0 + 1), Look::Absent)];
         acts.children.push(Lane::of_item(ItemId(page.items.len()), &item));
         page.items.push(item);
     }
     page.lanes.splice(..0, Some(acts).filter(|acts| !acts.children.is_empty()));
-    add_notes(results, &ids, page);
+    add_notes(results, report.model.record.facts.len(), &ids, page);
     for served in &results.requests {
         let mut seconds: SortedMap<u64, f64> = SortedMap::new();
         for (at, failed) in &served.failed {
@@ -63,15 +67,19 @@ fn look(condition: Condition) -> Look {
     }
 }
 
-fn add_notes(results: &HostResults, ids: &Map<&str, ItemId>, page: &mut Page) {
+/// The notes are numbered from `first`, after the facts of a cluster.
+fn add_notes(results: &HostResults, first: usize, ids: &Map<&str, ItemId>, page: &mut Page) {
     let story = &results.record.story;
     for (number, note) in story.notes.iter().enumerate().take(facts::MOST_FACTS) {
         let line = match note.container.is_empty() {
             true => Line::new(Tone::Busy, note.text.clone()),
             false => Line::new(Tone::Plain, format!("{} {}", note.container, note.text)),
         };
-        let (cause, item) = (story.causes(number).next().map(FactNumber), ids.get(note.container.as_str()).copied());
-        page.facts.push(FactNumber(number), cause, item, Line { at: Some(millis(note.at)), ..line });
+        let (cause, item) = (
+            story.causes(number).next().map(|cause| FactNumber(first + cause)),
+            ids.get(note.container.as_str()).copied(),
+        );
+        page.facts.push(FactNumber(first + number), cause, item, Line { at: Some(millis(note.at)), ..line });
     }
     if story.notes.len() > facts::MOST_FACTS {
         page.left_out.push(format!("Only the first {} facts are in this page", grouped(facts::MOST_FACTS as u64)));

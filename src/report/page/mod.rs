@@ -72,10 +72,11 @@ impl Page {
         let own = opening::own_answer(report, interest);
         let answer = own.as_ref().unwrap_or_else(|| report.answer());
         let opening = opening::find(report, answer, interest);
+        if report.has_cluster() {
+            add_cluster(report, interest, opening.map(|(fact, _)| fact), &mut page);
+        }
         if let Some(results) = report.docker() {
             docker::add(report, results, &mut page);
-        } else if report.has_cluster() {
-            add_cluster(report, interest, opening.map(|(fact, _)| fact), &mut page);
         }
         answer::add(report, interest, answer, opening, &mut page);
         page.table = model.record.advice.as_ref().and_then(advice::table);

@@ -29,5 +29,7 @@ pub fn find(report: &Report, answer: &Answer, interest: Interest) -> Option<(Fac
     // A little later, the other pods with the same fate have followed.
     let seconds = harm.seconds().filter(|_| measure.pods.is_some()).unwrap_or(0.0);
     let at = began + Duration::from_millis((seconds * 500.0).min(1000.0) as u64);
-    Some((FactNumber(fact.or(measure.note)?), Millis::between(model.start, at.min(model.end))))
+    // The notes of Docker hosts are numbered after the facts of a cluster.
+    let note = measure.note.map(|note| model.record.facts.len() + note);
+    Some((FactNumber(fact.or(note)?), Millis::between(model.start, at.min(model.end))))
 }

@@ -231,3 +231,14 @@ pub(super) fn last_state(life: &Life) -> String {
 fn seconds(at: Time) -> String {
     format!("{} s", tenths(at.since(Time::ZERO)))
 }
+
+/// The containers and commands of the hosts in the summary of a cluster.
+pub(super) fn beside_cluster(results: &HostResults, paint: &Paint) -> String {
+    let rows = rows(results);
+    let parts = [table(&rows, LARGE_STACK.rows), events(results, &rows, LARGE_STACK.events, paint)].join("\n");
+    if rows.is_empty() && results.acts.is_empty() {
+        String::new()
+    } else {
+        format!("\n{}\n{parts}", paint.with(BOLD, "Docker"))
+    }
+}

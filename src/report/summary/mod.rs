@@ -74,7 +74,10 @@ pub fn body(report: &Report, colours: bool, verbose: bool) -> String {
     let mut text = match record.kind() {
         RecordKind::Study(results) => format!("{name}  seed {}\n{}", scenario.seed, study::text(results)),
         RecordKind::Docker(results) => return docker::text(report, results, &paint, verbose),
-        RecordKind::Cluster => cluster(report, &paint),
+        RecordKind::Cluster => {
+            cluster(report, &paint)
+                + &String::from_iter(report.docker().map(|hosts| docker::beside_cluster(hosts, &paint)))
+        }
     };
     text.push_str(&trace::text(model));
     text.push_str(&recovery_table::text(report, &paint));

@@ -23,6 +23,9 @@ pub struct Images {
     pub unpack_rate: Option<Bandwidth>,
     /// The compressed size of images that `list` doesn't name. Default 100M.
     pub default_size: Option<Bytes>,
+    /// Well-known images have their usual size and memory, and containers without a described `cpu`
+    /// use 1m, and 5ms for each request. Default false; true for `sim serve` without a scenario.
+    pub usual_figures: bool,
     /// Images by name. `nginx` and `docker.io/library/nginx:latest` are the same image.
     pub list: SortedMap<String, Image>,
     /// Registries with settings of their own, by host. Images without a host are in docker.io. All
@@ -69,6 +72,35 @@ pub struct Image {
     pub platforms: Vec<String>,
     /// Other names of the same image: tags, or `NAME@sha256:...`.
     pub aliases: Vec<String>,
+    /// What is inside the image. Default: that of the well-known image of its name, or else
+    /// unknown.
+    pub contents: Option<ImageContents>,
+}
+
+/// What is inside an image. A field that is left out is as in the image of `like`.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+pub struct ImageContents {
+    /// A well-known image, such as nginx:alpine. Default: that of its own name, or else none.
+    pub like: Option<String>,
+    /// The name or number of its user. Default: unknown.
+    pub user: Option<String>,
+    /// Its default command. Default: unknown.
+    pub command: Option<Vec<String>>,
+    /// Whether its default command ends at once, and does not serve. Default: unknown.
+    pub ends: Option<bool>,
+    /// The TCP ports that it exposes. Default: none.
+    pub ports: Option<Vec<u16>>,
+    /// The signal with which Docker stops it. Default SIGTERM.
+    pub stop_signal: Option<String>,
+    /// Its default command fails unless one of these variables is set. Default: none.
+    pub requires: Option<Vec<String>>,
+    /// All programs in its PATH. `busybox` stands for all of its applets. Default: unknown.
+    pub programs: Option<Vec<String>>,
+    /// Programs that it does not have. Default: none.
+    pub lacks: Option<Vec<String>>,
+    /// The folder whose files it serves over HTTP. Default: none.
+    pub web_root: Option<String>,
 }
 
 /// A layer of an image. One of its sizes is enough: the compressed one is assumed to be 0.4 of the

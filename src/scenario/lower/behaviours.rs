@@ -11,7 +11,7 @@ use clustersim_objects::{Key, Object, Pod, Quantity, Reference};
 use clustersim_protocol::wire::usage::{Level, Usage};
 use clustersim_simulator::engine::plan;
 use clustersim_simulator::models::distribution::Distribution;
-use clustersim_simulator::models::script::PlainCommand;
+use clustersim_simulator::models::script::{PlainCommand, Script};
 use clustersim_simulator::models::workload::{JOB_RUNS_FOR, TERMINATED};
 
 use super::references::of_one;
@@ -294,10 +294,11 @@ impl Lowering<'_> {
         let (mut without, mut endless) = (Vec::new(), Vec::new());
         for key in jobs {
             let (name, in_namespace, is_imported) = (Name::new(key.name()), of_one(key), is_imported(key));
+            let is_simulated = |commands| {
+                PlainCommand::read(&commands).is_some() || !self.has_dump && Script::read(&commands).is_wholly_live()
+            };
             let is_plain = self.objects[key].pod_spec().is_some_and(|spec| {
-                spec.containers
-                    .iter()
-                    .all(|it| spec.commands(it, Instance::Example).and_then(|it| PlainCommand::read(&it)).is_some())
+                spec.containers.iter().all(|it| spec.commands(it, Instance::Example).is_some_and(is_simulated))
             });
             // An imported Job without an entry has finished. One with an entry runs on.
             if is_imported && !behaviours.contains_key(&in_namespace) {

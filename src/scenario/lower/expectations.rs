@@ -21,6 +21,9 @@ impl Lowering<'_> {
     ) -> Vec<Expectation> {
         let mut expectations = Vec::new();
         for (index, expectation) in written.iter().enumerate() {
+            if self.is_claim_of_hosts(expectation) {
+                continue;
+            }
             let path = format!("expectations[{index}]");
             let when = self.when(expectation, first, &path);
             let what = self.predicate(expectation, traffic, &path);

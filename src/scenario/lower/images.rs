@@ -3,8 +3,10 @@
 use clustersim_base::{Digest, Name, Order, SortedMap, SortedSet};
 use clustersim_containers::build::files::digest_texts;
 use clustersim_containers::build::{DEFAULT_PLATFORM, image_file};
+use clustersim_containers::docker::signal::Signal;
 use clustersim_manifest::short;
 use clustersim_objects::image_reference;
+use clustersim_objects::images::{Contents, Role, well_known, well_known_names};
 use clustersim_protocol::wire::usage::Resource;
 use clustersim_simulator::engine::plan::{Action, Fault, Plan};
 use clustersim_simulator::models::image_manifest::{ANY_PLATFORM, Blob, ImageIndex, Manifest};
@@ -13,6 +15,7 @@ use serde_json::{Value, json};
 
 use super::warnings::doubts::containers;
 use super::{Lowering, at};
+use crate::file::ImageContents;
 use crate::file::{Image, ImageLayer, Images};
 
 /// The most layers of an image, as in Docker Engine. It also limits chains of base images.
@@ -55,6 +58,46 @@ pub fn can_fill_a_disk(plan: &Plan) -> bool {
 }
 
 impl Lowering<'_> {
+    fn image_contents(&mut self, name: &str, written: &ImageContents) -> Contents {
+        let path = at(&at(&self.images_field("list"), name), "contents");
+        let ImageContents { like, user, command, ends, ports, stop_signal, requires, programs, lacks, web_root } =
+            written.clone();
+        let base = well_known(like.as_deref().unwrap_or(name));
+        if let (Some(like), None) = (&like, base) {
+            self.error(&at(&path, "like"), format!("{} is no well-known image", short(like)), |error| {
+                error.expecting("a name such as nginx:alpine").suggesting(like, well_known_names())
+            });
+        }
+        if stop_signal.as_deref().is_some_and(|name| Signal::parse(name).is_none()) {
+            self.error(&at(&path, "stopSignal"), "this is no signal".to_owned(), |error| {
+                error.expecting("a name such as SIGQUIT")
+            });
+        }
+        let base = base.map(|base| Contents::clone(base)).unwrap_or_default();
+        let role = match ends {
+            Some(true) => Role::Ends,
+            Some(false) => Role::WebServer,
+            None if command.is_some() => Role::Unknown,
+            None => base.role,
+        };
+        Contents {
+            role,
+            user: user.or(base.user),
+            runs_arguments: base.runs_arguments || command.is_some(),
+            command: command.unwrap_or(base.command),
+            ports: ports.unwrap_or(base.ports),
+            stop_signal: stop_signal.unwrap_or(base.stop_signal),
+            requires: requires.unwrap_or(base.requires),
+            // An image that is like another has further programs and files.
+            programs: programs.unwrap_or_default(),
+            is_whole: false,
+            size: None,
+            lacks: lacks.unwrap_or(base.lacks),
+            web_root: web_root.or(base.web_root),
+            ..base
+        }
+    }
+
     /// The path of a field of `cluster.images`, or of `docker.images`.
     pub fn images_field(&self, field: &str) -> String {
         format!("{}.images.{field}", if self.root.get("cluster").is_some() { "cluster" } else { "docker" })
@@ -76,6 +119,7 @@ impl Lowering<'_> {
             download_attempts: written.max_download_attempts.unwrap_or(preset.download_attempts),
             downloads_per_node: written.limit_downloads_per_node,
             disk: written.disk.map(|size| size.0),
+            has_usual_figures: written.usual_figures,
             ..preset
         };
         let mut layered = Vec::new();
@@ -95,7 +139,21 @@ impl Lowering<'_> {
             } else if image.preloaded {
                 images.preloaded.push(Name::new(name));
             }
-            let plain = Image { size: image.size, preloaded: image.preloaded, ..Image::default() };
+            if let Some(contents) = &image.contents {
+                let contents = std::sync::Arc::new(self.image_contents(name, contents));
+                images.stated.0.extend(
+                    [name]
+                        .into_iter()
+                        .chain(&image.aliases)
+                        .map(|name| (image_reference::canonical(name), contents.clone())),
+                );
+            }
+            let plain = Image {
+                size: image.size,
+                contents: image.contents.clone(),
+                preloaded: image.preloaded,
+                ..Image::default()
+            };
             if *image != plain && !image.missing {
                 layered.extend(self.bases_below(name, written).map(|depth| (depth, name)));
             }

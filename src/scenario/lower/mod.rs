@@ -92,11 +92,14 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         is_served: scenario.served.is_some(),
         workloads_of_clients: None,
         docker_hosts: None,
+        hosts_beside: None,
+        has_dump: scenario.imported.is_some(),
         types: None,
         cloud: None,
         owner_names: SortedSet::new(),
     };
     let plan = match (&scenario.docker, &scenario.cluster, &scenario.trace) {
+        (Some(host), Some(cluster), _) => lowering.both(scenario, host, cluster),
         (Some(host), ..) => {
             lowering.name(scenario);
             lowering.frame(scenario);
@@ -194,6 +197,10 @@ pub struct Lowering<'a> {
     workloads_of_clients: Option<Vec<Key>>,
     /// The names of the hosts, if the scenario has Docker hosts.
     docker_hosts: Option<Vec<Name>>,
+    /// The names of the Docker hosts, if there is a cluster too.
+    hosts_beside: Option<Vec<Name>>,
+    /// Whether the cluster is imported. Its scripts then use neither network nor volumes.
+    has_dump: bool,
     /// The instance types, until `cloud` is made from them.
     types: Option<cloud::Types>,
     cloud: Option<Arc<plan::CloudPlan>>,

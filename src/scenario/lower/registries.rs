@@ -20,7 +20,8 @@ impl Lowering<'_> {
         let used = self.objects.values().filter_map(|object| object.pod_spec()).flat_map(|spec| containers(spec));
         let set = steps.iter().filter_map(|step| Some(step.set_image.as_ref()?.image.as_str()));
         let images = used.map(|container| &container.image).chain(catalog.tags.0.keys()).map(Name::as_str).chain(set);
-        let hosts: SortedSet<String> = images.map(|image| host(image).to_owned()).collect();
+        let mut hosts: SortedSet<String> = images.map(|image| host(image).to_owned()).collect();
+        hosts.extend(written.registries.keys().filter(|_| self.hosts_beside.is_some()).cloned());
         self.add_servers(written, &hosts, catalog);
     }
 

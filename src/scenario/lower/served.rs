@@ -132,6 +132,8 @@ impl Lowering<'_> {
                 Entry::Request(verb) => OutsideInput::Request(verb),
                 Entry::Reply { call, reply, .. } => OutsideInput::Reply(call, reply),
                 Entry::EndFault(number) => OutsideInput::EndFault(number),
+                Entry::Touch(touch) => OutsideInput::Touch(touch),
+                Entry::Hit(pod) => OutsideInput::Hit(pod),
                 Entry::AddNode(like) => OutsideInput::AddNode(like),
                 Entry::Exit(container, code) => OutsideInput::Exit(container, code),
                 Entry::Docker(host, connection, input) => OutsideInput::Docker(host, connection, input),
@@ -185,10 +187,13 @@ impl Lowering<'_> {
         self.seed = stable_hash(&(self.seed, at.nanos()));
         self.random_streams.clear();
         self.workloads_of_clients = Some(workloads);
-        let faults = match self.docker_hosts.clone() {
-            Some(hosts) => OutsideInput::HostFaults(Vec::from_iter(self.host_fault(&fault, "faults[0]", &hosts, true))),
-            None => OutsideInput::Faults(self.faults(&[fault]).0),
-        };
+        let faults =
+            match self.docker_hosts.clone().or(self.hosts_beside.clone().filter(|_| self.is_fault_of_hosts(&fault))) {
+                Some(hosts) => {
+                    OutsideInput::HostFaults(Vec::from_iter(self.host_fault(&fault, "faults[0]", &hosts, true)))
+                }
+                None => OutsideInput::Faults(self.faults(&[fault]).0),
+            };
         self.workloads_of_clients = None;
         errors = std::mem::take(&mut self.errors);
         (self.start, self.duration, self.seed, self.errors) = before;

@@ -13,6 +13,9 @@ impl Lowering<'_> {
         let mut steps = Vec::new();
         self.deleted_names = written.iter().filter_map(|step| Some(step.delete.as_ref()?.name.clone())).collect();
         for (index, step) in written.iter().enumerate() {
+            if self.is_step_of_hosts(step) {
+                continue;
+            }
             let path = format!("steps[{index}]");
             let when = self.instant(step.at, &at(&path, "at"));
             let etcd = Lowering::etcd_fields(step);

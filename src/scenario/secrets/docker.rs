@@ -10,6 +10,7 @@ use clustersim_containers::build::files::clean;
 use clustersim_containers::build::upload::UploadedFile;
 use clustersim_containers::docker::api::{Connection, Input, Request};
 use clustersim_objects::imported::REDACTED;
+use clustersim_simulator::engine::plan::Touch;
 use serde_json::Value;
 
 use super::credentials::credential_in;
@@ -83,6 +84,20 @@ impl Concealer {
             Input::EndOfInput | Input::HangUp => {}
         }
         input
+    }
+
+    /// Hides the texts of the files that `kubectl exec` has written.
+    pub fn conceal_files(&mut self, touch: &Touch) -> Touch {
+        let mut touch = touch.clone();
+        for (path, file) in &mut touch.files {
+            let Some(file) = file.as_mut().filter(|file| !file.text.is_empty()) else { continue };
+            let private =
+                Private::File { path: path.clone(), digest: clustersim_base::stable_hash(&file.text).to_string() };
+            if let Some(stand_in) = self.hide(private) {
+                file.text = stand_in;
+            }
+        }
+        touch
     }
 
     /// The stand-in of a value. `None` if the value is kept.

@@ -6,17 +6,27 @@ use clustersim_apiserver::policies::POLICY;
 use clustersim_apiserver::webhooks::Webhook;
 use clustersim_base::SortedSet;
 use clustersim_objects::pod::ResourceList;
+use clustersim_objects::pod::RestartPolicy;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::surroundings::Sources;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Container, Key, Object, Pod};
 use clustersim_simulator::host::sim::Run;
-use clustersim_simulator::models::script::PlainCommand;
+use clustersim_simulator::models::script::Script;
 use serde_json::Value;
 
+pub(super) const NO_SYSTEM_PODS: &str =
+    "the control plane, DNS and kube-proxy of this cluster are simulated without pods";
+
 /// The requests that don't pass admission: operation, resource and subresource.
-const UNADMITTED: [[&str; 3]; 3] =
-    [["CONNECT", "pods", "exec"], ["CONNECT", "pods", "attach"], ["CREATE", "serviceaccounts", "token"]];
+const UNADMITTED: [[&str; 3]; 6] = [
+    ["CONNECT", "pods", "exec"],
+    ["CONNECT", "pods", "attach"],
+    ["CONNECT", "pods", "portforward"],
+    ["CONNECT", "pods", "proxy"],
+    ["CONNECT", "services", "proxy"],
+    ["CREATE", "serviceaccounts", "token"],
+];
 
 /// A warning if the rules of a policy or of webhooks cover requests that don't pass admission.
 pub(super) fn of_rules(object: &Object) -> Option<String> {
@@ -42,15 +52,25 @@ fn covers(rule: &Value, [operation, resource, part]: [&str; 3]) -> bool {
         && paths.any(|(first, second)| fits(first, resource) && fits(second, part))
 }
 
-/// A warning for each container of a Job whose command is given and not understood.
+/// A warning for each container of a Job, or of a single pod that should end, whose command is
+/// given and not understood.
 pub(super) fn of_commands(run: &Run, object: &Object) -> Vec<String> {
-    let Some(spec) = object.pod_spec().filter(|_| object.kind().is_finite()) else { return Vec::new() };
+    let is_left_running = object.as_pod().is_some_and(|pod| {
+        pod.spec.restart_policy() != RestartPolicy::Always
+            && pod.meta.controller().is_none()
+            && [Pod::BEHAVIOUR, "helm.sh/hook"].iter().all(|name| pod.meta.annotation(name).is_none())
+    });
+    let outcome =
+        if is_left_running { format!("runs on; {}", crate::logs::how_to_end()) } else { "succeeds".to_owned() };
+    let Some(spec) = object.pod_spec().filter(|_| object.kind().is_finite() || is_left_running) else {
+        return Vec::new();
+    };
     let pod = Pod { meta: object.meta().clone(), spec: spec.clone(), ..Pod::default() };
     let has_words = |container: &Container| ["command", "args"].iter().any(|it| container.rest.get(it).is_some());
-    let all = spec.init_containers.iter().filter(|it| !it.is_sidecar()).chain(&spec.containers);
+    let all = spec.init_containers.iter().filter(|it| !it.is_sidecar() && !is_left_running).chain(&spec.containers);
     let warning = |container: &Container| {
         let name = &container.name;
-        format!("the simulator cannot run the command of the container {name}: without a behaviour, it succeeds")
+        format!("the simulator cannot run the command of the container {name}: without a behaviour, it {outcome}")
     };
     all.filter(|it| has_words(it) && !is_understood(run, &pod, it)).map(warning).collect()
 }
@@ -65,5 +85,6 @@ fn is_understood(run: &Run, pod: &Pod, container: &Container) -> bool {
     let sources =
         Sources { objects: &objects, assumed: &assumed, address: None, allocatable: &allocatable, conceals: true };
     commands.surroundings = pod.surroundings(container, sources).ok().map(Arc::new);
-    PlainCommand::find(&commands).is_some()
+    let script = Script::read(&commands);
+    script.main.is_some() || script.is_wholly_live()
 }

@@ -29,6 +29,7 @@ use clustersim_protocol::wire::user::UserInfo;
 use hyper::Method;
 use serde_json::Value;
 
+use crate::doors::{forward, proxy};
 use crate::http::{self, Content, Credentials, Failure, Listener, Request, Response, respond};
 use crate::{Link, discovery, metrics, openapi, page};
 use accept::{Form, Shape};
@@ -237,7 +238,7 @@ impl Call<'_> {
     async fn answer(&self, path: &[&str]) -> Result<Response, Failure> {
         let (target, resource) = (&self.target, self.resource);
         if let Some(name @ ("exec" | "attach" | "portforward" | "proxy")) = target.subresource {
-            return self.connect(name).await;
+            return self.connect(name, path).await;
         }
         let part = target.subresource.map(|name| resource.subresource(name).ok_or_else(|| self.no_subresource()));
         let part = part.transpose()?;
@@ -266,22 +267,38 @@ impl Call<'_> {
         }
     }
 
-    async fn connect(&self, subresource: &str) -> Result<Response, Failure> {
+    async fn connect(&self, subresource: &str, path: &[&str]) -> Result<Response, Failure> {
         let kind = self.resource.kind;
         let has_it = kind == Kind::Pod || subresource == "proxy" && [Kind::Node, Kind::Service].contains(&kind);
         if !has_it || !matches!(self.resource.backing, Backing::Stored) {
             return Err(Failure::no_route());
         }
         self.target.check_name()?;
-        // The name in the path of a proxy may have a scheme and a port.
-        let is_plain = self.target.name.is_some_and(|name| !name.contains(':'));
-        let stored = if is_plain || subresource != "proxy" { Some(self.stored(false).await?) } else { None };
-        if let (Some(pod), "exec" | "attach") = (stored.as_ref().and_then(|it| it.object.as_pod()), subresource) {
-            return crate::exec::answer(&self.api.link, self.request, pod, subresource == "attach");
+        let link = &self.api.link;
+        if subresource == "proxy" {
+            let (name, port) = proxy::split(self.target.name.unwrap_or_default());
+            let plain = Call {
+                target: Target { name: Some(name), ..self.target },
+                form: Form::json(self.request),
+                user: self.user.clone(),
+                ..*self
+            };
+            // The path begins with `namespaces/NAMESPACE/KIND/NAME/proxy`.
+            return proxy::answer(
+                link,
+                &plain.stored(false).await?.object,
+                port,
+                format!("/{}", path.get(5..).unwrap_or_default().join("/")),
+            )
+            .await;
         }
-        let name = subresource.replace("portforward", "port-forward");
-        let message = format!("{name} is not available: this cluster is simulated, and its containers run no programs");
-        Err(Failure::new(501, "NotImplemented", message))
+        let stored = self.stored(false).await?;
+        let pod = stored.object.as_pod().ok_or_else(Failure::no_route)?;
+        if subresource == "portforward" {
+            forward::answer(link, self.request, pod)
+        } else {
+            crate::exec::answer(link, self.request, pod, subresource == "attach").await
+        }
     }
 
     async fn metrics(&self, path: &[&str]) -> Result<Response, Failure> {

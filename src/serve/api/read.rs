@@ -4,6 +4,7 @@ use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use clustersim_apiserver::rest;
 use clustersim_base::{Order, Revision};
+use clustersim_objects::Kind;
 use clustersim_objects::Stored;
 use clustersim_objects::validation::{Flaw, Violation};
 use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb};
@@ -11,8 +12,10 @@ use clustersim_protocol::wire::submission::Details;
 use serde_json::Value;
 
 use super::Call;
+use super::accept::Shape;
 use super::options::{self, ListOptions};
 use super::present::Presenter;
+use crate::http::warn;
 use crate::http::{Failure, Response};
 use crate::selectors;
 
@@ -67,7 +70,15 @@ impl Call<'_> {
     pub async fn list(&self) -> Result<Response, Failure> {
         let presenter = self.presenter(true)?;
         let page = self.page(&presenter).await?;
-        Ok(presenter.list(&page.items, page.metadata))
+        let mut response = presenter.list(&page.items, page.metadata);
+        if page.items.is_empty()
+            && self.resource.kind == Kind::Pod
+            && self.target.namespace == Some("kube-system")
+            && self.form.shape == Shape::Table
+        {
+            warn(&mut response, &[super::gaps::NO_SYSTEM_PODS.to_owned()]);
+        }
+        Ok(response)
     }
 
     pub fn scope(&self) -> Result<Scope, Failure> {

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use clustersim_containers::build::upload::Upload;
 use clustersim_containers::docker::api::{Body, Head, Input, Listener, Output, Request};
-use clustersim_simulator::docker::HostsRun;
 use hyper::StatusCode;
 use percent_encoding::percent_decode_str;
 use serde_json::json;
@@ -20,6 +19,7 @@ use super::{Exchange, credentials};
 use crate::clock::Activity;
 use crate::http::{MAX_BODY, Query, race};
 use crate::link::Link;
+use crate::session::Simulation;
 
 /// The largest head of a request, as in Go's server.
 const MAX_HEAD: usize = 1 << 20;
@@ -61,8 +61,8 @@ fn invalid(message: impl Into<String>) -> io::Error {
 }
 
 /// Answers the requests of a client until it leaves, or until its engine ends.
-pub async fn converse(
-    link: Link<HostsRun>,
+pub async fn converse<R: Simulation>(
+    link: Link<R>,
     host: usize,
     stream: UnixStream,
     mut state: watch::Receiver<Listener>,
@@ -155,7 +155,7 @@ impl Socket {
     }
 
     /// Reads the next request with its body. `None` if the client has left.
-    async fn request(&mut self, link: &Link<HostsRun>) -> io::Result<Option<(Request, Framing)>> {
+    async fn request<R: Simulation>(&mut self, link: &Link<R>) -> io::Result<Option<(Request, Framing)>> {
         if self.unread.is_empty() && !self.fill().await? {
             return Ok(None);
         }
@@ -185,7 +185,12 @@ impl Socket {
     }
 
     /// Reads an archive on a thread of its own, which holds only a few parts at a time.
-    async fn upload(&mut self, link: &Link<HostsRun>, request: &Request, rest: &mut Rest) -> io::Result<Upload> {
+    async fn upload<R: Simulation>(
+        &mut self,
+        link: &Link<R>,
+        request: &Request,
+        rest: &mut Rest,
+    ) -> io::Result<Upload> {
         let ((sender, parts), (done, upload)) = (mpsc::channel(8), oneshot::channel());
         let dockerfile = (request.route() == "/build").then(|| request.dockerfile().to_owned());
         std::thread::Builder::new().spawn(move || {

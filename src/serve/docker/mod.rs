@@ -4,7 +4,7 @@
 
 mod conversation;
 mod credentials;
-mod sockets;
+pub(crate) mod sockets;
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -25,6 +25,7 @@ use clustersim_simulator::docker::HostsRun;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::{Ends, OutsideInput, Plan};
 use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim::Run;
 use serde_json::{Value, json};
 pub use sockets::{CONTROL_FILE, check_socket_folder};
 use tokio::sync::{mpsc, watch};
@@ -73,32 +74,35 @@ struct Reader {
 
 /// A request that has been passed to an engine. Dropping it hangs up.
 struct Exchange {
-    link: Link<HostsRun>,
-    host: usize,
-    connection: Connection,
+    send: Box<dyn Fn(Input)>,
     receiver: mpsc::UnboundedReceiver<Output>,
     backlog: Rc<Cell<usize>>,
 }
 
 impl Exchange {
-    fn open(link: &Link<HostsRun>, host: usize, request: Request) -> Exchange {
+    fn open<R: Simulation>(link: &Link<R>, host: usize, request: Request) -> Exchange {
         let ((sender, receiver), backlog) = (mpsc::unbounded_channel(), Rc::new(Cell::new(0)));
         let activity =
             if matches!(request.method.as_str(), "GET" | "HEAD") { Activity::Read } else { Activity::Change };
         let is_job = request.route().starts_with("/images/") || request.route() == "/build";
         let connection = link.change(|Session { clients, .. }| {
+            let clients = R::docker_clients(clients);
             clients.last += 1;
             let reader = Reader { host, sender, backlog: backlog.clone(), activity, is_awaited: true, is_job };
             clients.readers.insert(Connection(clients.last), reader);
             Connection(clients.last)
         });
-        let exchange = Exchange { link: link.clone(), host, connection, receiver, backlog };
+        let link = link.clone();
+        let send = Box::new(move |input| {
+            link.change(|session| R::docker_clients(&mut session.clients).pending.push_back((host, connection, input)))
+        });
+        let exchange = Exchange { send, receiver, backlog };
         exchange.send(Input::Open(request));
         exchange
     }
 
     fn send(&self, input: Input) {
-        self.link.change(|session| session.clients.pending.push_back((self.host, self.connection, input)));
+        (self.send)(input);
     }
 
     /// The next part of the answer. No part is lost if the future is dropped.
@@ -133,7 +137,7 @@ fn needs_cluster() -> Failure {
 }
 
 /// Why time alone may change the hosts.
-fn unrest(run: &HostsRun) -> impl Iterator<Item = String> {
+pub(crate) fn unrest(run: &HostsRun) -> impl Iterator<Item = String> {
     let of_hosts = run.hosts().iter().zip(run.names()).flat_map(move |(host, name)| {
         // Health checks that go on without a new result are no change.
         let is_change = |fact: &&HostFact| matches!(&fact.what, What::Event(it) if !it.action.starts_with("exec_"));
@@ -167,7 +171,7 @@ impl Simulation for HostsRun {
     }
 
     fn welcome(&mut self, _: &Listener) -> Clients {
-        let listeners = self.hosts().iter().map(|host| watch::Sender::new(host.listener())).collect();
+        let listeners = HostsRun::hosts(self).iter().map(|host| watch::Sender::new(host.listener())).collect();
         Clients { listeners, ..Clients::default() }
     }
 
@@ -247,65 +251,36 @@ impl Simulation for HostsRun {
         Ok(fault)
     }
 
+    fn hosts(&self) -> Option<&HostsRun> {
+        Some(self)
+    }
+
+    fn hosts_mut(&mut self) -> Option<&mut HostsRun> {
+        Some(self)
+    }
+
+    fn cluster(&self) -> Option<&Run> {
+        None
+    }
+
+    fn docker_clients(clients: &mut Clients) -> &mut Clients {
+        clients
+    }
+
     fn finish(self) -> Record {
         HostsRun::finish(self)
     }
 
     fn waiting(session: &Session<Self>) -> Waiting {
-        let readers = &session.clients.readers;
-        let streams = readers.values().filter(|reader| !reader.is_awaited).count();
-        Waiting { has_requests: streams < readers.len(), streams }
+        session.clients.waiting()
     }
 
     fn feed_pending(session: &mut Session<Self>) {
-        while let Some((host, connection, input)) = session.clients.pending.pop_front() {
-            // The answer may have ended meanwhile.
-            let Some(reader) = session.clients.readers.get(&connection) else { continue };
-            if let Input::HangUp = input {
-                session.clients.readers.remove(&connection);
-            } else {
-                let (activity, now) = (reader.activity, session.now());
-                session.clock.note_request(now, Some(activity));
-                session.settled_at = if let Input::Open(_) = input { session.settled_at } else { now + SETTLING };
-            }
-            session.feed(Entry::Docker(host, connection, Box::new(input)));
-        }
+        feed_pending(session);
     }
 
     fn deliver(session: &mut Session<Self>) -> Time {
-        let (now, mut has_changed) = (session.now(), false);
-        for (connection, output) in session.run.take_outputs() {
-            let Some(reader) = session.clients.readers.get_mut(&connection) else { continue };
-            // The lines of an open stream don't keep their client busy.
-            if reader.is_awaited && !reader.is_job || !matches!(output, Output::Bytes(_)) {
-                session.clock.note_answer(Some(reader.activity));
-                has_changed |= matches!(reader.activity, Activity::Change);
-            }
-            (reader.is_awaited, session.news_at) = (reader.is_job, now);
-            let (host, is_last) = (reader.host, matches!(output, Output::End | Output::Cut));
-            let is_too_slow = !is_last && reader.backlog.get() > BACKLOG_MAX;
-            if let Output::Bytes(bytes) = &output {
-                reader.backlog.set(reader.backlog.get() + bytes.len());
-            }
-            _ = reader.sender.send(output);
-            if is_last || is_too_slow {
-                session.clients.readers.remove(&connection);
-            }
-            if is_too_slow {
-                session.feed(Entry::Docker(host, connection, Box::new(Input::HangUp)));
-            }
-        }
-        if has_changed && session.clients.readers.values().any(|reader| !reader.is_awaited) {
-            session.settled_at = now + SETTLING;
-        }
-        let is_broken = session.violation().is_some();
-        if is_broken {
-            session.clients.readers.clear();
-        }
-        for (listener, host) in session.clients.listeners.iter().zip(session.run.hosts()) {
-            let state = if is_broken { api::Listener::Refusing } else { host.listener() };
-            listener.send_if_modified(|known| std::mem::replace(known, state) != state);
-        }
+        deliver(session);
         Time::NEVER
     }
 
@@ -318,11 +293,7 @@ impl Simulation for HostsRun {
     }
 
     fn digest(session: &mut Session<Self>) -> Digest {
-        let run = &session.run;
-        let begun = run.faults().iter().flat_map(|fault| [Some(fault.at), fault.until]).flatten();
-        let counts = (run.fact_count(), begun.filter(|at| run.date(*at) <= run.now()).count());
-        session.clients.digest.take_if(|(known, _)| *known != counts);
-        session.clients.digest.get_or_insert_with(|| (counts, run.snapshot().digest)).1
+        session.clients.digest(&session.run)
     }
 
     fn add_nodes(_: &mut Session<Self>, _: &Value) -> Result<Vec<String>, Failure> {
@@ -335,10 +306,7 @@ impl Simulation for HostsRun {
         session.earlier_failures.extend(failed.map(|it| format!("an expectation failed: {}", it.description)));
         let steps = record.failed_steps.iter().filter(|step| !step.may_fail);
         session.earlier_failures.extend(steps.map(|step| format!("a step failed: {}", step.description)));
-        (session.clients.readers, session.clients.pending, session.clients.digest) = Default::default();
-        for (host, connection) in session.run.connections() {
-            session.feed(Entry::Docker(host, connection, Box::new(Input::HangUp)));
-        }
+        hang_up_all(session);
     }
 
     fn snapshot(session: &Session<Self>) -> Record {
@@ -357,12 +325,94 @@ impl Simulation for HostsRun {
         page.actions.push(actions::fault("Stop the registries", json!({ "registryDown": true })));
         let is_open = |it: &FaultStatus| it.ends == Ends::WhenUndone && it.until.is_none_or(|until| until > now);
         page.actions.extend(Simulation::faults(self).iter().any(is_open).then(actions::end_all));
-        if let (Some(id), Some(name)) = (page.find(selected), selected.strip_prefix("container/")) {
+        if let Some(id) = page.find(selected).filter(|_| selected.starts_with("container/")) {
             let crash = |label, is_out_of_memory: bool| {
-                actions::fault(label, json!({ "containerCrash": { "workload": name, "oomKilled": is_out_of_memory } }))
+                actions::fault(
+                    label,
+                    json!({ "containerCrash": { "workload": selected, "oomKilled": is_out_of_memory } }),
+                )
             };
             page.items[id.0].detail.get_or_insert_default().actions =
                 vec![crash("Crash", false), crash("Run out of memory", true)];
         }
+    }
+}
+
+pub(crate) fn feed_pending<R: Simulation>(session: &mut Session<R>) {
+    while let Some((host, connection, input)) = R::docker_clients(&mut session.clients).pending.pop_front() {
+        // The answer may have ended meanwhile.
+        let Some(reader) = R::docker_clients(&mut session.clients).readers.get(&connection) else { continue };
+        if let Input::HangUp = input {
+            R::docker_clients(&mut session.clients).readers.remove(&connection);
+        } else {
+            let (activity, now) = (reader.activity, session.run.now());
+            session.clock.note_request(now, Some(activity));
+            session.settled_at = if let Input::Open(_) = input { session.settled_at } else { now + SETTLING };
+        }
+        session.feed(Entry::Docker(host, connection, Box::new(input)));
+    }
+}
+
+pub(crate) fn deliver<R: Simulation>(session: &mut Session<R>) {
+    let (now, mut has_changed) = (session.now(), false);
+    for (connection, output) in session.run.hosts_mut().map(HostsRun::take_outputs).unwrap_or_default() {
+        let Some(reader) = R::docker_clients(&mut session.clients).readers.get_mut(&connection) else { continue };
+        // The lines of an open stream don't keep their client busy.
+        if reader.is_awaited && !reader.is_job || !matches!(output, Output::Bytes(_)) {
+            session.clock.note_answer(Some(reader.activity));
+            has_changed |= matches!(reader.activity, Activity::Change);
+        }
+        (reader.is_awaited, session.news_at) = (reader.is_job, now);
+        let (host, is_last) = (reader.host, matches!(output, Output::End | Output::Cut));
+        let is_too_slow = !is_last && reader.backlog.get() > BACKLOG_MAX;
+        if let Output::Bytes(bytes) = &output {
+            reader.backlog.set(reader.backlog.get() + bytes.len());
+        }
+        _ = reader.sender.send(output);
+        if is_last || is_too_slow {
+            R::docker_clients(&mut session.clients).readers.remove(&connection);
+        }
+        if is_too_slow {
+            session.feed(Entry::Docker(host, connection, Box::new(Input::HangUp)));
+        }
+    }
+    if has_changed && R::docker_clients(&mut session.clients).readers.values().any(|reader| !reader.is_awaited) {
+        session.settled_at = now + SETTLING;
+    }
+    let is_broken = session.violation().is_some();
+    if is_broken {
+        R::docker_clients(&mut session.clients).readers.clear();
+    }
+    for (listener, host) in R::docker_clients(&mut session.clients)
+        .listeners
+        .iter()
+        .zip(session.run.hosts().into_iter().flat_map(HostsRun::hosts))
+    {
+        let state = if is_broken { api::Listener::Refusing } else { host.listener() };
+        listener.send_if_modified(|known| std::mem::replace(known, state) != state);
+    }
+}
+
+impl Clients {
+    pub fn waiting(&self) -> Waiting {
+        let readers = &self.readers;
+        let streams = readers.values().filter(|reader| !reader.is_awaited).count();
+        Waiting { has_requests: streams < readers.len(), streams }
+    }
+
+    pub fn digest(&mut self, run: &HostsRun) -> Digest {
+        let begun = run.faults().iter().flat_map(|fault| [Some(fault.at), fault.until]).flatten();
+        let counts = (run.fact_count(), begun.filter(|at| run.date(*at) <= run.now()).count());
+        self.digest.take_if(|(known, _)| *known != counts);
+        self.digest.get_or_insert_with(|| (counts, run.snapshot().digest)).1
+    }
+}
+
+/// Ends the connections of a run that a rewind has made.
+pub(crate) fn hang_up_all<R: Simulation>(session: &mut Session<R>) {
+    let clients = R::docker_clients(&mut session.clients);
+    (clients.readers, clients.pending, clients.digest) = Default::default();
+    for (host, connection) in session.run.hosts().map(HostsRun::connections).unwrap_or_default() {
+        session.feed(Entry::Docker(host, connection, Box::new(Input::HangUp)));
     }
 }

@@ -18,6 +18,7 @@ use crate::http::{Limits, race, random_uid};
 use crate::link::Link;
 use crate::server::{PrivateFile, about};
 use crate::session::Entrance;
+use crate::session::Simulation;
 
 /// The file beside the sockets that leads `sim ctl` to the server. It has the format of a
 /// kubeconfig.
@@ -51,9 +52,10 @@ fn is_usable(path: &Path) -> bool {
 
 /// Opens a socket for each host. If the path of the run folder is not usable, the sockets are in a
 /// private temporary folder, and the run folder has links to them.
-pub fn open(link: &Link<HostsRun>, folder: &Path, control: &str) -> io::Result<Entrance> {
+pub fn open<R: Simulation>(link: &Link<R>, folder: &Path, control: &str) -> io::Result<Entrance> {
     check_socket_folder(folder)?;
-    let (folder, hosts) = (folder.canonicalize()?, link.inspect(HostsRun::names));
+    let (folder, hosts) =
+        (folder.canonicalize()?, link.inspect(|run| run.hosts().map(HostsRun::names).unwrap_or_default()));
     let name_of = |host: &str| if host.is_empty() { "docker.sock".to_owned() } else { format!("docker-{host}.sock") };
     let is_direct = hosts.iter().all(|host| is_usable(&folder.join(name_of(host))));
     // The files are removed from the last to the first.
@@ -108,8 +110,8 @@ fn bind(path: &Path) -> io::Result<UnixListener> {
 }
 
 /// Accepts the clients of a host while its engine runs.
-async fn listen(link: Link<HostsRun>, host: usize, path: PathBuf, socket: UnixListener) {
-    let mut state = link.change(|session| session.clients.listeners[host].subscribe());
+async fn listen<R: Simulation>(link: Link<R>, host: usize, path: PathBuf, socket: UnixListener) {
+    let mut state = link.change(|session| R::docker_clients(&mut session.clients).listeners[host].subscribe());
     // Each connection holds one reference.
     let (mut socket, open) = (Some(socket), Rc::new(()));
     loop {

@@ -32,7 +32,7 @@ impl Terminal {
         self.wanted.contains(&Channel::Input)
     }
 
-    fn is_tty(&self) -> bool {
+    pub fn is_tty(&self) -> bool {
         self.wanted.contains(&Channel::Size)
     }
 

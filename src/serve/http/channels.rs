@@ -12,13 +12,14 @@ use base64::prelude::BASE64_STANDARD;
 use hyper::header::HeaderValue;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use serde_json::json;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::AsyncWrite;
 
 use super::socket::{Stream, drain};
+use super::spdy::{self, Frame};
 use super::{Content, Failure, MAX_BODY, Request, Response};
 
 /// Takes over a connection after the answer with the status 101.
-pub struct Upgrade(pub(super) Box<dyn FnOnce(Box<dyn Stream>) -> Conversation>);
+pub struct Upgrade(pub(crate) Box<dyn FnOnce(Box<dyn Stream>) -> Conversation>);
 pub type Conversation = Pin<Box<dyn Future<Output = ()>>>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,9 +33,6 @@ pub enum Channel {
 
 /// The versions whose last message is a `Status`, the newest first. SPDY has only the second.
 const VERSIONS: [&str; 2] = ["v5.channel.k8s.io", "v4.channel.k8s.io"];
-/// SPDY's header block without a header: a stored block of zlib, and an empty one to flush it.
-const NO_HEADERS: [u8; 14] = [0, 4, 0, 0xfb, 0xff, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
-
 pub struct Channels {
     stream: Box<dyn Stream>,
     received: Vec<u8>,
@@ -98,13 +96,10 @@ impl Channels {
     /// Waits for further frames. Nothing is lost if the future is dropped.
     pub async fn receive(&mut self) -> io::Result<()> {
         self.flush().await?;
-        let mut bytes = [0; 16 << 10];
-        let mut buffer = ReadBuf::new(&mut bytes);
-        poll_fn(|context| Pin::new(&mut self.stream).poll_read(context, &mut buffer)).await?;
-        if buffer.filled().is_empty() || self.received.len().max(self.input.len()) > MAX_BODY {
+        super::socket::receive(&mut self.stream, &mut self.received).await?;
+        if self.input.len() > MAX_BODY {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
-        self.received.extend_from_slice(buffer.filled());
         while let Some(length) = if self.spdy.is_some() { self.read_spdy() } else { self.read_websocket() } {
             self.received.drain(..length?);
         }
@@ -138,33 +133,26 @@ impl Channels {
 
     /// The same for SPDY. The order of the streams is fixed, so their headers are not read.
     fn read_spdy(&mut self) -> Option<io::Result<usize>> {
-        let frame = self.received.get(..8 + number(self.received.get(5..8)?))?.to_vec();
-        match frame[..] {
-            [0x80, 3, 0, 1, _, _, _, _, a, b, c, d, ..] => {
+        let (frame, length) = spdy::read(&self.received)?;
+        match frame {
+            Frame::Open { stream, .. } => {
                 let (wanted, opened) = self.spdy.as_mut()?;
-                let start: &[u8] = if opened.is_empty() { &[0x78, 1] } else { &[] };
-                opened.extend((opened.len() < wanted.len()).then_some(u32::from_be_bytes([a, b, c, d])));
-                self.spdy_frame([0x80, 3, 0, 2], false, &[&[a, b, c, d], start, &NO_HEADERS].concat());
+                self.unsent.extend(spdy::accept(stream, opened.is_empty()));
+                opened.extend((opened.len() < wanted.len()).then_some(stream));
             }
-            // A ping is sent back.
-            [0x80, 3, 0, 6, ..] => self.unsent.extend(&frame),
-            [a, b, c, d, flags, ..] if self.spdy_stream(Channel::Input) == Some([a, b, c, d]) => {
-                self.input.extend(&frame[8..]);
-                self.has_input_ended |= flags & 1 == 1;
+            Frame::Ping => self.unsent.extend(&self.received[..length]),
+            Frame::Data { stream, bytes, is_last } if self.spdy_stream(Channel::Input) == Some(stream) => {
+                self.input.extend(bytes);
+                self.has_input_ended |= is_last;
             }
-            _ => {}
+            Frame::Data { .. } | Frame::Reset(_) | Frame::Other => {}
         }
-        Some(Ok(frame.len()))
+        Some(Ok(length))
     }
 
-    fn spdy_stream(&self, channel: Channel) -> Option<[u8; 4]> {
+    fn spdy_stream(&self, channel: Channel) -> Option<u32> {
         let (wanted, opened) = self.spdy.as_ref()?;
-        Some(opened.get(wanted.iter().position(|it| *it == channel)?)?.to_be_bytes())
-    }
-
-    fn spdy_frame(&mut self, head: [u8; 4], is_last: bool, data: &[u8]) {
-        self.unsent.extend(head.into_iter().chain((data.len() as u32 | u32::from(is_last) << 24).to_be_bytes()));
-        self.unsent.extend(data);
+        opened.get(wanted.iter().position(|it| *it == channel)?).copied()
     }
 
     fn websocket_frame(&mut self, code: u8, parts: &[&[u8]]) {
@@ -183,7 +171,9 @@ impl Channels {
         for chunk in text.as_bytes().chunks(16 << 10) {
             match (self.spdy.is_some(), self.spdy_stream(channel)) {
                 (false, _) => self.websocket_frame(2, &[&[channel as u8], chunk]),
-                (true, stream) => stream.into_iter().for_each(|stream| self.spdy_frame(stream, false, chunk)),
+                (true, stream) => {
+                    stream.into_iter().for_each(|stream| self.unsent.extend(spdy::data(stream, chunk, false)))
+                }
             }
         }
     }
@@ -206,7 +196,7 @@ impl Channels {
         let status = if code == 0 { json!({ "metadata": {}, "status": "Success" }) } else { failure };
         self.send(Channel::Status, &status.to_string());
         match self.spdy.clone() {
-            Some((_, opened)) => opened.iter().for_each(|stream| self.spdy_frame(stream.to_be_bytes(), true, &[])),
+            Some((_, opened)) => opened.iter().for_each(|stream| self.unsent.extend(spdy::data(*stream, &[], true))),
             None => self.websocket_frame(8, &[&1000u16.to_be_bytes()]),
         }
         self.flush().await?;

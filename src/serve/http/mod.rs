@@ -12,7 +12,8 @@ pub(crate) mod outbound;
 mod request;
 mod response;
 mod signer;
-mod socket;
+pub(crate) mod socket;
+pub(crate) mod spdy;
 
 pub use client::{Answer, Client, Lines};
 pub(crate) use credentials::Credentials;

@@ -69,3 +69,25 @@ pub async fn drain(stream: &mut Box<dyn Stream>) {
     })
     .await;
 }
+
+/// Appends the next bytes. It is an error if the peer has closed. No byte is lost if the future is
+/// dropped.
+pub async fn receive(stream: &mut Box<dyn Stream>, received: &mut Vec<u8>) -> io::Result<()> {
+    let mut bytes = [0; 16 << 10];
+    let mut buffer = ReadBuf::new(&mut bytes);
+    std::future::poll_fn(|context| Pin::new(&mut *stream).poll_read(context, &mut buffer)).await?;
+    received.extend_from_slice(buffer.filled());
+    if buffer.filled().is_empty() || received.len() > super::MAX_BODY {
+        Err(io::ErrorKind::ConnectionAborted.into())
+    } else {
+        Ok(())
+    }
+}
+
+pub async fn send(stream: &mut Box<dyn Stream>, mut bytes: &[u8]) -> io::Result<()> {
+    while !bytes.is_empty() {
+        let written = std::future::poll_fn(|context| Pin::new(&mut *stream).poll_write(context, bytes)).await?;
+        bytes = bytes.get(written..).filter(|_| written > 0).ok_or(io::ErrorKind::WriteZero)?;
+    }
+    std::future::poll_fn(|context| Pin::new(&mut *stream).poll_flush(context)).await
+}

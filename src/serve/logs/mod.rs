@@ -4,10 +4,12 @@
 mod lines;
 mod options;
 
+use clustersim_base::Time;
 use clustersim_base::{Name, SortedMap};
 use clustersim_objects::{Container, ContainerState, Key, Pod};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Body, Reason, Verb};
+use clustersim_protocol::wire::container::ContainerId;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::submission::Details;
 use clustersim_simulator::engine::record::Entry;
@@ -53,6 +55,8 @@ impl Index {
 pub struct Log {
     link: Link,
     options: Options,
+    /// False if it only tells about unknown software.
+    pub is_simulated: bool,
     /// Lines that have not been sent.
     unsent: Vec<Line>,
     /// `None` if no further lines will be sent.
@@ -60,6 +64,10 @@ pub struct Log {
 }
 
 struct Follower {
+    id: ContainerId,
+    /// Set if the lines come from a shell.
+    next_line: Option<usize>,
+    read_at: Time,
     attempt: Attempt,
     pod: Subject,
     node: Name,
@@ -76,18 +84,23 @@ pub(crate) async fn open(link: &Link, namespace: &str, name: &str, query: &Query
     let answer = answer.map_err(|error| if error.reason == Reason::NotFound { not_found(name) } else { error })?;
     let Body::Object(stored) = &answer else { return Err(not_found(name)) };
     let pod = stored.object.as_pod().ok_or_else(|| not_found(name))?;
-    let (_, spec) = container(pod, query.text("container"))?;
+    let (place, spec) = container(pod, query.text("container"))?;
     let container = &spec.name;
     let Some(node) = &pod.node else { return Ok(None) };
     let epoch = link.epoch();
     link.inspect(|run| {
         reach(run, node, &format!("containerLogs/{namespace}/{name}/{container}"))?;
         let (mut attempt, state) = attempt(pod, &spec, options.is_previous)?;
-        run.plain_command(pod, &spec, attempt.number).into_iter().for_each(|command| attempt.print(command));
+        let id = ContainerId { pod: pod.meta.uid.clone(), index: place, attempt: attempt.number };
+        let of_shell = run.shell_lines(&id, 0);
+        let command = if of_shell.is_none() { run.plain_command(pod, &spec, attempt.number) } else { None };
+        let is_simulated = of_shell.is_some() || command.is_some();
+        command.into_iter().for_each(|command| attempt.print(command));
         let facts = run.engine.recorder.facts();
         let mut index = link.0.logs.borrow_mut();
         let own: Vec<&Entry> = index.of(&key, facts, epoch).iter().map(|position| &facts[*position]).collect();
-        let mut unsent = attempt.past(&own, &state, run.engine.now());
+        let told = attempt.past(&own, &state, run.engine.now());
+        let (mut unsent, next_line) = of_shell.map_or((told, None), |(lines, next)| (lines, Some(next)));
         unsent.drain(..unsent.len().saturating_sub(options.tail));
         let follows = (options.follows && !attempt.has_ended()).then(|| Follower {
             attempt,
@@ -95,8 +108,11 @@ pub(crate) async fn open(link: &Link, namespace: &str, name: &str, query: &Query
             node: node.clone(),
             epoch,
             read: facts.len(),
+            id,
+            next_line,
+            read_at: run.engine.now(),
         });
-        Ok(Some(Log { link: link.clone(), options, unsent, follows }))
+        Ok(Some(Log { link: link.clone(), options, unsent, follows, is_simulated }))
     })
 }
 
@@ -124,6 +140,12 @@ impl Follower {
         let new = facts.get(std::mem::replace(&mut self.read, facts.len())..).unwrap_or_default();
         lines.extend(new.iter().filter(|entry| entry.fact.subject == self.pod).flat_map(|it| self.attempt.read(it)));
         lines.extend(self.attempt.printed(run.engine.now()));
+        let before = std::mem::replace(&mut self.read_at, run.engine.now());
+        if let Some((printed, next)) = run.shell_lines(&self.id, self.next_line.unwrap_or(0)) {
+            // A shell that takes over from a rehearsal has its lines too.
+            let is_new = self.next_line.replace(next).is_none();
+            *lines = printed.into_iter().filter(|(at, _)| !is_new || *at > before).collect();
+        }
         !self.attempt.has_ended() && run.reach_kubelet(&self.node) == Reach::Answers
     }
 }
@@ -198,4 +220,9 @@ fn attempt(pod: &Pod, spec: &Container, is_previous: bool) -> Result<(Attempt, C
     };
     let image = if status.image.is_empty() { &spec.image } else { &status.image };
     Ok((Attempt::new(container.clone(), image.clone(), number), state.clone()))
+}
+
+/// The advice for a client that waits for the end of unknown software.
+pub(crate) fn how_to_end() -> String {
+    format!("to let it end, create the pod with the annotation {}: '{{ exitsAfter: 1s }}'", Pod::BEHAVIOUR)
 }

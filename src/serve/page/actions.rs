@@ -5,6 +5,7 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_report::page::{Action, Group, Item, ItemId, Look, Page, fault_id};
 use clustersim_simulator::engine::plan::{Ends, Leader};
 use clustersim_simulator::host::sim::Run;
+use clustersim_simulator::host::sim::world::FaultOf;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
@@ -78,7 +79,7 @@ fn is_hit(item: &Item) -> bool {
 /// A fault that has begun and can be ended.
 struct OpenFault {
     id: String,
-    /// Its number in the plan, and the position of its first fact.
+    /// Its number for `sim ctl`, from 0, and the position of its first fact.
     number: u32,
     fact: usize,
     kind: &'static str,
@@ -93,6 +94,7 @@ fn open_faults(run: &Run) -> Vec<OpenFault> {
     let open = begun.enumerate().filter_map(|(order, (fact, number))| {
         let plan = plans.get(number as usize)?;
         let is_open = plan.fault.ends() == Ends::WhenUndone && plan.until.is_none_or(|until| until > run.engine.now());
+        let number = run.fault_numbers().iter().position(|owner| *owner == FaultOf::Cluster(number as usize))? as u32;
         is_open.then(|| OpenFault { id: fault_id(order), number, fact, kind: plan.fault.kind().name() })
     });
     open.collect()

@@ -121,6 +121,7 @@ fn page<R: Simulation>(session: &Session<R>, inputs: &Inputs) -> Page {
     record.inventory.unsimulated.clone_from(&session.unsimulated);
     let mut page = Page::new(&Report::new(&record), Interest { live: Some(&inputs.selected), ..Interest::default() });
     page.answer.lines.extend(session.earlier_failures.iter().take(1).map(|it| format!("Before a rewind, {it}")));
+    page.addresses = session.doors.addresses();
     session.run.add_actions(&inputs.selected, &mut page);
     page
 }

@@ -12,10 +12,12 @@ use clustersim_protocol::wire::api::{Body, Reason, Verb, WatchEvent};
 use clustersim_protocol::wire::{ApiError, ApiResponse};
 use clustersim_report::page::Page;
 use clustersim_scenario::journal::Entry;
+use clustersim_simulator::docker::HostsRun;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::{OutsideInput, Plan};
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim::Run;
+use clustersim_simulator::host::sim::world::{FaultOf, joint_digest};
 use serde_json::Value;
 use tokio::sync::oneshot;
 use tokio::task::spawn_local;
@@ -24,6 +26,7 @@ use super::calls::Calls;
 use super::token_secrets::TokenSecrets;
 use super::{Entrance, FaultStatus, INSTANTS, Session, Simulation, Waiting, drains};
 use crate::clock::Activity;
+use crate::docker;
 use crate::http::{Failure, Listener};
 use crate::link::{Inbox, Link, Versions};
 use crate::server::PrivateFile;
@@ -49,6 +52,7 @@ pub(crate) enum Pending {
 pub(crate) struct Clients {
     pub versions: Versions,
     pub calls: Calls,
+    docker: docker::Clients,
     pub(super) token_secrets: TokenSecrets,
     /// The highest revision so far. A restore of etcd lowers the current one.
     highest: Revision,
@@ -79,15 +83,23 @@ impl Simulation for Run {
         }
         let token_secrets = TokenSecrets::new(listener.credentials(), &self.plan);
         let (versions, calls, highest, steadiness, drains, pending, asked, watches) = Default::default();
-        Clients { versions, calls, token_secrets, highest, steadiness, drains, pending, asked, watches }
+        let docker = self.hosts_mut().map(|hosts| hosts.welcome(listener)).unwrap_or_default();
+        Clients { docker, versions, calls, token_secrets, highest, steadiness, drains, pending, asked, watches }
     }
 
     fn open(link: &Link, listener: Listener, folder: &Path) -> io::Result<Entrance> {
-        let kubeconfig = PrivateFile::write(folder.join("kubeconfig"), &listener.kubeconfig())?;
+        let kubeconfig = PrivateFile::write(folder.canonicalize()?.join("kubeconfig"), &listener.kubeconfig())?;
         let (address, variables) = (listener.url(), vec![("KUBECONFIG".to_owned(), kubeconfig.0.clone().into())]);
+        let mut entrance = Entrance { address, variables, files: vec![kubeconfig] };
+        if link.inspect(|run| run.hosts().is_some()) {
+            let of_hosts = docker::sockets::open(link, folder, &listener.kubeconfig())?;
+            entrance.address += &format!(" and {}", of_hosts.address);
+            entrance.variables.extend(of_hosts.variables);
+            entrance.files.extend(of_hosts.files);
+        }
         link.0.authority.replace(listener.authority());
         spawn_local(listener.run(link.clone()));
-        Ok(Entrance { address, variables, files: vec![kubeconfig] })
+        Ok(entrance)
     }
 
     fn now(&self) -> Time {
@@ -95,7 +107,7 @@ impl Simulation for Run {
     }
 
     fn next_event(&mut self) -> Time {
-        self.engine.next_event()
+        Run::next_event(self)
     }
 
     fn advance(&mut self, until: Time) {
@@ -103,7 +115,7 @@ impl Simulation for Run {
     }
 
     fn complete_instant(&mut self) {
-        self.engine.run_until(self.now());
+        self.pass_time(self.now());
     }
 
     fn feed(&mut self, at: Time, input: OutsideInput) -> u64 {
@@ -111,26 +123,58 @@ impl Simulation for Run {
     }
 
     fn drop_answers(&mut self) {
-        self.outside().take_answers();
+        Run::drop_answers(self);
     }
 
     fn violation(&self) -> Option<&str> {
-        self.engine.recorder.violations.first().map(|breach| breach.message.as_str())
+        self.engine
+            .recorder
+            .violations
+            .first()
+            .map(|breach| breach.message.as_str())
+            .or_else(|| self.hosts()?.overrun())
     }
 
     fn fact_count(&self) -> usize {
-        self.engine.recorder.facts().len()
+        self.engine.recorder.facts().len() + self.hosts().map_or(0, Simulation::fact_count)
     }
 
     fn faults(&self) -> Vec<FaultStatus<'_>> {
-        let faults = self.engine.faults().map(|fault| FaultStatus {
+        let mut own = self.engine.faults().map(|fault| FaultStatus {
             at: fault.at,
             until: fault.ends(),
             ends: fault.fault.ends(),
             is_cancelled: fault.is_cancelled(),
             description: fault.description.as_str(),
         });
-        faults.collect()
+        let mut of_hosts = self.hosts().into_iter().flat_map(Simulation::faults);
+        self.fault_numbers()
+            .into_iter()
+            .filter_map(|owner| match owner {
+                FaultOf::Cluster(_) => own.next(),
+                FaultOf::Hosts(_) => of_hosts.next(),
+            })
+            .collect()
+    }
+
+    fn check_targets(&self, faults: &OutsideInput) -> Result<(), String> {
+        self.hosts().map_or(Ok(()), |hosts| hosts.check_targets(faults))
+    }
+
+    fn hosts(&self) -> Option<&HostsRun> {
+        Run::hosts(self)
+    }
+
+    fn hosts_mut(&mut self) -> Option<&mut HostsRun> {
+        Run::hosts_mut(self)
+    }
+
+    fn cluster(&self) -> Option<&Run> {
+        Some(self)
+    }
+
+    fn docker_clients(clients: &mut Clients) -> &mut docker::Clients {
+        &mut clients.docker
     }
 
     fn named_in(&self, fault: &Value) -> Vec<Key> {
@@ -147,15 +191,21 @@ impl Simulation for Run {
     }
 
     fn waiting(session: &Session) -> Waiting {
-        Waiting { has_requests: !session.clients.asked.is_empty(), streams: session.clients.watches.len() }
+        let Waiting { has_requests, streams } = session.clients.docker.waiting();
+        Waiting {
+            has_requests: has_requests || !session.clients.asked.is_empty(),
+            streams: streams + session.clients.watches.len(),
+        }
     }
 
     fn feed_pending(session: &mut Session) {
         session.feed_pending();
+        docker::feed_pending(session);
     }
 
     fn deliver(session: &mut Session) -> Time {
         session.deliver();
+        docker::deliver(session);
         session.continue_token_secrets().min(session.continue_drains())
     }
 
@@ -171,10 +221,13 @@ impl Simulation for Run {
 
     fn is_steady(session: &mut Session) -> bool {
         session.clients.steadiness.is_steady(&session.run)
+            && session.run.hosts().is_none_or(|hosts| docker::unrest(hosts).next().is_none())
     }
 
     fn unrest(session: &mut Session) -> Vec<String> {
-        session.clients.steadiness.unrest(&session.run)
+        let mut all = session.clients.steadiness.unrest(&session.run);
+        all.extend(session.run.hosts().into_iter().flat_map(docker::unrest));
+        all
     }
 
     fn await_steady(session: &mut Session, is_over: bool) {
@@ -188,7 +241,8 @@ impl Simulation for Run {
     }
 
     fn digest(session: &mut Session) -> Digest {
-        session.run.engine.recorder.outcome_digest()
+        let own = session.run.engine.recorder.outcome_digest();
+        session.run.hosts().map_or(own, |hosts| joint_digest(own, session.clients.docker.digest(hosts)))
     }
 
     fn add_nodes(session: &mut Session, body: &Value) -> Result<Vec<String>, Failure> {
@@ -220,6 +274,7 @@ impl Simulation for Run {
         session.clients.versions.offset += session.clients.highest.max(session.run.engine.actors.revision()).0 + 1;
         session.earlier_failures.extend(session.run.failures());
         session.run = run;
+        docker::hang_up_all(session);
         session.clients.highest = session.run.engine.actors.revision();
         session.clients.steadiness = Steadiness::default();
         (session.clients.calls.open, session.clients.calls.new) = Default::default();
@@ -241,6 +296,12 @@ impl Simulation for Run {
 
     fn add_actions(&self, selected: &str, page: &mut Page) {
         crate::page::actions::add(self, selected, page);
+        if let Some(hosts) = self.hosts() {
+            // A container has its buttons, and the cluster keeps the bar.
+            let of_cluster = std::mem::take(&mut page.actions);
+            hosts.add_actions(selected, page);
+            page.actions = of_cluster;
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finds the private values that the replay of Docker hosts needs, by replaying without them.
+//! Finds the private values that a replay needs, by replaying without them.
 //!
 //! A script may read any file or variable, so no list of names could tell. Most sessions need no
 //! value, which two replays show.
@@ -48,8 +48,11 @@ impl<R: Simulation> Session<R> {
         }
         let mut concealer = Concealer::keeping(values.clone());
         let mut lines = Vec::new();
-        for (at, entry) in &entries {
+        // The saved lines have stand-ins for the values of Secrets. The first one is the header.
+        let saved = self.journal.lines_until(self.elapsed())?.into_iter().skip(1);
+        for ((at, entry), saved) in entries.iter().zip(saved) {
             lines.extend(match concealed(entry, &mut concealer) {
+                None if !matches!(entry, Entry::Docker(..) | Entry::Touch(_)) => Some(saved),
                 Some(masked) => masked_line(*at, &masked),
                 None => entry.line(*at),
             });

@@ -72,7 +72,7 @@ impl<R: Simulation> Session<R> {
         is_over || (self.clock.pace.speed == Speed::Max && self.now() >= self.horizon())
     }
 
-    fn speed(&self) -> f64 {
+    pub fn speed(&self) -> f64 {
         match self.clock.pace.speed {
             Speed::Times(speed) if self.is_slowed() => speed.min(1.0),
             Speed::Times(speed) => speed,

@@ -8,9 +8,11 @@ use clustersim_base::{Digest, Duration, Name, Time};
 use clustersim_objects::Key;
 use clustersim_report::page::Page;
 use clustersim_scenario::loss::Loss;
+use clustersim_simulator::docker::HostsRun;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::{Ends, OutsideInput, Plan};
 use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim::Run;
 use serde_json::Value;
 
 use super::Session;
@@ -98,6 +100,14 @@ pub(crate) trait Simulation: Sized + 'static {
     }
 
     fn finish(self) -> Record;
+
+    fn hosts(&self) -> Option<&HostsRun>;
+
+    fn hosts_mut(&mut self) -> Option<&mut HostsRun>;
+
+    fn cluster(&self) -> Option<&Run>;
+
+    fn docker_clients(clients: &mut Self::Clients) -> &mut crate::docker::Clients;
 
     fn waiting(session: &Session<Self>) -> Waiting;
 

@@ -42,7 +42,9 @@ struct Pushed {
 
 /// The hosts and their registries. Times count from `Time::ZERO`.
 pub struct Site {
-    shared: SharedImages,
+    pub shared: SharedImages,
+    /// The tags that pushes have set, until a cluster takes them.
+    pub published: Vec<(String, ImageIndex)>,
     now: Time,
     /// When faults of the registries begin and end.
     changes: SortedSet<Time>,
@@ -84,6 +86,7 @@ impl Site {
         let mut site = Site {
             shared: shared.clone(),
             now: Time::ZERO,
+            published: Vec::new(),
             changes: shared.troubles.iter().flat_map(|fault| [fault.begins, fault.ends]).collect(),
             plans,
             hosts,
@@ -269,6 +272,14 @@ impl Site {
             (None, Some(push), _) => {
                 let Pushed { image, index, found_in, .. } = &self.pushed[push];
                 self.registry.add_name(&image.name_with_digest(name), index);
+                let mut for_nodes = index.clone();
+                for manifest in for_nodes.0.values_mut() {
+                    Arc::make_mut(manifest).pushed =
+                        Some((image.id(), Arc::new(image.contents(&self.shared.catalog.stated))));
+                }
+                self.published
+                    .extend([(image.name_with_digest(name), for_nodes.clone()), (name.to_string(), for_nodes)]);
+                self.shared.own.insert(repository(name));
                 Ok((image.clone(), found_in.clone()))
             }
             (None, None, manifest) => {
@@ -290,7 +301,7 @@ impl Site {
         if !self.shared.catalog.describes(name) {
             let size = bytes(manifest.size());
             self.assumptions
-                .insert(format!("the registry is assumed to have {name}, with {size} (docker.images.list)"));
+                .insert(format!("the registry is assumed to have {name}, with {size} ({}.list)", self.shared.field));
         }
         let image = self.described(name, manifest);
         self.registry.add_name(&image.name_with_digest(name), &ImageIndex::for_any_platform(manifest.clone()));
@@ -314,7 +325,9 @@ impl Site {
             | RuntimeError::NoNetworkAgent
             | RuntimeError::MountFailed
             | RuntimeError::MountHangs
-            | RuntimeError::NoProgram => TransferError::Unreachable,
+            | RuntimeError::NoProgram
+            | RuntimeError::ImageOfRoot
+            | RuntimeError::ImageOfNamedUser => TransferError::Unreachable,
         }
     }
 

@@ -6,11 +6,13 @@ use clustersim_base::time::EPOCH_UNIX_SECONDS;
 use clustersim_base::{Duration, Name, Order, SortedSet, Time};
 use clustersim_containers::docker::api::{Connection, Input, Output};
 use clustersim_containers::docker::host::{Act, Host, What};
+use clustersim_containers::shell::network::{Reply, Request};
 
 use super::hosts::{HostsRecord, Site};
 use super::{DockerPlan, RegistryFault, typed_on};
 use crate::engine::plan::{Ends, OutsideInput, Plan};
 use crate::engine::record::Record;
+use crate::models::registry::Registry;
 use crate::models::registry::Trouble;
 
 /// A fault of hosts or of a registry. Its times count from `Time::ZERO`.
@@ -77,9 +79,10 @@ fn hosts_of(plan: &Plan) -> &DockerPlan {
 impl HostsRun {
     /// The plan must have Docker hosts.
     pub fn new(plan: Plan) -> HostsRun {
-        let mut site = Site::new(hosts_of(&plan), Seed(plan.seed), Time::NEVER);
+        let until = if plan.served.is_some() { Time::NEVER } else { Time::ZERO + plan.length() };
+        let mut site = Site::new(hosts_of(&plan), Seed(plan.seed), until);
         let zero = plan.start.nanos().saturating_add(EPOCH_UNIX_SECONDS as u64 * 1_000_000_000);
-        site.hosts.iter_mut().for_each(|host| host.serve(zero));
+        site.hosts.iter_mut().filter(|_| plan.served.is_some()).for_each(|host| host.serve(zero));
         let (planned, (faults, changes, open, outputs)) = (hosts_of(&plan).faults.clone(), Default::default());
         let mut run = HostsRun { plan, site, now: Time::ZERO, faults, changes, open, outputs };
         run.add_faults(planned);
@@ -197,8 +200,30 @@ impl HostsRun {
             | OutsideInput::Faults(_)
             | OutsideInput::AddNode(_)
             | OutsideInput::Exit(..)
+            | OutsideInput::Touch(_)
+            | OutsideInput::Hit(_)
             | OutsideInput::Reply(..) => {}
         }
+    }
+
+    /// Gives the registries of a cluster what the hosts have pushed, and takes their faults.
+    pub(crate) fn share_registries(&mut self, registry: &mut Registry, troubles: Vec<(Option<Name>, Trouble)>) {
+        self.site.published.drain(..).for_each(|(name, index)| registry.add_name(&name, &index));
+        registry.await_pushes(&self.site.shared.own, self.plan.served.is_some() && self.plan.imported.is_none());
+        let present = self.site.shared.troubles.iter().map(|fault| (fault.server.clone(), fault.trouble));
+        if !present.eq(troubles.iter().cloned()) {
+            let lasting = |(server, trouble)| RegistryFault { server, trouble, begins: self.now, ends: Time::NEVER };
+            self.site.set_troubles(self.now, troubles.into_iter().map(lasting).collect());
+        }
+    }
+
+    pub fn has_outputs(&self) -> bool {
+        !self.outputs.is_empty()
+    }
+
+    /// The reply to a request at a published port of the host with this index.
+    pub fn visit(&self, host: usize, port: u16, request: &Request) -> Reply {
+        self.site.hosts[host].visit(self.now, port, request)
     }
 
     fn collect(&mut self) {
@@ -247,10 +272,10 @@ impl HostsRun {
             let holds = |it: &HostFault| {
                 it.at <= now
                     && it.until.is_none_or(|until| until > now)
-                    && !it.end.is_empty()
+                    && it.end.contains(&Act::StartEngine)
                     && it.hosts.contains(host)
             };
-            if !ends || !self.faults.iter().any(holds) {
+            if !ends || !fault.end.contains(&Act::StartEngine) || !self.faults.iter().any(holds) {
                 let acts = if ends { &fault.end } else { &fault.begin };
                 acts.iter().for_each(|act| self.site.hosts[*host].add(now, act.clone()));
             }
@@ -273,7 +298,7 @@ impl HostsRun {
         docker.acts.extend(self.faults.iter().filter(|it| !it.is_cancelled()).flat_map(|it| it.words(&names)));
         docker.acts.order_by_key(|(at, _)| *at);
         // Clients may stop any service, so none has to run at the end.
-        if let Some(compose) = &mut hosts.compose {
+        if let Some(compose) = hosts.compose.as_mut().filter(|_| self.plan.served.is_some()) {
             compose.leave_unjudged();
             compose.implied.clear();
         }

@@ -36,7 +36,7 @@ pub use super::plan::calls::*;
 pub use super::plan::faults::*;
 use super::plan::imported::Imported;
 pub use super::plan::node_needs::{PodNetwork, Starvation, SystemPart};
-pub use super::plan::served::{OutsideInput, Served};
+pub use super::plan::served::{OutsideInput, Served, Touch};
 pub use super::plan::way::{Balancer, Dns, Networking, Url};
 pub use super::record::service_level::quantile_name;
 pub use crate::docker::DockerPlan;
@@ -187,7 +187,11 @@ pub enum PlanKind<'p> {
 
 impl Plan {
     pub fn kind(&self) -> PlanKind<'_> {
-        let other = self.study.as_deref().map(PlanKind::Study).or(self.docker.as_deref().map(PlanKind::Docker));
+        let other = self.study.as_deref().map(PlanKind::Study).or(self
+            .docker
+            .as_deref()
+            .filter(|_| self.etcd.is_empty())
+            .map(PlanKind::Docker));
         other.or(self.scheduler_alone.map(PlanKind::SchedulerAlone)).unwrap_or(PlanKind::Cluster)
     }
 

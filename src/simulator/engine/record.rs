@@ -401,7 +401,11 @@ pub enum RecordKind<'r> {
 impl Record {
     #[doc(hidden)]
     pub fn kind(&self) -> RecordKind<'_> {
-        let other = self.study.as_ref().map(RecordKind::Study).or(self.docker.as_ref().map(RecordKind::Docker));
+        let other = self.study.as_ref().map(RecordKind::Study).or(self
+            .docker
+            .as_ref()
+            .filter(|_| self.scenario.etcd_members == 0)
+            .map(RecordKind::Docker));
         other.unwrap_or(RecordKind::Cluster)
     }
 

@@ -22,6 +22,7 @@ pub mod ends;
 mod freeze;
 mod hooks;
 mod images;
+pub mod lending;
 pub mod mounts;
 mod needs;
 mod network;
@@ -38,6 +39,7 @@ use addresses::Addresses;
 pub use addresses::block_of;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, Stream, Time};
 use clustersim_objects::Uid;
+use clustersim_objects::images::well_known;
 use clustersim_objects::pod::{PodIp, Surroundings};
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::{
@@ -158,6 +160,8 @@ struct Process {
     /// The time at which its script has the age 0.
     script_began: Time,
     is_stop_described: bool,
+    /// A shell of the host decides when it ends.
+    is_lent: bool,
     ready_at: Time,
     /// See [`super::workload::Behaviour::alive_after`].
     alive_after: Option<Duration>,
@@ -494,6 +498,8 @@ impl ContainerEngine {
         let container = self.containers.get_mut(id).expect("a container is created before it is started");
         let (limit, defect, script) = (container.cpu_milli, container.defect, container.script.as_deref());
         let role = Role { index: id.index, name: &container.name, init: container.init, script };
+        // The host must find the process running, to give it a shell.
+        let shortest = Duration::from_millis(u64::from(script.is_some_and(|script| script.is_live)));
         let computes = container.init && script.is_none_or(|script| script.main.is_none());
         let identity = &self.sandboxes[&id.pod].identity;
         let life = workloads.life(identity, role, id.attempt);
@@ -511,7 +517,7 @@ impl ContainerEngine {
             // CPU limit. The running time of other programs depends on neither.
             let after = cpu.map_or(after, |cpu| throttled(cpu, after, limit).0);
             let after = if computes { self.stretch(after) } else { after };
-            self.end_at(id, now + after, code);
+            self.end_at(id, now + after.max(shortest), code);
         }
         life
     }
@@ -638,6 +644,15 @@ impl ContainerEngine {
         if !self.sandboxes.contains_key(&id.pod) || self.images.size(&from.image).is_none() {
             return Err(RuntimeError::Engine);
         }
+        if from.forbids_root {
+            let of_table = well_known(&from.image)
+                .filter(|_| workloads.believes(&self.sandboxes[&id.pod].identity, &from.name, &from.image));
+            match self.images.contents(&from.image).or(of_table).and_then(|image| image.user_name()) {
+                Some("root" | "0") => return Err(RuntimeError::ImageOfRoot),
+                Some(name) if name.parse::<u64>().is_err() => return Err(RuntimeError::ImageOfNamedUser),
+                Some(_) | None => {}
+            }
+        }
         let older = self.of(&id.pod).filter(|(other, _)| other.index == id.index && other.attempt < id.attempt);
         let dead: Vec<ContainerId> =
             older.filter(|(_, container)| !container.runs()).map(|(id, _)| id.clone()).collect();
@@ -693,7 +708,12 @@ impl Container {
         let NewContainer { init, cpu_milli, cpu_request_milli, .. } = *from;
         let name = workloads.of(pod).entry(&from.name, &from.image).clone();
         let commands = from.commands.as_deref().filter(|_| defect.is_none());
-        let script = commands.map(|commands| workloads.script(pod, &name, init, commands.clone()));
+        let script = commands.cloned().map(|mut commands| {
+            if !workloads.believes(pod, &from.name, &from.image) && well_known(&from.image) == Some(&commands.image) {
+                commands.doubt_image();
+            }
+            workloads.script(pod, &name, init, commands)
+        });
         Container {
             is_of_image: name != from.name,
             name,
@@ -734,6 +754,7 @@ impl Process {
             started_at: now,
             script_began: now,
             is_stop_described: false,
+            is_lent: false,
             ready_at: now,
             alive_after: None,
             computing: None,

@@ -4,6 +4,7 @@
 use clustersim_base::Duration;
 use clustersim_containers::shell::survey::Survey;
 use clustersim_containers::shell::survey::is_no_program;
+use clustersim_objects::images::File;
 use clustersim_objects::kinds::pod::{HookAction, RequestedPort};
 
 use super::script::{Context, Files, Rehearsal, passes};
@@ -82,7 +83,7 @@ fn add_files_to_pass(probe: &(Vec<String>, u64), context: &Context, files: &mut 
     }
     if !passes(probe, context, files) {
         for path in survey.reads {
-            files.entry(path).or_default();
+            files.entry(path).or_insert_with(|| File::new(""));
         }
     }
     passes(probe, context, files)

@@ -37,6 +37,8 @@ pub struct ChainId(pub Digest);
 pub struct Manifest {
     /// The lowest layer first.
     pub layers: Vec<(ChainId, Blob)>,
+    /// Set if a Docker host has pushed the image: its id, and its inside.
+    pub pushed: Option<(Digest, Arc<clustersim_objects::images::Contents>)>,
 }
 
 impl Manifest {
@@ -46,7 +48,7 @@ impl Manifest {
             chain = ChainId(combine([chain.0, blob.digest]));
             (chain, blob)
         };
-        Arc::new(Manifest { layers: blobs.into_iter().map(stack).collect() })
+        Arc::new(Manifest { layers: blobs.into_iter().map(stack).collect(), pushed: None })
     }
 
     /// An image of which only the compressed size is known. It has one layer of its own.
@@ -54,9 +56,13 @@ impl Manifest {
         Manifest::new([Blob::compressed(digest_texts([canonical(name).as_str()]), size)])
     }
 
-    /// Equal for images with equal layers.
+    /// Equal for images with equal layers and configurations.
     pub fn id(&self) -> ChainId {
-        self.layers.last().map(|(chain, _)| *chain).unwrap_or_default()
+        self.pushed
+            .as_ref()
+            .map(|(id, _)| ChainId(*id))
+            .or(self.layers.last().map(|(chain, _)| *chain))
+            .unwrap_or_default()
     }
 
     pub fn blobs(&self) -> impl Iterator<Item = Blob> {

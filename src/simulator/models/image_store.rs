@@ -71,6 +71,12 @@ impl ImageStore {
         });
     }
 
+    /// The contents of an image on the node that was pushed, or that the scenario states.
+    pub fn contents(&self, image: &str) -> Option<&Arc<clustersim_objects::images::Contents>> {
+        let pushed = self.images.get(image).and_then(|stored| stored.manifest.as_ref()?.pushed.as_ref());
+        pushed.map(|(_, contents)| contents).or_else(|| self.catalog.stated.own(image))
+    }
+
     pub fn defect(&self, image: &str) -> Option<Defect> {
         self.catalog.broken.get(image).copied()
     }

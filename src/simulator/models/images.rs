@@ -2,6 +2,7 @@
 
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::image_reference::{canonical, is_same, normal};
+use clustersim_objects::images::{Stated, well_known};
 use clustersim_protocol::wire::MachineId;
 
 use super::distribution::Distribution;
@@ -33,6 +34,9 @@ pub struct ImageCatalog {
     /// Images that are not listed have `default_size`.
     pub sizes: SortedMap<Name, u64>,
     pub default_size: u64,
+    /// Well-known images have their usual size, and all containers a usual usage.
+    pub has_usual_figures: bool,
+    pub stated: Stated,
     /// Images that don't exist in the registry. Pulling them fails.
     pub missing: Vec<Name>,
     /// Images whose program does not work, by their exact names in pods.
@@ -145,6 +149,8 @@ impl Default for ImageCatalog {
             sizes: SortedMap::new(),
             default_size: presets::IMAGE_SIZE,
             missing: Vec::new(),
+            has_usual_figures: false,
+            stated: Stated::default(),
             broken: SortedMap::new(),
             preloaded: Vec::new(),
             tags: Tags::default(),
@@ -166,7 +172,8 @@ impl Default for ImageCatalog {
 impl ImageCatalog {
     /// The compressed size in bytes, which a pull transfers.
     pub fn size(&self, image: &str) -> u64 {
-        self.listed_size(image).unwrap_or(self.default_size)
+        let usual = || self.has_usual_figures.then(|| well_known(image)?.size).flatten();
+        self.listed_size(image).or_else(usual).unwrap_or(self.default_size)
     }
 
     fn listed_size(&self, image: &str) -> Option<u64> {

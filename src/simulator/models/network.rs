@@ -223,6 +223,13 @@ impl Links {
         link
     }
 
+    /// The time of a message and its answer, drawn from another stream than that of the link.
+    pub fn round_trip(&self, from: MachineId, to: MachineId, stream: &mut Stream) -> Duration {
+        let mut one_way =
+            |from, to| Route::of(&self.network, &self.places, from, to).draw(slows_of(&self.slows, from, to), stream);
+        one_way(from, to) + one_way(to, from)
+    }
+
     /// Draws how long a message takes from one machine to another.
     pub fn delay(&mut self, from: MachineId, to: MachineId) -> Duration {
         let link = self.between(from, to);

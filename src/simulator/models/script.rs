@@ -2,26 +2,26 @@
 //! hosts and Compose files ([`Rehearsal`]).
 //!
 //! A command is rehearsed once, and not along with the run. Its end and the results of its probes
-//! are then known in advance, so that a loop costs no events.
+//! are then known in advance, so that a loop costs no events. Only commands that use the network or
+//! a volume run along with it (`host/sim/shells`).
 
 use super::hook_script::{HookCommand, HookScript};
 use std::sync::Arc;
 
 use clustersim_base::Name;
 use clustersim_base::words::span;
-use clustersim_base::{Duration, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, SortedSet, Time};
+use clustersim_containers::build::config::DEFAULT_PATH;
 pub use clustersim_containers::docker::launch::Context;
 use clustersim_containers::docker::launch::Mounts;
 use clustersim_containers::docker::program::Exit;
 use clustersim_containers::docker::spec::Probe;
-pub use clustersim_containers::shell::console::Console;
-use clustersim_containers::shell::interior::Interior;
-pub use clustersim_containers::shell::network::{Lookup, Network, NoAddress, Reply};
 pub use clustersim_containers::shell::rehearsal::{Rehearsal, SHORT};
 use clustersim_containers::shell::rehearsal::{as_started, probe_source};
 use clustersim_containers::shell::survey::{Survey, is_no_program};
-pub use clustersim_containers::shell::syntax::is_unfinished;
-pub use clustersim_containers::shell::tools::Files;
+pub use clustersim_objects::images::Files;
+use clustersim_objects::images::{File, Role};
+use clustersim_objects::kinds::pod::HookAction;
 use clustersim_objects::kinds::pod::{RequestedPort, TerminationMessage};
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::{Commands, RestartPolicy, Surroundings};
@@ -56,6 +56,13 @@ pub struct Script {
     pub pre_stop: Option<HookScript>,
     /// The termination message after `end`. It may be empty.
     pub message: Name,
+    pub commands: Arc<Commands>,
+    /// Whether the command needs the network, a volume or a limit on its memory.
+    pub is_live: bool,
+    /// The same for its probes and hooks.
+    pub has_live_helpers: bool,
+    /// The files after the postStart hook.
+    pub first_files: Files,
 }
 
 /// A command line that always does the same.
@@ -109,25 +116,24 @@ impl PlainCommand {
     /// `commands` has them. It is then rehearsed to see whether it needs anything else.
     pub fn find(commands: &Commands) -> Option<PlainCommand> {
         PlainCommand::read(commands).or_else(|| {
-            let surroundings = commands.surroundings.as_ref()?;
-            let words = surroundings.words.clone().filter(|words| !words.is_empty())?;
+            let words = main_words(commands)?;
+            let context = whole_context(commands);
             let mut survey = Survey::of(&words);
-            // The survey does not read pipelines, or scripts in files.
-            survey.has_trap |= words.iter().chain(surroundings.files.values()).any(|text| text.contains("trap "));
-            let context = inner_context(commands.mounts.clone(), surroundings);
+            // The survey does not read scripts in files.
+            let files = context.interior.files.values().chain(commands.image.files.values()).map(|file| &file.text);
+            survey.has_trap |= words.iter().chain(files).any(|text| text.contains("trap "));
             let command = PlainCommand::new(words, context, survey, commands);
             let mut rehearsal = command.rehearse(command.budget());
-            while !rehearsal.has_gap() && rehearsal.step(Duration::MAX) {}
-            (!rehearsal.has_gap()).then_some(command)
+            rehearsal.run_alone();
+            (!rehearsal.has_gap() && !rehearsal.needs_host()).then_some(command)
         })
     }
 
     /// The same command with the real values of Secrets and the date, for its output.
     pub fn for_output(mut self, commands: &Commands, surroundings: &Surroundings) -> PlainCommand {
-        self.context = inner_context(commands.mounts.clone(), surroundings);
-        if let Some(interior) = self.context.interior.as_mut().map(Arc::make_mut) {
-            (interior.has_other_variables, interior.explains) = (false, self.survey.prints_unknown);
-        }
+        self.context = inner_context(commands, surroundings);
+        let interior = Arc::make_mut(&mut self.context.interior);
+        (interior.has_other_variables, interior.explains) = (false, self.survey.prints_unknown);
         let words = surroundings.words.as_ref().filter(|words| !words.is_empty());
         self.words = words.map_or(self.words, |words| as_started(words, commands.has_input));
         self
@@ -135,17 +141,18 @@ impl PlainCommand {
 
     /// Sets the time at which its process has started.
     pub fn started(mut self, at: Time) -> PlainCommand {
-        self.context.interior.iter_mut().for_each(|interior| Arc::make_mut(interior).started = Some(at));
+        Arc::make_mut(&mut self.context.interior).started = Some(at);
         self
     }
 
     /// Whether its first word is no program, as in `["sleep 5"]`.
     pub fn cannot_start(&self) -> bool {
-        is_no_program(&self.words)
+        is_no_program(&self.words) || self.context.lacks(&self.words[0])
     }
 
     pub fn rehearse(&self, budget: u64) -> Rehearsal {
-        let mut rehearsal = Rehearsal::start(&self.words, &self.context, Files::new(), self.has_init);
+        let mut rehearsal =
+            Rehearsal::start(&self.words, &self.context, self.context.interior.image.files.clone(), self.has_init);
         rehearsal.budget = budget;
         rehearsal
     }
@@ -188,18 +195,15 @@ impl PlainCommand {
         Some(reaction)
     }
 
-    /// The termination message if the process ends at this point of its rehearsal. The limits are
-    /// those of k/k `pkg/kubelet/container/runtime.go`.
+    /// The termination message if the process ends at this point of its rehearsal.
     fn message(&self, rehearsal: &Rehearsal) -> Name {
-        let tail =
-            |text: &str, bytes: usize| Name::new(&text[text.ceil_char_boundary(text.len().saturating_sub(bytes))..]);
-        let written = rehearsal.files().get(&self.termination_message.path).map_or("", String::as_str);
-        let has_failed = rehearsal.end.is_none_or(|end| end.code != 0);
-        if !(written.is_empty() && has_failed && self.termination_message.falls_back_to_logs) {
-            return tail(written, 4096);
-        }
-        let last_lines = &rehearsal.lines[rehearsal.lines.len().saturating_sub(80)..];
-        tail(&String::from_iter(last_lines.iter().map(|(_, line)| format!("{line}\n"))), 2048)
+        let lines = Vec::from_iter(rehearsal.lines.iter().map(|(_, line)| line.as_str()));
+        termination_message(
+            &self.termination_message,
+            rehearsal.files(),
+            &lines,
+            rehearsal.end.is_none_or(|end| end.code != 0),
+        )
     }
 }
 
@@ -209,48 +213,129 @@ pub(super) fn passes((words, timeout): &(Vec<String>, u64), context: &Context, f
     end.is_some_and(|end| end.code == 0)
 }
 
+/// The limits are those of k/k `pkg/kubelet/container/runtime.go`.
+pub fn termination_message(source: &TerminationMessage, files: &Files, lines: &[&str], has_failed: bool) -> Name {
+    let tail = |text: &str, bytes: usize| Name::new(&text[text.ceil_char_boundary(text.len().saturating_sub(bytes))..]);
+    let written = files.get(&source.path).map_or("", |file| &file.text);
+    if !(written.is_empty() && has_failed && source.falls_back_to_logs) {
+        return tail(written, 4096);
+    }
+    tail(&String::from_iter(lines[lines.len().saturating_sub(80)..].iter().map(|line| format!("{line}\n"))), 2048)
+}
+
+/// The words of process 1, if they are known.
+pub fn main_words(commands: &Commands) -> Option<Vec<String>> {
+    let words = commands.surroundings.as_ref().map_or(&commands.main, |surroundings| &surroundings.words).as_ref()?;
+    Some(as_started(&if words.is_empty() { vec!["sh".to_owned()] } else { words.clone() }, commands.has_input))
+}
+
+/// What the pod alone says. A claim may have any files.
 fn context(commands: &Commands) -> Context {
-    Context { environment: commands.environment.clone(), mounts: Mounts(commands.mounts.clone()), ..Context::default() }
+    let mut context = Context::new(&commands.workdir, &Mounts(commands.mounts.clone()), []);
+    context.environment = commands.environment.clone();
+    let interior = Arc::make_mut(&mut context.interior);
+    (interior.image, interior.user, interior.has_other_variables) = (commands.image.clone(), commands.user, true);
+    for (path, is_known) in &mut interior.mounts {
+        path.truncate(path.trim_end_matches('/').len());
+        *is_known = commands.shared.get(path).is_some_and(|mount| !mount.is_claim);
+    }
+    interior.shared = commands.shared.keys().cloned().collect();
+    context
+}
+
+/// The context with the surroundings of `commands`, if it has any.
+pub fn whole_context(commands: &Commands) -> Context {
+    commands
+        .surroundings
+        .as_ref()
+        .map_or_else(|| context(commands), |surroundings| inner_context(commands, surroundings))
 }
 
 /// The context of a container whose variables and mounted files are known.
-pub fn inner_context(mounts: SortedMap<String, bool>, surroundings: &Surroundings) -> Context {
-    let Surroundings { user, group, has_other_variables, .. } = *surroundings;
-    let interior = Interior {
-        user,
-        group,
-        has_other_variables,
-        workdir: surroundings.workdir.clone(),
-        files: surroundings.files.clone(),
-        mounts: surroundings.mounts.iter().map(|(path, mount)| (path.clone(), mount.is_known)).collect(),
-        ..Interior::default()
-    };
-    let (environment, interior) = (surroundings.variables.clone(), Some(Arc::new(interior)));
-    Context { environment, interior, mounts: Mounts(mounts), workdir: String::new() }
+pub fn inner_context(commands: &Commands, surroundings: &Surroundings) -> Context {
+    let mut context = context(commands);
+    let home = if commands.user.unwrap_or(0) == 0 { "/root" } else { "/" };
+    let usual = [("HOME", home)].into_iter().chain(DEFAULT_PATH.split_once('='));
+    context.environment = usual.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    context.environment.extend(commands.image.variables.clone());
+    context.environment.extend(surroundings.variables.clone());
+    let interior = Arc::make_mut(&mut context.interior);
+    interior.group = surroundings.group;
+    interior.has_other_variables =
+        surroundings.has_other_variables || !commands.image.is_whole && commands.image.role != Role::Shell;
+    for (path, text) in &surroundings.files {
+        let file = File::new(text);
+        interior
+            .files
+            .insert(path.clone(), File { mode: surroundings.modes.get(path).copied().unwrap_or(file.mode), ..file });
+    }
+    interior.mounts = surroundings
+        .mounts
+        .iter()
+        .map(|(path, mount)| (path.clone(), mount.is_known || commands.shared.contains_key(path)))
+        .collect();
+    context
+}
+
+/// Whether a command line meets the network, a volume or a limit before anything unknown. A probe
+/// of its own container is assumed to succeed, so that does not count for a helper.
+fn needs_host(words: &[String], commands: &Commands, is_helper: bool) -> bool {
+    let context = whole_context(commands);
+    if commands.shared.is_empty() && Survey::within(words, &context).is_predictable() {
+        return false;
+    }
+    let mut rehearsal = Rehearsal::start(words, &context, commands.image.files.clone(), false);
+    rehearsal.run_alone();
+    rehearsal.needs_host() || rehearsal.asks_itself && !is_helper
 }
 
 impl Script {
+    /// Whether the command runs along with the simulation, and calls no unknown program.
+    pub fn is_wholly_live(&self) -> bool {
+        self.is_live && main_words(&self.commands).is_some_and(|words| !Survey::of(&words).has_unknown)
+    }
+
+    /// The same for the probe at this position.
+    pub fn is_live_probe(&self, kind: usize) -> bool {
+        self.commands.probes[kind]
+            .as_ref()
+            .is_some_and(|(words, _)| needs_host(words, &self.commands, true) && !Survey::of(words).has_unknown)
+    }
+
     /// The script of a container of a template.
     pub fn of_template(spec: &PodSpec, container: &Container) -> Script {
         spec.commands(container, Instance::Example).map(|commands| Script::read(&commands)).unwrap_or_default()
     }
 
     pub fn read(commands: &Commands) -> Script {
-        let (main, context) = (PlainCommand::find(commands), context(commands));
+        let (main, mut context) = (PlainCommand::find(commands), context(commands));
+        Arc::make_mut(&mut context.interior).has_software = main.is_none();
+        // A script may install what its probes call.
+        let is_script = commands.main.as_ref().is_none_or(|words| !commands.image.is_software(words));
+        if main.is_none() && is_script || commands.post_start.is_some() {
+            Arc::make_mut(&mut context.interior).may_install = true;
+        }
         let mut written = main.as_ref().map_or_else(SortedSet::new, |main| main.survey.writes.clone());
         let mut script = Script { main, probe_ports: commands.probe_ports, ..Script::default() };
         // Probes begin after the postStart hook, so they find its files from the start.
-        let mut files = Files::new();
+        let mut files = commands.image.files.clone();
         script.post_start = commands.post_start.as_ref().map(|hook| HookScript::read(hook, &context, &mut files, None));
         written.extend(files.keys().cloned());
+        (script.commands, script.first_files) = (Arc::new(commands.clone()), files.clone());
+        script.is_live = main_words(commands).is_some_and(|words| needs_host(&words, commands, false));
+        let hooks = commands.post_start.iter().chain(&commands.pre_stop).filter_map(HookAction::words);
+        let mut helpers = commands.probes.iter().flatten().map(|(words, _)| words).chain(hooks);
+        script.has_live_helpers = helpers.any(|words| needs_host(words, commands, true));
         let mut watching = Vec::new();
         for (kind, probe) in
             commands.probes.iter().enumerate().filter_map(|(kind, probe)| Some((kind, probe.as_ref()?)))
         {
-            script.unstartable_probes[kind] = is_no_program(&probe.0);
+            script.unstartable_probes[kind] =
+                is_no_program(&probe.0) || probe.0.first().is_some_and(|word| context.lacks(word));
             let result = match probe_source(&probe.0, &written, &context) {
                 // A probe that cannot start has no result, so it restarts nothing.
-                Probe::Fails => kind == ProbeKind::Liveness as usize && is_no_program(&probe.0),
+                _ if script.unstartable_probes[kind] => kind == ProbeKind::Liveness as usize,
+                Probe::Fails => false,
                 Probe::Simulated => passes(probe, &context, &Files::new()),
                 // A probe that writes files may depend on its earlier runs.
                 Probe::WithFiles if Survey::of(&probe.0).writes.is_empty() => {

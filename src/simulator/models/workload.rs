@@ -110,7 +110,9 @@ impl Behaviour {
     /// container ends, or if it describes a bare image that has no command.
     pub fn replaces(&self, entry: &str, init: bool, commands: &Commands) -> bool {
         let Some(own) = self.containers.get(entry).or((!init).then_some(self)) else { return false };
-        let is_placeholder = commands.main.as_ref().is_some_and(Vec::is_empty) && *own != Behaviour::default();
+        let is_placeholder = (commands.main.as_ref().is_some_and(Vec::is_empty)
+            || commands.main.iter().flatten().any(|word| word == clustersim_objects::images::STAND_IN))
+            && *own != Behaviour::default();
         !own.is_end_assumed && (own.exits_after.is_some() || is_placeholder)
     }
 
@@ -234,6 +236,8 @@ pub struct Workloads {
     scripts: Map<Commands, Arc<Script>>,
     /// The ports on which the pods of a dump pass their probes, with namespace and workload.
     pub(super) open_ports: Set<(Name, Name, u16)>,
+    /// The images that run in a dump. That outweighs what is known about their names.
+    pub(crate) images_of_dump: Set<Name>,
     /// Whether the capacity of any container is limited.
     has_limits: bool,
     /// Whether any container has, or will have, calls, needs or errors of its own.
@@ -286,6 +290,7 @@ impl Workloads {
             numbers: Map::default(),
             scripts: Map::default(),
             open_ports: Set::default(),
+            images_of_dump: Set::default(),
             has_limits,
             has_calls,
             change_causes: Map::default(),
@@ -372,13 +377,21 @@ impl Workloads {
         &self.of(identity).of_container(container).usage
     }
 
+    /// Whether the image of a container is taken to be the well-known one of its name. With a
+    /// described behaviour, it may only stand in for other software.
+    pub fn believes(&self, pod: &PodIdentity, container: &Name, image: &Name) -> bool {
+        let behaviour = self.of(pod);
+        let own = behaviour.of_container(behaviour.entry(container, image));
+        (own.is_end_assumed || *own == self.default) && !self.images_of_dump.contains(image)
+    }
+
     /// What the commands of a container do, as far as its behaviour leaves that open.
     pub fn script(&mut self, identity: &PodIdentity, entry: &str, init: bool, mut commands: Commands) -> Arc<Script> {
         if self.of(identity).replaces(entry, init, &commands) {
             (commands.main, commands.surroundings) = (None, None);
         }
         // Surroundings differ from pod to pod, so only scripts that don't need them are kept.
-        if commands.surroundings.is_some() && PlainCommand::read(&commands).is_none() {
+        if commands.surroundings.is_some() && (!commands.shared.is_empty() || PlainCommand::read(&commands).is_none()) {
             return Arc::new(Script::read(&commands));
         }
         commands.surroundings = None;

@@ -7,7 +7,7 @@ spec:
   template:
     metadata: { labels: { app: db } }
     spec:
-      containers: [{ name: db, image: "postgres:18" }]
+      containers: [{ name: db, image: "postgres:18", env: [{ name: POSTGRES_HOST_AUTH_METHOD, value: trust }] }]
   volumeClaimTemplates:
     - metadata: { name: data }
       spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 10Gi } } }
@@ -26,4 +26,4 @@ spec:
   jobTemplate:
     spec:
       template:
-        spec: { restartPolicy: Never, containers: [{ name: dump, image: "postgres:18" }] }
+        spec: { restartPolicy: Never, containers: [{ name: dump, image: "shop/dump:1" }] }

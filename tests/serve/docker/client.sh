@@ -30,7 +30,7 @@ run web run -d --name shop --restart on-failure $image
 eventually '^welcome to the shop$' web logs shop
 run web exec shop echo inside
 has '^inside$'
-refused web exec shop pg_isready
+refused web exec shop md5sum
 has 'not simulated'
 run web run --rm -i busybox sh <<<"echo \$((6 * 7))"
 has '^42$'

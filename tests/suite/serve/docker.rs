@@ -159,7 +159,7 @@ fn pulls_feel_the_faults_of_the_registry() {
     server.ctl(&["inject", "{ registrySlow: 1MB/s }"]);
     let before = server.elapsed();
     assert!(server.engine("POST /images/create?fromImage=nginx&tag=1", b"").1.contains("Downloaded newer image"));
-    assert!(server.elapsed() > before + 90.0, "100 MB take 100 s");
+    assert!(server.elapsed() > before + 55.0, "60 MB take 60 s");
     // A registry of the user has only what was pushed.
     assert_eq!(server.engine("POST /images/create?fromImage=localhost:5000/shop&tag=1", b"").0, 404);
     assert!(server.engine("POST /images/create?fromImage=moby/buildkit", b"").1.contains("DOCKER_BUILDKIT=0"));

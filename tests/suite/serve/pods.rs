@@ -200,7 +200,7 @@ fn exec_finds_the_variables_of_the_start_and_the_present_files() {
         ("echo $colour $CPU $(cat /c/colour) $(cat /one)", "red 250 blue red\n", "", 0),
         ("cat /pod/name /room/note", "phi\n", "", 0),
         ("cd /room; echo x > y; mkdir d; mv note d", "", "", 0),
-        ("ls /room /room/d | sort | head -n 3; cat /room/y >&2", "/room/d:\n/room:\nd\n", "x\n", 0),
+        ("ls /room; cat /room/y >&2", "d\ny\n", "[simulated] the files of this mount are not known\nx\n", 0),
         ("touch /c/new", "", "touch: /c/new: Read-only file system\n", 1),
         ("cat /c/none 2>/dev/null || exit 9", "", "", 9),
         ("ls --color", "", "ls: these arguments are not simulated\n", 127),
@@ -397,7 +397,7 @@ fn commands_of_jobs_and_rules_that_are_not_simulated_get_a_warning() {
     let rule = json!({ "apiGroups": [""], "apiVersions": ["v1"], "operations": ["CONNECT"], "resources": ["pods/*"] });
     let spec = json!({ "matchConstraints": { "resourceRules": [rule] }, "validations": [{ "expression": "false" }] });
     let words = warning("admissionregistration.k8s.io/v1/validatingadmissionpolicies", "closed", spec);
-    assert!(words.contains("pods/exec, pods/attach without"), "{words}");
+    assert!(words.contains("pods/exec, pods/attach, pods/portforward, pods/proxy without"), "{words}");
 }
 
 #[test]

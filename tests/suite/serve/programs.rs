@@ -20,7 +20,7 @@ pub fn passes(options: &[&str], command: &[&str]) -> String {
 fn ends_with(status: i32, options: &[&str], command: &[&str]) -> String {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
-    if !options.iter().any(|option| option.contains("docker")) {
+    if options.contains(&"--nodes") || !options.iter().any(|option| option.contains("docker")) {
         let kubectl = env::var_os("SIM_KUBECTL").expect("SIM_KUBECTL names a kubectl");
         symlink(std::path::absolute(kubectl).unwrap(), home.join("kubectl")).unwrap();
     }
@@ -171,4 +171,43 @@ fn an_operator_with_webhooks_passes_with_its_role_and_fails_without_a_verb() {
         .unwrap();
     let printed = ends_with(1, &["--skip-waits"], &[&test[..], &[file.path().to_str().unwrap()]].concat());
     assert!(printed.contains("site-operator") && printed.contains("cannot patch resource"), "{printed}");
+}
+
+/// Runs all sessions of the page in one shell. In a shown line, `…` stands for any text.
+#[test]
+#[ignore = "learner: needs SIM_KUBECTL, docker and curl"]
+fn the_tutorial_for_learners_prints_what_it_shows() {
+    let page = std::fs::read_to_string("docs/start/containers.md").unwrap();
+    let blocks = page.split("```console interactive\n").skip(1);
+    let mut lines = blocks.flat_map(|block| block.lines().take_while(|line| *line != "```"));
+    let options = Vec::from_iter(lines.next().unwrap().strip_prefix("$ sim serve ").unwrap().split(' '));
+    let (mut script, mut shown) = ("exec 2>&1; set -e; cd\n".to_owned(), Vec::new());
+    for line in lines.skip_while(|line| !line.starts_with("$ ")) {
+        match line.strip_prefix("$ ") {
+            Some(command) => {
+                script += &format!("echo NEXT COMMAND\n{command}\n");
+                shown.push(Vec::new());
+            }
+            None => shown.last_mut().unwrap().push(line),
+        }
+    }
+    let printed = passes(&options, &["bash", "-c", &script]);
+    let words = |line: &str| Vec::from_iter(line.split_whitespace()).join(" ");
+    for (output, lines) in printed.split("NEXT COMMAND").skip(1).zip(shown) {
+        for line in lines {
+            let fits = |own: &str| {
+                words(line)
+                    .split('…')
+                    .try_fold(words(own).as_str(), |rest, piece| Some(rest.split_once(piece)?.1))
+                    .is_some()
+            };
+            assert!(output.lines().any(fits), "{line}\nis not in\n{output}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "learner: needs SIM_KUBECTL, docker and curl"]
+fn docker_kubectl_and_curl_share_one_world() {
+    passes(&["--docker", "--nodes", "3", "--speed", "5"], &["bash", "tests/serve/world.sh"]);
 }

@@ -54,12 +54,8 @@ fn versions_from_before_a_reset_expire_or_conflict() {
 #[test]
 fn what_is_not_simulated_says_so() {
     let server = Server::start(&["--paused"]);
-    let pod = json!({ "metadata": { "name": "p" }, "spec": { "containers": [{ "name": "c", "image": "i" }] } });
-    server.send("POST /api/v1/namespaces/default/pods", &pod);
-    for part in ["p/portforward", "p/proxy/metrics", "p:80/proxy/"] {
-        let status = server.request(&format!("POST /api/v1/namespaces/default/pods/{part}"), &[], &Value::Null).json();
-        assert!(status["code"] == 501 && status["message"].as_str().unwrap().contains("is simulated"), "{status}");
-    }
+    let status = server.request("GET /api/v1/nodes/worker-1/proxy/metrics", &[], &Value::Null).json();
+    assert!(status["code"] == 501 && status["message"].as_str().unwrap().contains("is simulated"), "{status}");
 }
 
 #[test]

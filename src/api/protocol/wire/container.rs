@@ -158,8 +158,11 @@ pub struct NewContainer {
     pub cpu_request_milli: u64,
     #[serde(default)]
     pub commands: Option<Box<Commands>>,
+    /// It has `runAsNonRoot`, and the image decides its user.
+    #[serde(default)]
+    pub forbids_root: bool,
     /// In a served cluster, for its log and `kubectl exec`: its variables and files without the
-    /// values of Secrets, and with them. Nothing in the run reads this.
+    /// values of Secrets, and with them. The course of a run never depends on these values.
     #[serde(default)]
     pub surroundings: Option<[Arc<Surroundings>; 2]>,
 }
@@ -435,6 +438,10 @@ pub enum RuntimeError {
     MountFailed,
     /// The mount of a volume has not returned.
     MountHangs,
+    /// The container has `runAsNonRoot`, and its image has the user root.
+    ImageOfRoot,
+    /// The same for an image whose user has no number.
+    ImageOfNamedUser,
 }
 
 impl RuntimeError {
@@ -448,6 +455,10 @@ impl RuntimeError {
             RuntimeError::Unauthorized => "401 Unauthorized",
             RuntimeError::NoPlatform => "no match for platform in manifest",
             RuntimeError::NoSpace => "no space left on device",
+            RuntimeError::ImageOfRoot => "container has runAsNonRoot and image will run as root",
+            RuntimeError::ImageOfNamedUser => {
+                "container has runAsNonRoot and image has non-numeric user, cannot verify user is non-root"
+            }
             RuntimeError::NoProgram => "executable file not found in $PATH",
             RuntimeError::NoAddress => {
                 "failed to setup network for sandbox: failed to assign an IP address to container"

@@ -74,7 +74,7 @@ impl fmt::Display for Hindrance {
             Hindrance::ImageNeverPulled { image } => {
                 write!(f, "the image {image} is not on the node, and its imagePullPolicy is Never")
             }
-            Hindrance::RunsAsRoot => f.write_str("runAsNonRoot forbids runAsUser 0"),
+            Hindrance::RunsAsRoot => f.write_str("runAsNonRoot forbids its user"),
             Hindrance::MemoryLimitTooLow { limit } => {
                 write!(f, "the memory limit of {limit} is too low to start a container")
             }

@@ -22,6 +22,7 @@ use clustersim_protocol::wire::container::{PodIdentity, entry_name, names};
 use clustersim_protocol::wire::usage::{Level, Usage};
 
 use super::endpoints::Endpoints;
+use super::hits::Hits;
 use super::replicas::Sample;
 
 /// The shortest time between two looks of cAdvisor at a container, and by how much it can be longer
@@ -60,7 +61,7 @@ pub struct WorkloadUsage {
 /// The usage that faults and annotations give while a run goes on, by `NAMESPACE/WORKLOAD` or
 /// `NAMESPACE/WORKLOAD/POD`. The simulated host writes it, between two steps of actors.
 #[derive(Clone, Debug, Default)]
-pub struct GivenUsage(Arc<RwLock<SortedMap<String, Arc<WorkloadUsage>>>>);
+pub struct GivenUsage(Arc<RwLock<SortedMap<String, Arc<WorkloadUsage>>>>, Arc<std::sync::Mutex<Hits>>);
 
 impl PartialEq for GivenUsage {
     fn eq(&self, other: &GivenUsage) -> bool {
@@ -69,6 +70,10 @@ impl PartialEq for GivenUsage {
 }
 
 impl GivenUsage {
+    pub fn hits(&self) -> std::sync::MutexGuard<'_, Hits> {
+        self.1.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub fn set(&self, key: String, usage: Option<WorkloadUsage>) {
         let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
         all.remove(&key);
@@ -76,7 +81,8 @@ impl GivenUsage {
     }
 
     fn is_empty(&self) -> bool {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).is_empty()
+        let hits = self.hits();
+        !hits.assumes_all && hits.assumed.is_empty() && self.0.read().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
     fn of(&self, PodIdentity { namespace, pod, workload, .. }: &PodIdentity) -> Option<Arc<WorkloadUsage>> {
@@ -154,7 +160,8 @@ impl MetricsPipeline<'_> {
         }
         let identity = PodIdentity::of(pod);
         let given = self.sources.given.of(&identity);
-        let workload = given.as_deref().or_else(|| self.sources.planned(&identity))?;
+        let workload = given.as_deref().or_else(|| self.sources.planned(&identity));
+        let hits = self.sources.given.hits();
         let mut total: Option<Sample> = None;
         for status in pod.status.init_container_statuses.iter().chain(&pod.status.container_statuses) {
             let ContainerState::Running { started_at } = status.state else { continue };
@@ -164,10 +171,16 @@ impl MetricsPipeline<'_> {
             if only.is_some_and(|only| *status.name != *only) {
                 continue;
             }
-            let usage = workload.of(status);
+            let is_first = pod.spec.containers.first().is_some_and(|first| first.name == status.name);
+            let usage = hits.complete(
+                workload.map_or(&Usage::default(), |workload| workload.of(status)),
+                &identity,
+                &status.image,
+                is_first,
+            );
             let requests = |from: Time, to: Time| {
                 let ip = pod.status.pod_ip;
-                ip.map_or(0, |ip| self.endpoints.requests(None, ip, from, to))
+                ip.map_or(0, |ip| self.endpoints.requests(None, ip, from, to) + hits.rate(ip, from, to))
             };
             let (from, to) = (before.since(started_at), last.since(started_at));
             let value_milli = match resource {

@@ -13,6 +13,7 @@
 mod decision;
 mod endpoints;
 pub mod failure;
+pub mod hits;
 mod limits;
 pub mod metrics;
 mod replicas;

@@ -2,15 +2,16 @@
 
 use base64::Engine as _;
 use clustersim_base::Time;
+use clustersim_objects::images::File;
 use serde_json::{Value, json};
 
-use super::mounts::files_below;
 use super::reply::{ApiError, Reply, Routed};
 use super::wire::{Connection, Request};
 use crate::build::files::{clean, join};
 use crate::docker::engine::Engine;
 use crate::docker::images::written::{placeholder, size_of};
 use crate::docker::spec::FOLDERS;
+use crate::shell::disk::files_below;
 
 /// Go's `fs.ModeDir`.
 const FOLDER: u32 = 1 << 31;
@@ -63,7 +64,7 @@ impl Engine {
         let (files, name) =
             (&container.sandbox.files, path.rsplit('/').next().filter(|it| !it.is_empty()).unwrap_or("."));
         let (size, mode) = match files.get(&path) {
-            Some(text) => (size_of(text), 0o644),
+            Some(file) => (size_of(&file.text), file.mode),
             None if self.has_folder(at, &path) => (4096, FOLDER | 0o755),
             None => return Err(self.no_file(at, request.value("path"))),
         };
@@ -73,14 +74,14 @@ impl Engine {
         let stat = base64::engine::general_purpose::STANDARD.encode(stat.to_string());
         let mut bytes = Vec::new();
         if request.method == "GET" {
-            if let Some((rest, _)) = files_below(files, &path).find(|(_, text)| text.contains('\0')) {
+            if let Some((rest, _)) = files_below(files, &path).find(|(_, file)| file.text.contains('\0')) {
                 return Err(ApiError::not_simulated(&format!("the content of {path}{rest}")));
             }
             let inner = files_below(files, &path).filter(|(rest, _)| *rest != "/");
             let all = (mode & FOLDER != 0)
                 .then_some(("/", ""))
                 .into_iter()
-                .chain(inner.map(|(it, text)| (it, text.as_str())));
+                .chain(inner.map(|(it, file)| (it, file.text.as_str())));
             bytes = pack(all.map(|(rest, text)| (format!("{name}{rest}"), text)), calendar.seconds(container.created))
                 .map_err(|error| ApiError::internal(error.to_string()))?;
             self.event(now, at, "archive-path", &[]);
@@ -108,7 +109,7 @@ impl Engine {
                 Some((size, _)) => (whole, file.text.clone().unwrap_or_else(|| placeholder(*size))),
                 None => (whole + "/", String::new()),
             };
-            self.containers[at].sandbox.files.insert(whole, text);
+            self.containers[at].sandbox.files.insert(whole, File { text, mode: file.mode, owner: file.owner.0.into() });
         }
         self.share_files(at);
         self.event(now, at, "extract-to-dir", &[]);

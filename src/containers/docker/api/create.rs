@@ -287,7 +287,7 @@ impl Engine {
             spec.name = self.make_up_name();
         }
         let words = [inherited.entrypoint, inherited.cmd].concat();
-        spec.program = self.program_of_client(&spec, &words);
+        self.choose_program(&mut spec, &words, true);
         if let Some(fields) = host.as_object_mut() {
             fields.retain(|name, value| {
                 !SIMULATED.contains(&name.as_str()) && (name != "MemorySwappiness" || *value != -1)
@@ -312,5 +312,13 @@ impl Engine {
                 return name.into();
             }
         }
+    }
+}
+
+impl Asked {
+    /// The container for which `--link` has made this name.
+    pub fn linked(&self, alias: &str) -> Option<String> {
+        let link = self.host.texts("Links").into_iter().find(|link| link.rsplit([':', '/']).next() == Some(alias))?;
+        link.trim_start_matches('/').split(':').next().map(str::to_owned)
     }
 }

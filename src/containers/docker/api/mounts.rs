@@ -2,6 +2,7 @@
 //! containers share. It begins empty: no file of the real machine is read or written.
 
 use clustersim_base::{SortedSet, Time};
+use clustersim_objects::images::Files;
 use serde_json::{Value, json};
 
 use super::fields::Fields;
@@ -11,7 +12,7 @@ use super::volumes::{check_volume_name, mountpoint};
 use crate::build::files::clean;
 use crate::docker::engine::Engine;
 use crate::docker::images::usage::Mounted;
-use crate::shell::tools::Files;
+use crate::shell::disk::{files_below, replace_below};
 
 #[derive(Clone, Debug, PartialEq)]
 enum Source {
@@ -94,6 +95,10 @@ impl Mount {
         Ok(Mount { is_writable: !fields.flag("ReadOnly"), propagation, ..Mount::new(source, target, mode)? })
     }
 
+    pub fn is_of_host(&self) -> bool {
+        matches!(self.source, Source::Bind(_))
+    }
+
     pub fn used(&self) -> (Mounted, String) {
         let mounted = match &self.source {
             Source::Volume(name, _) if name.is_empty() => Mounted::AnonymousVolume,
@@ -102,20 +107,6 @@ impl Mount {
         };
         (mounted, self.target.clone())
     }
-}
-
-/// The files at and below a path, by the rests of their paths.
-pub(super) fn files_below<'a>(files: &'a Files, folder: &'a str) -> impl Iterator<Item = (&'a str, &'a String)> {
-    let rests =
-        files.range(folder.to_owned()..).map_while(move |(path, text)| Some((path.strip_prefix(folder)?, text)));
-    rests.filter(|(rest, _)| rest.is_empty() || rest.starts_with('/'))
-}
-
-/// Replaces the files below a folder.
-fn replace_below(files: &mut Files, folder: &str, new: &Files) {
-    let old: Vec<String> = files_below(files, folder).map(|(rest, _)| format!("{folder}{rest}")).collect();
-    old.iter().for_each(|path| _ = files.remove(path));
-    files.extend(new.iter().map(|(rest, text)| (format!("{folder}{rest}"), text.clone())));
 }
 
 impl Engine {

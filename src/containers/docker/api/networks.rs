@@ -229,7 +229,15 @@ impl Engine {
 
     fn remove_network(&mut self, now: Time, name: &str) {
         self.publish_of_network(now, "destroy", name, None);
-        self.networks.remove(name);
+        let Some(removed) = self.networks.remove(name) else { return };
+        // A container that has run knows its networks by their ids (moby `getNetworkID`).
+        for container in self
+            .containers
+            .iter_mut()
+            .filter(|container| container.runs > 0 && container.networks.iter().any(|own| own == name))
+        {
+            container.removed_networks.entry(Name::new(name)).or_insert_with(|| removed.id.clone());
+        }
         self.leases.forget_floors();
     }
 
@@ -348,6 +356,9 @@ impl Engine {
     /// The addresses that a container has to take on a network.
     pub(in crate::docker) fn served_endpoints(&self, at: usize, name: &Name) -> Result<Vec<Endpoint>, Failure> {
         let missing = || Failure::new(format!("network {name} not found")).with_status(404);
+        if let Some(id) = self.containers[at].removed_networks.get(name) {
+            return Err(Failure::new(format!("network {id} not found")).with_status(404));
+        }
         let fixed = fixed_addresses(self.endpoint_settings(at, name)).unwrap_or_default();
         Ok(self.networks.get(name).ok_or_else(missing)?.endpoints(name, &fixed))
     }

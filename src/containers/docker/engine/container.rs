@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use clustersim_base::SortedMap;
 use clustersim_base::{Duration, Name, Time};
 
 use super::endpoints::Address;
@@ -66,6 +67,10 @@ pub struct Container {
     pub spec: ContainerSpec,
     pub created: Time,
     pub sandbox: Sandbox,
+    /// What its behaviour stands for.
+    pub software: crate::shell::interior::Software,
+    /// The program that a given behaviour has replaced.
+    pub own_program: Option<crate::docker::program::Program>,
     /// What the engine knows. `docker inspect` shows it when the container is not locked.
     pub state: ContainerState,
     /// What `docker inspect` showed last.
@@ -103,6 +108,8 @@ pub struct Container {
     pub is_gone: bool,
     /// The networks that it belongs to now.
     pub networks: Vec<Name>,
+    /// The ids of those that were removed since it ran.
+    pub removed_networks: SortedMap<Name, String>,
     /// The addresses that it took for its last run, each with its network.
     pub addresses: Vec<(Name, Address)>,
     pub link: Link,
@@ -133,6 +140,9 @@ impl Container {
             restarts: RestartManager::new(spec.restart, 0),
             networks: if spec.networks.is_empty() { vec![Name::new("bridge")] } else { spec.networks.clone() },
             addresses: Vec::new(),
+            removed_networks: SortedMap::new(),
+            software: Default::default(),
+            own_program: None,
             link: Link::default(),
             trail: Trail::default(),
             spec,

@@ -6,7 +6,7 @@ use super::health::ProbeResult;
 use super::steps::Flow;
 use super::timing::Phase;
 use super::{Answer, Engine, Failure, Timer};
-use crate::docker::launch::{Context, check_anywhere, check_user};
+use crate::docker::launch::{check_anywhere, check_user};
 use crate::docker::signal::Signal;
 use crate::docker::spec::{DockerVersion, Image};
 use crate::docker::state::Status;
@@ -166,11 +166,10 @@ impl Engine {
         } else if is_probe && self.runs_in_full(at, &asked.words) {
             return Ok(self.exec_for_client(now, at, asked, Default::default()));
         }
+        self.containers[at].sandbox.context = self.context_of(at, asked, false);
         let container = &mut self.containers[at];
         let (image, config) = (self.images.get(&container.spec.image), &container.spec.config);
         let workdir = asked.workdir.as_deref().unwrap_or(&config.workdir);
-        container.sandbox.context =
-            Context::new(workdir, &config.mounts, config.environment.iter().chain(&asked.environment));
         let usable = if image.is_none() { check_anywhere(workdir, &asked.words) } else { Ok(()) };
         usable
             .and_then(|()| container.sandbox.exec(now, &asked.words, image, is_probe))

@@ -2,6 +2,7 @@
 //! that the simulation knows nothing about are left out, so a template that names one fails.
 
 use clustersim_base::{Duration, Time};
+use clustersim_objects::images::STAND_IN;
 
 use super::container::Container;
 use crate::docker::client::status_word;
@@ -37,6 +38,7 @@ impl Container {
     /// The command line. Empty for a described behaviour, unless a client gave one.
     pub(in crate::docker) fn words(&self) -> &[String] {
         match &self.spec.program {
+            Program::Command(words) if words.first().is_some_and(|word| word == STAND_IN) => &self.spec.words,
             Program::Command(words) => words,
             Program::Behaviour(_) => self.spec.asked.as_ref().map_or(&[], |asked| &asked.words),
         }

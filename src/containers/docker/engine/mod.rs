@@ -17,6 +17,7 @@ pub(super) mod inspect;
 pub(super) mod memory;
 pub(super) mod network;
 pub mod pace;
+pub mod questions;
 pub mod resources;
 pub(super) mod served_commands;
 pub(super) mod starting;
@@ -29,7 +30,8 @@ use std::collections::VecDeque;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
-use clustersim_objects::image_reference::is_bare;
+
+use clustersim_objects::images::is_bare;
 
 use super::api::{Connection, Due, Served};
 use super::client::Printed;
@@ -42,6 +44,7 @@ use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Grace, Image, RestartPolicy};
 use super::state::{EngineEvent, EventKind};
 use super::story::{FailedCommand, NoteId, Story};
+use crate::docker::program::BehaviourRun;
 use crate::shell::rehearsal::Rehearsal;
 use crate::shell::sandbox::{FIRST, Notice};
 use crate::shell::survey::Survey;
@@ -436,6 +439,28 @@ impl Engine {
         }
     }
 
+    /// Gives the containers with this name or alias a behaviour, also later ones with the name.
+    /// `None` takes it back. Unknown software follows at once, and a simulated command from its
+    /// next start.
+    pub fn behave(&mut self, now: Time, name: &Name, conduct: Option<Conduct>) {
+        for at in Vec::from_iter(self.named(name).filter(|at| !self.containers[*at].is_gone)) {
+            let container = &mut self.containers[at];
+            let own = container.own_program.get_or_insert_with(|| container.spec.program.clone());
+            container.spec.program =
+                conduct.as_ref().map_or(own.clone(), |conduct| Program::Behaviour(conduct.behaviour(None)));
+            if let Program::Behaviour(behaviour) = &container.spec.program {
+                let run = BehaviourRun::new(now, behaviour, 0, container.spec.stop_signal);
+                let ready = run.ready_at();
+                container.sandbox.replace_behaviour(run);
+                self.at(ready, Timer::Presence { at });
+                self.schedule(at);
+                self.update_needs(now, at);
+            }
+        }
+        self.behaviours.remove(name);
+        self.behaviours.extend(conduct.map(|conduct| (name.clone(), conduct)));
+    }
+
     /// Ends a request and answers its client.
     pub(super) fn finish(&mut self, request: u64, answer: Result<Answer, Failure>) {
         if let Some(token) = self.requests.remove(&request).and_then(|request| request.token) {
@@ -510,6 +535,7 @@ impl Engine {
         self.schedule(at);
         self.share_files(at);
         let name = self.containers[at].spec.name.clone();
+        let mut questions = Vec::new();
         for notice in std::mem::take(&mut self.containers[at].sandbox.notices) {
             match notice {
                 Notice::Printed { process: FIRST, line } => {
@@ -523,6 +549,11 @@ impl Engine {
                 }
                 Notice::Printed { process, line } => self.exec_printed(at, process, &visible(line)),
                 Notice::Wrote { process, stream, text } => self.serve_output(now, at, process, stream, &visible(text)),
+                // The client of an exec reads the explanation, and the record does not depend on
+                // it.
+                Notice::Gap { process, .. } if process != FIRST && self.served.is_on => {}
+                Notice::Gap { why, .. } => self.shelf.assume(format!("in the container {name}, {why}")),
+                Notice::Asks { asker, question } => questions.push((asker, question)),
                 Notice::OutOfMemory { process } => self.out_of_memory(now, at, process),
                 Notice::Ended { process: FIRST, code } => {
                     self.containers[at].ended = Some((code, now));
@@ -537,6 +568,11 @@ impl Engine {
                 }
                 Notice::Ended { process, code } => self.exec_process_ended(now, at, process, code),
             }
+        }
+        for (asker, question) in questions {
+            let answer = self.answer_question(now, at, &question);
+            self.containers[at].sandbox.answer(now, asker, answer);
+            self.read_notices(now, at);
         }
     }
 
@@ -560,8 +596,15 @@ impl Engine {
                 Some(_) => {}
                 // Its start will fail.
                 None if check_anywhere(&spec.config.workdir, words).is_err() => {}
-                None => spec.program = Program::of_unknown_image(words, &spec.config.context()),
+                None if spec.words.is_empty() => {
+                    let words = words.clone();
+                    self.choose_program(spec, &words, false);
+                }
+                None => {}
             }
+        }
+        if spec.words.is_empty() {
+            spec.contents = self.contents_of(spec);
         }
         spec.config.resources.complete(spec.limits);
         spec.config.resources.check(self.machine.cpus, false).map_err(Failure::invalid)?;

@@ -151,7 +151,7 @@ impl Engine {
     }
 
     /// The container and the run whose network namespace this one uses.
-    fn namespace(&self, at: usize) -> (usize, u32) {
+    pub(super) fn namespace(&self, at: usize) -> (usize, u32) {
         self.containers[at].link.joined.unwrap_or((at, self.containers[at].runs))
     }
 
@@ -163,7 +163,7 @@ impl Engine {
         })
     }
 
-    fn share_a_network(&self, one: usize, other: usize) -> bool {
+    pub(super) fn share_a_network(&self, one: usize, other: usize) -> bool {
         let networks = |at: usize| {
             let all = self.containers[self.namespace(at).0].networks.iter();
             all.map(Name::as_str).filter(|name| *name != "none")
@@ -339,6 +339,7 @@ impl Engine {
             return Flow::End(Err(failure));
         }
         let container = &mut self.containers[at];
+        container.removed_networks.remove(&network);
         match (connects, is_member) {
             (true, true) => {
                 let text = format!("endpoint with name {} already exists in network {network}", container.spec.name);

@@ -5,37 +5,25 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Time};
+use clustersim_objects::images::{File, account};
 
 use super::exec::Process;
 use super::{Engine, Failure};
 use crate::build::config::DEFAULT_PATH;
-use crate::build::files::{clean, is_within};
 use crate::docker::launch::{Context, Lack, StartError, check_anywhere};
 use crate::docker::program::{Behaviour, Program};
 use crate::docker::spec::ContainerSpec;
+use crate::shell::disk::{self, absolute, is_shell};
 use crate::shell::interior::Interior;
 use crate::shell::interpreter::is_plain_shell;
+use crate::shell::rehearsal::Rehearsal;
 use crate::shell::streams::Streams;
 use crate::shell::survey::Survey;
 use crate::shell::syntax::call;
 use crate::shell::tools;
-use crate::shell::utilities::is_tool;
 
 /// The tools of busybox that run until they are stopped. `nc` does so with `-l`.
 const SERVERS: [&str; 5] = ["crond", "httpd", "inetd", "syslogd", "top"];
-/// The accounts of busybox, with their numbers.
-const ACCOUNTS: [(&str, u64); 9] = [
-    ("root", 0),
-    ("daemon", 1),
-    ("bin", 2),
-    ("sys", 3),
-    ("sync", 4),
-    ("mail", 8),
-    ("www-data", 33),
-    ("operator", 37),
-    ("nobody", 65_534),
-];
-
 /// A program that cannot be started.
 pub(in crate::docker) struct Missing {
     pub error: StartError,
@@ -50,18 +38,6 @@ impl Missing {
         failure.text.push_str(if self.is_certain { "" } else { " (this program is not simulated)" });
         failure
     }
-}
-
-fn absolute(workdir: &str, path: &str) -> String {
-    format!("/{}", clean(&if path.starts_with('/') { path.to_owned() } else { format!("{workdir}/{path}") }))
-}
-
-fn is_shell(path: &str) -> bool {
-    is_plain_shell(&[path.to_owned()])
-}
-
-fn is_script(text: &str) -> bool {
-    text.starts_with("#!") && text.lines().next().and_then(|line| line.rsplit(' ').next()).is_some_and(is_shell)
 }
 
 /// The commands of a command line or of its script, roughly: quotes don't count. None is empty.
@@ -79,34 +55,59 @@ fn commands(words: &[String]) -> Vec<Vec<&str>> {
     commands
 }
 
-fn account(name: &str) -> Option<u64> {
-    name.parse().ok().or_else(|| Some(ACCOUNTS.iter().find(|(known, _)| *known == name)?.1))
-}
-
 impl Engine {
-    /// The program of a new container. Unknown software is assumed to run on, as in a scenario. An
-    /// image that has only a system has no such software.
-    pub(in crate::docker) fn program_of_client(&self, spec: &ContainerSpec, words: &[String]) -> Program {
-        let command = Program::Command(words.to_vec());
+    /// Gives a new container the program for this command line. Unknown software is assumed to run
+    /// on. For a client, an image that has only a system has no such software.
+    pub(in crate::docker) fn choose_program(&self, spec: &mut ContainerSpec, words: &[String], is_of_client: bool) {
+        spec.contents = self.contents_of(spec);
+        spec.words = spec
+            .contents
+            .command_line(words)
+            .filter(|_| spec.config.entrypoint == 0 && spec.contents.entrypoint.is_empty())
+            .unwrap_or(words.to_vec());
+        spec.program = self.program_of(spec, is_of_client);
+    }
+
+    fn program_of(&self, spec: &ContainerSpec, is_of_client: bool) -> Program {
+        let (words, mut context) = (&spec.words, spec.config.context());
+        Arc::make_mut(&mut context.interior).image = spec.contents.clone();
+        let may_have = |name: &str| {
+            context.environment.get(name).is_some_and(|value| !value.is_empty()) || self.may_have_data(spec)
+        };
+        if let Some(script) = spec.contents.stand_in(words, &may_have) {
+            return Program::Command(script);
+        }
+        let command = Program::Command(words.clone());
+        let Some(first) = words.first() else { return Program::Behaviour(Behaviour::default()) };
         let is_server = |command: &Vec<&str>| match command[0].strip_prefix("/bin/").unwrap_or(command[0]) {
             "nc" => command.iter().any(|word| word.starts_with('-') && word.contains('l')),
+            "ping" => !command.iter().any(|word| word.starts_with('-') && word.contains(['c', 'w'])),
             name => SERVERS.contains(&name),
         };
-        let Some(first) = words.first() else { return Program::Behaviour(Behaviour::default()) };
-        if is_tool(first) || is_plain_shell(words) || self.is_described(&spec.name) {
+        let serves_files = spec.contents.web_root.is_some() && spec.contents.is_software(words);
+        if is_plain_shell(words) || self.is_described(&spec.name) {
             return command;
-        } else if commands(words).iter().any(is_server) {
+        } else if is_of_client && (serves_files || commands(words).iter().any(is_server)) {
             return Program::Behaviour(Behaviour { ready_after: Some(Duration::ZERO), ..Behaviour::default() });
-        } else if self.system_of(spec).is_some() {
+        } else if is_of_client && self.system_of(spec).is_some() {
             return command;
         }
-        let files = self.files_of_image(spec);
-        let path = words.get(usize::from(is_shell(first))).map(|path| absolute(&spec.config.workdir, path));
-        let script = path.and_then(|path| files.get(&path)).filter(|text| is_shell(first) || is_script(text));
-        let surveyed = script.map_or(words.to_vec(), |text| ["sh", "-c", text].map(str::to_owned).to_vec());
-        match Program::of_unknown_image(&surveyed, &spec.config.context()) {
-            Program::Command(_) => command,
-            unknown @ Program::Behaviour(_) => unknown,
+        let script = match context.program(first, &mut spec.contents.files.clone()) {
+            disk::Program::Lacking(_) | disk::Program::WithoutInterpreter => return command,
+            disk::Program::Tool if first == "cat" => return command,
+            disk::Program::Script { text, .. } => Some(text),
+            disk::Program::Shell => words
+                .get(1)
+                .and_then(|path| spec.contents.files.get(&absolute(&spec.config.workdir, path)))
+                .map(|file| file.text.clone()),
+            disk::Program::Tool | disk::Program::Unknown => None,
+        };
+        let surveyed = script.map_or(words.clone(), |text| vec!["sh".to_owned(), "-c".to_owned(), text]);
+        // A survey can't follow an entry point that passes its arguments on.
+        let is_rehearsed = || Rehearsal::is_whole(words, &context);
+        match Program::of_unknown_image(&surveyed, &context) {
+            unknown @ Program::Behaviour(_) if !is_rehearsed() => unknown,
+            Program::Behaviour(_) | Program::Command(_) => command,
         }
     }
 
@@ -114,29 +115,26 @@ impl Engine {
     /// and the shell knows each program of the check.
     pub(in crate::docker) fn runs_in_full(&self, at: usize, words: &[String]) -> bool {
         let spec = &self.containers[at].spec;
-        let is_assumed = |part: &str| tools::exists(part.rsplit('/').next().unwrap_or(part)) && !is_tool(part);
+        let is_brief = |name: &str| tools::exists(name) && !tools::is_tool(name) && !is_shell(name);
         spec.asked.is_some()
             && matches!(spec.program, Program::Command(_))
-            && (words.first().is_some_and(|first| is_tool(first))
-                || !Survey::of(words).has_unknown
-                    && !commands(words).iter().any(|it| is_assumed(it[0]) && !is_shell(it[0])))
+            && !Survey::of(words).has_unknown
+            && !commands(words).iter().any(|command| is_brief(disk::base_name(command[0])))
     }
 
     /// Fails if a client's command does not begin with a program that is simulated.
     pub(in crate::docker) fn check_program(&self, at: usize, workdir: &str, words: &[String]) -> Result<(), Missing> {
         check_anywhere(workdir, words).map_err(|error| Missing { error, is_certain: true })?;
         let (container, path) = (&self.containers[at], words.first().map_or("", String::as_str));
-        let is_small = matches!(self.system_of(&container.spec).as_deref(), Some("alpine" | "busybox"));
-        let whole = absolute(workdir, path);
-        let file = container.sandbox.files.get(&whole).filter(|_| path.contains('/'));
-        let lacks_bash = is_small && path.ends_with("bash") && is_shell(path);
-        if is_tool(path) || is_shell(path) && !lacks_bash || file.is_some_and(|text| is_script(text)) {
-            return Ok(());
-        }
-        let has_tools = ["bin", "sbin", "usr"].iter().any(|folder| is_within(&whole[1..], folder));
-        let is_absent = file.is_none() && !has_tools && !container.spec.config.mounts.is_shared(&whole);
-        let lack = if path.contains('/') { Lack::Missing } else { Lack::NotInPath };
-        let is_certain = lacks_bash || is_small && lack == Lack::Missing && is_absent;
+        let context = self.context_of(at, &Process { workdir: Some(workdir.to_owned()), ..Process::default() }, false);
+        let (lack, is_certain) = match context.program(path, &mut container.sandbox.files.clone()) {
+            disk::Program::Shell
+            | disk::Program::Tool
+            | disk::Program::Script { .. }
+            | disk::Program::WithoutInterpreter => return Ok(()),
+            disk::Program::Lacking(lack) => (lack, true),
+            disk::Program::Unknown => (if path.contains('/') { Lack::Missing } else { Lack::NotInPath }, false),
+        };
         Err(Missing { error: StartError { path: path.to_owned(), lack }, is_certain })
     }
 
@@ -149,8 +147,8 @@ impl Engine {
         Ok(())
     }
 
-    /// The variables, the user and the known files of a client's process.
-    pub(in crate::docker) fn context_of_client(&self, at: usize, process: &Process, has_terminal: bool) -> Context {
+    /// The variables, the user and the known files of a process.
+    pub(in crate::docker) fn context_of(&self, at: usize, process: &Process, has_terminal: bool) -> Context {
         let (id, spec) = (&self.containers[at].id, &self.containers[at].spec);
         let (config, hostname) = (&spec.config, spec.config.hostname.as_deref().unwrap_or(&id[..12]));
         let user = process.user.as_deref().or(spec.user.as_deref()).unwrap_or("root");
@@ -165,13 +163,17 @@ impl Engine {
             user: account(user),
             group: account(group).unwrap_or(0),
             workdir,
-            files: [("/etc/hostname".to_owned(), format!("{hostname}\n"))].into(),
+            files: [("/etc/hostname".to_owned(), File::new(format!("{hostname}\n")))].into(),
+            image: spec.contents.clone(),
+            may_install: matches!(spec.program, Program::Behaviour(_))
+                && spec.words.first().is_some_and(|word| is_shell(word)),
+            has_software: matches!(spec.program, Program::Behaviour(_)),
             mounts: self.known_mounts(at),
             started: Some(Time::ZERO + self.served.calendar.shift()),
-            explains: true,
+            explains: self.served.is_on,
             ..Interior::default()
         };
-        Context { interior: Some(Arc::new(interior)), ..context }
+        Context { interior: Arc::new(interior), ..context }
     }
 
     /// Starts the command of a container that a client has created.
@@ -187,11 +189,37 @@ impl Engine {
         if !init {
             self.check_program(at, &spec.config.workdir, words)?;
         }
-        let context = self.context_of_client(at, &Process::default(), streams.has_terminal);
+        let context = self.context_of(at, &Process::default(), streams.has_terminal);
         let sandbox = &mut self.containers[at].sandbox;
         sandbox.context = context;
-        sandbox.start_with_streams(now, words, streams, init);
+        sandbox.start_command(now, words, Some(streams), init);
         Ok(())
+    }
+
+    /// Runs the command line of a container up to its software, for the files that it writes
+    /// before.
+    pub(in crate::docker) fn prepare_software(&mut self, at: usize) {
+        let container = &mut self.containers[at];
+        let sandbox = &mut container.sandbox;
+        container.software =
+            Rehearsal::software(&container.spec.words, &sandbox.context, std::mem::take(&mut sandbox.files));
+        sandbox.files = std::mem::take(&mut container.software.files);
+    }
+
+    /// Whether Docker Compose waits for the end of this container. It says so in the labels of the
+    /// others.
+    pub(in crate::docker) fn is_awaited_job(&self, at: usize) -> bool {
+        let label = |spec: &ContainerSpec, name: &str| {
+            spec.config.labels.get(&format!("com.docker.compose.{name}")).cloned().unwrap_or_default()
+        };
+        let own = &self.containers[at].spec;
+        let wanted = format!("{}:service_completed_successfully", label(own, "service"));
+        let mut others =
+            self.containers().map(|other| &other.spec).filter(|other| label(other, "project") == label(own, "project"));
+        own.asked.is_some()
+            && !self.is_described(&own.name)
+            && !label(own, "service").is_empty()
+            && others.any(|other| label(other, "depends_on").split(',').any(|need| need.starts_with(&wanted)))
     }
 
     /// Starts a further process for a client, and returns its number.
@@ -202,9 +230,9 @@ impl Engine {
         process: &Process,
         streams: Rc<Streams>,
     ) -> u32 {
-        let context = self.context_of_client(at, process, streams.has_terminal);
+        let context = self.context_of(at, process, streams.has_terminal);
         let sandbox = &mut self.containers[at].sandbox;
         sandbox.context = context;
-        sandbox.exec_with_streams(now, &process.words, streams)
+        sandbox.exec_command(now, &process.words, Some(streams))
     }
 }

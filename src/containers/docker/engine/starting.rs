@@ -79,7 +79,14 @@ impl Engine {
         if let Some(text) = config.resources.refused_by_kernel(&container.id) {
             return self.not_started(now, at, Failure::start(128, format!("{cause}: {text}: unknown")));
         }
-        container.sandbox.context = config.context();
+        self.containers[at].sandbox.context = self.context_of(at, &Default::default(), false);
+        let is_job = self.is_awaited_job(at);
+        if let Program::Behaviour(behaviour) = &mut self.containers[at].spec.program {
+            behaviour.completes_after = behaviour.completes_after.or(is_job.then_some(crate::docker::program::READY));
+            self.prepare_software(at);
+        }
+        let container = &mut self.containers[at];
+        let config = &container.spec.config;
         let image = self.images.get(&container.spec.image).cloned().unwrap_or_default();
         let init = container.spec.init;
         let launched = match &container.spec.program {

@@ -2,9 +2,14 @@
 //! inherits, the files that it writes, and its volumes.
 
 use clustersim_base::{Digest, Duration, Name, SortedMap, Time};
-use clustersim_objects::image_reference::{self, canonical, is_bare, repository};
+use clustersim_objects::image_reference::{self, canonical, repository};
+use clustersim_objects::images::Files;
+use clustersim_objects::images::is_bare;
+use clustersim_objects::images::{Contents, well_known};
+use std::sync::Arc;
 
 use super::command::VolumeCommand;
+use super::contents;
 use super::transfers::{TransferError, Transferred};
 use super::usage::{Mounted, PullPolicy};
 use super::words::{self, long, short};
@@ -12,13 +17,13 @@ use super::{HostImages, Job, Printed, Wait, from_daemon, written};
 use crate::build::DEFAULT_PLATFORM;
 use crate::build::config::{Config, DEFAULT_PATH, HealthConfig, Nothing};
 use crate::build::files::{Entry, Found, Layer, Snapshot, clean, digest_texts, is_within};
+use crate::build::store::Stored;
 use crate::build::store::{Use, chains};
 use crate::docker::client::template::{Data, align};
 use crate::docker::engine::{Api, Engine, Failure};
 use crate::docker::program::Program;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{ContainerSpec, HealthCheck, Image};
-use crate::shell::tools::Files;
 
 /// What a container got from its image.
 pub(super) struct Attached {
@@ -50,6 +55,19 @@ pub(in crate::docker) struct Volume {
 }
 
 impl HostImages {
+    fn known(&self, image: &str) -> Option<&Arc<Contents>> {
+        self.plan.as_ref().and_then(|plan| plan.stated.own(image)).or_else(|| well_known(image))
+    }
+
+    fn base_of(&self, image: &Stored) -> Option<&Contents> {
+        self.known(image.unknown_base.as_ref()?).map(|base| &**base)
+    }
+
+    /// The configuration of an image, with that of its base.
+    pub(super) fn config_of(&self, image: &Stored) -> Config {
+        contents::with_base(&image.metadata.config, self.base_of(image))
+    }
+
     pub(super) fn files_of_container(&self, short_id: &str) -> Option<&Snapshot> {
         self.containers.values().find(|attached| attached.id.starts_with(short_id)).map(|attached| &attached.files)
     }
@@ -169,7 +187,7 @@ impl Engine {
         let (mut config, base) = match self.shelf.named(&spec.image) {
             Ok(id) => {
                 let image = self.shelf.image(id);
-                let config = merged(spec, &image.metadata.config);
+                let config = merged(spec, &self.shelf.config_of(image));
                 self.inherit(id, spec).map_err(Failure::invalid)?;
                 (config, image.unknown_base.as_deref())
             }
@@ -204,13 +222,32 @@ impl Engine {
             None => &spec.image,
         };
         let system = repository(name).rsplit('/').next()?.to_owned();
-        (is_bare(name) && !matches!(system.as_str(), "golang" | "python" | "ruby")).then_some(system)
+        well_known(name)?.is_whole.then_some(system)
     }
 
-    /// The known files of a container's image.
-    pub(in crate::docker) fn files_of_image(&self, spec: &ContainerSpec) -> Files {
-        let image = spec.image_use.id.and_then(|id| self.shelf.store.images.get(&id));
-        image.map(|image| written::files_of(&image.files, &self.shelf.texts)).unwrap_or_default()
+    /// What is known about the image of a container. The image of a described one may only stand in
+    /// for another.
+    pub(in crate::docker) fn contents_of(&self, spec: &ContainerSpec) -> Arc<Contents> {
+        match spec.image_use.id.and_then(|id| self.shelf.store.images.get(&id)) {
+            _ if self.is_described(&spec.name) => Arc::default(),
+            Some(image) => Arc::new(contents::of_image(image, self.shelf.base_of(image), &self.shelf.texts)),
+            None if let Some(known) = self.shelf.known(&spec.image) => known.clone(),
+            None if self.images.contains_key(&spec.image) => {
+                Arc::new(Contents { programs: vec!["busybox".to_owned()], ..Contents::default() })
+            }
+            None => Arc::default(),
+        }
+    }
+
+    /// Whether a new container mounts data that an earlier one, or the host, may have set up.
+    pub(in crate::docker) fn may_have_data(&self, spec: &ContainerSpec) -> bool {
+        spec.image_use.mounts.iter().any(|(mounted, path)| match mounted {
+            Mounted::Volume(name) => self.shelf.volumes.get(name).is_some_and(|volume| {
+                volume.users.iter().any(|at| matches!(self.containers[*at].spec.program, Program::Behaviour(_)))
+            }),
+            Mounted::Other => path.starts_with("/var/lib/"),
+            Mounted::AnonymousVolume => false,
+        })
     }
 
     /// The id of the image with this name, as [`Engine::image_id`] has it.
@@ -264,7 +301,7 @@ impl Engine {
 
     fn inherit(&self, id: Digest, spec: &mut ContainerSpec) -> Result<(), String> {
         let image = self.shelf.image(id);
-        let config = merged(spec, &image.metadata.config);
+        let config = merged(spec, &self.shelf.config_of(image));
         spec.image_use.id = Some(id);
         if let Program::Command(words) = &mut spec.program
             && (spec.image_use.arguments.is_some() || words.is_empty())

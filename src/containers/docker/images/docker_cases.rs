@@ -171,9 +171,10 @@ fn differences(case: &Value) -> Vec<String> {
         // An engine without a bridge warns about it in each build.
         let wanted = step["stdout"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let wanted: Vec<&str> = wanted.filter(|line| !line.contains("IPv4 forwarding is disabled")).collect();
-        // The tools of the small shell print no errors and no statistics.
+        // Our tools print no statistics, and a step has their errors in its standard output.
         let is_simulated = |line: &&str| !line.contains(" records ") && !line.starts_with("cat: ");
         let errors: Vec<&str> = step["stderr"].as_str().unwrap_or_default().lines().filter(is_simulated).collect();
+        let stdout = Vec::from_iter(stdout.lines().filter(is_simulated)).join("\n");
         // Images of the same second have no order.
         let is_ordered = !command.contains("docker images") && !command.ends_with("df -v");
         // A prune takes tags in the order of a Go map, and their order decides that of the ids.

@@ -11,6 +11,7 @@ mod building;
 mod claim;
 pub mod command;
 pub(super) mod containers;
+mod contents;
 #[cfg(test)]
 mod docker_cases;
 mod inspect;
@@ -22,7 +23,7 @@ pub mod transfers;
 pub mod usage;
 pub mod words;
 pub mod workdir;
-pub(crate) mod written;
+pub mod written;
 
 use std::sync::Arc;
 
@@ -49,6 +50,7 @@ use crate::build::store::{Store, Stored};
 /// What a host needs to manage images.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ImagePlan {
+    pub stated: clustersim_objects::images::Stated,
     /// The files of the folder in which commands are typed, by path. The path of an empty folder
     /// ends with `/`.
     pub files: SortedMap<String, WorkFile>,
@@ -219,7 +221,7 @@ impl HostImages {
         Duration::from_secs(1).scale(bytes, self.plan().disk_rate.max(1))
     }
 
-    fn assume(&mut self, text: String) {
+    pub(in crate::docker) fn assume(&mut self, text: String) {
         self.messages.push(Message::Assumed(text));
     }
 

@@ -15,7 +15,8 @@ use crate::shell::tools;
 
 /// Tools that do the same in every image.
 const WRITERS: [&str; 8] = ["dd", "echo", "false", "printf", "seq", "sleep", "touch", "true"];
-/// Tools that change folders or modes, which scripts don't keep.
+/// Tools that change folders or modes, which stay unknown in a layer. Released journals name the
+/// ids of such images.
 const CHANGERS: [&str; 3] = ["chmod", "chown", "mkdir"];
 /// Tools that may fail only because the files of the image are unknown.
 const READERS: [&str; 3] = ["[", "rm", "test"];
@@ -49,17 +50,24 @@ impl HostRunner {
         }
         let environment =
             execution.variables.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
-        let (context, before) =
-            (Context { environment, ..Context::default() }, written::files_of(execution.files, &self.texts));
+        let (context, before) = (
+            Context { environment, ..Context::new(execution.working_dir, &Default::default(), []) },
+            written::files_of(execution.files, &self.texts),
+        );
         let mut rehearsal =
             Rehearsal::start(&["sh".to_owned(), flag.clone(), script.clone()], &context, before.clone(), false);
         rehearsal.budget = MOST_COMMANDS;
         let Exit { after, code: status } = rehearsal.run(Duration::MAX)?;
         // 127: the script called a tool that the shell lacks.
-        if status == 127 || status != 0 && uses(&READERS) {
+        if status == 127 || status != 0 && (uses(&READERS) || uses(&CHANGERS)) {
             return None;
         }
-        let mut layer = written::changes(&before, rehearsal.files(), execution.working_dir, execution.files);
+        let mut after_run = rehearsal.files().clone();
+        after_run.retain(|path, _| !path.ends_with('/') || before.contains_key(path));
+        for (path, file) in after_run.iter_mut() {
+            (file.mode, file.owner) = before.get(path).map_or((0o644, 0), |old| (old.mode, old.owner));
+        }
+        let mut layer = written::changes(&before, &after_run, execution.working_dir, execution.files);
         if uses(&CHANGERS) || uses(&["rm"]) && layer.is_empty() {
             layer = Layer { size: layer.size(), unknown: Some(self.unknown(0, execution.key)), ..layer };
         }

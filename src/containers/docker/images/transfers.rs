@@ -6,6 +6,7 @@ use std::sync::Arc;
 use clustersim_base::words::count;
 use clustersim_base::{Digest, Duration, SortedSet, Time};
 use clustersim_objects::image_reference::{DEFAULT_HOST, canonical, host, is_official, repository};
+use clustersim_objects::images::{Contents, Stated};
 
 use serde_json::json;
 
@@ -93,6 +94,15 @@ impl Shipped {
         };
         let id = combine(image.files.layers.iter().map(|layer| layer.identity()).chain([digest_texts(["image"])]));
         Shipped { id, made: vec![Made::default(); image.history.len()], image, texts: Vec::new(), platform: None }
+    }
+
+    pub fn id(&self) -> Digest {
+        self.id
+    }
+
+    pub fn contents(&self, stated: &Stated) -> Contents {
+        let base = self.image.unknown_base.as_ref().and_then(|base| stated.find(base));
+        super::contents::of_image(&self.image, base.map(|base| &**base), &self.texts.iter().cloned().collect())
     }
 
     pub fn layers(&self) -> &Snapshot {

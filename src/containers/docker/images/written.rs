@@ -4,12 +4,13 @@
 //! `dd`, are a placeholder in that text: the number between two NUL characters.
 
 use clustersim_base::{Digest, SortedMap};
+use clustersim_objects::images::File;
+use clustersim_objects::images::Files;
 
 use crate::build::files::{Entry, Layer, Node, Snapshot, Tree, clean, digest_of, is_within};
-use crate::shell::tools::Files;
 
 /// The most files of an image that a script sees. Each container has a copy of the list.
-const MOST_FILES: usize = 10_000;
+pub(super) const MOST_FILES: usize = 10_000;
 
 /// Stands for this many bytes.
 pub fn placeholder(bytes: u64) -> String {
@@ -18,7 +19,7 @@ pub fn placeholder(bytes: u64) -> String {
 
 /// A text without its placeholders.
 pub fn visible(text: String) -> String {
-    if text.contains('\0') { text.split('\0').step_by(2).collect() } else { text }
+    text.split('\0').step_by(2).collect::<String>().replace(crate::shell::interior::INVENTED, "")
 }
 
 /// At most 1 TiB, so that sums of files cannot overflow.
@@ -43,9 +44,11 @@ pub(super) fn known_files(image: &Snapshot) -> Tree {
 pub(super) fn files_of(image: &Snapshot, texts: &SortedMap<Digest, String>) -> Files {
     let file = |(path, entry): (String, Entry)| match entry.node {
         Node::File { size, content } => {
-            Some((format!("/{path}"), texts.get(&content).cloned().unwrap_or_else(|| placeholder(size))))
+            let text = texts.get(&content).cloned().unwrap_or_else(|| placeholder(size));
+            Some((format!("/{path}"), File { text, mode: entry.mode, owner: entry.uid.into() }))
         }
-        Node::Folder | Node::Link(_) | Node::Unknown(_) => None,
+        Node::Folder => Some((format!("/{path}/"), File { mode: entry.mode, ..File::folder(entry.uid.into()) })),
+        Node::Link(_) | Node::Unknown(_) => None,
     };
     known_files(image).into_iter().filter_map(file).take(MOST_FILES).collect()
 }
@@ -55,12 +58,12 @@ pub(super) fn changes(before: &Files, after: &Files, folder: &str, image: &Snaps
     let absolute =
         |path: &str| clean(&if path.starts_with('/') { path.to_owned() } else { format!("{folder}/{path}") });
     let mut layer = Layer::default();
-    for (path, text) in after.iter().filter(|(path, text)| before.get(*path) != Some(*text)) {
+    for (path, File { text, mode, owner }) in after.iter().filter(|(path, file)| before.get(*path) != Some(*file)) {
         let entry =
             if path.ends_with('/') { Entry::FOLDER } else { Entry::file(size_of(text), digest_of(text.as_bytes())) };
         let path = absolute(path);
         if !["dev", "proc", "sys"].iter().any(|system| is_within(&path, system)) {
-            layer.add(&path, entry, image);
+            layer.add(&path, Entry { mode: *mode, uid: *owner as u32, ..entry }, image);
         }
     }
     layer.changes.extend(before.keys().filter(|path| !after.contains_key(*path)).map(|path| (absolute(path), None)));
@@ -70,5 +73,5 @@ pub(super) fn changes(before: &Files, after: &Files, folder: &str, image: &Snaps
 /// The contents of the files that a script has written, by digest.
 pub(super) fn new_texts(before: &Files, after: &Files) -> Vec<(Digest, String)> {
     let written = after.iter().filter(|(path, text)| before.get(*path) != Some(*text));
-    written.map(|(_, text)| (digest_of(text.as_bytes()), text.clone())).collect()
+    written.map(|(_, File { text, .. })| (digest_of(text.as_bytes()), text.clone())).collect()
 }

@@ -1,4 +1,4 @@
-//! Processes that a client of the Engine API has started. They have an input and two outputs.
+//! Processes that a client has started. They can have an input and two outputs.
 
 use std::rc::Rc;
 
@@ -6,7 +6,6 @@ use clustersim_base::Time;
 
 use super::{FIRST, Job, Notice, Sandbox};
 use crate::docker::signal::Signal;
-use crate::shell::interior::Inside;
 use crate::shell::streams::Streams;
 
 /// An output of a process, with its number in the frames of the Engine API.
@@ -27,23 +26,15 @@ pub struct Listed<'a> {
 }
 
 impl Sandbox {
-    /// The job of the process `root`, in the interior of the context.
-    fn job_with_streams(&mut self, root: u32, words: &[String], streams: Rc<Streams>) -> Job {
-        let interior = self.context.interior.clone().unwrap_or_default();
-        let inside = Rc::new(Inside { interior, streams: Some(streams), ..Inside::default() });
-        self.streams.insert(root, Rc::clone(&inside));
-        self.shell_within(words, inside)
-    }
-
     /// Starts process 1.
-    pub fn start_with_streams(&mut self, now: Time, words: &[String], streams: Rc<Streams>, init: bool) {
-        let job = self.job_with_streams(FIRST, words, streams);
+    pub fn start_command(&mut self, now: Time, words: &[String], streams: Option<Rc<Streams>>, init: bool) {
+        let job = self.command(FIRST, words, streams);
         self.begin(now, job, init);
     }
 
     /// Starts another process, and returns its number.
-    pub fn exec_with_streams(&mut self, now: Time, words: &[String], streams: Rc<Streams>) -> u32 {
-        let job = self.job_with_streams(self.next, words, streams);
+    pub fn exec_command(&mut self, now: Time, words: &[String], streams: Option<Rc<Streams>>) -> u32 {
+        let job = self.command(self.next, words, streams);
         let process = self.add(now, None, job);
         self.name(process, words.join(" "));
         self.settle(now);
@@ -54,6 +45,10 @@ impl Sandbox {
         if let Some(process) = self.processes.get_mut(&number).filter(|_| !command.is_empty()) {
             process.command = command;
         }
+    }
+
+    pub fn has_readers(&self) -> bool {
+        self.processes.values().any(|process| process.reads)
     }
 
     /// Lets the processes go on that wait for input.
@@ -89,7 +84,7 @@ impl Sandbox {
             let memory = match &process.job {
                 Job::Shell(shell) => shell.memory(),
                 Job::Tool { effect, .. } => effect.memory.min(self.memory),
-                Job::Init { .. } | Job::Behaviour(_) | Job::Answer { .. } => 0,
+                Job::Absent | Job::Init { .. } | Job::Behaviour(_) | Job::Answer { .. } => 0,
             };
             Listed { number: *number, parent: process.parent, command: &process.command, memory }
         })

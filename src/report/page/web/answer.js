@@ -23,11 +23,20 @@ export function answer() {
       "div.words",
       {},
       h("h2", {}, headline),
+      addresses(),
       answer.lines.map((line) => h("p", {}, line)),
       limits,
     ),
     h("div.figures", {}, numbers),
   );
+}
+
+/** The local addresses of published ports and Services, while `sim serve` runs. */
+function addresses() {
+  const links = (run.page.addresses ?? []).map(([target, url]) =>
+    h("li", {}, `${target}: `, h("a", { href: url, target: "_blank", rel: "noreferrer" }, url)),
+  );
+  return links.length > 0 && h("ul.addresses", { "aria-label": "Local addresses" }, links);
 }
 
 /** @param {string[]} texts */

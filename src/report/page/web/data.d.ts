@@ -30,6 +30,7 @@ interface Page {
   sections: { title: string; lines: Line[]; text: string }[];
   table: Table | null;
   leftOut: string[];
+  addresses?: [string, string][];
   end: Millis;
   quiet: [Millis, Millis][];
   looks: Style[];

@@ -37,9 +37,10 @@ function move(sign) {
 
 /** @param {number} sign */
 function neighbour(sign) {
-  const [item, current] = [selectedItem(), selectedFact()?.fact ?? -1];
+  const [item, current] = [selectedItem(), selectedFact() ?? { at: -1, fact: -1 }];
   const facts = item ? run.factsOf(item) : run.facts;
-  select(sign > 0 ? facts.find((it) => it.fact > current) : facts.findLast((it) => it.fact < current));
+  const beyond = facts.filter((it) => sign * (it.at - current.at || it.fact - current.fact) > 0);
+  select(beyond.at(sign > 0 ? 0 : -1));
 }
 
 /** @param {number} sign */

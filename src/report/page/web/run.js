@@ -45,7 +45,7 @@ export class Run {
       const links = { cause: this.factsByNumber.get(cause[row]), item: this.item(item[row]) };
       this.factsByNumber.set(fact, { fact, at: at[row], tone: tone[row], text: text[row], ...links });
     });
-    this.facts = [...this.factsByNumber.values()];
+    this.facts = [...this.factsByNumber.values()].sort((one, other) => one.at - other.at);
     this.factsByItem = Map.groupBy(this.facts, (fact) => fact.item);
   }
 

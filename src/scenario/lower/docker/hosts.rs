@@ -16,6 +16,7 @@ use clustersim_simulator::docker::{HostFault, SharedImages};
 use clustersim_simulator::engine::plan;
 use clustersim_simulator::models::registry::Trouble;
 
+use super::beside::container_name;
 use super::files::MAX_SIZE;
 use crate::file::{self, DockerHost, DockerImageClaim, Images, Scenario, StepCost};
 use crate::lower::{Lowering, at};
@@ -165,8 +166,14 @@ impl Lowering<'_> {
 
     /// The indexes of the hosts that a fault hits.
     pub fn hosts_of_fault(&mut self, fault: &file::Fault, path: &str, hosts: &[Name]) -> Vec<usize> {
+        if let Some(change) = &fault.behaviour {
+            return Vec::from_iter(
+                self.on_a_host(container_name(&change.workload), hosts, &at(&at(path, "behaviour"), "workload"))
+                    .map(|(host, _)| host),
+            );
+        }
         if let Some(crash) = &fault.container_crash {
-            let found = self.on_a_host(&crash.workload, hosts, &at(path, "containerCrash.workload"));
+            let found = self.on_a_host(container_name(&crash.workload), hosts, &at(path, "containerCrash.workload"));
             return found.map(|(host, _)| host).into_iter().collect();
         }
         if let Some(names) = &fault.kill {
@@ -232,8 +239,11 @@ impl Lowering<'_> {
         hosts: usize,
     ) -> (Option<Arc<ImagePlan>>, SharedImages) {
         let commands = || typed.iter().filter_map(Typed::image_command);
-        let is_asked =
-            written.images.is_some() || !written.hosts.is_empty() || written.files.is_some() || self.is_served;
+        let is_asked = written.images.is_some()
+            || !written.hosts.is_empty()
+            || written.files.is_some()
+            || scenario.cluster.is_some()
+            || self.is_served;
         if !is_asked && !commands().any(ImageCommand::needs_images) {
             return (None, SharedImages::default());
         }
@@ -244,8 +254,9 @@ impl Lowering<'_> {
             return (Some(Arc::default()), SharedImages::default());
         }
         let usual = Images::default();
-        let images = written.images.as_ref().unwrap_or(&usual);
-        if images.disk.is_some() {
+        let images =
+            scenario.cluster.as_ref().map(|cluster| &cluster.images).or(written.images.as_ref()).unwrap_or(&usual);
+        if images.disk.is_some() && scenario.cluster.is_none() {
             self.error("docker.images.disk", "this field needs a cluster".to_owned(), |error| error);
         }
         let mut catalog = self.images(images);
@@ -261,7 +272,13 @@ impl Lowering<'_> {
         let mut used: SortedSet<String> =
             possible_names(scenario, written, &files).map(|name| host(name).to_owned()).collect();
         used.insert(DEFAULT_HOST.to_owned());
-        used.extend(images.registries.keys().filter(|_| written.compose.is_some() || self.is_served).cloned());
+        used.extend(
+            images
+                .registries
+                .keys()
+                .filter(|_| written.compose.is_some() || self.is_served || scenario.cluster.is_some())
+                .cloned(),
+        );
         self.add_servers(images, &used, &mut catalog);
         for mirror in catalog.servers.iter_mut().filter_map(|server| server.mirror.as_mut()) {
             mirror.machines = (0..hosts as u32).map(MachineId).collect();
@@ -271,9 +288,16 @@ impl Lowering<'_> {
             (text.clone(), Cost { takes: cost.takes.map(|span| span.0), size: cost.unpacked_size.map(|size| size.0) })
         };
         let costs = written.costs.iter().map(cost).collect();
-        let plan = ImagePlan { files, costs, disk_rate: catalog.unpack_rate, start: self.start };
+        let plan = ImagePlan {
+            stated: catalog.stated.clone(),
+            files,
+            costs,
+            disk_rate: catalog.unpack_rate,
+            start: self.start,
+        };
         let bandwidth = written.bandwidth.map_or(BANDWIDTH, |bandwidth| bandwidth.0);
-        (Some(Arc::new(plan)), SharedImages { catalog: Arc::new(catalog), bandwidth, own, troubles: Vec::new() })
+        let field = if scenario.cluster.is_some() { "cluster.images" } else { "docker.images" };
+        (Some(Arc::new(plan)), SharedImages { field, catalog: Arc::new(catalog), bandwidth, own, troubles: Vec::new() })
     }
 
     pub fn image_claim(

@@ -1,5 +1,6 @@
-//! Lowers a scenario with a Docker host instead of a cluster.
+//! Lowers a scenario with Docker hosts.
 
+mod beside;
 pub(super) mod compose;
 pub(super) mod files;
 pub(super) mod hosts;
@@ -33,7 +34,10 @@ const MAX_ENTRIES: usize = 5000;
 
 impl Lowering<'_> {
     pub fn docker(&mut self, scenario: &Scenario, written: &DockerHost) -> Plan {
-        self.nothing_of_kubernetes(scenario);
+        let is_alone = scenario.cluster.is_none();
+        if is_alone {
+            self.nothing_of_kubernetes(scenario);
+        }
         let nothing =
             Plan::nothing(Name::new(&scenario.name), Name::new(&scenario.description), scenario.seed, self.start);
         let Scenario { steps, faults, traffic, expectations, .. } = scenario;
@@ -68,7 +72,11 @@ impl Lowering<'_> {
             commands.extend(compose::commands(project, &hosts[0]));
         }
         let lowered = |(index, fault): (usize, &file::Fault)| {
-            self.host_fault(fault, &format!("faults[{index}]"), &hosts, managed.is_some())
+            if is_alone || self.is_fault_of_hosts(fault) {
+                self.host_fault(fault, &format!("faults[{index}]"), &hosts, managed.is_some())
+            } else {
+                None
+            }
         };
         let mut faults: Vec<HostFault> = scenario.faults.iter().enumerate().filter_map(lowered).collect();
         for fault in faults.extract_if(.., |_| scenario.served.is_none()) {
@@ -102,17 +110,17 @@ impl Lowering<'_> {
         other_hosts[0].services =
             project.iter().flat_map(|project| run::services(project, written.skip_probes)).collect();
         other_hosts[0].project.clone_from(&project);
-        if scenario.served.is_none() {
+        if scenario.served.is_none() && is_alone {
             self.unknown_containers(scenario, written, &other_hosts);
         }
         let host = other_hosts.remove(0);
-        let requests = self.docker_requests(scenario);
+        let requests = if is_alone { self.docker_requests(scenario) } else { Vec::new() };
         let expectations = self.docker_expectations(scenario, &requests, (&hosts, host.managed.is_some()));
         self.compose_commands(scenario, project.as_deref(), &host);
         let skips_probes = written.skip_probes;
         self.docker_hosts = Some(hosts);
         Plan {
-            served: scenario.served.as_ref().map(|served| self.journal(served)),
+            served: scenario.served.as_ref().filter(|_| is_alone).map(|served| self.journal(served)),
             duration: self.duration,
             expectations,
             docker: Some(Arc::new(DockerPlan {
@@ -124,6 +132,7 @@ impl Lowering<'_> {
                 acts: words,
                 skips_probes,
                 faults,
+                expectations: Vec::new(),
             })),
             ..nothing
         }
@@ -168,7 +177,6 @@ impl Lowering<'_> {
 
     fn nothing_of_kubernetes(&mut self, scenario: &Scenario) {
         let given = [
-            ("cluster", scenario.cluster.is_some()),
             ("trace", scenario.trace.is_some()),
             ("policy", scenario.policy.is_some()),
             ("workload", !scenario.workload.is_empty()),
@@ -189,7 +197,7 @@ impl Lowering<'_> {
         ];
         for (path, _) in given.into_iter().filter(|(_, given)| *given) {
             let message = "this field cannot be combined with a Docker host".to_owned();
-            self.error(path, message, |error| error.expecting("a scenario without \"docker\""));
+            self.error(path, message, |error| error.expecting("a \"cluster\" beside \"docker\""));
         }
     }
 
@@ -201,6 +209,9 @@ impl Lowering<'_> {
     ) -> (Vec<Typed>, Vec<Command>) {
         let (mut acts, mut commands) = (Vec::new(), Vec::new());
         for (index, step) in scenario.steps.iter().enumerate() {
+            if scenario.cluster.is_some() && !self.is_step_of_hosts(step) {
+                continue;
+            }
             let path = format!("steps[{index}]");
             let when = self.instant(step.at, &at(&path, "at")).since(self.start);
             let when = Time::ZERO + when;
@@ -299,18 +310,57 @@ impl Lowering<'_> {
                 end: vec![Act::LosePower, Act::StartEngine],
                 ..HostFault::new("the machine restarts".to_owned(), begins, Some(takes))
             });
+        } else if let Some(change) = &fault.behaviour {
+            let container =
+                Name::new(split_host(beside::container_name(&change.workload), hosts).map_or("", |(_, name)| name));
+            let conduct =
+                Some(Box::new(self.conduct_of_fault(&change.becomes, &at(&at(path, "behaviour"), "becomes"))));
+            let begin = Act::Behave { container: container.clone(), conduct };
+            let fault = HostFault::new(describe(&begin), begins, lasts);
+            return Some(HostFault {
+                begin: vec![begin],
+                end: vec![Act::Behave { container, conduct: None }],
+                ..fault
+            });
         } else if let Some(crash) = &fault.container_crash {
             let code = crash.exit_code.unwrap_or(if crash.oom_killed { Signal::KILL.exit_code() } else { 1 });
-            let container = Name::new(split_host(&crash.workload, hosts).map_or("", |(_, name)| name));
+            let container =
+                Name::new(split_host(beside::container_name(&crash.workload), hosts).map_or("", |(_, name)| name));
             let how = if crash.oom_killed { "is killed for lack of memory" } else { "crashes" };
             let fault = HostFault::new(format!("{container} {how}"), begins, None);
             let begin = vec![Act::Crash { container, code, out_of_memory: crash.oom_killed }];
             return Some(HostFault { ends: Ends::AtOnce, begin, ..fault });
         }
         self.error(path, "this fault needs a cluster".to_owned(), |error| {
-            error.expecting("kill, powerLoss, reboot, containerCrash, a fault of the registry, or a step such as \"run\": \"docker kill web\"")
+            error.expecting("kill, powerLoss, reboot, containerCrash, behaviour, a fault of the registry, or a step such as \"run\": \"docker kill web\"")
         });
         None
+    }
+
+    /// The behaviour of a pod for a container. A distribution counts with its mean.
+    fn conduct_of_fault(&mut self, written: &file::Behaviour, path: &str) -> Conduct {
+        let rest = file::Behaviour {
+            ready_after: None,
+            exits_after: None,
+            exit_code: None,
+            stops_after: None,
+            ..written.clone()
+        };
+        if rest != file::Behaviour::default() {
+            self.error(path, "this behaviour needs a cluster".to_owned(), |error| {
+                error.expecting("only readyAfter, exitsAfter, exitCode and stopsAfter")
+            });
+        }
+        let mut span = |given: &Option<file::Distribution>, field: &str| {
+            given.as_ref().map(|given| self.distribution(given, &at(path, field)).mean())
+        };
+        Conduct {
+            ready_after: span(&written.ready_after, "readyAfter"),
+            exits_after: span(&written.exits_after, "exitsAfter"),
+            stops_after: span(&written.stops_after, "stopsAfter").unwrap_or_default(),
+            exit_code: written.exit_code,
+            ..Conduct::default()
+        }
     }
 
     fn docker_requests(&mut self, scenario: &Scenario) -> Vec<Requests> {
@@ -367,6 +417,9 @@ impl Lowering<'_> {
         let faults: Vec<usize> = (0..scenario.faults.len()).collect();
         let mut expectations = Vec::new();
         for (index, written) in scenario.expectations.iter().enumerate() {
+            if scenario.cluster.is_some() && !self.is_claim_of_hosts(written) {
+                continue;
+            }
             let path = format!("expectations[{index}]");
             let when = self.when(written, &faults, &path);
             let claim = self.docker_claim(written, requests, hosts, &path);

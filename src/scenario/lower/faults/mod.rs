@@ -111,6 +111,9 @@ impl Lowering<'_> {
         let mut first = Vec::new();
         for (index, fault) in written.iter().enumerate() {
             first.push(faults.len());
+            if self.is_fault_of_hosts(fault) {
+                continue;
+            }
             let path = format!("faults[{index}]");
             faults.extend(match &fault.every {
                 None => self.fault(fault, &path),

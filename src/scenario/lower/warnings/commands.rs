@@ -41,16 +41,15 @@ impl Lowering<'_> {
                 }
                 let is_described = behaviour.is_some_and(|behaviour| !behaviour.is_end_assumed);
                 let script = known.entry(format!("{commands:?}")).or_insert_with(|| Script::read(&commands));
-                let is_unknown = |kind: usize| script.probes[kind].is_empty();
+                let is_unknown =
+                    |kind: usize| script.probes[kind].is_empty() && (self.has_dump || !script.is_live_probe(kind));
+                let is_simulated = script.main.is_some() || !self.has_dump && script.is_wholly_live();
                 let may_serve = script.main.is_none()
                     || spec.containers.len() > 1
                     || behaviour.is_some_and(|it| it.of_container(&container.name).describes_server());
                 let assumptions = [
                     // A warning of its own names the assumption about a Job.
-                    (
-                        UNKNOWN,
-                        has_command && script.main.is_none() && (duty == Duty::Prepares || !key.kind().is_finite()),
-                    ),
+                    (UNKNOWN, has_command && !is_simulated && (duty == Duty::Prepares || !key.kind().is_finite())),
                     (
                         UNKNOWN_PROBE,
                         !is_described && probes(container).any(|(kind, is_exec)| is_exec && is_unknown(kind)),

@@ -100,7 +100,11 @@ impl Lowering<'_> {
             let is_used = |object: &std::sync::Arc<Object>| {
                 object.pod_spec().is_some_and(|spec| containers(spec).any(|container| *container.image == *set.image))
             };
-            if images.describes(&set.image) || self.objects.values().any(is_used) {
+            let is_of_host = steps
+                .iter()
+                .filter_map(|step| step.run.as_ref())
+                .any(|line| line.contains(&image_reference::repository(&set.image)));
+            if images.describes(&set.image) || is_of_host || self.objects.values().any(is_used) {
                 continue;
             }
             let path = at(&at(&format!("steps[{index}]"), "setImage"), "image");

@@ -6,6 +6,7 @@ use clustersim_apiserver::webhooks::outside::{CallId, Reply};
 use clustersim_base::{Duration, Name, Time};
 use clustersim_containers::docker::api::{Connection, Input};
 use clustersim_objects::Edition;
+use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::api::Verb;
 use clustersim_protocol::wire::container::ContainerId;
 
@@ -40,12 +41,25 @@ pub enum OutsideInput {
     AddNode(Name),
     /// The shell of a container exits with this code, because its user has left it.
     Exit(ContainerId, i32),
+    Touch(Touch),
+    /// A request from outside, or from `kubectl exec`, has reached the pod with this address.
+    Hit(PodIp),
     /// The reply of a webhook on this machine.
     Reply(CallId, Reply),
     /// What a client of the Docker host with this index does.
     Docker(usize, Connection, Box<Input>),
     /// Faults of Docker hosts, whose times count from the input.
     HostFaults(Vec<HostFault>),
+}
+
+/// What a command of `kubectl exec` has done to its container.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Touch {
+    pub container: ContainerId,
+    /// `None`: the file was removed.
+    pub files: Vec<(String, Option<clustersim_objects::images::File>)>,
+    /// The numbers of the signals to process 1.
+    pub signals: Vec<u8>,
 }
 
 impl Plan {

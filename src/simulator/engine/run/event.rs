@@ -99,6 +99,8 @@ pub enum HostEvent {
     Starvation(MachineId),
     /// A flapping partition begins or ends. The number is that of the fault.
     Flap(u32),
+    /// The shell of a container may have something to do.
+    Shells,
 }
 
 const _: () = assert!(size_of::<HostEvent>() <= 16);

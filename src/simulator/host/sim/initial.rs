@@ -452,7 +452,10 @@ fn run(pod: &mut Stored, node: &NodePlan, at: Time, host: &mut SimHost) {
     }
     let seen = clustersim_kubelet::run(pod.clone(), at);
     let (engine, workloads) = host.place(node.machine);
-    let containers = seen.containers(&node.shape);
+    let mut containers = seen.containers(&node.shape);
+    for (index, from) in containers.iter_mut().enumerate() {
+        super::shells::use_own_image(engine, pod_of(pod), index, from);
+    }
     if let Some(ip) = engine.place(at, &pod.object.meta().uid, &seen.identity(), &containers, None, workloads) {
         // This drops the kubelet's reference first, so that the pod is not copied.
         let status = seen.status(ip, at);

@@ -14,9 +14,12 @@ mod requests;
 pub mod run;
 mod scheduler_alone;
 mod served;
+mod shells;
 mod snapshot;
 mod transport;
 mod way;
+#[doc(hidden)]
+pub mod world;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Set, SortedMap, Stream, Time};
@@ -42,6 +45,8 @@ use requests::counted::Disturbed;
 pub use run::Run;
 pub use run::{Progress, run};
 use transport::connections::{Connections, EndState};
+#[doc(hidden)]
+pub use way::visits::Door;
 
 use crate::engine::cloud::{MachineChange, MachineTable};
 use crate::engine::plan::{Fault, NodePlan, Plan};
@@ -121,6 +126,7 @@ pub struct SimHost {
     /// All changes of the endpoints of services.
     log: EndpointLog,
     way: way::Network,
+    shells: shells::Shells,
     /// `None` only during a [`way::Walk`].
     memory: Option<Box<way::Memory>>,
     /// The endpoints of all services, without the delay of any node.
@@ -181,6 +187,7 @@ impl SimHost {
         let runtime = |(block, node): (usize, &NodePlan)| (node.machine, maker.make(&plan, node, block as u32));
         let mut workloads = Workloads::new(seed, plan.behaviours.clone());
         workloads.has_calls = plan.has_calls();
+        let shells = shells::Shells::new(&plan);
         SimHost {
             machines: nodes::machines::all(&plan, seed),
             processes: Processes::new(
@@ -203,7 +210,8 @@ impl SimHost {
             shared_runtime_armed: Time::NEVER,
             workloads,
             log: EndpointLog::default(),
-            way: way::Network::new(&plan),
+            way: way::Network::new(&plan, shells.are_used),
+            shells,
             memory: Some(way::Memory::new(seed.stream("host"))),
             endpoints: NodeTable::default(),
             shortages: SortedMap::new(),
@@ -382,6 +390,9 @@ impl SimHost {
             {
                 self.begin_checks(now, id, container, queue);
             }
+            if self.shells.are_used {
+                self.follow_container(now, id, &event, queue);
+            }
             if let ContainerEvent::Exited { .. } | ContainerEvent::SandboxStopped { .. } = event {
                 self.reset_dead_pods(now, id, cause, queue);
             }
@@ -457,7 +468,7 @@ impl Host for SimHost {
             // `power_off` only queues the kubelet's stop, so the kubelet may take one more step at
             // that instant. Its container runtime is gone by then.
             Effect::Container(_) if !self.machines[self.processes[&from].machine.0 as usize].powered => {}
-            Effect::Container(op) => {
+            Effect::Container(mut op) => {
                 let (machine, incarnation) = (self.processes[&from].machine, self.processes[&from].incarnation);
                 if matches!(*op, ContainerOp::List) {
                     self.report_silent_runtime(now, machine, incarnation, queue);
@@ -467,6 +478,9 @@ impl Host for SimHost {
                 }
                 self.container_asked(now, machine, &op, queue);
                 if self.probe_needs(now, (machine, incarnation), (&op, cause), queue) {
+                    return;
+                }
+                if self.shells.are_used && self.shell_takes(now, (machine, incarnation, cause), &mut op, queue) {
                     return;
                 }
                 let queued = self.queued_probe(now, machine, &op);
@@ -561,6 +575,7 @@ impl Host for SimHost {
             HostEvent::ShutDown { fault, machine } => self.end_shutdown(now, fault, machine, queue),
             HostEvent::Rebooted { fault, machine } => self.power_on(now, fault, machine, cause, queue),
             HostEvent::Starvation(machine) => self.follow_starvation(now, machine, cause, queue),
+            HostEvent::Shells => self.wake_shells(now, queue),
             HostEvent::Flap(fault) => partition::flap(self, now, fault, queue),
         }
     }

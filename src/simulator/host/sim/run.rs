@@ -6,6 +6,7 @@ use clustersim_base::{Duration, Time};
 
 use super::SimHost;
 use super::served::adapter::Adapter;
+use super::world::{self, Beside};
 use crate::engine::plan::{FaultPlan, Initial, NodePlan, Plan, PlanKind};
 use crate::engine::record::audit::Audit;
 use crate::engine::record::{Counts, ImageLog, Inventory, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
@@ -61,6 +62,7 @@ pub struct Run {
     pub(super) replayed: usize,
     /// Passes them instead, if another version has recorded them.
     pub(super) adapter: Option<Box<Adapter>>,
+    pub(super) beside: Option<Box<Beside>>,
 }
 
 impl Run {
@@ -73,6 +75,7 @@ impl Run {
         let places = cluster.places(outside);
         let mut host = SimHost::new(plan.clone(), &places);
         host.workloads.given_usage = cluster.given_usage.clone();
+        cluster.given_usage.hits().assumes_all = plan.images.has_usual_figures;
         let preloaded = match (&plan.imported, plan.initial) {
             (Some(imported), _) => super::imported::preload(&plan, imported, &mut host),
             (None, Initial::Empty) => Vec::new(),
@@ -97,7 +100,8 @@ impl Run {
         engine.host.arm_registry(&mut engine.queue);
         engine.host.check_first_containers(&mut engine.queue);
         let adapter = plan.served.as_ref().and_then(Adapter::new).map(Box::new);
-        Run { plan, engine, replayed: 0, adapter }
+        engine.host.start_first_shells(&mut engine.queue);
+        Run { beside: Beside::new(&plan), plan, engine, replayed: 0, adapter }
     }
 
     /// Simulates the whole run like [`run`], and collects the writes to the API.
@@ -161,7 +165,7 @@ impl Run {
     }
 
     pub(super) fn finish_at(self, now: Time) -> Record {
-        let Run { plan, mut engine, adapter, .. } = self;
+        let Run { plan, mut engine, adapter, beside, .. } = self;
         engine.check_stalls();
         engine.end_requests();
         let held_at_boot = engine.actors.expectations.held_at_boot();
@@ -202,7 +206,11 @@ impl Run {
         record
             .assumptions
             .extend(plan.cloud.iter().flat_map(|cloud| engine.recorder.ledger.assumptions(cloud)).cloned());
+        record.assumptions.extend(engine.host.assumptions_of_shells());
         engine.recorder.finish(&mut record);
+        if let Some(beside) = beside {
+            world::join(&mut record, beside.hosts.finish());
+        }
         record
     }
 }

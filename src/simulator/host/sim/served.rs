@@ -21,21 +21,21 @@ impl Run {
             self.adapter = Some(adapter);
             return;
         }
-        let Some(served) = &self.plan.served else { return self.engine.run_until(until) };
+        let Some(served) = &self.plan.served else { return self.pass_time(until) };
         let inputs = served.inputs.clone();
         for (at, input) in inputs[self.replayed..].iter().take_while(|(at, _)| *at <= until) {
             self.replayed += 1;
             self.feed(*at, input.clone());
-            self.outside().take_answers();
+            self.drop_answers();
         }
-        self.engine.run_until(until);
-        self.outside().take_answers();
+        self.pass_time(until);
+        self.drop_answers();
     }
 
     /// Runs up to and including `at`, and then passes an input. Returns the id of a request, the
     /// number of the first fault, 1 for a reply that was awaited, or else 0.
     pub fn feed(&mut self, at: Time, input: OutsideInput) -> u64 {
-        self.engine.run_until(at);
+        self.pass_time(at);
         match input {
             OutsideInput::Request(verb) => {
                 self.engine.actors.register_webhooks(&verb);
@@ -75,11 +75,21 @@ impl Run {
                 u64::from(is_awaited)
             }
             OutsideInput::EndFault(number) => {
-                self.engine.end_fault(number);
+                self.end_fault(number);
                 0
             }
-            // Only an edited journal has these.
-            OutsideInput::Docker(..) | OutsideInput::HostFaults(_) => 0,
+            OutsideInput::Touch(touch) => {
+                self.engine.host.touch(at, &touch, &mut self.engine.queue);
+                0
+            }
+            OutsideInput::Hit(pod) => {
+                self.engine.host.hit(at, pod);
+                0
+            }
+            OutsideInput::Docker(..) | OutsideInput::HostFaults(_) => {
+                self.feed_hosts(input);
+                0
+            }
         }
     }
 
@@ -87,9 +97,11 @@ impl Run {
     /// of their webhooks, or after about `instants` instants.
     pub fn run_some(&mut self, until: Time, instants: u32) {
         for _ in 0..instants {
-            let next = self.engine.next_event().min(until);
-            self.engine.run_until(next);
-            let has_news = self.outside().has_answers() || self.engine.actors.has_new_calls();
+            let next = self.next_event().min(until);
+            self.pass_time(next);
+            let has_news = self.outside().has_answers()
+                || self.engine.actors.has_new_calls()
+                || self.hosts().is_some_and(|hosts| hosts.has_outputs());
             if next == until || has_news || !self.engine.recorder.violations.is_empty() {
                 return;
             }
@@ -103,6 +115,11 @@ impl Run {
         let expectations = self.engine.actors.expectations.failed().map(|it| format!("an expectation failed: {it}"));
         let steps = steps::failed(&self.plan, recorder.facts()).into_iter().filter(|step| !step.may_fail);
         invariants.chain(expectations).chain(steps.map(|it| format!("a step failed: {}", it.description))).collect()
+    }
+
+    pub fn drop_answers(&mut self) {
+        self.outside().take_answers();
+        self.hosts_mut().map(|hosts| hosts.take_outputs());
     }
 
     /// The actor that has the answers for outside clients.

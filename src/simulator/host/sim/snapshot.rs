@@ -22,7 +22,8 @@ impl Run {
         scenario.faults = recorder.faults().to_vec();
         let mut assumptions = self.engine.host.unknown_capacities(now);
         assumptions.extend(self.plan.cloud.iter().flat_map(|cloud| recorder.ledger.assumptions(cloud)).cloned());
-        Record {
+        assumptions.extend(self.engine.host.assumptions_of_shells());
+        let mut record = Record {
             scenario,
             facts: facts.to_vec(),
             has_reasons: true,
@@ -39,6 +40,11 @@ impl Run {
             inventory: Inventory::collect(&self.plan, observer),
             rentals: recorder.ledger.rentals.clone(),
             ..Record::default()
+        };
+        if let Some(hosts) = self.hosts() {
+            super::world::join(&mut record, hosts.snapshot());
+            record.expectations.retain(Verdict::failed);
         }
+        record
     }
 }

@@ -23,8 +23,11 @@ impl ContainerEngine {
         if exit.oom_killed && container.is_victim {
             return Some(EndedBy::Machine);
         }
-        let command_ends =
-            !container.is_signalled() && container.script.as_ref().is_some_and(|script| script.end.is_some());
+        let command_ends = !container.is_signalled()
+            && container
+                .script
+                .as_ref()
+                .is_some_and(|script| script.end.is_some() || script.is_live && script.main.is_none());
         let ends = container.defect.is_some() || command_ends;
         (container.is_of_image || (ends && !exit.oom_killed)).then_some(EndedBy::Program)
     }

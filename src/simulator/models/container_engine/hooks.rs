@@ -87,7 +87,7 @@ impl Container {
     pub(super) fn termination_message(&self, now: Time) -> Option<Name> {
         let script = self.script.as_ref()?;
         let process = self.process.as_ref()?;
-        let is_complete = script.end.is_some_and(|end| process.script_began + end.after <= now);
+        let is_complete = !process.is_lent && script.end.is_some_and(|end| process.script_began + end.after <= now);
         let message = if is_complete { &script.message } else { &process.stopping.as_ref()?.message };
         (!message.is_empty()).then(|| message.clone())
     }

@@ -41,6 +41,7 @@ impl ContainerEngine {
             let attempt = past.map_or(0, |past| past.containers[index].container.attempt);
             let id = ContainerId { pod: pod.clone(), index: index as u16, attempt };
             self.images.preload(image, 0);
+            workloads.images_of_dump.extend(past.map(|_| image.clone()));
             let mut container = Container::new(from, Cause::NONE, None, identity, workloads);
             if *init {
                 (container.process, container.exit) =
@@ -56,8 +57,12 @@ impl ContainerEngine {
                 workloads
                     .open_ports
                     .extend(ports.map(|port| (identity.namespace.clone(), identity.workload.clone(), port.number)));
-                *script =
-                    Arc::new(Script { main: script.main.clone(), pre_stop: script.pre_stop, ..Script::default() });
+                *script = Arc::new(Script {
+                    main: script.main.clone(),
+                    pre_stop: script.pre_stop,
+                    commands: script.commands.clone(),
+                    ..Script::default()
+                });
             }
             let ready_age = container.script.as_ref().map_or(Duration::ZERO, |script| script.ready_age());
             self.containers.insert(id.clone(), container);

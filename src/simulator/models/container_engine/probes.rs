@@ -27,11 +27,13 @@ pub struct Probe {
     pub turn: Option<Turn>,
     /// Set if the result depends on something that the container needs.
     pub needs: Option<Result<(), Box<FailedCall>>>,
+    /// Set if a shell of the host has run its command.
+    pub result: Option<bool>,
 }
 
 impl Probe {
     pub fn new(container: ContainerId, kind: ProbeKind, timeout: Duration, turn: Option<Turn>) -> Probe {
-        Probe { container, kind, timeout, is_request: turn.is_some(), turn, needs: None }
+        Probe { container, kind, timeout, is_request: turn.is_some(), turn, needs: None, result: None }
     }
 }
 
@@ -60,7 +62,7 @@ impl ContainerEngine {
     pub fn probe(&mut self, now: Time, asked: Incarnation, mut cause: Cause, mut probe: Probe) {
         let process = self.containers.get(&probe.container).and_then(|container| container.process.as_ref());
         if let Some((why, call)) = process.and_then(|process| process.waiting.as_ref()?.why.clone())
-            && !self.health(now, &probe.container, probe.kind).0
+            && !self.health(now, &probe.container, probe.kind, None).0
         {
             (cause, probe.needs) = (why.or(cause), Some(Err(call)));
         }
@@ -112,8 +114,8 @@ impl ContainerEngine {
     }
 
     pub(super) fn answer_probe(&self, now: Time, probe: Probe, workloads: &Workloads) -> ContainerEvent {
-        let Probe { container, kind, timeout, is_request, turn, needs } = probe;
-        let (mut success, mut holds_until, mut hindrance) = self.health(now, &container, kind);
+        let Probe { container, kind, timeout, is_request, turn, needs, result } = probe;
+        let (mut success, mut holds_until, mut hindrance) = self.health(now, &container, kind, result);
         let is_unready = || self.sandboxes.get(&container.pod).is_some_and(|it| workloads.is_unready(&it.identity));
         if kind == ProbeKind::Readiness && !workloads.unready.is_empty() && is_unready() {
             (success, holds_until, hindrance) = (false, Time::NEVER, None);
@@ -181,7 +183,13 @@ impl ContainerEngine {
 
     /// Whether the program passes a probe, the time until which that cannot change, and the
     /// hindrance without which it would pass.
-    fn health(&self, now: Time, id: &ContainerId, kind: ProbeKind) -> (bool, Time, Option<Hindrance>) {
+    fn health(
+        &self,
+        now: Time,
+        id: &ContainerId,
+        kind: ProbeKind,
+        result: Option<bool>,
+    ) -> (bool, Time, Option<Hindrance>) {
         let running = self.containers.get(id).filter(|container| container.runs());
         let Some((container, process)) = running.and_then(|container| Some((container, container.process.as_ref()?)))
         else {
@@ -194,6 +202,9 @@ impl ContainerEngine {
             && let Some(from) = process.stopping.as_ref().and_then(|it| it.unready_from)
         {
             (passes, until) = if age < from { (passes, until.min(from)) } else { (false, Duration::MAX) };
+        }
+        if let Some(result) = result {
+            (passes, until) = (result, Duration::ZERO);
         }
         let once_ready =
             (passes, process.end.map_or(Time::NEVER, |(at, ..)| at).min(process.script_began + until), None);

@@ -38,6 +38,10 @@ impl ContainerEngine {
         if process.is_stop_described {
             return;
         }
+        if process.is_lent {
+            process.stops_after = Duration::MAX;
+            return;
+        }
         let Some(main) = &script.main else { return };
         let Some(reaction) = main.stop(now.since(process.script_began)) else { return };
         process.stops_after = reaction.exit.after;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use clustersim_base::SortedSet;
 use clustersim_base::{Digest, Name, Time};
 use clustersim_objects::image_reference::{canonical, host, repository};
 use clustersim_protocol::wire::MachineId;
@@ -67,6 +68,14 @@ impl Registry {
     /// Gives an image a further name.
     pub fn add_name(&mut self, name: &str, index: &ImageIndex) {
         self.servers.tag(name, index);
+    }
+
+    /// Sets the repositories and tags that exist only after a push. Their number only grows.
+    pub fn await_pushes(&mut self, own: &SortedSet<String>, owns_private: bool) {
+        self.servers.owns_private = owns_private;
+        if self.servers.own.len() < own.len() {
+            self.servers.own.clone_from(own);
+        }
     }
 
     /// Makes pulls of a name fail, unless it has been pushed or described.

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use clustersim_base::{Cause, Digest, Name, SortedMap, SortedSet, Time};
-use clustersim_objects::image_reference::{canonical, host, is_same, repository};
+use clustersim_objects::image_reference::{canonical, host, is_private, is_same, repository};
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::RuntimeError;
 
@@ -107,6 +107,10 @@ pub(super) struct Servers {
     /// The clients that reach no server, each with the number of a fault.
     pub cuts: SortedMap<(Client, u32), Cause>,
     pub tags: Tags,
+    /// The repositories and tags that exist only after a push.
+    pub own: SortedSet<String>,
+    /// The same holds for all images of registries that cannot be public.
+    pub owns_private: bool,
     /// The images that faults have removed, by the number of the fault.
     pub removed: SortedMap<u32, (Name, Cause)>,
     /// The repositories that have each layer.
@@ -134,6 +138,8 @@ impl Servers {
         };
         let all = catalog.servers.iter().cloned().chain([catalog.default_server()]).map(server).collect();
         let mut servers = Servers {
+            own: SortedSet::new(),
+            owns_private: false,
             catalog: catalog.clone(),
             all,
             cuts: SortedMap::new(),
@@ -163,6 +169,8 @@ impl Servers {
             | RuntimeError::TooManyRequests
             | RuntimeError::NoPlatform
             | RuntimeError::NoProgram
+            | RuntimeError::ImageOfRoot
+            | RuntimeError::ImageOfNamedUser
             | RuntimeError::NoAddress
             | RuntimeError::NoNetworkAgent
             | RuntimeError::MountFailed
@@ -213,6 +221,7 @@ impl Servers {
             None if lookup.local.is_none() && self.catalog.is_missing(&lookup.image) => {
                 Err(RuntimeError::ImageNotFound)
             }
+            None if self.awaits_push(&lookup.image) => Err(RuntimeError::ImageNotFound),
             None => Ok(Manifest::opaque(&lookup.image, self.catalog.size(&lookup.image))),
         }
     }
@@ -254,6 +263,12 @@ impl Servers {
     /// Adds a layer to the repository of an image.
     pub fn store(&mut self, image: &str, layer: Digest) {
         self.repositories.entry(layer).or_default().insert(repository(image));
+    }
+
+    fn awaits_push(&self, image: &str) -> bool {
+        let is_own =
+            !self.own.is_empty() && [canonical(image), repository(image)].iter().any(|name| self.own.contains(name));
+        (is_own || self.owns_private && is_private(image)) && !self.catalog.describes(image)
     }
 
     /// Points a tag to a pushed image.

@@ -22,14 +22,15 @@ impl PodSpec {
         self.rest.get("os")?["name"].as_str()
     }
 
-    /// Whether the container has `runAsNonRoot` and the user 0. Each field of its own security
-    /// context overrides that of the pod.
+    /// A field of the security context. That of the container overrides that of the pod.
+    pub fn security<'a>(&'a self, container: &'a Container, name: &str) -> &'a serde_json::Value {
+        let contexts = [&container.rest, &self.rest].into_iter().filter_map(|rest| rest.get("securityContext"));
+        contexts.map(|context| &context[name]).find(|value| !value.is_null()).unwrap_or(&serde_json::Value::Null)
+    }
+
+    /// Whether the container has `runAsNonRoot` and the user 0.
     pub fn breaks_non_root_policy(&self, container: &Container) -> bool {
-        let field = |name: &str| {
-            let contexts = [&container.rest, &self.rest].into_iter().filter_map(|rest| rest.get("securityContext"));
-            contexts.map(|context| &context[name]).find(|value| !value.is_null())
-        };
-        field("runAsNonRoot").is_some_and(|value| *value == true) && field("runAsUser").is_some_and(|user| *user == 0)
+        *self.security(container, "runAsNonRoot") == true && *self.security(container, "runAsUser") == 0
     }
 
     /// The memory limit of the cgroup around all containers. There is one if the pod or each of its

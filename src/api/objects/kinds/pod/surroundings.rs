@@ -8,26 +8,28 @@ use serde_json::Value;
 use super::environment::{Environment, Instance, Resolver, Texts, Variables, data, expand, referent};
 pub use super::environment::{Sources, UNKNOWN};
 use super::{Container, Pod, PodIp, PodSpec, Volume};
-use crate::image_reference::is_bare;
+use crate::images::{Contents, well_known};
+
 use crate::print::look::{Look, strings};
 use crate::{Key, Object};
 
 /// What a container finds when it starts.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Surroundings {
-    /// `command` and `args`. `None` if the entrypoint of the image decides what they mean.
+    /// `command` and `args`, expanded.
+    pub given: Option<Vec<String>>,
+    /// The command line. `None` if the entrypoint of the image decides it.
     pub words: Option<Vec<String>>,
     pub variables: Texts,
-    /// The image, or an object that is only assumed to exist, may set further variables.
+    /// An object that is only assumed to exist may set further variables.
     pub has_other_variables: bool,
     /// The files that the kubelet provides, by their paths.
     pub files: Texts,
     /// By their paths.
     pub mounts: SortedMap<String, Mount>,
-    /// `None` if the image decides it.
-    pub user: Option<u64>,
     pub group: u64,
-    pub workdir: String,
+    /// The permission bits of `files`, unless they are 644.
+    pub modes: SortedMap<String, u32>,
 }
 
 /// A volume in a container.
@@ -98,32 +100,29 @@ impl Pod {
             return Err(why);
         }
         let maker = Maker { pod: self, resolver, address: sources.address };
-        let is_bare = is_bare(&container.image);
-        let id = |name: &str| {
-            [&container.rest, &self.spec.rest].iter().find_map(|rest| rest.get("securityContext")?[name].as_u64())
-        };
-        let mut made = Surroundings {
-            user: id("runAsUser").or(is_bare.then_some(0)),
-            group: id("runAsGroup").unwrap_or(0),
-            workdir: container.rest.get("workingDir").map_or("/", |path| path.text("")).to_owned(),
-            ..Surroundings::default()
-        };
+        let group = self.spec.security(container, "runAsGroup").as_u64().unwrap_or(0);
+        let mut made = Surroundings { group, has_other_variables: has_others, ..Surroundings::default() };
         let words = [container.list("command"), container.list("args")].concat();
-        made.has_other_variables = has_others || !is_bare;
-        made.words = words.iter().map(|word| expand(word.text(""), &variables, has_others)).collect();
-        made.words.take_if(|_| container.list("command").is_empty() && !is_bare);
+        made.given = words.iter().map(|word| expand(word.text(""), &variables, has_others)).collect();
         let hostname = self.spec.rest.get("hostname").map_or(&*self.meta.name, |name| name.text(""));
         let hostname = self.node.as_deref().filter(|_| self.spec.host_network).unwrap_or(hostname);
         made.files = maker.system_files(hostname);
         for mount in container.list("volumeMounts") {
             maker.mount(mount, &variables, &mut made)?;
         }
-        let home = if made.user.unwrap_or(0) == 0 { "/root" } else { "/" };
-        let path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-        let usual = [("HOME", home), ("HOSTNAME", hostname), ("PATH", path)];
-        made.variables.extend(usual.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        made.variables.insert("HOSTNAME".to_owned(), hostname.to_owned());
         made.variables.extend(variables.into_iter().map(|(name, it)| (name, it.value)));
+        made.use_image(container, &well_known(&container.image).cloned().unwrap_or_default());
         Ok(made)
+    }
+}
+
+impl Surroundings {
+    /// Finds the command line for an image.
+    pub fn use_image(&mut self, container: &Container, image: &Contents) {
+        let may_have =
+            |name: &str| self.has_other_variables || self.variables.get(name).is_some_and(|value| !value.is_empty());
+        self.words = self.given.as_ref().and_then(|given| container.command_line(given, image, &may_have));
     }
 }
 
@@ -146,6 +145,10 @@ impl Maker<'_> {
         let volume = self.pod.spec.volumes.iter().find(|volume| *volume.name == *name);
         let projections = volume.map(Volume::projections).unwrap_or_default();
         let (mut files, mut is_known) = (Texts::new(), !projections.is_empty());
+        let sources =
+            ["configMap", "secret", "downwardAPI", "projected"].iter().filter_map(|name| volume?.rest.get(name));
+        let default_mode = sources.filter_map(|source| source["defaultMode"].as_u64()).next();
+        let items: Vec<&Value> = projections.iter().flat_map(|(_, source)| source.list("items")).collect();
         for (field, source) in projections {
             // The volume was mounted, so its files stay if the object is deleted.
             let (mut data, is_open) = self.resolver.read(field, source).unwrap_or((Texts::new(), true));
@@ -162,6 +165,17 @@ impl Maker<'_> {
         made.files.retain(|file, _| !file.strip_prefix(path).is_some_and(|rest| rest.starts_with('/')));
         for (file, content) in files {
             let inside = if sub_path.is_empty() { Some(format!("/{file}")) } else { below(&file, &sub_path) };
+            let mode = items
+                .iter()
+                .find(|item| item.text("path") == file)
+                .and_then(|item| item["mode"].as_u64())
+                .or(default_mode);
+            // With a group for its volumes, every user of the pod can read them.
+            let of_group =
+                self.pod.spec.rest.get("securityContext").filter(|context| context.has("fsGroup")).map_or(0, |_| 0o440);
+            made.modes.extend(
+                inside.as_ref().zip(mode).map(|(inside, mode)| (format!("{path}{inside}"), mode as u32 | of_group)),
+            );
             made.files.extend(inside.map(|inside| (format!("{path}{inside}"), content)));
         }
         made.mounts.insert(path.to_owned(), Mount { volume: name.to_owned(), sub_path, is_known });

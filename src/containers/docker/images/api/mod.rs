@@ -7,6 +7,7 @@ mod archives;
 mod views;
 
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
+use clustersim_objects::image_reference::is_private;
 use clustersim_objects::image_reference::{self, canonical, host, is_official, repository};
 use serde_json::{Value, json};
 
@@ -27,8 +28,6 @@ use crate::docker::api::{Connection, Input, Request};
 use crate::docker::engine::Engine;
 
 const NO_BUILDKIT: &str = "BuildKit's protocol is not simulated: set DOCKER_BUILDKIT=0 to use the classic builder";
-/// The last parts of host names that no public registry has (RFC 6761 and RFC 6762).
-const RESERVED: [&str; 7] = ["localhost", "example", "test", "invalid", "local", "internal", "example.com"];
 
 /// The client that waits for a job.
 pub(super) struct Caller {
@@ -141,13 +140,6 @@ fn new_tag(name: &str) -> Result<String, ApiError> {
         return Err(ApiError::invalid("refusing to create a tag with a digest reference"));
     }
     Ok(canonical(name))
-}
-
-/// Whether a name is in a registry that cannot be a public one.
-fn is_private(name: &str) -> bool {
-    let host = host(name).rsplit_once(':').map_or(host(name), |(host, _)| host);
-    let is_reserved = |end: &&str| host.strip_suffix(*end).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
-    RESERVED.iter().any(is_reserved) || !host.contains('.') || host.parse::<std::net::Ipv4Addr>().is_ok()
 }
 
 /// The configuration in the body of a commit, as instructions.

@@ -1,7 +1,8 @@
 //! The routes that describe images.
 
 use clustersim_base::{Digest, Time};
-use clustersim_objects::image_reference::{is_bare, repository};
+use clustersim_objects::image_reference::repository;
+use clustersim_objects::images::is_bare;
 use serde_json::{Value, json};
 
 use super::checked;
@@ -82,6 +83,9 @@ impl Engine {
             "Hostname": "", "Domainname": "", "Image": "", "Tty": false, "OpenStdin": false, "StdinOnce": false,
             "AttachStdin": false, "AttachStdout": false, "AttachStderr": false,
         });
+        for (field, value) in json!(self.shelf.config_of(self.shelf.image(id))).as_object().into_iter().flatten() {
+            details["Config"][field] = value.clone();
+        }
         // These images start a shell, although their configuration is unknown otherwise.
         if self.shelf.image(id).unknown_base.as_deref().is_some_and(is_bare) {
             usual["Env"] = json!([DEFAULT_PATH]);

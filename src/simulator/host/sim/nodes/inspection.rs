@@ -7,6 +7,7 @@ use clustersim_objects::pod::{Commands, PodIp};
 use clustersim_objects::{Container, Key, Kind, Pod};
 use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_protocol::wire::{Address, NodeId};
+use std::sync::Arc;
 
 use crate::host::sim::Run;
 use crate::models::script::{PlainCommand, Script};
@@ -44,10 +45,18 @@ impl Run {
 
     /// The plain command that an attempt of a container runs, and how long its preStop hook takes.
     pub fn plain_command(&self, pod: &Pod, container: &Container, attempt: u32) -> Option<(PlainCommand, Duration)> {
-        let (behaviour, mut commands) = (self.behaviour_of(pod), pod.spec.commands(container, Instance::Pod(pod))?);
+        let index = pod.spec.all_containers().iter().position(|other| other.name == container.name)? as u16;
+        let script = self.engine.host.runtimes.iter().find_map(|(_, runtime)| runtime.script_of(&pod.meta.uid, index));
+        let mut commands = match script {
+            Some(script) => script.main.as_ref().map(|_| Commands::clone(&script.commands))?,
+            None => pod.spec.commands(container, Instance::Pod(pod))?,
+        };
+        let behaviour = self.behaviour_of(pod);
         let init = !container.is_sidecar() && pod.spec.init_containers.contains(container);
         let is_replaced = behaviour.replaces(behaviour.entry(&container.name, &container.image), init, &commands);
-        let (concealed, real) = self.surroundings(pod, container, attempt)?;
+        let (mut concealed, mut real) = self.surroundings(pod, container, attempt)?;
+        Arc::make_mut(&mut concealed).use_image(container, &commands.image);
+        real.use_image(container, &commands.image);
         commands.surroundings = Some(concealed);
         let main = PlainCommand::find(&commands).filter(|main| !is_replaced && !main.cannot_start())?;
         let main = main.for_output(&commands, &real);

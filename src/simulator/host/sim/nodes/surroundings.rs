@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
+use clustersim_base::SortedMap;
 use clustersim_base::SortedSet;
+use clustersim_base::Time;
 use clustersim_objects::pod::Surroundings;
 use clustersim_objects::pod::surroundings::Sources;
-use clustersim_objects::{Container, ContainerState, Key, Kind, Object, Pod, Service};
+use clustersim_objects::pod::surroundings::below;
+use clustersim_objects::{Container, ContainerState, Key, Object, Pod, Service};
 use clustersim_protocol::wire::container::ContainerId;
 
 use crate::host::sim::Run;
@@ -26,7 +29,12 @@ impl Run {
             Some([concealed, real]) => (concealed.clone(), Surroundings::clone(real)),
             None => (Arc::new(self.present(pod, container, true)?), self.present(pod, container, false)?),
         };
-        for (name, value) in self.services_of(pod, container).flat_map(service_variables) {
+        let started = pod.status.of_container(&container.name).and_then(|status| match status.state {
+            ContainerState::Running { started_at } => Some(started_at),
+            ContainerState::Terminated { started_at, .. } => started_at,
+            ContainerState::Waiting { .. } => None,
+        });
+        for (name, value) in linked_variables(pod, &mut self.engine.host.way.services(), started) {
             real.variables.entry(name).or_insert(value);
         }
         Some((concealed, real))
@@ -57,24 +65,21 @@ impl Run {
         assumed.and_then(resolve).or_else(|| resolve(&keys.iter().cloned().collect()))
     }
 
-    /// The Services that a container finds in its variables: those that existed at its start.
-    fn services_of<'a>(&'a self, pod: &'a Pod, container: &Container) -> impl Iterator<Item = &'a Service> {
-        let started = pod.status.of_container(&container.name).and_then(|status| match status.state {
-            ContainerState::Running { started_at } => Some(started_at),
-            ContainerState::Terminated { started_at, .. } => started_at,
-            ContainerState::Waiting { .. } => None,
-        });
-        let has_links = pod.spec.rest.get("enableServiceLinks").is_none_or(|links| *links != false);
-        let is_linked = move |key: &Key| match (key.namespace(), key.name()) {
-            ("default", "kubernetes") => true,
-            (namespace, _) => has_links && *pod.meta.namespace == *namespace,
-        };
-        let all =
-            self.engine.actors.observer().truth().select(|it| it.key.kind() == Kind::Service && is_linked(&it.key));
-        all.into_iter().filter_map(|stored| stored.object.as_service()).filter(move |service| {
-            let is_older = started.is_none_or(|started| service.meta.creation_timestamp <= Some(started));
-            !matches!(&*service.spec.cluster_ip, "" | "None") && (is_older || service.meta.name == "kubernetes")
-        })
+    /// The variables of a container's start, and the present files of its volumes. A mount with
+    /// a `subPath` keeps those of the start, and so does one whose object is gone.
+    pub(in crate::host::sim) fn surroundings_now(
+        &self,
+        pod: &Pod,
+        container: &Container,
+        attempt: u32,
+    ) -> Option<Surroundings> {
+        let (_, mut start) = self.surroundings(pod, container, attempt)?;
+        let mut now = self.present(pod, container, false).unwrap_or_default();
+        now.mounts.retain(|_, mount| mount.sub_path.is_empty() && mount.is_known);
+        let follows = |path: &str| now.mounts.keys().any(|mount| below(path, mount).is_some());
+        start.files.retain(|path, _| !follows(path));
+        start.files.extend(now.files.into_iter().filter(|(path, _)| follows(path)));
+        Some(start)
     }
 }
 
@@ -93,4 +98,26 @@ fn service_variables(service: &Service) -> Vec<(String, String)> {
         all.extend(parts.map(|(suffix, value)| (format!("{link}{suffix}"), value)));
     }
     all.into_iter().map(|(name, value)| (format!("{}_{name}", upper(&service.meta.name)), value)).collect()
+}
+
+/// The variables of the Services that existed at the start of a container.
+pub(in crate::host::sim) fn linked_variables(
+    pod: &Pod,
+    services: &mut dyn Iterator<Item = &Service>,
+    started: Option<Time>,
+) -> SortedMap<String, String> {
+    let has_links = pod.spec.rest.get("enableServiceLinks").is_none_or(|links| *links != false);
+    let is_linked = |service: &&Service| match (&*service.meta.namespace, &*service.meta.name) {
+        ("default", "kubernetes") => true,
+        (namespace, _) => {
+            has_links
+                && *pod.meta.namespace == *namespace
+                && started.is_none_or(|started| service.meta.creation_timestamp <= Some(started))
+        }
+    };
+    services
+        .filter(is_linked)
+        .filter(|service| !matches!(&*service.spec.cluster_ip, "" | "None"))
+        .flat_map(service_variables)
+        .collect()
 }

@@ -138,6 +138,8 @@ impl Adapter {
                 run.feed(now, OutsideInput::Exit(container, code));
             }
             other @ (OutsideInput::Faults(_)
+            | OutsideInput::Touch(_)
+            | OutsideInput::Hit(_)
             | OutsideInput::EndFault(_)
             | OutsideInput::AddNode(_)
             | OutsideInput::Docker(..)

@@ -17,7 +17,7 @@ use crate::engine::plan::Balancer;
 use crate::engine::run::event::HostEvent;
 
 /// A node with this label is no target. A cordoned one is, since Kubernetes 1.19.
-const EXCLUDED: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+pub(super) const EXCLUDED: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Target {

@@ -12,8 +12,10 @@ mod limits;
 mod node_faults;
 mod objects;
 mod questions;
+mod responses;
 pub(super) mod route;
 mod service;
+pub(super) mod visits;
 
 use std::sync::Arc;
 
@@ -22,10 +24,13 @@ use clustersim_clients::network::names::{Meaning, Resolver};
 use clustersim_clients::network::policy::Peer;
 use clustersim_clients::network::ports::{Port, Protocol};
 use clustersim_clients::proxy::{NodeTable, rule_of};
+use clustersim_objects::Pod;
+use clustersim_objects::Service;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Kind, Object, Stored};
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::calls::Callee;
+use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Address, MachineId};
@@ -45,6 +50,8 @@ pub(super) struct Network {
     /// Whether anything in the run opens connections to pods.
     pub is_used: bool,
     objects: Objects,
+    /// Counts the changes of Services.
+    service_changes: u64,
     faults: node_faults::NodeFaults,
     /// In the order of the plan's balancers.
     targets: Vec<balancer::Targets>,
@@ -134,10 +141,20 @@ impl Stop {
 }
 
 impl Network {
-    pub(super) fn new(plan: &Plan) -> Network {
+    /// The committed object of a pod.
+    pub(super) fn pod(&self, pod: &PodIdentity) -> Option<&Pod> {
+        self.objects.pod(&Key::pod(&pod.namespace, &pod.pod))
+    }
+
+    pub(super) fn services(&self) -> impl Iterator<Item = &Service> {
+        self.objects.services().map(|(_, service)| service)
+    }
+
+    pub(super) fn new(plan: &Plan, has_shells: bool) -> Network {
         let mut network = Network {
-            is_used: !plan.traffic.is_empty() || plan.served.is_some() || plan.has_calls(),
+            is_used: has_shells || !plan.traffic.is_empty() || plan.served.is_some() || plan.has_calls(),
             objects: Objects::default(),
+            service_changes: 0,
             faults: Default::default(),
             surge: (Time::ZERO, Cause::NONE),
             targets: plan.networking.balancers.values().map(|_| Default::default()).collect(),
@@ -202,6 +219,10 @@ impl SimHost {
     }
 
     fn follow_object(&mut self, now: Time, key: &Key, new: Option<&Arc<Object>>, cause: Cause) -> bool {
+        self.way.service_changes += u64::from(key.kind() == Kind::Service);
+        if new.is_none() {
+            self.shells.forget(key);
+        }
         let impact = self.way.objects.set(key, new, cause, &self.plan.networking);
         if matches!(key.kind(), Kind::Node | Kind::EndpointSlice) {
             self.follow_targets(now, key, new.map(|it| &**it), cause);

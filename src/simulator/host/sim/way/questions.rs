@@ -1,83 +1,93 @@
-//! Answers what a user in a pod asks the network, for `kubectl exec`. The run does not change.
+//! Answers what the tools in a pod ask the network. The answer is found at once, and changes
+//! nothing.
 
 use std::net::Ipv4Addr;
 
-use clustersim_base::random::Seed;
+use clustersim_base::Time;
 use clustersim_base::{Cause, Duration, Order};
-use clustersim_clients::network::controllers::is_ingress_controller;
 use clustersim_clients::network::names::{Meaning, Resolver};
-use clustersim_clients::network::ports::{Port, Protocol};
-use clustersim_containers::shell::network::{Lookup, NoAddress, Reply};
+use clustersim_clients::network::ports::Port;
+use clustersim_containers::shell::network::{Answer, Lookup, NoAddress, OUTSIDE, Question, Reply};
 use clustersim_objects::pod::PodIp;
-use clustersim_objects::{Key, Kind, Pod, Service};
+use clustersim_objects::{Key, Pod, Service};
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::reasons::Setback;
 use serde_json::Value;
 
 use super::super::Run;
-use super::service::{Arrival, Entrance, view};
-use super::{Memory, Progress, Sender, Stop, Walk};
-use crate::engine::plan::Url;
+use super::responses::Inquiry;
+use super::service::{Arrival, view};
+use super::{Progress, Sender, Stop, Walk};
+use crate::host::sim::SimHost;
 
 /// The usual address of the cluster's DNS.
 const DNS_ADDRESS: &str = "10.96.0.10";
-/// The address of every host outside the cluster. It is reserved for tests (RFC 2544).
-const OUTSIDE: &str = "198.19.0.1";
-
 /// What has a name or an address.
-enum Found {
+#[derive(Clone)]
+pub(super) enum Found {
     Service(Key),
     Pods(Vec<PodIp>),
     /// A host of the scenario's `external`, or of a route.
     Outside,
 }
 
-impl Run {
-    /// `number` counts the questions, so that each has its own random draws.
-    fn ask<T>(&self, pod: &Pod, number: u64, ask: impl FnOnce(&mut Walk<'_>, Sender) -> T) -> Option<T> {
-        let (host, now) = (&self.engine.host, self.engine.now());
-        let machine = *host.way.machines.get(pod.node.as_ref()?)?;
-        let from = Sender { machine, pod: Some(pod.status.pod_ip?), is_external: false };
-        let mut memory = Memory::new(Seed(self.plan.seed).stream(&format!("question {number} at {}", now.nanos())));
-        Some(ask(&mut Walk { host, memory: &mut memory, now, client: None, draws: None, backend: None }, from))
-    }
-
+impl SimHost {
     fn dns_address(&self) -> &str {
-        let service = self.engine.host.way.objects.service(&self.plan.networking.dns.service);
-        service.map_or(DNS_ADDRESS, |it| &it.spec.cluster_ip)
+        self.way.objects.service(&self.plan.networking.dns.service).map_or(DNS_ADDRESS, |it| &it.spec.cluster_ip)
     }
 
     /// The file `/etc/resolv.conf` of a pod.
-    pub fn resolv_conf(&self, pod: &Pod) -> String {
+    pub(in crate::host::sim) fn resolv_conf(&self, pod: &Pod) -> String {
         Resolver::of(&pod.meta.namespace, &pod.spec, &self.plan.networking.dns.searches).text(self.dns_address())
     }
 
-    /// `None` if the pod has no address.
-    pub fn look_up(&self, pod: &Pod, host: &str, number: u64) -> Option<Lookup> {
-        self.ask(pod, number, |walk, from| {
-            let (takes, result) = walk.resolve(from, pod, host);
-            let result = result.map(|(name, found)| (name, walk.addresses(&found)));
-            Lookup { server: self.dns_address().to_owned(), takes, result }
-        })
-    }
-
-    /// What happens to a connection from a pod, after the look-up of `host` has succeeded.
-    pub fn connect(
+    /// The answer for a pod, and the pods that its request has reached. `number` counts the
+    /// questions, so that each has its own random draws. `run` is set for `kubectl exec`.
+    pub(in crate::host::sim) fn ask(
         &self,
+        (now, number): (Time, u64),
+        run: Option<&Run>,
         pod: &Pod,
-        (host, port): (&str, u16),
-        request: Option<(&str, &str)>,
-        number: u64,
-    ) -> Option<Reply> {
-        self.ask(pod, number, |walk, from| {
-            let url = request.map(|(host, path)| Url { host: host.into(), path: path.into(), has_controller: false });
-            let resolver = Resolver::of(&pod.meta.namespace, &pod.spec, &self.plan.networking.dns.searches);
-            let named = || resolver.candidates(host).iter().find_map(|it| walk.find(&it.0, &resolver));
-            match walk.at_address(from, pod, host).or_else(named) {
-                Some(found) => walk.reply(from, (host, found), port, url.as_ref()),
-                None => Reply::Dropped(format!("nothing has the address {host}")),
-            }
-        })
+        question: &Question,
+    ) -> (Answer, Vec<PodIp>) {
+        let machine =
+            pod.node.as_ref().and_then(|node| self.way.machines.get(node)).copied().unwrap_or(self.way.outside);
+        let from = Sender {
+            machine,
+            pod: self.runtimes.get(&machine).and_then(|runtime| runtime.address(&pod.meta.uid)),
+            is_external: false,
+        };
+        self.inquire((now, number), run, &|inquiry| inquiry.answer(from, pod, question))
+    }
+}
+
+impl Run {
+    pub fn ask(&self, pod: &Pod, question: &Question, number: u64) -> (Answer, Vec<PodIp>) {
+        self.engine.host.ask((self.engine.now(), number), Some(self), pod, question)
+    }
+}
+
+impl Inquiry<'_> {
+    pub(super) fn answer(&mut self, from: Sender, pod: &Pod, question: &Question) -> Answer {
+        let (walk, host) = (&mut self.walk, question.host.as_str());
+        let (takes, result) = walk.resolve(from, pod, host);
+        let found = if host.parse::<Ipv4Addr>().is_ok() {
+            walk.at_address(from, pod, host)
+        } else {
+            result.as_ref().ok().map(|(_, found)| found.clone())
+        };
+        // A user reads why a name is missing. A script would wait for it in vain.
+        let is_unanswered = result.as_ref().is_err_and(|error| !error.is_answer);
+        if self.run.is_none() && !is_unanswered && walk.is_beyond(host, found.as_ref()) {
+            return Answer::assumed(question);
+        }
+        let result = result.map(|(name, found)| (name, walk.addresses(&found)));
+        let lookup = Lookup { server: walk.host.dns_address().to_owned(), takes, result };
+        let reply = question.port.filter(|_| lookup.result.is_ok()).map(|port| match found {
+            Some(found) => self.connect(from, (host, found), port, question.request.as_ref()),
+            None => Reply::Dropped(format!("nothing has the address {host}")),
+        });
+        Answer { lookup, reply, doubt: None }
     }
 }
 
@@ -89,7 +99,7 @@ fn has_address(service: &Service, address: &str) -> bool {
 impl Walk<'_> {
     /// What a host stands for that needs no look-up.
     fn at_address(&self, from: Sender, pod: &Pod, host: &str) -> Option<Found> {
-        if ["localhost", "127.0.0.1", &*pod.meta.name].contains(&host) {
+        if ["localhost", "127.0.0.1", "0.0.0.0", &*pod.meta.name].contains(&host) {
             return Some(Found::Pods(vec![from.pod?]));
         }
         let ip = PodIp(host.parse::<Ipv4Addr>().ok()?.into());
@@ -97,6 +107,29 @@ impl Walk<'_> {
         let is_pod = self.host.pod(ip).is_some_and(|(_, machine)| self.pod_at(machine, ip).is_some());
         let outside = (host == OUTSIDE || self.host.plan.external.contains_key(host)).then_some(Found::Outside);
         service.cloned().map(Found::Service).or(is_pod.then(|| Found::Pods(vec![ip]))).or(outside)
+    }
+
+    /// Whether a host may exist in reality, although the simulation has nothing behind it.
+    fn is_beyond(&self, host: &str, found: Option<&Found>) -> bool {
+        let objects = &self.host.way.objects;
+        let has_namespace =
+            |namespace: &str| namespace == "default" || objects.services().any(|(key, _)| key.namespace() == namespace);
+        let is_complete = self.host.plan.served.is_some() && self.host.plan.imported.is_none();
+        match (found, &Vec::from_iter(host.split('.'))[..]) {
+            (Some(Found::Service(key)), _) => {
+                key.name() != "kubernetes"
+                    && objects.service(key).is_some_and(|service| service.spec.selector.is_empty())
+                    && objects.endpoints(key).next().is_none()
+            }
+            (Some(Found::Pods(_) | Found::Outside), _) => false,
+            (None, ["kubernetes" | "kube-dns", ..]) => true,
+            (None, [_]) => false,
+            (None, [_, namespace, "svc", ..] | [_, _, namespace, "svc", ..]) => {
+                !is_complete && !has_namespace(namespace)
+            }
+            (None, [_, last]) => !has_namespace(last) && objects.services().all(|(key, _)| key.name() != *last),
+            (None, _) => true,
+        }
     }
 
     /// What a complete name stands for.
@@ -171,44 +204,8 @@ impl Walk<'_> {
         (takes, Ok((name.to_string(), self.find(name, &search.resolver).expect("the name was found above"))))
     }
 
-    fn reply(&mut self, from: Sender, (host, found): (&str, Found), port: u16, url: Option<&Url>) -> Reply {
-        let arrival = match found {
-            Found::Service(key) if key == Key::new(Kind::Service, "default", "kubernetes") && port == super::HTTPS => {
-                return self.outside(from, "the API server", port);
-            }
-            Found::Service(key) => {
-                let to = self.dialled(&key, Some(port), Protocol::Tcp);
-                self.enter(from, from.machine, &to, Entrance::ClusterIp)
-            }
-            Found::Pods(pods) => {
-                let pod = pods[self.memory.stream.index(pods.len())];
-                match self.at_pod(from, pod, port) {
-                    Ok(arrival) => Ok(arrival),
-                    Err(reply) => return reply,
-                }
-            }
-            Found::Outside => {
-                let routes = &self.host.way.objects.routes;
-                let is_routed = |url: &&Url| routes.iter().any(|it| !it.host.is_empty() && it.has_host(&url.host));
-                return match (self.outside(from, host, port), url.filter(is_routed)) {
-                    (Reply::Status(..), Some(url)) => self.routed(Sender { pod: None, ..from }, url),
-                    (reply, _) => reply,
-                };
-            }
-        };
-        match arrival.and_then(|it| self.reach(from.machine, it.pod, it.machine).map(|()| it)) {
-            Ok(arrival) => self.response(arrival, url),
-            Err(stop) => self.failure(&stop, host),
-        }
-    }
-
-    fn outside(&self, from: Sender, host: &str, port: u16) -> Reply {
-        let denial = self.denial_outside(from, Some(port));
-        denial.map_or_else(|| Reply::Status(200, format!("[simulated] {host} answers\n")), |it| self.failure(&it, host))
-    }
-
     /// A connection to the address of a pod.
-    fn at_pod(&self, from: Sender, ip: PodIp, port: u16) -> Result<Arrival, Reply> {
+    pub(super) fn at_pod(&self, from: Sender, ip: PodIp, port: u16) -> Result<Arrival, Reply> {
         let found = self.host.pod(ip).and_then(|(_, machine)| Some((machine, self.pod_at(machine, ip)?)));
         let (machine, pod) = found.ok_or_else(|| Reply::Dropped(format!("no pod has the address {ip}")))?;
         if let Some(stop) = self.denial(from, Some((pod, ip, machine)), view(pod, ip), Port::tcp(port)) {
@@ -219,45 +216,12 @@ impl Walk<'_> {
         Ok(Arrival { pod: ip, machine, cause: Cause::NONE })
     }
 
-    fn response(&mut self, at: Arrival, url: Option<&Url>) -> Reply {
-        let pod = self.pod_at(at.machine, at.pod);
-        let mut images = pod.into_iter().flat_map(|it| &it.spec.containers).map(|it| &it.image);
-        match url.filter(|_| images.any(|image| is_ingress_controller(image))) {
-            Some(url) if !self.host.way.objects.routes.is_empty() => {
-                self.routed(Sender { machine: at.machine, pod: Some(at.pod), is_external: false }, url)
-            }
-            _ => {
-                let name =
-                    pod.map_or_else(|| at.pod.to_string(), |it| format!("{}/{}", it.meta.namespace, it.meta.name));
-                Reply::Status(200, format!("[simulated] the pod {name} answers\n"))
-            }
-        }
-    }
-
-    /// The response of an ingress controller, with the statuses of ingress-nginx.
-    fn routed(&mut self, from: Sender, url: &Url) -> Reply {
-        let arrival = self.follow_route(from, url, &mut Progress::default());
-        match arrival.and_then(|it| self.reach(from.machine, it.pod, it.machine).map(|()| it)) {
-            Ok(arrival) => self.response(arrival, None),
-            Err(stop) => {
-                let status = match stop.blockage() {
-                    Some(Blockage::NoRoute { .. }) => 404,
-                    _ if stop.is_silent => 504,
-                    Some(Blockage::NoBackend { .. }) => 503,
-                    _ if stop.setback == Setback::NoEndpoint => 503,
-                    _ => 502,
-                };
-                Reply::Status(status, self.words(&stop, "the backend"))
-            }
-        }
-    }
-
-    fn failure(&self, stop: &Stop, host: &str) -> Reply {
+    pub(super) fn failure(&self, stop: &Stop, host: &str) -> Reply {
         let why = self.words(stop, host);
         if stop.is_silent { Reply::Dropped(why) } else { Reply::Refused(why) }
     }
 
-    fn words(&self, stop: &Stop, host: &str) -> String {
+    pub(super) fn words(&self, stop: &Stop, host: &str) -> String {
         match stop.blockage() {
             Some(blockage) => blockage.to_string(),
             None if stop.setback == Setback::NoEndpoint => format!("{host} has no ready endpoint on this port"),

@@ -1,0 +1,100 @@
+//! The well-known images of `table.json`. Each row names its source. Sizes and memory are round
+//! figures.
+
+use std::sync::{Arc, LazyLock};
+
+use clustersim_base::Map;
+use serde::Deserialize;
+
+use super::Contents;
+use crate::image_reference::{is_official, repository};
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Row {
+    /// Repositories, in their short form.
+    names: Vec<String>,
+    /// The compressed size.
+    megabytes: u64,
+    /// The memory of an idle container.
+    mebibytes: u64,
+    /// These replace `lacks` for tags with the words `alpine` and `slim`.
+    #[serde(default)]
+    alpine_lacks: Vec<String>,
+    #[serde(default)]
+    slim_lacks: Vec<String>,
+    contents: Contents,
+}
+
+struct Variants {
+    usual: Arc<Contents>,
+    alpine: Arc<Contents>,
+    slim: Arc<Contents>,
+}
+
+/// Images on Alpine or a slim Debian have about this fraction of the usual size.
+const SMALLER: u64 = 3;
+
+static TABLE: LazyLock<Map<String, Variants>> = LazyLock::new(|| {
+    let rows: Vec<Row> = serde_json::from_str(include_str!("table.json")).expect("the table of images is valid");
+    let mut table = Map::default();
+    for row in rows {
+        let size = row.megabytes * 1_000_000;
+        let variant = |lacks: &[String], size| {
+            Arc::new(Contents {
+                lacks: lacks.to_vec(),
+                size: Some(size),
+                memory: Some(row.mebibytes << 20),
+                ..row.contents.clone()
+            })
+        };
+        for name in &row.names {
+            let usual = variant(&row.contents.lacks, size);
+            let alpine = variant(&row.alpine_lacks, size / SMALLER);
+            let slim = variant(&[&row.slim_lacks[..], &row.contents.lacks].concat(), size / SMALLER);
+            table.insert(name.clone(), Variants { usual, alpine, slim });
+        }
+    }
+    table
+});
+
+/// The contents of a well-known image. Mirrors of official images count, and every `busybox`.
+pub fn well_known(image: &str) -> Option<&'static Arc<Contents>> {
+    let last = image.rsplit('/').next()?.split('@').next()?;
+    let (name, tag) = last.split_once(':').unwrap_or((last, ""));
+    let is_of_library = !image.contains('/') || name == "busybox" || image.contains("/library/") || is_official(image);
+    let variants = if is_of_library { TABLE.get(name)? } else { TABLE.get(&repository(image))? };
+    Some(if tag.contains("alpine") {
+        &variants.alpine
+    } else if tag.contains("slim") {
+        &variants.slim
+    } else {
+        &variants.usual
+    })
+}
+
+pub fn well_known_names() -> Vec<&'static str> {
+    let mut names = Vec::from_iter(TABLE.keys().map(String::as_str));
+    clustersim_base::Order::order(&mut names[..]);
+    names
+}
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_image_is_found_by_its_repository_and_variant() {
+        for image in ["nginx", "docker.io/nginx:1.27", "mirror.example/library/nginx@sha256:00"] {
+            assert_eq!(well_known(image).unwrap().ports, [80], "{image}");
+        }
+        assert!(well_known("shop.example/nginx").is_none());
+        assert!(well_known("nginx").unwrap().lacks("wget") && !well_known("nginx:alpine").unwrap().lacks("wget"));
+        assert!(well_known("python:3-slim").unwrap().lacks("curl") && !well_known("python:3").unwrap().lacks("curl"));
+    }
+
+    #[test]
+    fn each_row_names_its_source() {
+        let rows: Vec<serde_json::Value> = serde_json::from_str(include_str!("table.json")).unwrap();
+        assert!(rows.iter().all(|row| row["source"].as_str().is_some_and(|source| source.contains('/'))));
+    }
+}

@@ -1,0 +1,132 @@
+//! The command of a session. It has a sandbox and a clock of its own, beside the run, so it also
+//! works while that is paused. What it does to its container is an input of the run.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use clustersim_base::Time;
+use clustersim_containers::docker::images::written::visible;
+use clustersim_containers::shell::interior::INVENTED;
+use clustersim_containers::shell::sandbox::{Notice, Sandbox, Stream};
+use clustersim_containers::shell::streams::Streams;
+use clustersim_objects::images::Files;
+use clustersim_objects::namespace::ROOT_CA_STAND_IN;
+use clustersim_scenario::journal::Entry;
+use clustersim_simulator::engine::plan::Touch;
+use clustersim_simulator::models::script::Context;
+
+use super::Target;
+use super::terminal::{Line, Terminal};
+use crate::http::channels::Channel;
+
+pub(super) struct Command {
+    sandbox: Sandbox,
+    process: u32,
+    input: Rc<Streams>,
+    /// The files of the container, as the run has them.
+    saved: Files,
+    pub clock: Time,
+    pub code: Option<i32>,
+}
+
+impl Command {
+    /// `None` if the container does not run.
+    pub fn start(target: &Target, words: &[String], has_terminal: bool) -> Option<Command> {
+        let mut sandbox = Sandbox::new(u64::MAX - 1);
+        (sandbox.context, sandbox.files) = target.inside()?;
+        let interior = Arc::make_mut(&mut sandbox.context.interior);
+        (interior.started, interior.explains, interior.has_other_variables) = (Some(target.link.now()), true, false);
+        sandbox.start_absent(Time::ZERO);
+        let (saved, input) = (sandbox.files.clone(), Rc::new(Streams::new(has_terminal, true)));
+        let process = sandbox.exec_command(Time::ZERO, words, Some(input.clone()));
+        Some(Command { sandbox, process, input, saved, clock: Time::ZERO, code: None })
+    }
+
+    pub fn deadline(&self) -> Time {
+        self.sandbox.deadline()
+    }
+
+    pub fn reads(&self) -> bool {
+        self.sandbox.has_readers()
+    }
+
+    pub fn wake(&mut self, at: Time) {
+        self.clock = self.clock.max(at);
+        self.sandbox.wake(self.clock);
+    }
+
+    pub fn give(&mut self, line: Line) {
+        match line {
+            Line::Text(text) => self.input.write(&text),
+            Line::Interrupt => self.sandbox.interrupt(self.clock, self.process),
+            Line::End if self.input.has_terminal => self.input.end_once(),
+            Line::End => self.input.close(),
+        }
+        self.sandbox.wake_readers(self.clock);
+    }
+
+    /// Prints its output, and answers its questions. `None` if the container has ended.
+    pub fn report(&mut self, target: &Target, terminal: &mut Terminal) -> Option<()> {
+        while !self.sandbox.notices.is_empty() {
+            for notice in std::mem::take(&mut self.sandbox.notices) {
+                match notice {
+                    Notice::Wrote { stream, text, .. } => terminal.print(
+                        if stream == Stream::Output { Channel::Output } else { Channel::Errors },
+                        &visible(text),
+                    ),
+                    Notice::Ended { code, .. } => self.code = Some(code),
+                    Notice::Asks { asker, question } => {
+                        self.save(target);
+                        let pod = target.pod()?;
+                        let answer = target.link.change(|session| {
+                            let (answer, hits) = session.run.ask(&pod, &question, session.doors.next_request());
+                            hits.into_iter().for_each(|pod| _ = session.feed(Entry::Hit(pod)));
+                            answer
+                        });
+                        self.sandbox.answer(self.clock, asker, answer);
+                    }
+                    Notice::Printed { .. } | Notice::OutOfMemory { .. } | Notice::Gap { .. } => {}
+                }
+            }
+        }
+        Some(())
+    }
+
+    /// Passes its changes of files, and its signals, to the run.
+    pub fn save(&mut self, target: &Target) {
+        let (old, new) = (&self.saved, &self.sandbox.files);
+        let changed = new
+            .keys()
+            .filter(|path| old.get(*path) != new.get(*path))
+            .chain(old.keys().filter(|path| !new.contains_key(*path)));
+        let files = Vec::from_iter(changed.map(|path| (path.clone(), new.get(path).cloned())));
+        let signals = Vec::from_iter(self.sandbox.passed_on.drain(..).map(|signal| signal.0));
+        if !(files.is_empty() && signals.is_empty()) {
+            self.saved = new.clone();
+            target
+                .link
+                .change(|session| session.feed(Entry::Touch(Touch { container: target.id.clone(), files, signals })));
+        }
+    }
+
+    /// Takes the present files of the container.
+    pub fn load(&mut self, target: &Target) -> Option<()> {
+        self.saved = target.inside()?.1;
+        self.sandbox.files = self.saved.clone();
+        Some(())
+    }
+}
+
+impl Target {
+    pub(super) fn inside(&self) -> Option<(Context, Files)> {
+        let (context, mut files) = self.pod().and_then(|_| self.link.inspect(|run| run.inside(&self.id)))?;
+        for file in files.values_mut() {
+            file.text = if file.text == ROOT_CA_STAND_IN {
+                self.link.0.authority.borrow().clone()
+            } else {
+                file.text.replace(INVENTED, "")
+            };
+        }
+        Some((context, files))
+    }
+}

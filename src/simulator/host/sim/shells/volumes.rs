@@ -1,0 +1,131 @@
+//! The files of `emptyDir` volumes and claims. A sandbox borrows them while it runs.
+
+use clustersim_base::SortedMap;
+use clustersim_containers::shell::disk::{copy_below, files_below, replace_below};
+use clustersim_objects::Container;
+use clustersim_objects::images::{File, Files};
+use clustersim_objects::pod::surroundings::UNKNOWN;
+use clustersim_objects::{Key, Pod};
+
+/// The claim or pod with which a volume ends, and its name in a pod.
+type VolumeId = (Key, String);
+
+#[derive(Default)]
+struct Volume {
+    files: Files,
+    /// Unknown software has used it, so it may have any other file.
+    is_open: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Volumes(SortedMap<VolumeId, Volume>);
+
+pub(super) struct Mount {
+    path: String,
+    pub volume: VolumeId,
+    /// Empty, or with a slash at its beginning.
+    sub_path: String,
+    is_writable: bool,
+}
+
+/// The shared volumes of a container, the outermost first.
+pub(super) fn mounts(pod: &Pod, container: &Container) -> Vec<Mount> {
+    let (mut all, writable) = (Vec::new(), pod.spec.writable_mounts(container));
+    for (path, mount) in pod.spec.shared_mounts(container) {
+        let claim = pod
+            .claims()
+            .find(|used| **used.volume == *mount.volume)
+            .map(|used| (pod.claim_key(&used.name), String::new()));
+        let sub_path = if mount.sub_path.is_empty() { String::new() } else { format!("/{}", mount.sub_path) };
+        all.push(Mount {
+            is_writable: writable.get(&path) != Some(&false),
+            path,
+            volume: claim.unwrap_or((pod.key(), mount.volume)),
+            sub_path,
+        });
+    }
+    all
+}
+
+fn transfer(from: &mut Files, source: &str, to: &mut Files, target: &str) {
+    for rest in Vec::from_iter(files_below(from, source).map(|(rest, _)| rest.to_owned())) {
+        to.extend(from.remove(&format!("{source}{rest}")).map(|file| (format!("{target}{rest}"), file)));
+    }
+}
+
+impl Volume {
+    fn folder(&self) -> File {
+        File { text: String::from_iter(self.is_open.then_some(UNKNOWN)), mode: 0o777, owner: 0 }
+    }
+}
+
+impl Volumes {
+    pub fn forget(&mut self, owner: &Key) {
+        self.0.retain(|(key, _), _| key != owner);
+    }
+
+    /// Notes that unknown software may write to these mounts.
+    pub fn open(&mut self, mounts: &[Mount]) {
+        for mount in mounts.iter().filter(|mount| mount.is_writable) {
+            self.0.entry(mount.volume.clone()).or_default().is_open = true;
+        }
+    }
+
+    /// The number of files and bytes, which tells of most changes.
+    pub fn extent(&self, mounts: &[Mount]) -> usize {
+        let volumes = mounts.iter().filter_map(|mount| self.0.get(&mount.volume));
+        volumes.flat_map(|volume| volume.files.values()).map(|file| 1 + file.text.len()).sum()
+    }
+
+    /// Puts copies of the files of the volumes among those of a container.
+    pub fn show(&self, mounts: &[Mount], files: &mut Files) {
+        let empty = Volume::default();
+        for mount in mounts {
+            let volume = self.0.get(&mount.volume).unwrap_or(&empty);
+            replace_below(files, &mount.path, &copy_below(&volume.files, &mount.sub_path));
+            files.insert(format!("{}/", mount.path), volume.folder());
+        }
+    }
+
+    /// Moves them there, until [`Volumes::take_back`].
+    pub fn lend(&mut self, mounts: &[Mount], files: &mut Files) {
+        for mount in mounts {
+            let volume = self.0.entry(mount.volume.clone()).or_default();
+            transfer(files, &mount.path, &mut Files::new(), "");
+            transfer(&mut volume.files, &mount.sub_path, files, &mount.path);
+            files.insert(format!("{}/", mount.path), volume.folder());
+        }
+    }
+
+    pub fn take_back(&mut self, mounts: &[Mount], files: &mut Files) {
+        for mount in mounts.iter().rev() {
+            files.remove(&format!("{}/", mount.path));
+            transfer(files, &mount.path, &mut self.0.entry(mount.volume.clone()).or_default().files, &mount.sub_path);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_appears_at_the_mounts_of_other_containers_until_its_pod_is_gone() {
+        let pod = Key::pod("default", "web");
+        let mount = |path: &str, sub_path: &str| {
+            [Mount {
+                path: path.into(),
+                volume: (pod.clone(), "data".into()),
+                sub_path: sub_path.into(),
+                is_writable: true,
+            }]
+        };
+        let (mut volumes, mut reader) = (Volumes::default(), Files::new());
+        let mut writer = Files::from([("/out/a".to_owned(), File::new("1")), ("/outer".to_owned(), File::new("2"))]);
+        volumes.take_back(&mount("/out", "/part"), &mut writer);
+        volumes.show(&mount("/in", ""), &mut reader);
+        assert_eq!(Vec::from_iter(reader.keys().chain(writer.keys())), ["/in/", "/in/part/a", "/outer"]);
+        volumes.forget(&pod);
+        assert_eq!(volumes.extent(&mount("/in", "")), 0);
+    }
+}
