@@ -30,6 +30,7 @@ pub enum Token {
     Evict(PodEviction),
 }
 
+#[derive(Clone)]
 struct Running {
     policy: Box<dyn Policy>,
     manages: fn(&Owner) -> bool,
@@ -37,6 +38,7 @@ struct Running {
 }
 
 /// An actor that also gets the [`Cloud`] in each step.
+#[derive(Clone)]
 pub struct Autoscaler {
     session: Session<Token>,
     policies: Vec<Running>,

@@ -5,7 +5,7 @@ use clustersim_objects::{Key, Pod, PodDisruptionBudget, SelectorIndex, Stored};
 use clustersim_protocol::client::{Cache, Change};
 
 /// An index of the budgets in the cache.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Budgets(SelectorIndex<Key>);
 
 impl Budgets {

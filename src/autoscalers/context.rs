@@ -32,7 +32,7 @@ pub struct Context<'a> {
 }
 
 /// The last recorded reason of each autoscaler about each object.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Notes(Map<Key, Vec<(&'static str, Scaling)>>);
 
 impl Notes {

@@ -47,6 +47,7 @@ pub enum PodRule {
     Await { wave: u8, blocker: Blocker, until: Time },
 }
 
+#[derive(Clone)]
 struct Draining {
     component: &'static str,
     why: Removal,
@@ -78,7 +79,7 @@ pub enum DrainEnd {
 }
 
 /// The drains in progress.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Drains {
     open: SortedMap<Name, Draining>,
     due: SortedSet<(Time, Name)>,

@@ -60,7 +60,7 @@ pub enum Call {
 }
 
 /// The unfinished edits. Each node in `open` is in `due` or has a request.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Edits {
     open: SortedMap<Name, (Vec<NodeEdit>, Cause)>,
     due: SortedSet<(Time, Name)>,

@@ -31,6 +31,7 @@ pub fn is_unschedulable(pod: &Pod) -> bool {
 }
 
 /// The cluster as the scheduler sees it, with the changes of the current trial.
+#[derive(Clone)]
 pub struct Fit {
     snapshot: Snapshot,
     profile: Profile,
@@ -42,6 +43,7 @@ pub struct Fit {
 pub struct UndoMark(usize);
 
 /// How to take one change back.
+#[derive(Clone)]
 enum Undo {
     RemoveNode(Arc<Object>),
     SetNode(Arc<Object>),

@@ -43,6 +43,8 @@ pub struct Config {
 
 /// The decisions of one autoscaler.
 pub trait Policy {
+    fn boxed_clone(&self) -> Box<dyn Policy>;
+
     /// The source of its Event objects.
     fn component(&self) -> &'static str;
 
@@ -83,4 +85,10 @@ pub enum ScalingNotice {
     Cloud(CloudEvent),
     /// The drain of this node has reached [`DrainRules::gives_up`]. The node keeps its taints.
     DrainFailed(Name),
+}
+
+impl Clone for Box<dyn Policy> {
+    fn clone(&self) -> Self {
+        self.boxed_clone()
+    }
 }

@@ -18,6 +18,13 @@ pub struct LazyOrder<K, V> {
     unread_changes: AtomicUsize,
 }
 
+impl<K: Clone, V: Clone> Clone for LazyOrder<K, V> {
+    fn clone(&self) -> Self {
+        let unread_changes = AtomicUsize::new(self.unread_changes.load(Ordering::Relaxed));
+        LazyOrder { sorted: self.sorted.clone(), unread_changes }
+    }
+}
+
 impl<K, V> Default for LazyOrder<K, V> {
     fn default() -> LazyOrder<K, V> {
         LazyOrder { sorted: OnceLock::new(), unread_changes: AtomicUsize::new(0) }

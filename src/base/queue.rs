@@ -29,6 +29,7 @@ use crate::Order;
 
 /// A queue of pending events with payloads `T`. Default values of `T` may be forgotten instead of
 /// dropped.
+#[derive(Clone)]
 pub struct Queue<T> {
     near: Near<T>,
     far: Far<T>,
@@ -118,6 +119,7 @@ const NEAR_MAX: usize = 64;
 const NEAR_START: usize = 32;
 
 /// The sorted array. It holds every item whose time is at or before `covered`.
+#[derive(Clone)]
 struct Near<T> {
     /// (time, slot), earliest first; equal times in the order of their pushes. The entries before
     /// `head` have been popped.
@@ -260,6 +262,7 @@ fn low_bits(level: usize) -> u64 {
 /// An item's level is the highest digit in which its time differs from `base`, a time that the
 /// sorted array covers. Its bucket is the value of that digit. Within a level, a bucket with a
 /// higher digit is later; every bucket of a higher level is later than those of a lower level.
+#[derive(Clone)]
 struct Far<T> {
     buckets: Vec<Vec<(u64, T)>>,
     /// Per level: bit d is set if bucket d has items.

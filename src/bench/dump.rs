@@ -4,6 +4,9 @@
 //! nodes are in two node groups and three zones, and about half of their CPU is requested. Some
 //! workloads have volumes, budgets, spread constraints or anti-affinity. Some have weak points: a
 //! single replica, or no sleep before they end. The same size always gives the same bytes.
+//!
+//! A *worn* cluster also has what makes questions about real ones slow. For each 220 nodes, one is
+//! dead, two are cordoned, 20 are tainted spot nodes, and about 20 budgets allow no eviction.
 
 use serde_json::{Value, json};
 
@@ -22,10 +25,13 @@ const CPU: [usize; 4] = [250, 100, 500, 250];
 /// The fewest nodes. Each zone has two.
 pub const FEWEST_NODES: u32 = 6;
 
+/// From this size on, `sim bench --dump` gives a worn cluster.
+pub const WORN_FROM: u32 = 100;
+
 /// The dump of a cluster with so many nodes, and with or without the Cluster Autoscaler.
-pub fn generate(nodes: u32, is_autoscaled: bool) -> String {
+pub fn generate(nodes: u32, is_autoscaled: bool, is_worn: bool) -> String {
     let nodes = nodes.max(FEWEST_NODES) as usize;
-    let mut dump = Dump { items: Vec::new(), requested: vec![0; nodes], draws: 1 };
+    let mut dump = Dump { items: Vec::new(), requested: vec![0; nodes], draws: 1, is_worn };
     (0..nodes).for_each(|number| dump.node(number));
     dump.add("v1", "Namespace", json!({ "name": "kube-system" }), json!({}));
     let class = json!({ "provisioner": "ebs.csi.aws.com", "volumeBindingMode": "WaitForFirstConsumer" });
@@ -38,7 +44,7 @@ pub fn generate(nodes: u32, is_autoscaled: bool) -> String {
         let container = &mut template["spec"]["containers"][0];
         container["image"] = json!("registry.k8s.io/autoscaling/cluster-autoscaler:v1.34.1");
         container["command"] = json!(["./cluster-autoscaler", "--cloud-provider=aws", limits[0], limits[1]]);
-        let hosts = dump.place(1, 100);
+        let hosts = dump.place(1, 100, false);
         dump.deployment(&json!({ "namespace": "kube-system", "name": "cluster-autoscaler" }), &template, &hosts);
     }
     format!("{{\"apiVersion\": \"v1\", \"kind\": \"List\", \"items\": [\n{}\n]}}\n", dump.items.join(",\n"))
@@ -61,9 +67,18 @@ struct Dump {
     requested: Vec<usize>,
     /// The state of the generator that chooses nodes.
     draws: usize,
+    is_worn: bool,
 }
 
 impl Dump {
+    fn is_dead(&self, node: usize) -> bool {
+        self.is_worn && node % 220 == 97
+    }
+
+    fn is_spot(&self, node: usize) -> bool {
+        self.is_worn && node % 11 == 10
+    }
+
     /// Adds an object, and returns the owner references for its dependents.
     fn add(&mut self, version: &str, kind: &str, metadata: Value, mut object: Value) -> Value {
         let uid = format!("00000000-0000-4000-8000-{:012x}", self.items.len());
@@ -81,29 +96,45 @@ impl Dump {
 
     fn node(&mut self, number: usize) {
         let (name, (group, instance_type, memory)) = (node_name(number), GROUPS[usize::from(number % 4 == 3)]);
-        let labels = json!({
+        let mut labels = json!({
             HOST: name, ZONE: zone(number), "topology.kubernetes.io/region": "us-east-1",
             "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64",
             "eks.amazonaws.com/nodegroup": group, "node.kubernetes.io/instance-type": instance_type,
         });
-        let status = json!({
+        let mut status = json!({
             "capacity": { "cpu": "4", "memory": format!("{memory}Gi"), "pods": "58" },
             "allocatable": { "cpu": "3920m", "memory": format!("{}Gi", memory - 2), "pods": "58" },
             "conditions": [{ "type": "Ready", "status": "True", "lastTransitionTime": CREATED, "lastHeartbeatTime": DUMPED }],
         });
-        let spec = json!({ "providerID": format!("aws:///{}/i-{number:017x}", zone(number)) });
+        let mut spec = json!({ "providerID": format!("aws:///{}/i-{number:017x}", zone(number)) });
+        let taint = |key: &str, effect: &str| json!({ "key": key, "effect": effect });
+        if self.is_dead(number) {
+            status["conditions"][0]["status"] = json!("Unknown");
+            spec["taints"] = json!(["NoSchedule", "NoExecute"].map(|it| taint("node.kubernetes.io/unreachable", it)));
+        } else if self.is_spot(number) {
+            labels["eks.amazonaws.com/nodegroup"] = json!(format!("spot-{group}"));
+            labels["eks.amazonaws.com/capacityType"] = json!("SPOT");
+            spec["taints"] = json!([taint("spot", "NoSchedule")]);
+        } else if self.is_worn && number % 110 == 50 {
+            spec["unschedulable"] = json!(true);
+            spec["taints"] = json!([taint("node.kubernetes.io/unschedulable", "NoSchedule")]);
+        }
         self.add("v1", "Node", json!({ "name": name, "labels": labels }), json!({ "spec": spec, "status": status }));
     }
 
     /// Chooses different nodes with room for up to `pods` pods, in the zones in turn.
-    fn place(&mut self, pods: usize, cpu: usize) -> Vec<usize> {
+    fn place(&mut self, pods: usize, cpu: usize, takes_spot: bool) -> Vec<usize> {
         let (nodes, first_zone, mut hosts) = (self.requested.len(), self.draws, Vec::new());
         for pod in 0..pods.min(nodes / 2) {
             // The generator of Park and Miller.
             self.draws = self.draws * 48_271 % 0x7fff_ffff;
             let mut candidates = (0..nodes).map(|step| (self.draws + step) % nodes);
             let suits = |node: &usize| {
-                node % 3 == (first_zone + pod) % 3 && self.requested[*node] + cpu <= ROOM && !hosts.contains(node)
+                node % 3 == (first_zone + pod) % 3
+                    && self.requested[*node] + cpu <= ROOM
+                    && !hosts.contains(node)
+                    && !self.is_dead(*node)
+                    && (takes_spot || !self.is_spot(*node))
             };
             let Some(node) = candidates.find(suits) else { break };
             self.requested[node] += cpu;
@@ -133,8 +164,12 @@ impl Dump {
             spec["affinity"] =
                 json!({ "podAntiAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": apart } });
         }
+        let takes_spot = self.is_worn && number % 4 == 1;
+        if takes_spot {
+            spec["tolerations"] = json!([{ "key": "spot", "operator": "Exists" }]);
+        }
         let has_volumes = number % 20 == 2;
-        let hosts = self.place(if has_volumes { 3 } else { REPLICAS[number % REPLICAS.len()] }, cpu);
+        let hosts = self.place(if has_volumes { 3 } else { REPLICAS[number % REPLICAS.len()] }, cpu, takes_spot);
         if has_volumes {
             self.stateful_set(&meta, &template, &hosts)
         } else {
@@ -144,11 +179,12 @@ impl Dump {
         let service = json!({ "clusterIP": self.address(172), "selector": { "app": name }, "ports": ports });
         self.add("v1", "Service", meta.clone(), json!({ "spec": service }));
         if number.is_multiple_of(2) && hosts.len() > 1 {
+            let allowed = usize::from(!(self.is_worn && number.is_multiple_of(6) && hosts.len() <= 8));
             let status = json!({
-                "observedGeneration": 1, "disruptionsAllowed": 1,
-                "expectedPods": hosts.len(), "currentHealthy": hosts.len(), "desiredHealthy": hosts.len() - 1,
+                "observedGeneration": 1, "disruptionsAllowed": allowed,
+                "expectedPods": hosts.len(), "currentHealthy": hosts.len(), "desiredHealthy": hosts.len() - allowed,
             });
-            let budget = json!({ "spec": { "maxUnavailable": 1, "selector": selector }, "status": status });
+            let budget = json!({ "spec": { "maxUnavailable": allowed, "selector": selector }, "status": status });
             self.add("policy/v1", "PodDisruptionBudget", meta, budget);
         }
     }
@@ -207,19 +243,23 @@ impl Dump {
 
     fn pod(&mut self, namespace: &Value, name: &str, owners: &Value, template: &Value, node: usize) {
         let mut spec = with(&template["spec"], json!({ "nodeName": node_name(node) }));
-        if spec["tolerations"].is_null() {
+        if owners[0]["kind"] != "DaemonSet" {
             let keys = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
             let tolerate =
                 |key| json!({ "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300 });
-            spec["tolerations"] = json!(keys.map(tolerate));
+            let own = spec["tolerations"].as_array().cloned().unwrap_or_default();
+            spec["tolerations"] = own.into_iter().chain(keys.map(tolerate)).collect();
         }
         let times = [("PodScheduled", CREATED), ("Initialized", CREATED), ("ContainersReady", READY), ("Ready", READY)];
         let running = json!({ "running": { "startedAt": CREATED } });
-        let status = json!({
+        let mut status = json!({
             "phase": "Running", "podIP": self.address(10), "startTime": CREATED,
             "conditions": times.map(|(kind, at)| json!({ "type": kind, "status": "True", "lastTransitionTime": at })),
             "containerStatuses": [{ "name": "main", "ready": true, "started": true, "restartCount": 0, "state": running }],
         });
+        if self.is_dead(node) {
+            status["conditions"][3]["status"] = json!("False");
+        }
         let own = json!({ "namespace": namespace, "name": name, "ownerReferences": owners });
         self.add("v1", "Pod", with(&template["metadata"], own), json!({ "spec": spec, "status": status }));
     }

@@ -138,7 +138,7 @@ impl Build {
     pub fn run(self) -> Outcome {
         let Some(assumed) = parse_duration(&self.run_time) else {
             let text = &self.run_time;
-            eprintln!("error: --run-time: \"{text}\" is not a duration (expected a value such as \"90s\" or \"5m\")");
+            fail!("--run-time: \"{text}\" is not a duration (expected a value such as \"90s\" or \"5m\")");
             return Outcome::BadInput;
         };
         let options = Options {
@@ -157,7 +157,7 @@ impl Build {
         let mut question = Question {
             dockerfile: match self.file {
                 Some(file) if file.as_os_str() == "-" && self.platform.len() > 1 => {
-                    eprintln!("error: --file -: a Dockerfile from standard input can be read for only one platform");
+                    fail!("--file -: a Dockerfile from standard input can be read for only one platform");
                     return Outcome::BadInput;
                 }
                 Some(file) if file.as_os_str() == "-" => PathBuf::from("/dev/stdin"),

@@ -6,9 +6,11 @@ use clustersim_base::words::count;
 use clustersim_containers::compose::run::own_failures;
 use clustersim_manifest::Concern;
 use clustersim_scenario::InputError;
+use clustersim_scenario::Loaded;
 use clustersim_simulator::docker::{self, DockerPlan};
 use clustersim_simulator::engine::plan::PlanKind;
 use clustersim_simulator::engine::plan::{Action, Plan};
+use serde_json::json;
 
 use super::compose::{ComposeOptions, Selection, shell_variable};
 use super::{Outcome, print_errors, print_out};
@@ -26,12 +28,15 @@ Examples:
   sim check node-failure my.yaml --set duration=2m
   sim check compose.yaml -f compose.prod.yaml --profile debug")]
 pub struct Check {
-    /// Scenario files, names of shipped scenarios (see `sim list`), manifests, or Compose files.
+    /// Scenarios (see `sim list`), dumps, manifests, Compose files, or folders of runs.
     #[arg(required_unless_present = "files")]
     scenarios: Vec<String>,
     /// Change a field before checking: cluster.nodes[0].count=5. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
+    /// Print JSON instead of text.
+    #[arg(long)]
+    json: bool,
     /// Print every warning. By default, similar ones share a line.
     #[arg(long, short)]
     verbose: bool,
@@ -44,85 +49,103 @@ pub struct Check {
 impl Check {
     pub fn run(self) -> Outcome {
         let mut outcome = Outcome::Held;
-        let compose = ComposeOptions::from(self.compose);
+        let mut results = Vec::new();
+        let compose = ComposeOptions::from(self.compose.clone());
         // `--file` alone names a project.
         let unnamed = self.scenarios.is_empty().then_some(None);
         for named in self.scenarios.iter().map(|name| Some(name.as_str())).chain(unnamed) {
             let project = compose.find(named);
             let name = named.or(project.as_ref().map(|it| it.request.files[0].as_str())).unwrap_or_default();
-            match project
-                .as_ref()
-                .map_or_else(|| self.plain.load(name, &self.set), |it| it.load(&self.set, &shell_variable))
-            {
-                Ok(loaded) => {
-                    if let (None, Err(error)) = (&project, compose.unused()) {
-                        eprintln!("error: {name}: {error}");
-                        outcome = Outcome::BadInput;
-                        continue;
-                    }
-                    for warning in clustersim_scenario::warnings::lines(&loaded, self.verbose) {
-                        print_out(&format!("warning: {warning}\n"));
-                    }
-                    let plan = &loaded.plan;
-                    let refused = plan.steps.iter().filter(|it| matches!(it.action, Action::Refused(_))).count();
-                    if refused > 0 {
-                        let message = format!("kubectl refuses {}", count(refused, "object"));
-                        outcome = print_errors(&[InputError::new(name, None, "", message)]);
-                        continue;
-                    }
-                    // A scenario may have been written to show the denial.
-                    let denied = loaded.warnings.iter().filter(|it| it.concern == Concern::Denied).count();
-                    if denied > 0 && clustersim_scenario::plain::names_manifests(name) {
-                        let message = format!("admission policies refuse {}", count(denied, "object"));
-                        outcome = print_errors(&[InputError::new(name, None, "", message)]);
-                        continue;
-                    }
-                    if let Some(study) = &plan.study {
-                        print_out(&format!(
-                            "{name}: the scheduler alone, policy {}, {} nodes, {} pods of {}, {} expectations: ok\n",
-                            study.policy.name(),
-                            study.nodes.len(),
-                            study.pods.len(),
-                            study.workload,
-                            plan.expectations.len()
-                        ));
-                        continue;
-                    }
-                    if let Some(docker) = &plan.docker {
-                        let own = check_hosts(name, plan, docker, project.is_some());
-                        outcome = if own == Outcome::Held || outcome == Outcome::BadInput { outcome } else { own };
-                        if matches!(plan.kind(), PlanKind::Docker(_)) {
-                            continue;
-                        }
-                    }
-                    let steps = plan.steps.iter().filter(|step| !step.is_workload);
-                    print_out(&format!(
-                        "{name}: {}, {}, {}, {}, {}, {} s of virtual time: ok\n",
-                        count(plan.first_nodes().count(), "node"),
-                        count(plan.manifests().count(), "object"),
-                        count(steps.count() + plan.etcd_steps.len(), "step"),
-                        count(plan.faults.len(), "fault"),
-                        count(plan.expectations.len(), "expectation"),
-                        plan.duration.as_secs()
-                    ));
+            let loaded = match &project {
+                Some(project) => project.load(&self.set, &shell_variable),
+                None => self.plain.load(name, &self.set).and_then(|loaded| {
+                    compose.unused().map(|()| loaded).map_err(|message| vec![InputError::new(name, None, "", message)])
+                }),
+            };
+            let warnings =
+                Vec::from_iter(loaded.iter().flat_map(|it| clustersim_scenario::warnings::lines(it, self.verbose)));
+            if !self.json {
+                for warning in &warnings {
+                    print_out(&format!("warning: {warning}\n"));
                 }
-                Err(errors) => outcome = print_errors(&errors),
             }
+            let mut text = String::new();
+            let own = match &loaded {
+                Ok(loaded) => check(name, loaded, project.is_some(), &mut text),
+                Err(errors) => print_errors(errors),
+            };
+            if own != Outcome::Held && outcome != Outcome::BadInput {
+                outcome = own;
+            }
+            if self.json {
+                let is_ok = own == Outcome::Held;
+                results.push(json!({ "name": name, "ok": is_ok, "summary": text.trim_end(), "warnings": warnings }));
+            } else {
+                print_out(&text);
+            }
+        }
+        if self.json {
+            super::print_json(&json!({ "format": 1, "inputs": results, "errors": super::errors::take() }));
         }
         outcome
     }
 }
 
-/// Prints what Docker hosts would run, or why their Compose project fails by itself. `is_plain`:
+/// Prints the errors of an input that could be loaded, or adds its description to `text`.
+fn check(name: &str, loaded: &Loaded, is_project: bool, text: &mut String) -> Outcome {
+    let mut outcome = Outcome::Held;
+    let plan = &loaded.plan;
+    let refused = plan.steps.iter().filter(|it| matches!(it.action, Action::Refused(_))).count();
+    if refused > 0 {
+        let message = format!("kubectl refuses {}", count(refused, "object"));
+        return print_errors(&[InputError::new(name, None, "", message)]);
+    }
+    // A scenario may have been written to show the denial.
+    let denied = loaded.warnings.iter().filter(|it| it.concern == Concern::Denied).count();
+    if denied > 0 && clustersim_scenario::plain::names_manifests(name) {
+        let message = format!("admission policies refuse {}", count(denied, "object"));
+        return print_errors(&[InputError::new(name, None, "", message)]);
+    }
+    if let Some(study) = &plan.study {
+        text.push_str(&format!(
+            "{name}: the scheduler alone, policy {}, {} nodes, {} pods of {}, {} expectations: ok\n",
+            study.policy.name(),
+            study.nodes.len(),
+            study.pods.len(),
+            study.workload,
+            plan.expectations.len()
+        ));
+        return outcome;
+    }
+    if let Some(docker) = &plan.docker {
+        outcome = check_hosts(name, plan, docker, is_project, text);
+        if matches!(plan.kind(), PlanKind::Docker(_)) {
+            return outcome;
+        }
+    }
+    let steps = plan.steps.iter().filter(|step| !step.is_workload);
+    text.push_str(&format!(
+        "{name}: {}, {}, {}, {}, {}, {} s of virtual time: ok\n",
+        count(plan.first_nodes().count(), "node"),
+        count(plan.manifests().count(), "object"),
+        count(steps.count() + plan.etcd_steps.len(), "step"),
+        count(plan.faults.len(), "fault"),
+        count(plan.expectations.len(), "expectation"),
+        plan.duration.as_secs()
+    ));
+    outcome
+}
+
+/// Says what Docker hosts would run, or why their Compose project fails by itself. `is_plain`:
 /// the user gave only the project.
-fn check_hosts(name: &str, plan: &Plan, hosts: &DockerPlan, is_plain: bool) -> Outcome {
+fn check_hosts(name: &str, plan: &Plan, hosts: &DockerPlan, is_plain: bool, text: &mut String) -> Outcome {
     let project = hosts.host.project.as_deref();
     match project.map_or(Ok(Vec::new()), |project| own_failures(project, &hosts.host)) {
         Err(overrun) if is_plain => return print_errors(&[InputError::new(name, None, "", overrun)]),
         // A scenario may mend the project, or end before it fails.
         Ok(failures) if !failures.is_empty() && (is_plain || !docker::simulate(plan, hosts).held()) => {
             let lines: String = failures.iter().map(|failure| format!("  ✗ {}\n", printable(failure))).collect();
-            print_out(&format!("{name}: a valid Compose project, but it fails:\n{lines}"));
+            text.push_str(&format!("{name}: a valid Compose project, but it fails:\n{lines}"));
             return Outcome::Failed;
         }
         Ok(_) | Err(_) => {}
@@ -147,6 +170,6 @@ fn check_hosts(name: &str, plan: &Plan, hosts: &DockerPlan, is_plain: bool) -> O
             plan.duration.as_secs()
         ),
     };
-    print_out(&format!("{name}: {contents}: ok\n"));
+    text.push_str(&format!("{name}: {contents}: ok\n"));
     Outcome::Held
 }

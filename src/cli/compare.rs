@@ -7,7 +7,7 @@ use clustersim_tools::regress::compare::{ComparedRun, RunComparison};
 use clustersim_tools::sweep;
 use clustersim_tools::sweep::slide::{self, WantedFigure};
 
-use super::compose::{ComposeOptions, shell_variable};
+use super::input;
 use super::{Outcome, print_errors, print_out, saved};
 
 /// Compare the results of two runs, and find where they diverge.
@@ -27,8 +27,7 @@ Examples:
 To check that this version of sim still gives the results of an older one:
   sim compare output/node-failure-seed1 node-failure --no-output")]
 pub struct Compare {
-    /// The first run: a folder written by `sim run`, or a scenario to simulate (a file, or the name
-    /// of a shipped scenario).
+    /// The first run: a folder written by `sim run`, or any input of `sim run` to simulate.
     run_a: String,
     /// The second run.
     run_b: String,
@@ -41,6 +40,9 @@ pub struct Compare {
     out: Option<PathBuf>,
     #[arg(long, help = slide::help(), value_name = "NAME", conflicts_with = "no_output")]
     figure: Option<String>,
+    /// Print JSON instead of text.
+    #[arg(long)]
+    json: bool,
     /// Write no picture.
     #[arg(long)]
     no_plots: bool,
@@ -52,7 +54,7 @@ pub struct Compare {
 impl Compare {
     pub fn run(self) -> Outcome {
         if self.run_a == self.run_b {
-            eprintln!("error: {}: expected two different runs", self.run_a);
+            fail!("{}: expected two different runs", self.run_a);
             return Outcome::BadInput;
         }
         let figure = match self.figure.as_deref().map(WantedFigure::parse).transpose() {
@@ -75,7 +77,11 @@ impl Compare {
             }
             written_to = format!("written to {}\n", folder.display());
         }
-        print_out(&(comparison.text() + &written_to + &comparison.digests()));
+        if self.json {
+            super::print_json(&comparison.json());
+        } else {
+            print_out(&(comparison.text() + &written_to + &comparison.digests()));
+        }
         if comparison.equal() { Outcome::Held } else { Outcome::Failed }
     }
 
@@ -83,27 +89,17 @@ impl Compare {
     fn read(&self, name: &str) -> Result<ComparedRun, Outcome> {
         let path = Path::new(name);
         let label = name.trim_end_matches('/').to_owned();
-        let project = ComposeOptions::default().find(Some(name));
-        if path.is_dir() && project.is_none() {
+        if input::names_record(name) {
             if let Some(warning) = clustersim_report::folder::warning(path) {
                 eprintln!("warning: {warning}");
             }
-            let record = clustersim_report::read(&path.join(clustersim_report::saved::FILE)).map_err(|error| {
-                eprintln!("error: {error}");
-                Outcome::BadInput
-            })?;
+            let record = input::record(path, input::kinds::RUNNABLE)?;
             // Runs of other programs may have no scenario.
             let scenario = std::fs::read_to_string(path.join("scenario.json")).unwrap_or_default();
             return Ok(ComparedRun { label, scenario, record });
         }
         let sets: Vec<String> = self.seed.map(|seed| format!("seed={seed}")).into_iter().collect();
-        let loaded = match project {
-            Some(project) => project.load(&sets, &shell_variable),
-            None => clustersim_scenario::find(name)
-                .map_err(|error| vec![error])
-                .and_then(|it| clustersim_scenario::load(&it, &sets)),
-        };
-        let loaded = loaded.map_err(|errors| print_errors(&errors))?;
+        let loaded = input::load(name, &sets).map_err(|errors| print_errors(&errors))?;
         let (seed, scenario) =
             (loaded.plan.seed, clustersim_scenario::secrets::without_values(&loaded.resolved).into_owned());
         match sweep::simulate(loaded.plan) {

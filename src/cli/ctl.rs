@@ -186,7 +186,7 @@ impl Ctl {
         let (code, status) = answer.map(|answer| (answer.code, answer.json())).map_err(failed)?;
         if code != 200 {
             let message = status["message"].as_str().unwrap_or("the server is no sim serve");
-            message.lines().for_each(|line| eprintln!("error: {line}"));
+            message.lines().for_each(|line| fail!("{line}"));
             return Err(match code {
                 400 | 403 | 404 | 409 | 422 => Outcome::BadInput,
                 500 => Outcome::Failed,
@@ -206,7 +206,7 @@ impl Ctl {
         Ok(match &self.action {
             _ if !status["brokenInvariant"].is_null() => Outcome::Failed,
             Action::Steady { limit } if status["steady"] != true => {
-                eprintln!("error: the cluster is not steady after {limit}");
+                fail!("the cluster is not steady after {limit}");
                 let reasons = status["unsteady"].as_array().into_iter().flatten().filter_map(Value::as_str);
                 reasons.for_each(|reason| eprintln!("  {}", reason.replace(char::is_control, " ")));
                 Outcome::Failed
@@ -220,7 +220,7 @@ impl Ctl {
     #[expect(clippy::disallowed_methods, reason = "the variables name the server, as for kubectl and docker")]
     fn find_kubeconfig(&self) -> Result<PathBuf, Outcome> {
         let refuse = |message: &str| {
-            eprintln!("error: {message}");
+            fail!("{message}");
             Outcome::BadInput
         };
         let beside = |host: &str| {

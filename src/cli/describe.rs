@@ -2,6 +2,7 @@
 
 use clap::Args;
 use clustersim_report::kubectl::describe::{Describe as Request, describe};
+use clustersim_report::kubectl::get;
 
 use super::instant::When;
 use super::{Outcome, print, print_errors};
@@ -27,18 +28,27 @@ pub struct Describe {
     /// Describe objects of all namespaces.
     #[arg(long, short = 'A')]
     all_namespaces: bool,
+    /// Print the objects as JSON instead.
+    #[arg(long)]
+    json: bool,
     /// Only objects with these labels: app=web,tier!=x.
     #[arg(long, short = 'l', value_name = "LABELS", default_value = "", hide_default_value = true)]
     selector: String,
 }
 
 impl Describe {
-    pub fn run(self) -> Outcome {
+    pub fn run(mut self) -> Outcome {
+        super::instant::take_namespace(&mut self.what, &mut self.namespace);
         let world = match self.when.world(&self.what) {
             Ok(world) => world,
             Err(errors) => return print_errors(&errors),
         };
         let Describe { what, namespace, all_namespaces, selector, .. } = self;
+        if self.json {
+            let request =
+                get::Get { what, namespace, all_namespaces, selector, output: "json".to_owned(), ..Default::default() };
+            return print(&get::get(&request, &world), false);
+        }
         print(&describe(&Request { what, namespace, all_namespaces, selector }, &world), false)
     }
 }

@@ -14,10 +14,10 @@ use clustersim_simulator::engine::record::{Record, RecordKind};
 use clustersim_simulator::host::sim;
 
 use super::compose::{ComposeOptions, shell_variable};
+use super::input;
 use super::{Outcome, print_errors, print_out};
 
-/// Show what happened to one pod, node, workload, service or Lease, to etcd's leader, or because of
-/// a fault or step, and why.
+/// Show what happened to an object, or because of a fault or step, and why.
 ///
 /// Simulates the scenario without writing files. Prints the conclusion first: how things stand at
 /// the end of the run, and what stands in the way. Then prints what happened to the object in order
@@ -41,8 +41,7 @@ Examples:
   sim explain rolling-update step/1
   sim explain control-plane-loss lease/kube-controller-manager --seed 7")]
 pub struct Explain {
-    /// A scenario file, the name of a shipped scenario (see `sim list`), a Compose file, or a
-    /// folder written by `sim run`.
+    /// A scenario (see `sim list`), a dump, manifests, a Compose file, or the folder of a run.
     scenario: String,
     /// KIND/NAME, with the kind as for kubectl: pod/web-0, node/worker-3, deployment/web, rs/web-0,
     /// svc/web, lease/kube-scheduler. A unique prefix of the name is enough; * matches any suffix.
@@ -83,15 +82,12 @@ impl Explain {
         let wrong = |message: &str| print_errors(&[InputError::new(&self.scenario, None, "", message.to_owned())]);
         let project = self.compose.find(Some(&self.scenario));
         let refuse_compose_options = || self.compose.unused().map_err(|message| wrong(&message));
-        if path.is_dir() && project.is_none() {
+        if project.is_none() && input::names_record(&self.scenario) {
             refuse_compose_options()?;
             if self.seed.is_some() || !self.set.is_empty() {
                 return Err(wrong("--seed and --set do not apply to a run's folder (expected a scenario)"));
             }
-            let record = clustersim_report::read(&path.join(clustersim_report::saved::FILE)).map_err(|error| {
-                eprintln!("error: {error}");
-                Outcome::BadInput
-            })?;
+            let record = input::record(path, input::kinds::RUNNABLE)?;
             return match record.kind() {
                 RecordKind::Study(_) => Err(wrong("a run of the scheduler alone has no objects to explain")),
                 RecordKind::Docker(_) => Ok(record),
@@ -103,9 +99,9 @@ impl Explain {
         let loaded = match project {
             Some(project) => project.load(&sets, &shell_variable),
             None => {
-                let source = clustersim_scenario::find(&self.scenario).map_err(|error| print_errors(&[error]))?;
+                let loaded = input::load(&self.scenario, &sets).map_err(|errors| print_errors(&errors))?;
                 refuse_compose_options()?;
-                clustersim_scenario::load(&source, &sets)
+                Ok(loaded)
             }
         };
         let loaded = loaded.map_err(|errors| print_errors(&errors))?;
@@ -152,7 +148,7 @@ impl Explain {
             None => None,
             Some((_, Some(span))) => Some(span),
             Some((text, None)) => {
-                eprintln!("error: --at: \"{text}\" is not a duration (expected a value such as \"90s\" or \"5m30s\")");
+                fail!("--at: \"{text}\" is not a duration (expected a value such as \"90s\" or \"5m30s\")");
                 return Outcome::BadInput;
             }
         };
@@ -161,12 +157,12 @@ impl Explain {
             Err(outcome) => return outcome,
         };
         if let Some(reason) = record.docker.as_ref().and_then(|docker| docker.record.overrun()) {
-            eprintln!("error: {reason}");
+            fail!("{reason}");
             return Outcome::BadInput;
         }
         let length = record.scenario.end.since(record.scenario.start);
         if at.is_some_and(|at| at > length) {
-            eprintln!("error: --at: the run ends at {} s", length.as_secs());
+            fail!("--at: the run ends at {} s", length.as_secs());
             return Outcome::BadInput;
         }
         let at = at.map(|span| -> Time { record.scenario.start + span });
@@ -183,12 +179,12 @@ impl Explain {
         match text {
             Ok(text) => print_out(&text),
             Err(error) => {
-                eprintln!("error: {error}");
+                fail!("{error}");
                 return Outcome::BadInput;
             }
         }
         for violation in &record.violations {
-            eprintln!("error: a broken invariant: {violation}");
+            fail!("a broken invariant: {violation}");
         }
         if record.violations.is_empty() { Outcome::Held } else { Outcome::Failed }
     }

@@ -34,6 +34,9 @@ pub struct Get {
     /// Default: a table.
     #[arg(long, short, value_name = "FORMAT", default_value = "", hide_default_value = true)]
     output: String,
+    /// The same as -o json.
+    #[arg(long, conflicts_with = "output")]
+    json: bool,
     /// Only objects with these labels: app=web,tier!=x.
     #[arg(long, short = 'l', value_name = "LABELS", default_value = "", hide_default_value = true)]
     selector: String,
@@ -61,7 +64,8 @@ pub struct Get {
 }
 
 impl Get {
-    pub fn run(self) -> Outcome {
+    pub fn run(mut self) -> Outcome {
+        super::instant::take_namespace(&mut self.what, &mut self.namespace);
         let world = match self.when.world(&self.what) {
             Ok(world) => world,
             Err(errors) => return print_errors(&errors),
@@ -71,7 +75,7 @@ impl Get {
             what: self.what,
             namespace: self.namespace,
             all_namespaces: self.all_namespaces,
-            output: self.output,
+            output: if self.json { "json".to_owned() } else { self.output },
             selector: self.selector,
             field_selector: self.field_selector,
             label_columns: self.label_columns,

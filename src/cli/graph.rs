@@ -7,7 +7,7 @@ use clustersim_base::text::printable;
 use clustersim_scenario::graph::{Application, short_name};
 use clustersim_scenario::{InputError, Loaded};
 
-use super::cluster::Wanted;
+use super::input::cluster::Wanted;
 use super::{Outcome, print_data, print_errors, print_out, saved};
 
 /// Show which workload calls which Service, and where users enter.

@@ -5,13 +5,18 @@ use std::path::Path;
 
 use clap::Args;
 use clustersim_base::text::printable;
+use clustersim_import::Cluster;
 use clustersim_import::Options;
 use clustersim_report::ReportError;
 use clustersim_report::files::write_whole;
 use clustersim_scenario::{InputError, Source};
 use clustersim_whatif::change::experiment::{Experiment, Question};
 use clustersim_whatif::judge::autoscaled;
+use serde_json::json;
 
+use super::input::kinds::{InputKind, misfit};
+use super::input::live;
+use super::since::Failure;
 use super::{Outcome, print_data, print_errors, print_out, saved};
 
 /// Turn a dump of a real cluster into a scenario.
@@ -25,8 +30,11 @@ pub struct Import {
     /// get (YAML or JSON), kubectl cluster-info dump and kubectl top, a support bundle,
     /// must-gather, an Insights archive or a Velero backup. Also the results of Prometheus queries
     /// about calls (see `sim graph --help`).
-    #[arg(required = true, value_name = "DUMP")]
+    #[arg(required_unless_present = "context", value_name = "DUMP")]
     dumps: Vec<String>,
+    /// Read the live cluster of this context with your kubectl. It only lists, and no Secrets.
+    #[arg(long, value_name = "NAME", value_parser = super::input::live::context, conflicts_with = "dumps")]
+    context: Option<String>,
     /// The scenario to write, or - for standard output. Without it, only the summary is printed.
     #[arg(long, short, value_name = "FILE", alias = "output")]
     out: Option<String>,
@@ -37,6 +45,9 @@ pub struct Import {
     /// Replace names, labels and images by invented ones.
     #[arg(long)]
     mask: bool,
+    /// Print the summary and the warnings as JSON.
+    #[arg(long)]
+    json: bool,
     /// Name every object and file in the summary and in warnings, not only the first few.
     #[arg(long, short)]
     verbose: bool,
@@ -44,15 +55,30 @@ pub struct Import {
 
 fn help() -> String {
     format!(
-        "Export every kind that matters (\"kubectl get all\" has no nodes and no budgets), then import it:\n\n{}\n\
+        "Without --context, export every kind that matters (\"kubectl get all\" lacks most), then import it:\n\n{}\n\
          sim import dump.yaml --complete -o cluster.yaml\n\n\
          Exit status: 0 the dump was imported; 2 it can't be read, is truncated or has no nodes; \
-         3 the file can't be written.",
+         3 the file can't be written, or kubectl fails.",
         clustersim_import::export_command()
     )
 }
 
 impl Import {
+    fn read(&self, options: &Options) -> Result<Cluster, Failure> {
+        if let Some(context) = &self.context {
+            return live::read(context, options);
+        }
+        let mut errors = match clustersim_import::dumps(&self.dumps, options) {
+            Ok(cluster) => return Ok(cluster),
+            Err(errors) => errors,
+        };
+        // What looks like manifests may be a dump that lacks its nodes, so both errors may help.
+        if let [named] = &self.dumps[..] {
+            errors.extend(misfit(named, &[InputKind::Dump]));
+        }
+        Err(errors.into())
+    }
+
     pub fn run(self) -> Outcome {
         let file = self.out.as_deref().filter(|out| *out != "-");
         if let Some(file) = file
@@ -69,9 +95,14 @@ impl Import {
             name: file.map(str::to_owned),
             verbose: self.verbose,
         };
-        let mut cluster = match clustersim_import::dumps(&self.dumps, &options) {
+        if self.json && self.out.is_some() && file.is_none() {
+            let error = InputError::new("--json", None, "", "standard output is taken by -o -".to_owned());
+            return print_errors(&[error.expecting("a file after -o")]);
+        }
+        let mut cluster = match self.read(&options) {
             Ok(cluster) => cluster,
-            Err(errors) => return print_errors(&errors),
+            Err(Failure::Input(errors)) => return print_errors(&errors),
+            Err(Failure::Lacking(error)) => return super::lacking(error),
         };
         if let Some(file) = file
             && let Err(outcome) = saved(write(Path::new(file), &cluster.source.text).map(|()| None))
@@ -80,6 +111,11 @@ impl Import {
         }
         if cluster.has_autoscaler {
             cluster.summary.extend(about_autoscalers(&cluster.source));
+        }
+        if self.json {
+            let Cluster { summary, warnings, .. } = cluster;
+            super::print_json(&json!({ "format": 1, "file": file, "summary": summary, "warnings": warnings }));
+            return Outcome::Held;
         }
         let summary: String = cluster.summary.iter().map(|line| format!("{}\n", printable(line))).collect();
         if self.out.is_some() && file.is_none() {

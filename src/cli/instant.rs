@@ -7,20 +7,23 @@ use clap::Args;
 use clustersim_base::{Duration, Name};
 use clustersim_manifest::{Node, Syntax};
 use clustersim_objects::Kind;
+use clustersim_objects::Reference;
 use clustersim_protocol::wire::etcd::{KeyRange, Range};
 use clustersim_report::kubectl::{Instant, World};
+use clustersim_scenario::units::parse_duration;
 use clustersim_scenario::{InputError, Source};
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::host::sim;
 
+use super::input::{self, kinds};
+
 /// The arguments that choose the objects and the time.
 #[derive(Args)]
 pub struct When {
-    /// A scenario file, the name of a shipped scenario (see `sim list`), or a file with a List of
-    /// objects, as `kubectl get -o json` prints it. For events, also a folder written by `sim run`.
+    /// A scenario (see `sim list`), a dump, manifests, or the folder of a run.
     scenario: String,
-    /// The time since the start of the run: 5m30s. For a file of objects, the date and time from
-    /// which to count ages: 2026-11-23T18:21:12Z.
+    /// The time since the start of the run: 5m30s. With a date and time, a List of objects is
+    /// printed as it is, with ages from then: 2026-11-23T18:21:12Z.
     #[arg(long, value_name = "T", allow_hyphen_values = true)]
     at: String,
     /// The seed of the run. Default: the seed in the scenario.
@@ -33,17 +36,18 @@ pub struct When {
 
 impl When {
     /// Reads the file, or runs the scenario until the given time. `what` are the requested objects:
-    /// the folder of a run has only events.
+    /// the folder of a run has its events, and is simulated again for others.
     pub fn world(&self, what: &[String]) -> Result<World, Vec<InputError>> {
         let folder = Path::new(&self.scenario);
-        if folder.is_dir() {
-            return self.of_folder(folder, what);
+        if input::names_record(&self.scenario) && are_events(what) {
+            return self.of_folder(folder);
         }
-        let source = clustersim_scenario::find(&self.scenario).map_err(|error| vec![error])?;
-        match list(&source) {
-            Some(list) => self.of_list(list),
-            None => self.of_run(&source),
+        if parse_duration(&self.at).is_none()
+            && let Some(list) = clustersim_scenario::find(&self.scenario).ok().as_ref().and_then(list)
+        {
+            return self.of_list(list);
         }
+        self.of_run().map_err(|errors| kinds::explained(&self.scenario, kinds::CLUSTERS, errors))
     }
 
     fn of_list(&self, list: Node) -> Result<World, Vec<InputError>> {
@@ -53,20 +57,9 @@ impl When {
     }
 
     /// Reads the events that a run has saved.
-    fn of_folder(&self, folder: &Path, what: &[String]) -> Result<World, Vec<InputError>> {
+    fn of_folder(&self, folder: &Path) -> Result<World, Vec<InputError>> {
         let wrong = |message: String| vec![InputError::new(&self.scenario, None, "", message)];
-        let is_event = |word: &str| Kind::named(word).is_some_and(|kind| kind.name() == "Event");
-        // After a KIND come names. Otherwise each word is a KIND/NAME.
-        let words = if what.first().is_some_and(|first| !first.contains('/')) { &what[..1] } else { what };
-        let mut kinds = words.iter().flat_map(|word| word.split('/').next().unwrap_or_default().split(','));
-        if words.is_empty() || !kinds.all(is_event) {
-            let scenario = folder.join("scenario.json");
-            let message = "a run's folder has no objects except events";
-            return Err(vec![
-                InputError::new(&self.scenario, None, "", message.to_owned())
-                    .expecting(format!("a scenario, such as {}", scenario.display())),
-            ]);
-        }
+
         if self.seed.is_some() || !self.set.is_empty() {
             return Err(wrong("--seed and --set do not apply to a run's folder (expected a scenario)".to_owned()));
         }
@@ -79,8 +72,7 @@ impl When {
 
     /// The time since the start of a run that lasts `length`.
     fn span(&self, length: Duration) -> Result<Duration, Vec<InputError>> {
-        let span = clustersim_scenario::units::parse_duration(&self.at)
-            .ok_or_else(|| self.wrong("a duration such as 90s or 5m30s"))?;
+        let span = parse_duration(&self.at).ok_or_else(|| self.wrong("a duration such as 90s or 5m30s"))?;
         if span > length {
             let end = clustersim_scenario::units::format_duration(length);
             return Err(self.wrong(&format!("at most {end}, the end of the run")));
@@ -88,10 +80,10 @@ impl When {
         Ok(span)
     }
 
-    fn of_run(&self, source: &Source) -> Result<World, Vec<InputError>> {
+    fn of_run(&self) -> Result<World, Vec<InputError>> {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let loaded = clustersim_scenario::load(source, &sets)?;
+        let loaded = input::load(&self.scenario, &sets)?;
         loaded.needs_cluster("look at").map_err(|error| vec![error])?;
         let plan = loaded.plan;
         let now = plan.start + self.span(plan.duration)?;
@@ -130,4 +122,23 @@ fn objects(run: &sim::Run) -> Vec<serde_json::Value> {
     let found = store.range(&leases).map(|answer| answer.kvs).unwrap_or_default();
     objects.extend(found.iter().filter_map(|kv| Some(kv.value.as_object()?.as_served(kv.mod_revision))));
     objects
+}
+
+fn are_events(what: &[String]) -> bool {
+    let is_event = |word: &str| Kind::named(word).is_some_and(|kind| kind.name() == "Event");
+    // After a KIND come names. Otherwise each word is a KIND/NAME.
+    let words = if what.first().is_some_and(|first| !first.contains('/')) { &what[..1] } else { what };
+    let mut kinds = words.iter().flat_map(|word| word.split('/').next().unwrap_or_default().split(','));
+    !words.is_empty() && kinds.all(is_event)
+}
+
+/// Moves the namespace of `KIND/NAMESPACE/NAME` to where kubectl has it.
+pub fn take_namespace(what: &mut [String], namespace: &mut Option<String>) {
+    for word in what {
+        if let Some(Reference { kind: Some(kind), namespace: Some(own), name }) = Reference::parse(word)
+            && namespace.get_or_insert_with(|| own.to_owned()) == own
+        {
+            *word = format!("{}/{name}", kind.name().to_lowercase());
+        }
+    }
 }

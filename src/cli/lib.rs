@@ -5,15 +5,16 @@
 //! command line is wrong; 3 the environment lacks something, such as a writable output folder;
 //! 4 the answer is unsure.
 
-// First, so that its macros apply to the other modules.
+// First, so that their macros apply to the other modules.
 #[macro_use]
 mod terminal;
+#[macro_use]
+mod errors;
 
 mod advise;
 mod bench;
 mod build;
 mod check;
-mod cluster;
 mod compare;
 mod completions;
 mod compose;
@@ -24,7 +25,9 @@ mod explain;
 mod files;
 mod get;
 mod graph;
+mod help;
 mod import;
+mod input;
 mod instant;
 mod interrupt;
 mod list;
@@ -52,7 +55,8 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Command, CommandFactory, FromArgMatches, Parser, Subcommand};
-use terminal::{print_coloured, print_data, print_out};
+use errors::print_errors;
+use terminal::{print_coloured, print_data, print_json, print_out};
 
 /// The result of a verb, which decides the exit status.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -111,13 +115,11 @@ Exit status: 0 everything held; 1 the cluster did not do what was expected; 2 th
 3 the environment lacks something, such as memory or a writable folder; 4 the answer is unsure (sim whatif), or \
 some workloads are not simulated (sim run).
 
-Start with: sim list, then sim run node-failure. Each verb has its own help: sim run --help
-
-To write a scenario:
-  sim new my-cluster          writes a commented scenario to start from
-  sim new --help              shows every kind of step, fault and expectation
-  sim schema faults           explains a field
-  sim check my-cluster.yaml   finds errors"
+Start with one of these. Each verb has its own help: sim run --help
+  sim run node-failure          a shipped scenario; sim list has all
+  sim new my-cluster            writes a commented scenario; sim schema explains its fields
+  sim serve --docker --nodes 3  a cluster for your kubectl, docker or controller
+  sim whatif --context NAME     how fragile is my cluster, and what do I fix first?"
 )]
 struct Arguments {
     #[command(subcommand)]
@@ -200,7 +202,12 @@ fn with_headings(command: Command) -> Command {
 pub fn main() -> ExitCode {
     let words: Vec<OsString> = std::env::args_os().collect();
     crash::explain_panics(words.get(1..).unwrap_or_default());
-    run(&words).into()
+    let outcome = run(&words);
+    // The words after `--` belong to another program.
+    if words.iter().take_while(|word| *word != "--").any(|word| word == "--json") {
+        errors::conclude_json();
+    }
+    outcome.into()
 }
 
 /// The grammar of the command line, with which a command can be checked without running it.
@@ -214,10 +221,18 @@ fn run(words: &[OsString]) -> Outcome {
         Ok(parsed) => parsed,
         Err(error) => {
             // `--help` and `--version` are errors for clap, but have status 0.
-            let outcome = if error.use_stderr() { Outcome::BadInput } else { Outcome::Held };
+            if let Some(text) = help::shortened(&error, Arguments::command(), words) {
+                print_out(&text);
+                return Outcome::Held;
+            }
             // If the terminal is gone, a second error can't be shown either.
             let _ = error.print();
-            return outcome;
+            if !error.use_stderr() {
+                return Outcome::Held;
+            }
+            let text = error.render().to_string();
+            errors::note_message(text.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default());
+            return Outcome::BadInput;
         }
     };
     match arguments.verb {
@@ -269,6 +284,9 @@ fn print(printed: &clustersim_report::kubectl::Printed, is_data: bool) -> Outcom
         print_out(&printed.stdout)
     }
     eprint!("{}", printed.stderr);
+    if printed.status != 0 {
+        errors::note_message(printed.stderr.trim_end());
+    }
     if printed.status == 0 { Outcome::Held } else { Outcome::Failed }
 }
 
@@ -286,14 +304,6 @@ fn saved(
 
 /// Prints an error of the environment.
 fn lacking(error: impl std::fmt::Display) -> Outcome {
-    eprintln!("error: {error}");
+    fail!("{error}");
     Outcome::Lacking
-}
-
-/// Prints all errors of an input to standard error.
-fn print_errors(errors: &[clustersim_scenario::InputError]) -> Outcome {
-    for error in errors {
-        eprintln!("error: {error}");
-    }
-    Outcome::BadInput
 }

@@ -11,6 +11,7 @@ use clustersim_scenario::secrets::plain_credentials;
 use clustersim_tools::minimize::{self, NotReduced, SearchProgress};
 use indicatif::ProgressBar;
 
+use super::input::kinds::{CLUSTERS, explained};
 use super::{Outcome, print_errors, print_out};
 
 /// Reduce a failing scenario to the smallest one that still fails.
@@ -27,14 +28,14 @@ Examples:
   sim minimize my.yaml --seed 17 -o small.json
   sim minimize node-failure --seed 3 --set 'faults[0].at=1m' -o small.json")]
 pub struct Minimize {
-    /// A scenario file, or the name of a shipped scenario (see `sim list`).
+    /// A scenario (see `sim list`), a dump, manifests, or the folder of a run.
     scenario: String,
     /// A seed with which the scenario fails; `sim sweep` finds some. Default: the seed in the
     /// scenario.
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     /// The scenario file to write (.json). It must not exist.
-    #[arg(long, short, value_name = "FILE")]
+    #[arg(long = "out", alias = "output", short, value_name = "FILE")]
     output: PathBuf,
     /// Change a field of the scenario first: faults[0].at=3m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
@@ -47,6 +48,9 @@ pub struct Minimize {
     /// --check full` finds.
     #[arg(long, value_name = "LEVEL", value_parser = ["full", "cheap"], default_value = "cheap")]
     check: String,
+    /// Print JSON instead of text.
+    #[arg(long)]
+    json: bool,
     /// Print only the command that reproduces the failure, and no progress.
     #[arg(long, short)]
     quiet: bool,
@@ -56,19 +60,19 @@ impl Minimize {
     pub fn run(self) -> Outcome {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let source = match clustersim_scenario::find(&self.scenario) {
+        let source = match super::input::source(&self.scenario) {
             Ok(source) => source,
-            Err(error) => return print_errors(&[error]),
+            Err(errors) => return print_errors(&errors),
         };
         if self.output.extension().is_none_or(|kind| kind != "json") {
-            eprintln!(
-                "error: --output: {}: the scenario is written as JSON (expected a name that ends in .json)",
+            fail!(
+                "--out: {}: the scenario is written as JSON (expected a name that ends in .json)",
                 self.output.display()
             );
             return Outcome::BadInput;
         }
         if self.output.exists() {
-            eprintln!("error: --output: {} already exists (expected the name of a new file)", self.output.display());
+            fail!("--out: {} already exists (expected the name of a new file)", self.output.display());
             return Outcome::BadInput;
         }
         let jobs = self.jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, usize::from), usize::from);
@@ -99,23 +103,29 @@ impl Minimize {
         let found = super::interrupt::watched(bar.as_ref(), &|_| {}, &known, work);
         let small = match found {
             Ok(small) => small,
-            Err(NotReduced::Input(errors)) => return print_errors(&errors),
+            Err(NotReduced::Input(errors)) => return print_errors(&explained(&self.scenario, CLUSTERS, errors)),
             Err(NotReduced::Holds { seed }) => {
                 let more = if check_full { "" } else { ", or --check full to check all invariants" };
-                eprintln!(
-                    "error: {}: nothing fails with seed {seed} (expected a failing seed, which sim sweep finds{more})",
+                fail!(
+                    "{}: nothing fails with seed {seed} (expected a failing seed, which sim sweep finds{more})",
                     self.scenario
                 );
                 return Outcome::BadInput;
             }
         };
         if let Err(error) = write(&small.text) {
-            eprintln!("error: {error}");
+            fail!("{error}");
             return Outcome::Lacking;
         }
         let check = if check_full { " --check full" } else { "" };
         let line = format!("sim run {} --seed {}{check}\n", self.output.display(), small.seed);
-        if self.quiet {
+        if self.json {
+            super::print_json(&serde_json::json!({
+                "format": 1, "file": self.output.to_string_lossy(), "seed": small.seed, "removed": small.removed,
+                "left": small.left, "fails": small.fails, "command": line.trim_end(),
+            }));
+            return Outcome::Held;
+        } else if self.quiet {
             print_out(&line);
             return Outcome::Held;
         }

@@ -37,7 +37,7 @@ pub struct New {
     /// The scenario's name: lower-case letters, digits and dashes.
     name: String,
     /// The file to write (.yaml or .yml). It must not exist. Default: NAME.yaml.
-    #[arg(long, short, value_name = "FILE")]
+    #[arg(long = "out", alias = "output", short, value_name = "FILE")]
     output: Option<PathBuf>,
 }
 
@@ -52,7 +52,7 @@ fn guide() -> String {
 impl New {
     pub fn run(self) -> Outcome {
         let bad = |message: String| {
-            eprintln!("error: {message}");
+            fail!("{message}");
             Outcome::BadInput
         };
         let fits = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';
@@ -65,7 +65,7 @@ impl New {
         let file = self.output.unwrap_or_else(|| PathBuf::from(format!("{}.yaml", self.name)));
         if !file.extension().is_some_and(|kind| kind == "yaml" || kind == "yml") {
             return bad(format!(
-                "--output: {}: the scenario is written as YAML (expected a name that ends in .yaml or .yml)",
+                "--out: {}: the scenario is written as YAML (expected a name that ends in .yaml or .yml)",
                 file.display()
             ));
         }
@@ -74,20 +74,17 @@ impl New {
         let mut opened = match std::fs::OpenOptions::new().write(true).create_new(true).open(&file) {
             Ok(opened) => opened,
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                return bad(format!(
-                    "{} exists already (expected the name of a new file; see --output)",
-                    file.display()
-                ));
+                return bad(format!("{} exists already (expected the name of a new file; see --out)", file.display()));
             }
             Err(error) => {
-                eprintln!("error: {} cannot be written: {error}", file.display());
+                fail!("{} cannot be written: {error}", file.display());
                 return Outcome::Lacking;
             }
         };
         if let Err(error) = opened.write_all(text.as_bytes()) {
             // Remove the incomplete file. If that fails, too, the first error is reported.
             let _ = std::fs::remove_file(&file);
-            eprintln!("error: {} cannot be written: {error}", file.display());
+            fail!("{} cannot be written: {error}", file.display());
             return Outcome::Lacking;
         }
         print_out(&format!("wrote {0}. Run it with: sim run {0}\n", file.display()));

@@ -62,7 +62,7 @@ impl Oracle {
             print_out(&total.text());
         }
         for error in &errors {
-            eprintln!("error: {error}");
+            fail!("{error}");
         }
         match (errors.is_empty(), total.disagreements.is_empty()) {
             (false, _) => Outcome::BadInput,

@@ -1,10 +1,12 @@
 //! The options of `sim run` for plain Kubernetes manifests.
 
+use std::sync::OnceLock;
+
 use clap::Args;
 use clustersim_objects::imported::REDACTED;
 use clustersim_scenario::loss::Loss;
 use clustersim_scenario::plain::{self, Plain, Target};
-use clustersim_scenario::{InputError, Loaded};
+use clustersim_scenario::{InputError, Loaded, Source};
 use serde_json::{Value, json};
 
 /// The cluster on which manifests run, and what happens to it.
@@ -24,7 +26,10 @@ pub struct PlainOptions {
     /// Also read the subfolders of a folder.
     #[arg(long, short = 'R')]
     recursive: bool,
-    /// Let machines lose power for good: node/worker-1@3m, zone/a or rack/a-rack-1. TIME counts
+    /// The namespace of manifests that name none.
+    #[arg(long, short = 'n', value_name = "NAME", value_parser = super::whatif::namespace)]
+    namespace: Option<String>,
+    /// Let machines lose power permanently: node/worker-1@3m, zone/a or rack/a-rack-1. TIME counts
     /// from the start of the run. Default: 3m; with --cluster, 150s after the manifests are
     /// applied. Can be repeated, and works with scenarios, too.
     #[arg(long, value_name = "WHAT[@TIME]", value_parser = Loss::parse)]
@@ -37,21 +42,39 @@ pub struct PlainOptions {
 pub type Loader<'a> = Box<dyn Fn(&[String]) -> Result<Loaded, Vec<InputError>> + Sync + 'a>;
 
 impl PlainOptions {
-    /// Loads the manifests or the scenario of this name.
+    /// Loads a scenario, manifests, a dump, or the scenario of a run's folder.
     pub fn load(&self, named: &str, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
-        self.loader(named)?(sets)
+        self.loader(named)(sets)
     }
 
     /// Reads a scenario or a cluster once, for any number of loads with different settings.
-    pub fn loader<'a>(&'a self, named: &'a str) -> Result<Loader<'a>, Vec<InputError>> {
+    pub fn loader<'a>(&'a self, named: &'a str) -> Loader<'a> {
+        let direct = self.direct_loader(named);
+        let converted = OnceLock::new();
+        Box::new(move |sets| {
+            let source = match converted.get() {
+                Some(Some(source)) => source,
+                Some(None) | None => match direct.as_ref().map_err(Clone::clone).and_then(|load| load(sets)) {
+                    Ok(loaded) => return Ok(loaded),
+                    Err(errors) => converted.get_or_init(|| super::input::converted(named)).as_ref().ok_or(errors)?,
+                },
+            };
+            self.load_scenario(source.as_ref().map_err(Clone::clone)?, sets)
+        })
+    }
+
+    fn load_scenario(&self, source: &Source, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
+        let loaded = plain::load_losing(source, &self.graph.before(sets), &self.lose)?;
+        let Some(option) = self.given().find(|option| *option != "--lose") else { return Ok(loaded) };
+        let message = "is for plain manifests, and this is a scenario".to_owned();
+        Err(vec![InputError::new(option, None, "", message).expecting("--set 'cluster.nodes[0].count=5'")])
+    }
+
+    /// Reads the input as a scenario or as manifests.
+    fn direct_loader<'a>(&'a self, named: &'a str) -> Result<Loader<'a>, Vec<InputError>> {
         if !plain::names_manifests(named) {
             let source = clustersim_scenario::find(named).map_err(|error| vec![error])?;
-            return Ok(Box::new(move |sets| {
-                let loaded = plain::load_losing(&source, &self.graph.before(sets), &self.lose)?;
-                let Some(option) = self.given().find(|option| *option != "--lose") else { return Ok(loaded) };
-                let message = "is for plain manifests, and this is a scenario".to_owned();
-                Err(vec![InputError::new(option, None, "", message).expecting("--set 'cluster.nodes[0].count=5'")])
-            }));
+            return Ok(Box::new(move |sets| self.load_scenario(&source, sets)));
         }
         let target = match &self.cluster {
             Some(cluster) => {
@@ -69,7 +92,13 @@ impl PlainOptions {
             }
             None => Target::Nodes { count: self.nodes.unwrap_or(3), size: self.node_size.clone().unwrap_or(json!({})) },
         };
-        let plain = Plain { named, recursive: self.recursive, namespace: None, target, losses: &self.lose };
+        let plain = Plain {
+            named,
+            recursive: self.recursive,
+            namespace: self.namespace.as_deref(),
+            target,
+            losses: &self.lose,
+        };
         Ok(Box::new(move |sets| plain.load(&self.graph.before(sets))))
     }
 
@@ -99,6 +128,7 @@ impl PlainOptions {
             ("--node-size", self.node_size.is_some()),
             ("--cluster", self.cluster.is_some()),
             ("--recursive", self.recursive),
+            ("--namespace", self.namespace.is_some()),
             ("--lose", !self.lose.is_empty()),
         ];
         options.into_iter().filter_map(|(option, is_given)| is_given.then_some(option))

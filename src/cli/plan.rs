@@ -17,7 +17,8 @@ use clustersim_whatif::change::Change;
 use indicatif::ProgressBar;
 use serde::Serialize;
 
-use super::cluster::{Cluster, Wanted};
+use super::input::cluster::{Cluster, Wanted};
+use super::input::kinds::InputKind;
 use super::interrupt::{self, Lines, watched};
 use super::plain::node_size;
 use super::{Outcome, memory, print_errors, print_out, whole};
@@ -32,23 +33,26 @@ The nodes of a dump form pools, by the provider's labels or else by size, labels
 spread over the zones of their pool. Plain manifests start with three nodes, as with sim run.
 
 If an expectation fails although everything fits, the search goes on, up to four times the nodes. If more nodes don't \
-help, it tries other changes: servers that sleep before they end (preStop), and one more replica where a disruption \
-budget blocks a drain.
+help, it tries other changes: servers that sleep before they end (preStop), and one more replica where a \
+PodDisruptionBudget blocks a drain.
 
 Exit status: 0 with this number of nodes everything fits and all expectations hold; 1 there is no such number; 2 the \
 scenario or the command line is wrong.
 
 Examples:
   sim plan dump.yaml --complete --lose zone
-  sim plan dump.yaml --scale shop/deployment/api=40
+  sim plan dump.yaml --scale deployment/shop/api=40
   sim plan k8s/ --node-size cpu=8,memory=32Gi --lose node
   sim plan zone-outage --group worker
   sim plan my.yaml --lose node --set 'workload[deployment/web].spec.replicas=60'";
 
 /// The number of seeds by default.
 const SEEDS: u64 = 5;
+/// The same for a dump with many nodes. All its seeds begin with the same placement.
+const SEEDS_IF_LARGE: u64 = 2;
+const MANY_NODES: usize = 100;
 
-/// Find how many more nodes a cluster needs, so that all pods fit and all expectations hold.
+/// Find how many more nodes a cluster needs, so that all pods fit.
 #[derive(Args)]
 #[command(after_help = HELP)]
 pub struct Plan {
@@ -63,6 +67,7 @@ pub struct Plan {
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     most: Option<u64>,
     /// The seeds of the runs: 0..5 means 0 to 4. Default: five seeds, from that of the scenario on.
+    /// For a dump with more than 100 nodes: two.
     #[arg(long, value_name = "A..B")]
     seeds: Option<String>,
     /// Run with this seed only.
@@ -73,7 +78,7 @@ pub struct Plan {
     /// node.
     #[arg(long, value_name = "node|zone|N", value_parser = Lose::parse)]
     lose: Option<Lose>,
-    /// First set the number of replicas of [NAMESPACE/]KIND/NAME. Can be repeated.
+    /// First set the number of replicas of KIND/[NAMESPACE/]NAME. Can be repeated.
     #[arg(long, value_name = "OBJECT=N", value_parser = Change::scale)]
     scale: Vec<Change>,
     /// Every kind was exported: the cluster has no objects of kinds that the dump lacks.
@@ -190,7 +195,7 @@ impl Plan {
         wanted.read().or_else(|errors| {
             // The loader has the better words for a scenario that is too wrong to be recognised.
             let is_text = [".yaml", ".yml", ".json"].iter().any(|ending| named.ends_with(ending));
-            if !is_text || self.nodes.is_some() || plain::names_manifests(named) {
+            if !is_text || self.nodes.is_some() || plain::names_manifests(named) || InputKind::of(named).is_some() {
                 return Err(errors);
             }
             let source = clustersim_scenario::find(named).map_err(|error| vec![error])?;
@@ -230,11 +235,13 @@ impl Plan {
         for warning in warnings {
             eprintln!("warning: {}", printable(&warning));
         }
+        let is_large = loaded.plan.imported.is_some() && loaded.plan.nodes.len() > MANY_NODES;
+        let default_seeds = if is_large { SEEDS_IF_LARGE } else { SEEDS };
         let first = self.seed.unwrap_or(loaded.plan.seed);
         let seeds = match &self.seeds {
             Some(seeds) => Seeds::of_question(seeds).map_err(|error| vec![error])?,
             None if self.seed.is_some() => Seeds { first, count: 1 },
-            None => Seeds { first, count: SEEDS.min((u64::MAX - first).saturating_add(1)) },
+            None => Seeds { first, count: default_seeds.min((u64::MAX - first).saturating_add(1)) },
         };
         let search = Search {
             source: &source,
@@ -263,6 +270,9 @@ impl Plan {
         let known = || format!("during the search: the number of nodes is not known\n{}", tried.under("Tried so far:"));
         let found = watched(bar.as_ref(), &show, &known, || search.run(&mut watch))?;
         let mut assumed = search.assumed(autoscaled.as_ref().unwrap_or(&loaded.plan), &found, self.complete);
+        if is_large && self.seeds.is_none() && self.seed.is_none() {
+            assumed.assumptions.push(format!("{SEEDS_IF_LARGE} seeds stand for all (--seeds tries more)"));
+        }
         if let Some(manifests) = manifests {
             assumed.assumptions.extend(manifests.assumptions);
             assumed.gaps.extend(manifests.gaps.into_iter().map(|gap| gap.summary));

@@ -1,10 +1,11 @@
 //! `sim regress`: compares seeded runs with recorded baselines.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clustersim_tools::regress::{self, Bless, Check};
 
+use super::input::kinds::{InputKind, misfit};
 use super::interrupt::{Lines, watched};
 use super::memory;
 use super::run::mebibytes;
@@ -59,6 +60,9 @@ pub struct Regress {
     /// cores.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
+    /// Print JSON instead of text.
+    #[arg(long)]
+    json: bool,
     /// Print no progress bar and no warnings.
     #[arg(long, short)]
     quiet: bool,
@@ -68,7 +72,17 @@ impl Regress {
     pub fn run(self) -> Outcome {
         let cases = match regress::cases(&self.scenarios, &self.baselines, &self.set) {
             Ok(cases) => cases,
-            Err(errors) => return print_errors(&errors),
+            Err(errors) => {
+                // A folder of scenarios may also have their manifests.
+                let is_unusable =
+                    |named: &&String| !Path::new(named).is_dir() || errors.iter().any(|error| error.file == **named);
+                let misfit = self
+                    .scenarios
+                    .iter()
+                    .filter(is_unusable)
+                    .find_map(|it| misfit(it, &[InputKind::Scenario, InputKind::Compose, InputKind::RunFolder]));
+                return print_errors(&misfit.map_or(errors, |error| vec![error]));
+            }
         };
         let bless = self.bless.then_some(Bless { with_digest: self.digest });
         let runs = || cases.iter().filter(|case| case.needs_run(bless));
@@ -77,9 +91,7 @@ impl Regress {
         let needed = runs().map(|case| case.memory).max().unwrap_or(0).saturating_mul(jobs as u64);
         if let Some(available) = memory::available().filter(|available| needed > *available) {
             let (needed, available) = (mebibytes(needed), mebibytes(available));
-            eprintln!(
-                "error: {jobs} runs at once need about {needed}, and {available} are available (run fewer with --jobs)"
-            );
+            fail!("{jobs} runs at once need about {needed}, and {available} are available (run fewer with --jobs)");
             return Outcome::Lacking;
         }
         if !self.quiet {
@@ -105,7 +117,11 @@ impl Regress {
             Ok(checks) => checks,
             Err(error) => return lacking(error),
         };
-        print_out(&regress::text::suite(&cases, &checks, &self.bless_line()));
+        if self.json {
+            super::print_json(&json(&cases, &checks));
+        } else {
+            print_out(&regress::text::suite(&cases, &checks, &self.bless_line()));
+        }
         if let Some(file) = &self.junit
             && let Err(error) = regress::junit::write(&cases, &checks, file)
         {
@@ -118,10 +134,27 @@ impl Regress {
     fn bless_line(&self) -> String {
         let mut words = vec!["sim".to_owned(), "regress".to_owned()];
         words.extend(self.scenarios.iter().cloned());
-        if self.baselines != std::path::Path::new("tests/baselines") {
+        if self.baselines != Path::new("tests/baselines") {
             words.extend(["--baselines".to_owned(), self.baselines.display().to_string()]);
         }
         words.push("--bless".to_owned());
         words.join(" ")
     }
+}
+
+fn json(cases: &[regress::Case], checks: &[Check]) -> serde_json::Value {
+    let mut scenarios = Vec::new();
+    for (case, check) in cases.iter().zip(checks) {
+        let result = match check {
+            Check::Same => "same",
+            Check::Differs(_) => "differs",
+            Check::Missing => "missing",
+            Check::Panicked(_) => "panicked",
+            Check::Blessed { .. } => "recorded",
+        };
+        let details = regress::text::details(check);
+        scenarios
+            .push(serde_json::json!({ "name": case.name, "seed": case.seed, "result": result, "details": details }));
+    }
+    serde_json::json!({ "format": 1, "held": checks.iter().all(Check::held), "scenarios": scenarios })
 }

@@ -8,6 +8,7 @@ use clustersim_report::folder::{self, Reserved};
 use clustersim_scenario::units::{format_duration, parse_duration};
 
 use super::files::FileOptions;
+use super::input::{self, kinds::InputKind};
 use super::{Outcome, print_out};
 
 /// Write the tables and pictures of a saved run again, and print its summary.
@@ -22,6 +23,9 @@ pub struct Report {
     /// Write pictures and tables of only this part of the run, as in 3m..5m, into a subfolder.
     #[arg(long, value_name = "FROM..UNTIL", value_parser = window)]
     window: Option<(Duration, Duration)>,
+    /// Print the contents of summary.json instead of the summary.
+    #[arg(long, conflicts_with = "window")]
+    json: bool,
     #[command(flatten)]
     output: FileOptions,
 }
@@ -34,12 +38,9 @@ impl Report {
         if let Some(warning) = folder::warning(&self.run) {
             eprintln!("warning: {warning}");
         }
-        let record = match clustersim_report::read(&self.run.join(clustersim_report::saved::FILE)) {
+        let record = match input::record(&self.run, &[InputKind::RunFolder]) {
             Ok(record) => record,
-            Err(error) => {
-                eprintln!("error: {error}");
-                return Outcome::BadInput;
-            }
+            Err(outcome) => return outcome,
         };
         let report = clustersim_report::Report::new(&record);
         if let Some(window) = self.window {
@@ -51,20 +52,24 @@ impl Report {
             if reserved.was_incomplete() { Ok(()) } else { reserved.complete() }
         });
         if let Err(error) = written {
-            eprintln!("error: {error}");
+            fail!("{error}");
             return Outcome::Lacking;
         }
-        print_out(&(self.output.note(&report) + &clustersim_report::text::summary(&report, false)));
+        if self.json {
+            print_out(&clustersim_report::summary::json::json(&report));
+        } else {
+            print_out(&(self.output.note(&report) + &clustersim_report::text::summary(&report, false)));
+        }
         Outcome::Held
     }
 
     fn write_window(&self, mut report: clustersim_report::Report, (from, until): (Duration, Duration)) -> Outcome {
         let (start, end) = (report.model.start, report.model.end);
         if !report.has_cluster() {
-            eprintln!("error: --window: this run has no cluster");
+            fail!("--window: this run has no cluster");
             return Outcome::BadInput;
         } else if start + from >= end {
-            eprintln!("error: --window: the run ends before it, at {}", format_duration(end.since(start)));
+            fail!("--window: the run ends before it, at {}", format_duration(end.since(start)));
             return Outcome::BadInput;
         }
         report.window = clustersim_report::Window { start: start + from, end: end.min(start + until) };

@@ -35,9 +35,8 @@ use super::{Outcome, lacking, print_coloured, print_errors, print_out, saved};
 #[derive(Args)]
 #[command(after_help = super::RUN_HELP)]
 pub struct Run {
-    /// A scenario file (JSON or YAML), the name of a shipped scenario (see `sim list`), Kubernetes
-    /// manifests (a file or a folder), or a Compose file or its folder. '-' reads manifests or a
-    /// Compose file from standard input.
+    /// A scenario (see `sim list`), a dump, manifests, a Compose file, or the folder of a run.
+    /// '-' reads manifests or a Compose file from standard input.
     #[arg(required_unless_present = "files")]
     scenario: Option<String>,
     /// The seed of the run, a whole number. Default: the seed in the scenario, or else 1.
@@ -186,9 +185,7 @@ impl Run {
             && !is_compose
         {
             let Some(span) = clustersim_scenario::units::parse_duration(until) else {
-                eprintln!(
-                    "error: --until: \"{until}\" is not a duration (expected a value such as \"90s\" or \"5m30s\")"
-                );
+                fail!("--until: \"{until}\" is not a duration (expected a value such as \"90s\" or \"5m30s\")");
                 return Err(Outcome::BadInput);
             };
             plan.stop_after = Some(span);
@@ -203,13 +200,13 @@ impl Run {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let refuse = |message: String| {
-            eprintln!("error: {message}");
+            fail!("{message}");
             Outcome::BadInput
         };
         let Some(project) = project else {
             let loader = self.plain.loader(self.scenario.as_deref().unwrap_or_default());
-            return loader
-                .and_then(|loader| Ok((loader(&sets)?, Some(loader))))
+            return loader(&sets)
+                .map(|loaded| (loaded, Some(loader)))
                 .map_err(|errors| print_errors(&errors))
                 .and_then(|it| self.compose.unused().map(|()| it).map_err(refuse));
         };
@@ -266,7 +263,7 @@ impl Run {
         };
         display.finish();
         if let Some(reason) = record.docker.as_ref().and_then(|docker| docker.record.overrun()) {
-            eprintln!("error: {reason}");
+            fail!("{reason}");
             return Err(Outcome::BadInput);
         }
         Ok((record, logged))
@@ -310,7 +307,7 @@ impl Run {
 
     fn verdict(&self, record: &Record) -> Outcome {
         for violation in &record.violations {
-            eprintln!("error: a broken invariant: {violation}");
+            fail!("a broken invariant: {violation}");
         }
         // Manifests are expected to become available, which is unknown for these workloads.
         let is_unsure = !record.inventory.unsimulated.is_empty()

@@ -140,13 +140,13 @@ impl Serve {
         }
         warn_of_credentials("the journal", credentials);
         for failure in &earlier_failures {
-            eprintln!("error: before a rewind, {failure}");
+            fail!("before a rewind, {failure}");
         }
         Ok(match status {
             Some(status @ 1..) => Outcome::OfCommand(status),
             _ if !record.held() || !earlier_failures.is_empty() => Outcome::Failed,
             Some(0) if record.expectations.iter().any(|verdict| !verdict.reached) => {
-                eprintln!("error: the run was stopped before all expectations were due");
+                fail!("the run was stopped before all expectations were due");
                 Outcome::Failed
             }
             _ => unsaved.map_or(Outcome::Held, lacking),
@@ -213,7 +213,7 @@ impl Serve {
             Notice::Note(text) if !self.quiet => eprintln!("{text}"),
             Notice::Note(_) | Notice::Ready { .. } | Notice::Warning(_) => {}
             Notice::Open(file) => super::view::open(file),
-            Notice::Error(text) => eprintln!("error: {text}"),
+            Notice::Error(text) => fail!("{text}"),
         }
     }
 }

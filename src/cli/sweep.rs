@@ -31,7 +31,7 @@ Examples:
   sim sweep node-failure --seeds 1..=20 --vary 'cluster.nodes[0].count=4,6,8'
   sim sweep my.yaml --seeds 0..100 --vary 'workload[0].copies=1,2' --vary duration=5m,10m")]
 pub struct Sweep {
-    /// A scenario file, or the name of a shipped scenario (see `sim list`).
+    /// A scenario (see `sim list`), a dump, manifests, a Compose file, or the folder of a run.
     scenario: String,
     /// The seeds: 0..100 means 0 to 99, and 0..=100 means 0 to 100.
     #[arg(long, value_name = "A..B")]
@@ -123,7 +123,13 @@ impl Sweep {
 
     fn sweep(&self) -> Result<Outcome, Outcome> {
         let figure = self.reporting.figure()?;
-        let plan = sweep::Sweep::new(&self.scenario, &self.seeds, &self.vary, &self.set);
+        let plan = sweep::Sweep::of_source(
+            &self.scenario,
+            super::input::source(&self.scenario),
+            &self.seeds,
+            &self.vary,
+            &self.set,
+        );
         let plan = sweep::Sweep { check_full: self.check == "full", ..plan.map_err(|errors| print_errors(&errors))? };
         let shard = self.shard.unwrap_or(Shard::WHOLE);
         let runs = shard.runs(plan.len()).len();
@@ -138,9 +144,7 @@ impl Sweep {
         let needed = each.saturating_mul(jobs as u64);
         if let Some(available) = memory::available().filter(|available| needed > *available) {
             let (needed, available) = (mebibytes(needed), mebibytes(available));
-            eprintln!(
-                "error: {jobs} runs at once need about {needed}, and {available} are available (run fewer with --jobs)"
-            );
+            fail!("{jobs} runs at once need about {needed}, and {available} are available (run fewer with --jobs)");
             return Err(Outcome::Lacking);
         }
         let mut folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{}-sweep", plan.name)));

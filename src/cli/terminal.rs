@@ -2,6 +2,7 @@
 //! characters are written out, as in `\u001b`, so that it can't hide, colour or overwrite a line.
 
 use std::io::{IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use clustersim_base::text::printable_lines;
 
@@ -55,8 +56,20 @@ pub fn print_data(text: &str) {
     if std::io::stdout().is_terminal() { print_out(text) } else { write(text) }
 }
 
+pub fn print_json(value: &serde_json::Value) {
+    print_out(&format!("{value:#}\n"));
+}
+
+static HAS_PRINTED: AtomicBool = AtomicBool::new(false);
+
+/// Whether standard output has any text.
+pub fn has_printed() -> bool {
+    HAS_PRINTED.load(Relaxed)
+}
+
 /// A reader that went away (`sim list | head`) is no error.
 fn write(text: &str) {
+    HAS_PRINTED.fetch_or(!text.is_empty(), Relaxed);
     let mut output = std::io::stdout().lock();
     if let Err(error) = output.write_all(text.as_bytes()).and_then(|()| output.flush())
         && error.kind() != std::io::ErrorKind::BrokenPipe

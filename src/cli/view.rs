@@ -13,6 +13,7 @@ use clustersim_report::{Report, folder, saved};
 use clustersim_scenario::secrets::plain_credentials;
 use clustersim_simulator::engine::record::Record;
 
+use super::input::{self, kinds::InputKind};
 use super::{Outcome, lacking, print_out};
 
 /// Open a saved run in a browser: the verdict, the map, the timeline, and the cause of each fact.
@@ -47,19 +48,13 @@ impl View {
         let changed = |file: &Path| file.metadata().and_then(|it| it.modified()).ok();
         let is_of_whatif = !record.exists() || changed(&self.run.join(super::whatif::JSON_FILE)) > changed(&record);
         let of_record = || {
-            let record = clustersim_report::read(&record).inspect(warn_of_docker_credentials);
+            let record = input::record(&self.run, &[InputKind::RunFolder, InputKind::WhatifFolder])
+                .inspect(warn_of_docker_credentials);
             record.map(|record| Page::new(&Report::new(&record), Interest::default()).html().into_bytes())
         };
         let html = match std::fs::read(&own).ok().filter(|_| is_of_whatif).map_or_else(of_record, Ok) {
             Ok(html) => html,
-            Err(_) if self.run.is_file() => {
-                eprintln!("error: {} is a file (expected a folder written by sim run)", self.run.display());
-                return Outcome::BadInput;
-            }
-            Err(error) => {
-                eprintln!("error: {error}");
-                return Outcome::BadInput;
-            }
+            Err(outcome) => return outcome,
         };
         let written = match &self.out {
             Some(path) => write_to(path, |file| file.write_all(&html)),

@@ -1,18 +1,20 @@
 //! `sim whatif`: what a change does to a cluster.
 
+mod changes;
+mod check_up;
 mod savings;
 
 use std::ffi::OsString;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use clap::{ArgMatches, Args, ValueEnum};
+use changes::{By, Changes, Each};
+use clap::{ArgMatches, Args};
 use clustersim_base::text::{printable, quoted};
-use clustersim_base::{Duration, Order, SortedMap};
+use clustersim_base::{Duration, SortedMap};
 use clustersim_report::files::{make_folder, remove, write_whole};
 use clustersim_report::page::{self, Page};
 use clustersim_scenario::InputError;
-use clustersim_scenario::loss::Loss;
 use clustersim_scenario::units::{parse_duration, parse_probability};
 use clustersim_simulator::engine;
 use clustersim_tools::sweep::plan::Seeds;
@@ -21,13 +23,12 @@ use clustersim_whatif::answer::{Answer, Verdict};
 use clustersim_whatif::change::assumed::Demands;
 use clustersim_whatif::change::experiment::{Experiment, Question};
 use clustersim_whatif::change::input::{Input, without_value};
-use clustersim_whatif::change::spot::Share;
 use clustersim_whatif::change::{Change, inputs};
 use clustersim_whatif::each::{self, Survey};
 use clustersim_whatif::output::{markdown, picture, table, text};
 use clustersim_whatif::{NoAnswer, advice};
 
-use super::cluster::{Cluster, Wanted};
+use super::input::cluster::{Cluster, Wanted};
 use super::interrupt::{self, watched};
 use super::plain::node_size;
 use super::since::{Failure, RenderOptions};
@@ -37,22 +38,24 @@ pub const JSON_FILE: &str = "whatif.json";
 
 /// The end of the help.
 const HELP: &str = "\
-OBJECT is [NAMESPACE/]KIND/NAME. Changes can be repeated. They run in their order, each once the cluster is steady. \
+OBJECT is KIND/[NAMESPACE/]NAME. Changes can be repeated. They run in their order, each once the cluster is steady. \
 With --each, they come first in each question.
 
 Verdicts, the gravest first:
   BLOCKED   the API server refuses a change, or a drain, a roll-out or a scale-up does not finish
-  HARM      a pod is lost for good, replicas are missing at the end, a Service or workload has no
-            ready pod, a budget is broken, requests fail, or the next drain or pod would fail
+  HARM      a pod is lost permanently, replicas are missing at the end, a Service or workload has no
+            ready pod, a PodDisruptionBudget is broken, requests fail, or the next drain or pod would
   UNSURE    the result depends on something that is not in the dump, was skipped, or is not modelled
 
 Exit status: 0 no harm found; 1 harm or blocked; 2 the input or the command line is wrong; 3 a file can't be written, \
 or the machine lacks memory or a program; 4 unsure. With --savings, harm is part of the table, and gives no status 1.
 
 Examples:
+  sim whatif --context prod
+  sim whatif dump.yaml --complete
   sim whatif dump.yaml --each node
   sim whatif dump.yaml --drain worker-1
-  sim whatif dump.yaml --scale shop/deployment/search=2 --replace-nodes pool=general
+  sim whatif dump.yaml --scale deployment/shop/search=2 --replace-nodes pool=general
   sim whatif --since origin/main overlays/prod --markdown report.md
   sim whatif dump.yaml --since origin/main charts/shop --values prod.yaml -n shop
   sim whatif cluster.yaml --base old/ --apply new/ --markdown report.md
@@ -81,20 +84,26 @@ const SPARE_MEMORY: u64 = 1 << 30;
 const PICTURE: &str = "whatif.png";
 const GRAPH_FILE: &str = "graph.yaml";
 
-/// Find out what a change does to a cluster, before you make it.
+/// Find out how fragile a cluster is, or what a change does to it.
 ///
-/// Simulates the same seeds with and without the change. Prints a verdict, the gravest harm with
-/// its cause, what to do instead, and what was assumed.
+/// Without a change, this is the check-up: it drains and loses each node, loses each zone, and
+/// restarts each workload. It ranks the fixes, tries them together, and writes them as patches.
+///
+/// With a change, it simulates the same seeds with and without it. It prints a verdict, the gravest
+/// harm with its cause, what to do instead, and what was assumed.
 #[derive(Args)]
-#[command(after_help = HELP, override_usage = "sim whatif <CLUSTER> <CHANGE>... [OPTIONS]\n       sim whatif <CLUSTER> --each <WHAT> [CHANGE]... [OPTIONS]\n       sim whatif <CLUSTER> --savings [OPTIONS]\n       sim whatif [CLUSTER] --since <REV> <PATH> [OPTIONS]")]
+#[command(after_help = HELP, override_usage = "sim whatif <CLUSTER> [OPTIONS]              (the check-up)\n       sim whatif <CLUSTER> <CHANGE>... [OPTIONS]\n       sim whatif [CLUSTER] --since <REV> <PATH> [OPTIONS]")]
 pub struct Whatif {
     /// A dump (see `sim import`), a scenario, or plain manifests: a file, a folder or -. With
     /// --since or --base, it may be left out: what the old manifests need is then assumed to exist.
-    #[arg(required_unless_present_any = ["base", "since"])]
+    #[arg(required_unless_present_any = ["base", "since", "context"])]
     cluster: Option<String>,
     /// With --since: a kustomization, a Helm chart, a folder with its subfolders, or a file.
     #[arg(requires = "since")]
     path: Option<String>,
+    /// Read the live cluster of this context with your kubectl. It only lists, and no Secrets.
+    #[arg(long, value_name = "NAME", value_parser = super::input::live::context, conflicts_with_all = ["path", "nodes"])]
+    context: Option<String>,
     /// Apply these manifests in both runs first, so that the change is not blamed for drift.
     #[arg(long, value_name = "DIR")]
     base: Option<String>,
@@ -142,6 +151,7 @@ pub struct Whatif {
     max_failed: f64,
     /// The seeds of the runs: 0..5 means 0 to 4. Default: five seeds, from that of the scenario on.
     /// With --each, fewer for more than 20 questions. With --savings: three, or one above 20 nodes.
+    /// For the check-up: one.
     #[arg(long, value_name = "A..B")]
     seeds: Option<String>,
     /// Run with this seed only.
@@ -180,7 +190,7 @@ pub struct Whatif {
     #[arg(long, value_name = "FILE")]
     markdown: Option<PathBuf>,
     /// The folder for report.html, whatif.png, whatif.json and graph.yaml. Default:
-    /// output/NAME-whatif.
+    /// output/NAME-whatif, or output/NAME-check-up.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Write no picture, and no report.html.
@@ -193,118 +203,6 @@ pub struct Whatif {
     changes: Changes,
     #[command(flatten)]
     rendering: RenderOptions,
-}
-
-#[derive(Args)]
-#[group(required = true, multiple = true)]
-#[command(next_help_heading = "Changes")]
-struct Changes {
-    /// Drain each node, lose each zone or restart each workload, and rank the weak points.
-    #[arg(long, value_name = "WHAT")]
-    each: Option<Each>,
-    /// Render PATH at this Git commit and in the working tree, and apply the difference.
-    #[arg(long, value_name = "REV", conflicts_with = "base")]
-    since: Option<String>,
-    /// Apply manifests, as `kubectl apply -f` does, or as Helm, Argo CD or Flux for their objects.
-    #[arg(long, value_name = "FILE|DIR|-")]
-    apply: Vec<String>,
-    /// Delete an object.
-    #[arg(long, value_name = "OBJECT")]
-    delete: Vec<String>,
-    /// Set the number of replicas.
-    #[arg(long, value_name = "OBJECT=N", value_parser = Change::scale)]
-    scale: Vec<Change>,
-    /// Roll out another image.
-    #[arg(long, value_name = "OBJECT[:CONTAINER]=IMAGE", value_parser = Change::set_image)]
-    set_image: Vec<Change>,
-    /// Roll out an image that can't be pulled (the default), crashes, or never gets ready.
-    #[arg(long, value_name = "OBJECT[:CONTAINER][=missing|crash|unready]", value_parser = Change::bad_image)]
-    bad_image: Vec<Change>,
-    /// Replace all pods, as `kubectl rollout restart` does.
-    #[arg(long, value_name = "OBJECT")]
-    restart: Vec<String>,
-    /// Drain nodes, as `kubectl drain --ignore-daemonsets --delete-emptydir-data` does.
-    #[arg(long, value_name = "NODE|SELECTOR")]
-    drain: Vec<String>,
-    /// Upgrade a node pool: for each node, a new one joins, and the old one is drained and removed.
-    #[arg(long, value_name = "SELECTOR")]
-    replace_nodes: Vec<String>,
-    /// Add nodes like the selected ones, spread over their zones. Default: like those of the
-    /// largest pool without taints.
-    #[arg(long, value_name = "[SELECTOR=]N", value_parser = Change::add_nodes)]
-    add_nodes: Vec<Change>,
-    /// Keep new pods away from nodes, as `kubectl cordon` does.
-    #[arg(long, value_name = "NODE|SELECTOR")]
-    cordon: Vec<String>,
-    /// Let nodes take new pods again.
-    #[arg(long, value_name = "NODE|SELECTOR")]
-    uncordon: Vec<String>,
-    /// Taint nodes, as `kubectl taint --overwrite` does. SELECTOR=KEY[:EFFECT]- removes a taint.
-    #[arg(long, value_name = "SELECTOR=KEY[=VALUE]:EFFECT", value_parser = Change::taint)]
-    taint: Vec<Change>,
-    /// Let machines lose power for good. TIME counts from the start of the first change. Without
-    /// it, the loss waits for its turn like any other change.
-    #[arg(long, value_name = "node/X|zone/Y|rack/Z[@TIME]", value_parser = Loss::parse)]
-    lose: Vec<Loss>,
-    /// Let the node autoscaler remove what it can, also in NodePools that don't consolidate today:
-    /// what does that save, and which pods move?
-    #[arg(long)]
-    consolidate: bool,
-    /// Let the cloud take back this many of the spot nodes, with its usual notice.
-    #[arg(long, value_name = "N|PERCENT", value_parser = Share::parse)]
-    interrupt: Vec<Share>,
-    /// Rank what would lower the monthly cost: consolidation, the removal of what keeps nodes,
-    /// requests from usage, spot nodes, and Karpenter. Each measure is simulated, with whom it
-    /// disturbs, and whether the cluster then survives the loss of a node and of a zone.
-    #[arg(long, conflicts_with_all = savings::OTHER_CHANGES)]
-    savings: bool,
-}
-
-#[derive(Clone, Copy, ValueEnum)]
-enum Each {
-    #[value(alias = "nodes")]
-    Node,
-    #[value(alias = "zones")]
-    Zone,
-    #[value(alias = "workloads")]
-    Workload,
-}
-
-#[derive(Clone, Copy, ValueEnum)]
-enum By {
-    Drain,
-    #[value(alias = "lose")]
-    Loss,
-    Restart,
-}
-
-impl Changes {
-    /// In the order of the command line. `rendered` is the path of `--since`.
-    fn in_order(&self, matches: &ArgMatches, rendered: Option<&String>) -> Vec<Change> {
-        let each = |texts: &[String], change: fn(String) -> Change| texts.iter().cloned().map(change).collect();
-        let by_flag: [(&str, Vec<Change>); _] = [
-            ("apply", each(&self.apply, Change::Apply)),
-            ("since", Vec::from_iter(rendered.cloned().map(Change::Apply))),
-            ("delete", each(&self.delete, Change::Delete)),
-            ("scale", self.scale.clone()),
-            ("set_image", self.set_image.clone()),
-            ("bad_image", self.bad_image.clone()),
-            ("restart", each(&self.restart, Change::Restart)),
-            ("drain", each(&self.drain, Change::Drain)),
-            ("replace_nodes", each(&self.replace_nodes, Change::ReplaceNodes)),
-            ("add_nodes", self.add_nodes.clone()),
-            ("cordon", each(&self.cordon, Change::Cordon)),
-            ("uncordon", each(&self.uncordon, Change::Uncordon)),
-            ("taint", self.taint.clone()),
-            ("consolidate", Vec::from_iter(self.consolidate.then_some(Change::Consolidate))),
-            ("interrupt", self.interrupt.iter().copied().map(Change::Interrupt).collect()),
-            ("lose", self.lose.iter().cloned().map(Change::Lose).collect()),
-        ];
-        let placed = by_flag.into_iter().flat_map(|(id, all)| matches.indices_of(id).into_iter().flatten().zip(all));
-        let mut placed: Vec<(usize, Change)> = placed.collect();
-        placed.order_by_key(|(index, _)| *index);
-        placed.into_iter().map(|(_, change)| change).collect()
-    }
 }
 
 /// Parses a time of at least so many seconds.
@@ -327,19 +225,22 @@ impl Whatif {
     /// `matches` are those of the whole command line, and `words` is its text.
     pub fn run(self, matches: &ArgMatches, words: &[OsString]) -> Outcome {
         let matches = matches.subcommand_matches("whatif").expect("this is the verb");
-        let prepared = self.prepare(self.changes.in_order(matches, self.places().1)).map_err(|failure| {
+        let changes = self.changes.in_order(matches, self.places().1);
+        let is_check_up = changes.is_empty() && self.changes.each.is_none() && !self.changes.savings;
+        let prepared = self.prepare(changes, is_check_up).map_err(|failure| {
             let (outcome, errors) = match failure {
-                Failure::Lacking(error) => (Outcome::Lacking, vec![error]),
+                Failure::Lacking(error) => (super::lacking(&error), vec![error]),
                 Failure::Input(all) => {
-                    (Outcome::BadInput, all.into_iter().map(|it| without_value(it).to_string()).collect())
+                    let all = Vec::from_iter(all.into_iter().map(without_value));
+                    (print_errors(&all), all.iter().map(ToString::to_string).collect())
                 }
             };
-            errors.iter().for_each(|error| eprintln!("error: {error}"));
             self.append_report(&|| markdown::errors(&errors, &command(words))).err().unwrap_or(outcome)
         });
         let verdict = prepared.and_then(|prepared| match self.changes.each {
             Some(each) => self.ask_each(each, prepared, words),
             None if self.changes.savings => self.ask_savings(prepared, words),
+            None if is_check_up => self.check_up(prepared, words),
             None => self.ask_one(prepared, words),
         });
         match verdict {
@@ -431,15 +332,21 @@ impl Whatif {
         Ok((Some(base), all))
     }
 
-    fn prepare(&self, changes: Vec<Change>) -> Result<(Experiment, Seeds), Failure> {
+    fn prepare(&self, changes: Vec<Change>, is_check_up: bool) -> Result<(Experiment, Seeds), Failure> {
+        if let (Some(_), Some(named)) = (&self.context, self.places().0) {
+            let error = InputError::new(named, None, "", "--context names the cluster already".to_owned());
+            return Err(error.expecting("either a file or --context").into());
+        }
         let seeds = self.seeds.as_deref().map(Seeds::of_question).transpose().map_err(|error| vec![error])?;
         let brings_nodes = !self.changes.add_nodes.is_empty() || !self.changes.replace_nodes.is_empty();
         let ((base, inputs), (named, rendered)) = (self.read_inputs()?, self.places());
+        let named = named.or(self.context.as_ref());
         let applied: Vec<&Input> = self.changes.apply.iter().chain(rendered).map(|path| &inputs[path]).collect();
         let (namespace, nodes) = (self.namespace.as_deref(), self.nodes);
         let node_size = self.node_size.as_ref().filter(|_| !brings_nodes);
-        let grows =
-            !changes.iter().any(Change::is_about_nodes) && matches!(self.changes.each, None | Some(Each::Workload));
+        let grows = !is_check_up
+            && !changes.iter().any(Change::is_about_nodes)
+            && matches!(self.changes.each, None | Some(Each::Workload));
         let wanted = Wanted {
             named: named.or(rendered).or(base.as_ref()).expect("a question without a cluster has a base"),
             verbose: self.verbose,
@@ -454,6 +361,7 @@ impl Whatif {
         let cluster = match base.as_ref().filter(|_| named.is_none()) {
             // The base brings the same warnings again.
             Some(base) => Cluster { warnings: Vec::new(), ..wanted.around(inputs[base].clone())? },
+            None if self.context.is_some() => wanted.read_live()?,
             None => wanted.read()?,
         };
         let idle = [
@@ -515,7 +423,7 @@ impl Whatif {
         let Some(path) = &self.markdown else { return Ok(()) };
         let file = std::fs::OpenOptions::new().append(true).create(true).open(path);
         file.and_then(|mut file| file.write_all(report().as_bytes())).map_err(|error| {
-            eprintln!("error: {}: cannot be written: {error}", path.display());
+            fail!("{}: cannot be written: {error}", path.display());
             Outcome::Lacking
         })
     }
@@ -577,7 +485,7 @@ fn fitting(experiment: &Experiment, runs: u64) -> Result<usize, Outcome> {
     let needed = engine::plan::memory::estimate(&experiment.plan).max(1).saturating_mul(2);
     let fitting = memory::available().map_or(runs, |available| runs.min(available / needed));
     if fitting == 0 {
-        eprintln!("error: the two runs need about {}, more memory than is available", super::run::mebibytes(needed));
+        fail!("the two runs need about {}, more memory than is available", super::run::mebibytes(needed));
         return Err(Outcome::Lacking);
     }
     Ok(usize::try_from(fitting).unwrap_or(usize::MAX))
@@ -610,7 +518,7 @@ fn simulate(experiment: &Experiment, seeds: Seeds) -> Result<Answer, Outcome> {
 
 fn no_answer(error: NoAnswer) -> Outcome {
     let NoAnswer::Violation(violation) = error;
-    eprintln!("error: a broken invariant: {violation}");
+    fail!("a broken invariant: {violation}");
     Outcome::Failed
 }
 

@@ -69,6 +69,8 @@ pub struct Dump {
     expected: Vec<(String, Kind)>,
     /// Whether values that may be confidential stay, apart from those of Secrets.
     pub keeps_values: bool,
+    /// Whether `sim` has listed the objects itself, in all namespaces.
+    pub is_live: bool,
     /// The objects from which the graph is read, with their values and under their own names.
     pub originals: SortedMap<Id, String>,
     pub measurements: Measurements,
@@ -241,7 +243,7 @@ impl Dump {
                 self.expected.extend(of_name().map(|kind| (name.clone(), kind)));
                 (None, false)
             }
-            Unused::ErrorMessage | Unused::Packed | Unused::AfterArchive => (None, true),
+            Unused::ErrorMessage | Unused::NotListed | Unused::Packed | Unused::AfterArchive => (None, true),
             Unused::Scenario | Unused::Note | Unused::Log => (None, false),
         };
         self.incomplete.extend(kind);

@@ -57,7 +57,7 @@ pub fn mark(state: &mut ImportState) {
             // The hash becomes the UID of the static pod, so it must be unique.
             annotate.push((Pod::MIRROR, format!("static-{}", pod.meta.uid)));
         } else if pod.is_active() && pod.meta.controller().is_none() {
-            state.notes.add("pods without a controller are lost for good with their node", shown(key));
+            state.notes.add("pods without a controller are lost permanently with their node", shown(key));
         }
         if pod.is_active() && !["", "default-scheduler"].contains(&&*pod.spec.scheduler_name) {
             state
@@ -102,7 +102,7 @@ fn trouble(pod: &Pod) -> Option<&str> {
 }
 
 /// Warns of workloads that lack pods, and computes the status of each budget.
-pub fn cross_check(state: &mut ImportState) {
+pub fn cross_check(state: &mut ImportState, is_live: bool) {
     let mut cache = Cache::default();
     for object in state.objects.values().filter(|object| object.pod_spec().is_some()) {
         cache.put(Stored::new(Revision::ZERO, Cause::NONE, Arc::new(object.clone())));
@@ -114,7 +114,7 @@ pub fn cross_check(state: &mut ImportState) {
             let (real, own) = (budget.status.disruptions_allowed, computed.status.disruptions_allowed);
             if real != own {
                 state.notes.add(
-                    "budgets allow another number of disruptions than in the dump",
+                    "PodDisruptionBudgets allow another number of disruptions than in the dump",
                     format!("{} ({own}, not {real})", shown(key)),
                 );
             }
@@ -130,7 +130,8 @@ pub fn cross_check(state: &mut ImportState) {
     }
     let is_of_system = |pod: &Pod| ["kube-", "openshift-"].iter().any(|start| pod.meta.namespace.starts_with(start));
     let namespaces: Set<&Name> = state.pods().map(|pod| &pod.meta.namespace).collect();
-    if namespaces.len() == 1
+    if !is_live
+        && namespaces.len() == 1
         && let Some(only) = state.objects.values().filter_map(Object::as_pod).find(|pod| !is_of_system(pod))
     {
         state.notes.add(

@@ -16,10 +16,10 @@ pub const IMPORTANT: [(&str, &str, &str); 20] = [
     ("CronJob", "cronjob", "CronJobs"),
     ("Pod", "pod", "pods"),
     ("Service", "svc", "Services"),
-    ("PodDisruptionBudget", "pdb", "budgets"),
+    ("PodDisruptionBudget", "pdb", "PodDisruptionBudgets"),
     ("HorizontalPodAutoscaler", "hpa", "HPAs"),
-    ("PersistentVolumeClaim", "pvc", "claims"),
-    ("PersistentVolume", "pv", "volumes"),
+    ("PersistentVolumeClaim", "pvc", "PersistentVolumeClaims"),
+    ("PersistentVolume", "pv", "PersistentVolumes"),
     ("StorageClass", "sc", "StorageClasses"),
     ("PriorityClass", "priorityclass", "PriorityClasses"),
     ("ResourceQuota", "quota", "quotas"),
@@ -27,6 +27,9 @@ pub const IMPORTANT: [(&str, &str, &str); 20] = [
     ("MutatingWebhookConfiguration", "mutatingwebhookconfigurations", "mutating webhooks"),
     ("ValidatingWebhookConfiguration", "validatingwebhookconfigurations", "validating webhooks"),
 ];
+
+/// The further kinds that an export has, in the lines of its command.
+const FURTHER: [&str; 2] = ["rc,csinodes,csidrivers,sa,runtimeclass", "ingress,ingressclass,netpol"];
 
 /// Clusters before Kubernetes 1.30 lack these kinds, so they have a command of their own.
 const POLICIES: &str = "\
@@ -43,11 +46,17 @@ do kubectl get $kind -o yaml; done >> dump.yaml";
 /// The commands that export every kind that matters. Their lines are short, because the help would
 /// wrap a long one, and it could no longer be pasted.
 pub fn export_command() -> String {
-    let lines: Vec<String> = IMPORTANT.map(|(_, name, _)| name).chunks(9).map(|names| names.join(",")).collect();
-    format!(
-        "kubectl get {},\\\nrc,csinodes,csidrivers,sa,runtimeclass,\\\ningress,ingressclass,netpol -A -o yaml > dump.yaml\n{POLICIES}\n{AUTOSCALERS}",
-        lines.join(",\\\n")
-    )
+    let mut lines: Vec<String> = IMPORTANT.map(|(_, name, _)| name).chunks(9).map(|names| names.join(",")).collect();
+    lines.extend(FURTHER.map(str::to_owned));
+    format!("kubectl get {} -A -o yaml > dump.yaml\n{POLICIES}\n{AUTOSCALERS}", lines.join(",\\\n"))
+}
+
+/// The built-in kinds of [`export_command`].
+pub fn exported() -> impl Iterator<Item = Kind> {
+    let further = FURTHER.iter().flat_map(|line| line.split(','));
+    let policies = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"];
+    let names = IMPORTANT.iter().map(|(_, name, _)| *name).chain(further).chain(policies);
+    names.map(|name| Kind::named(name).expect("the export has built-in kinds"))
 }
 
 pub fn is_important(kind: Kind) -> bool {

@@ -21,6 +21,7 @@ mod health;
 mod images;
 mod kinds;
 mod leftovers;
+pub mod live;
 mod mask;
 mod notes;
 mod owners;
@@ -104,6 +105,32 @@ pub fn cluster(path: &str, options: &Options) -> Result<Cluster, Vec<InputError>
     source.map_or_else(|| convert(dump, path, options), |source| Ok(plain(source)))
 }
 
+/// Whether a file, folder or archive seems to have Nodes and is no scenario. Nothing is parsed.
+pub fn looks_like_dump(path: &str) -> bool {
+    let mut has_nodes = false;
+    let mut has_manifests = false;
+    let read = files::each(path, &mut |member| {
+        let Ok(bytes) = &member.content else { return };
+        let Ok(text) = clustersim_manifest::text(path, bytes) else { return };
+        let names_node = text.lines().any(|line| line.trim_matches([' ', '-']) == "kind: Node")
+            || ["\"kind\":\"Node\"", "\"kind\": \"Node\"", "NodeList", "kubeletVersion"]
+                .iter()
+                .any(|it| text.contains(it));
+        has_nodes |= names_node && !dump::is_scenario(&text);
+        let is_written = text.contains("metadata")
+            && !["uid", "resourceVersion"]
+                .iter()
+                .any(|it| text.contains(&format!("{it}:")) || text.contains(&format!("{it}\"")));
+        has_manifests |= member.is_at_top && text.contains("apiVersion") && is_written && !names_node;
+    });
+    // A dump beside manifests must not hide their errors.
+    if has_manifests && Path::new(path).is_dir() {
+        return false;
+    }
+    // Only the import says what is wrong with an archive.
+    has_nodes || (read.is_err() && [".gz", ".tgz", ".tar", ".zip"].iter().any(|ending| path.ends_with(ending)))
+}
+
 /// Imports the files, folders and archives of one cluster. `-` is standard input.
 pub fn dumps(paths: &[String], options: &Options) -> Result<Cluster, Vec<InputError>> {
     let mut dump = Dump::new(options.keep_values);
@@ -152,7 +179,7 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     references::complete(&mut state);
     runtime_classes::complete(&mut state);
     health::mark(&mut state);
-    health::cross_check(&mut state);
+    health::cross_check(&mut state, dump.is_live);
     let (images, behaviours) = (images::list(&mut state), behaviours::all(&mut state, &dump.usage));
     state.knowledge.demands = demands::all(&state, &dump.usage);
     let graph = calls::graph(&dump, &mut state, mask.as_mut());

@@ -39,7 +39,7 @@ pub fn lines(state: &ImportState, dump: &Dump, clock: Clock, verbose: bool) -> V
         "{}, {}, {}, as of {}",
         count(state.nodes().count(), "node"),
         count(state.pods().filter(|pod| pod.status.phase == Phase::Running).count(), "running pod"),
-        count(state.of_kind(Kind::PodDisruptionBudget).count(), "budget"),
+        count(state.of_kind(Kind::PodDisruptionBudget).count(), "PodDisruptionBudget"),
         clock.shown()
     )];
     let unhealthy = known.unhealthy.iter().map(|Unhealthy { object, reason }| format!("{object} ({reason})"));

@@ -6,6 +6,8 @@ use std::fmt;
 pub enum Unused {
     Empty,
     ErrorMessage,
+    /// A resource of a live cluster.
+    NotListed,
     Unparsable,
     /// An archive that is not unpacked.
     Packed,
@@ -23,6 +25,7 @@ impl fmt::Display for Unused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Unused::Empty => "it is empty",
+            Unused::NotListed => "kubectl could not list them",
             Unused::ErrorMessage => "it has an error message, so objects may be missing",
             Unused::Unparsable => "it can't be parsed",
             Unused::Packed => "it is an archive: unpack it, or name a zip archive on the command line",

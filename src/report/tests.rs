@@ -396,7 +396,7 @@ HARM: 2,048 requests to default/web failed during 49 s
       120.0 s  fault began: power loss of worker-3
       168.0 s  worker-3 is found not Ready, 48.0 s after the fault
       468.0 s  2 pods of default/web evicted, the last one 0.2 s later
-      468.2 s  2 successors bound in their place
+      468.2 s  2 replacement pods bound in their place
       471.3 s  default/web is whole again
                default/web: 178,495 requests, 98.63 % ok, 391 refused, 6 reset, 2,042 timed out
                  2,048 failed because of power loss of worker-3, from 121 s to 169 s, up to 48 in one second

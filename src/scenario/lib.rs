@@ -60,7 +60,7 @@ use manifest_files::ManifestFile;
 use settings::ChangedFiles;
 #[doc(hidden)]
 pub use settings::without_nulls;
-pub use shipped::{Shipped, shipped};
+pub use shipped::{GROUPS, Shipped, shipped};
 #[doc(hidden)]
 pub use validator::path_of;
 

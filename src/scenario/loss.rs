@@ -99,6 +99,10 @@ impl Loss {
         match parse(text)? {
             Form::Named(loss) => Ok(loss),
             Form::Any(lose) => Err(format!("{expected} (sim plan tries the loss of {})", lose.words())),
+            // As with `--drain`, a bare name is that of a node.
+            Form::Unknown if text.starts_with(char::is_alphanumeric) && !text.contains('/') => {
+                Loss::parse(&format!("node/{text}"))
+            }
             Form::Unknown => Err(expected.to_owned()),
         }
     }

@@ -2,6 +2,7 @@
 
 use clustersim_base::SortedSet;
 use clustersim_manifest::{InputError, short};
+use clustersim_objects::node::labels::ZONE;
 use clustersim_objects::selector;
 use clustersim_simulator::engine::plan::NodePlan;
 
@@ -22,8 +23,10 @@ pub fn select<'n>(nodes: &[&'n NodePlan], text: &str) -> Result<Vec<&'n NodePlan
         Some(nodes.iter().copied().filter(|node| is_meant(node)).collect::<Vec<_>>()).filter(|found| !found.is_empty())
     };
     let name = text.strip_prefix("node/").unwrap_or(text);
+    let of_zone = text.strip_prefix("zone/").filter(|zone| !zone.contains('=')).map(|zone| format!("{ZONE}={zone}"));
     // An empty selector would match all nodes. It is more likely an unset variable of a script.
-    let selector = selector::parse(text).ok().filter(|_| text.contains(char::is_alphanumeric));
+    let selector =
+        selector::parse(of_zone.as_deref().unwrap_or(text)).ok().filter(|_| text.contains(char::is_alphanumeric));
     let matches = |node: &NodePlan| selector.as_ref().is_some_and(|it| it.matches(&node.shape.labels));
     let named = Some(named(nodes, text)).filter(|found| !found.is_empty());
     named.or_else(|| those(&matches)).ok_or_else(|| {

@@ -235,7 +235,8 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
     if text == "0" {
         return Some(Duration::ZERO);
     }
-    let mut rest = text;
+    let compact = from_words(text);
+    let mut rest = compact.as_deref().unwrap_or(text);
     let mut nanos: u128 = 0;
     let mut last = u128::MAX;
     while !rest.is_empty() {
@@ -264,6 +265,17 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
         rest = &after[unit.len()..];
     }
     if text.is_empty() { None } else { u64::try_from(nanos).ok().map(Duration::from_nanos) }
+}
+
+/// `5m6s` for `5 min 6 s`, as reports print it.
+fn from_words(text: &str) -> Option<String> {
+    let mut compact = String::new();
+    for pair in Vec::from_iter(text.split(' ')).chunks(2) {
+        let [number, unit @ ("d" | "h" | "min" | "s" | "ms")] = pair else { return None };
+        number.parse::<f64>().ok()?;
+        compact.extend([*number, unit.trim_end_matches("in")]);
+    }
+    Some(compact)
 }
 
 /// Formats a duration as [`parse_duration`] reads it: `6m40s`.

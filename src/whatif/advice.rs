@@ -10,7 +10,7 @@
 //! | [`site`] | the manifests and settings of an input, and changes of them as `--set` |
 //! | [`search`] | which changes are simulated, within a budget |
 
-mod patch;
+pub(crate) mod patch;
 pub mod search;
 pub mod site;
 pub mod suspects;
@@ -113,7 +113,7 @@ fn in_all_seeds(trial: &Experiment, original: &Answer, first: Answer) -> Result<
 }
 
 /// A larger cluster has no time for many trials.
-fn is_small(experiment: &Experiment) -> bool {
+pub(crate) fn is_small(experiment: &Experiment) -> bool {
     experiment.plan.manifests().count() <= 1_000
 }
 
@@ -221,7 +221,7 @@ pub fn servers(workload: &Object) -> impl Iterator<Item = &Container> {
 }
 
 /// The objects of [`Plan::manifests`], in the same order.
-fn objects_mut(plan: &mut Plan) -> impl Iterator<Item = &mut Arc<Object>> {
+pub(crate) fn objects_mut(plan: &mut Plan) -> impl Iterator<Item = &mut Arc<Object>> {
     let applied = plan.steps.iter_mut().filter_map(|step| match &mut step.action {
         Action::Apply(objects) => Some(objects),
         _ => None,
@@ -236,7 +236,7 @@ pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
 }
 
 /// The object with the remedy. `None` if the remedy is not about it, or makes it invalid.
-fn edited(object: &Object, remedy: &Remedy) -> Option<Object> {
+pub(crate) fn edited(object: &Object, remedy: &Remedy) -> Option<Object> {
     let settings = Some(settings(remedy, object)).filter(|settings| !settings.is_empty())?;
     made::edited(object, site::edited(&object.to_json(), 0, &settings)?)
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Map, Order, SortedSet};
+use clustersim_objects::Key;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::record::Record;
 use serde::Serialize;
@@ -34,7 +35,7 @@ pub(crate) struct SeedResult {
 
 impl SeedResult {
     fn verdict(&self) -> Verdict {
-        self.findings.iter().map(|finding| finding.class.verdict()).min().unwrap_or(Verdict::NoHarmFound)
+        verdict(self.findings.iter())
     }
 }
 
@@ -100,6 +101,9 @@ pub struct Answer {
     /// The parts of `assumptions`, to join those of several answers.
     #[serde(skip)]
     pub(crate) assumed: Vec<Assumption>,
+    /// [`Measured::unsettled`], which a survey keeps without the runs.
+    #[serde(skip)]
+    pub(crate) unsettled: Vec<Key>,
     #[serde(skip)]
     pub(crate) runs: [Measured; 2],
     /// The run with the changes in the shown seed, if the experiment has asked for it.
@@ -131,9 +135,7 @@ impl Answer {
             });
         }
         let findings = joined(&results);
-        let mut seen = SortedSet::new();
-        let harm = findings.iter().filter(|finding| finding.class.verdict() == Verdict::Harm);
-        let harmed = harm.flat_map(|finding| &finding.workloads).filter(|name| seen.insert(*name)).cloned().collect();
+        let harmed = harmed(&findings);
         let seeds = results.iter().map(|result| SeedVerdict {
             seed: result.seed,
             verdict: result.verdict(),
@@ -173,8 +175,29 @@ impl Answer {
             limit_seconds: experiment.question.limit.as_secs(),
             seeds,
             shown_seed: shown.seed,
+            unsettled: shown.runs[1].unsettled.clone(),
             runs: shown.runs,
             record: shown.record,
+        }
+    }
+
+    /// The answer for one of several changes of a run, which has these of its findings.
+    pub(crate) fn share(&self, change: &str, findings: Vec<Finding>) -> Answer {
+        let mut seeds = self.seeds.clone();
+        for seed in &mut seeds {
+            seed.verdict = verdict(findings.iter().filter(|finding| finding.seeds.contains(&seed.seed)));
+            seed.nodes = None;
+        }
+        Answer {
+            changes: vec![change.to_owned()],
+            verdict: verdict(findings.iter()),
+            harmed: harmed(&findings),
+            shown_seed: findings.first().map_or(self.shown_seed, |first| first.seeds[0]),
+            findings,
+            seeds,
+            nodes: None,
+            effects: Vec::new(),
+            ..self.clone()
         }
     }
 
@@ -182,6 +205,16 @@ impl Answer {
     pub fn judged_and_dips(&self) -> (&[Finding], &[Finding]) {
         self.findings.split_at(self.findings.partition_point(|finding| finding.class != Class::Dip))
     }
+}
+
+fn verdict<'f>(findings: impl Iterator<Item = &'f Finding>) -> Verdict {
+    findings.map(|finding| finding.class.verdict()).min().unwrap_or(Verdict::NoHarmFound)
+}
+
+fn harmed(findings: &[Finding]) -> Vec<String> {
+    let mut seen = SortedSet::new();
+    let harm = findings.iter().filter(|finding| finding.class.verdict() == Verdict::Harm);
+    harm.flat_map(|finding| &finding.workloads).filter(|name| seen.insert(*name)).cloned().collect()
 }
 
 /// The findings of all seeds, each once. The gravest comes first.

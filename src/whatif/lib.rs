@@ -11,7 +11,8 @@
 //!    variant of the experiment, a *trial*, to learn what the next pod or drain would meet.
 //! 4. [`mod@answer`] joins the findings of all seeds into a verdict, and [`advice`] tries their
 //!    remedies in further trials. [`each`] asks many questions, and ranks the answers.
-//!    [`savings`] tries measures that lower the cost.
+//!    [`check_up`] joins several surveys, and tries their fixes. [`savings`] tries measures that
+//!    lower the cost.
 //! 5. [`output`] prints the result.
 //!
 //! Invariants:
@@ -31,6 +32,7 @@ pub mod advice;
 pub mod answer;
 mod assumption;
 pub mod change;
+pub mod check_up;
 pub mod each;
 pub mod judge;
 pub mod output;

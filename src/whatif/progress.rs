@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use clustersim_base::words::count;
 use clustersim_base::{Duration, Order, SortedSet};
 
-use crate::answer::{SeedResult, Verdict};
+use crate::answer::{Answer, SeedResult, Verdict};
 use crate::change::experiment::Experiment;
 use crate::judge::Finding;
 use crate::output::text::{some, word};
@@ -36,6 +36,16 @@ impl Progress {
         self.planned_runs.fetch_add(runs as u64, Relaxed);
     }
 
+    /// Notes the answer to a question that needs none of its planned runs any more.
+    pub(crate) fn spare(&self, experiment: &Experiment, answer: &Answer) {
+        self.planned_runs.fetch_sub(answer.seeds.len() as u64, Relaxed);
+        if experiment.has_fixes {
+            return;
+        }
+        let found = answer.judged_and_dips().0.iter().map(|finding| (answer.changes.concat(), finding.clone()));
+        self.found.lock().unwrap_or_else(PoisonError::into_inner).extend(found);
+    }
+
     pub(crate) fn advance(&self, time: Duration) {
         self.simulated.fetch_add(time.as_millis(), Relaxed);
     }
@@ -44,7 +54,7 @@ impl Progress {
     pub(crate) fn end(&self, experiment: &Experiment, result: &SeedResult, is_asked: bool) {
         let is_open = |finding: &&Finding| {
             let is_accepted = experiment.question.accepted.iter().any(|entry| entry.covers(finding));
-            is_asked && finding.class.verdict() != Verdict::NoHarmFound && !is_accepted
+            is_asked && !experiment.has_fixes && finding.class.verdict() != Verdict::NoHarmFound && !is_accepted
         };
         let change = experiment.changes.last().map(|change| change.description.clone()).unwrap_or_default();
         let found = result.findings.iter().filter(is_open).map(|finding| (change.clone(), finding.clone()));

@@ -34,6 +34,12 @@ impl<'o> Room<'o> {
         room
     }
 
+    /// The pods whose replacements don't fit on each half of the nodes that are not `closed`.
+    pub(crate) fn unplaced_on_a_half<'p>(&self, replaced: &[&'p Pod], closed: &SortedSet<&str>) -> Vec<&'p Pod> {
+        let others = || self.nodes.iter().filter(|node| !closed.contains(node.meta().name.as_str())).cloned();
+        (0..2).flat_map(|half| self.unplaced(replaced, &Vec::from_iter(others().skip(half).step_by(2)))).collect()
+    }
+
     /// Returns the pods whose successors fit on none of the `nodes`. No pod is preempted.
     pub fn unplaced<'p>(&self, replaced: &[&'p Pod], nodes: &[Arc<Object>]) -> Vec<&'p Pod> {
         let gone: SortedSet<&Name> = replaced.iter().map(|pod| &pod.meta.uid).collect();

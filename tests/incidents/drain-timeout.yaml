@@ -1,6 +1,6 @@
 # A drain gives up on a pod that a budget protects.
-# summary waits for the budget default/api-budget
-# explain step/1: waits for the budget default/api-budget
+# summary waits for the PodDisruptionBudget default/api-budget
+# explain step/1: waits for the PodDisruptionBudget default/api-budget
 # explain api: api-budget has minAvailable 1
 version: 1
 name: "drain-timeout"

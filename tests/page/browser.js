@@ -54,7 +54,7 @@ export function report(status, ...words) {
  */
 export async function visit(address, use, options = {}) {
   const tab = await browser.newPage({ viewport: { width: 1440, height: 900 }, ...options });
-  const own = address.startsWith("file:") ? address.split("#")[0] : `${new URL(address).origin}/`;
+  const own = address.startsWith("file:") ? new URL(".", address).href : `${new URL(address).origin}/`;
   /** @type {string[]} */
   const problems = [];
   tab.on("console", (message) => problems.push(message.text()));

@@ -78,12 +78,20 @@ test("a click on a lane shows why it is as it is there", () =>
 
 test("a survey has its table, and both runs of the gravest case", () =>
   visit(survey, async (tab) => {
-    await shows(tab, "tbody tr", /blocked.*budget shop\/search needs 1 of 1/);
+    await shows(tab, "tbody tr", /blocked.*PodDisruptionBudget shop\/search needs 1 of 1/);
     await shows(tab, ".chain", /drain general-b-m4t9d.*eviction refused/);
     await tab.keyboard.press("End");
     await shows(tab, ".lane", /pods to evict1 with the change5 without/);
     await tab.getByRole("tab", { name: "Map" }).click();
     await button(tab, "general-b-m4t9d: Cordoned").waitFor();
+  }));
+
+test("a click on a row of a check-up shows its case and its patch", () =>
+  visit(report(1, "whatif", "tests/whatif/fragile.yaml"), async (tab) => {
+    await shows(tab, ".answer", /one case: drain worker/);
+    await tab.getByRole("button", { name: /run two replicas/ }).click();
+    await shows(tab, ".answer", /one case: lose /);
+    await shows(tab, "td.details", /replicas: 2/);
   }));
 
 test("a phone shows one pane at a time, within its width", () =>

@@ -90,7 +90,7 @@ test("scale, drain against a budget, and see the change of another client", () =
     await shows(tab, ".lane", "10 available");
     await button(tab, "worker-1: Ready").click();
     await act(tab, "Drain");
-    await shows(tab, ".answer", /drain worker-1.*for the budget default\/web/);
+    await shows(tab, ".answer", /drain worker-1.*for the PodDisruptionBudget default\/web/);
     await api(budget, { spec: { minAvailable: 9 } });
     await tab.getByLabel("Speed").selectOption("60");
     await act(tab, "Play");

@@ -106,7 +106,7 @@ fn one_command_finds_the_calls_of_the_boutique_and_what_its_cache_may_take_down(
     for text in [printed(&first), &folder.read("report.md")] {
         for part in [
             "the graph has 16 calls",
-            "frontend-external (LoadBalancer) may fail for good",
+            "frontend-external (LoadBalancer) may fail permanently",
             "frontend → cartservice → redis-cart",
         ] {
             assert!(text.contains(part), "{part}: {text}");

@@ -172,7 +172,7 @@ fn missing_owners_are_derived_and_restore_their_pods() {
         let mut kept = items(SHOP);
         kept.retain(|item| kinds.iter().any(|kind| item["kind"] == *kind));
         let cluster = of_text(list(&kept)).unwrap();
-        assert!(cluster.summary[1].contains("budgets"), "{:?}", cluster.summary);
+        assert!(cluster.summary[1].contains("PodDisruptionBudgets"), "{:?}", cluster.summary);
         assert_steady(&cluster, 60);
         let steps = json!([
             { "at": "20s", "drain": "general-a-7xk2p" },
@@ -210,7 +210,7 @@ fn a_cluster_of_2019_keeps_its_ages_and_zones() {
         list(&items(SHOP)).to_string().replace("\"2026-", "\"2019-").replace("\"apps/v1\"", "\"extensions/v1beta1\"");
     let cluster =
         of_text(old.replace("topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone")).unwrap();
-    assert_eq!(cluster.summary[0], "5 nodes, 27 running pods, 7 budgets, as of 2019-12-17 14:19 UTC");
+    assert_eq!(cluster.summary[0], "5 nodes, 27 running pods, 7 PodDisruptionBudgets, as of 2019-12-17 14:19 UTC");
     let plan = start(&cluster, &[]).plan;
     assert!(
         plan.start.to_rfc3339().starts_with("2047-12-17T14:19")
@@ -271,7 +271,10 @@ fn the_command_reads_standard_input_and_writes_a_scenario() {
     assert_eq!(sim(&["import", "My Cluster.json", "-o", "again.yaml"]), 2);
     assert_eq!(sim(&["import", "-", "-o", "no/folder.yaml"]), 3);
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
-    assert!(fs::read_to_string("docs/guides/import.md").unwrap().contains(&clustersim_import::export_command()));
+    assert!(
+        crate::program::printed(&crate::program::sim(".", &["import", "--help"]))
+            .contains(&clustersim_import::export_command())
+    );
 }
 
 #[test]

@@ -11,6 +11,7 @@ mod busybox;
 mod calls;
 mod causes;
 mod cel;
+mod check_up;
 mod cli;
 mod cloud;
 mod commands;
@@ -89,6 +90,7 @@ mod tidy;
 mod traffic;
 #[cfg(all(feature = "real", target_os = "linux"))]
 mod validate_cluster;
+mod verbs;
 mod verdicts;
 mod webhooks;
 mod whatif;

@@ -50,7 +50,10 @@ fn a_budget_stops_the_replacement_of_nodes() {
     let record = with_steps(replace(1), &[strict]);
     assert_eq!(turnover(&record, Kind::Node), ["+worker-1-new"]);
     let reason = &record.unfinished[0].reason;
-    assert!(reason.starts_with("0 of 3 nodes replaced") && reason.contains("budget default/web"), "{reason}");
+    assert!(
+        reason.starts_with("0 of 3 nodes replaced") && reason.contains("PodDisruptionBudget default/web"),
+        "{reason}"
+    );
     let record = with_steps(replace(2), &[strict, "steps[0].replaceNodes.drainTimeout=20s"]);
     assert_eq!(record.failed_steps.len(), 1);
     assert!(record.failed_steps[0].reason.contains("global timeout"));

@@ -126,18 +126,16 @@ fn every_scenario_file_is_listed() {
 }
 
 #[test]
-fn the_manual_names_every_field_step_and_fault() {
+fn the_schema_describes_every_field_step_and_fault() {
     let schema: serde_json::Value = serde_json::from_str(&page("scenarios/schema/scenario.json")).unwrap();
-    let manual = page("docs/reference/scenarios.md");
     for (what, properties) in [
         ("the file", &schema["properties"]),
         ("a fault", &schema["$defs"]["Fault"]["properties"]),
         ("a step", &schema["$defs"]["Step"]["properties"]),
     ] {
         let properties = properties.as_object().unwrap_or_else(|| panic!("the schema describes {what}"));
-        for field in properties.keys() {
-            let named = [format!("`{field}`"), format!("\"{field}\""), format!(" {field}: ")];
-            assert!(named.iter().any(|name| manual.contains(name)), "the manual lacks {field} of {what}");
+        for (field, schema) in properties {
+            assert!(schema["description"].is_string(), "sim schema does not describe {field} of {what}");
         }
     }
 }

@@ -34,7 +34,11 @@ fn a_roll_out_that_waits_for_its_own_volume_needs_recreate() {
 
 #[test]
 fn recreate_does_not_help_two_replicas_with_one_volume() {
-    assert_blocked("one-volume.yaml --complete --scale shop/deploy/web=2", "Multi-Attach error", "a claim of its own");
+    assert_blocked(
+        "one-volume.yaml --complete --scale shop/deploy/web=2",
+        "Multi-Attach error",
+        "a PersistentVolumeClaim of its own",
+    );
 }
 
 #[test]

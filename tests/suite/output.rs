@@ -94,7 +94,7 @@ fn workloads_that_never_had_their_pods_are_reported_for_any_number_of_them() {
 #[test]
 fn pods_that_outlive_their_workload_are_not_counted_below_zero() {
     let record = record_of("orphan-rs");
-    assert_has(&explained(&record, "rs/lone"), "was removed for good");
+    assert_has(&explained(&record, "rs/lone"), "was removed permanently");
     for entry in &record.facts {
         let what = entry.fact.what.to_string();
         assert!(!what.contains("1844674407370955"), "{}: {what}", entry.fact.subject);
@@ -104,7 +104,7 @@ fn pods_that_outlive_their_workload_are_not_counted_below_zero() {
 #[test]
 fn an_unfinished_drain_is_reported_with_the_pod_and_the_budget_that_hold_it_up() {
     let record = record_of("drain-that-waits");
-    let budget = " waits for the budget default/gate (minAvailable 1 of 1)\n";
+    let budget = " waits for the PodDisruptionBudget default/gate (minAvailable 1 of 1)\n";
     for text in [summary(&record), explained(&record, "node/worker-1")] {
         assert_has(&text, "drain worker-1 had not finished: gate-");
         assert_has(&text, budget);

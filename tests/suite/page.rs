@@ -84,7 +84,7 @@ fn only_a_run_without_any_doubt_has_no_harm() {
 #[test]
 fn a_blocked_drain_names_its_budget() {
     let budget = r#"workload[pdb/web].spec={"minAvailable": 8, "selector": {"matchLabels": {"app": "web"}}}"#;
-    assert_answer(&changed("drain", &[budget]), "blocked", "the budget default/web (minAvailable 8");
+    assert_answer(&changed("drain", &[budget]), "blocked", "the PodDisruptionBudget default/web (minAvailable 8");
 }
 
 #[test]

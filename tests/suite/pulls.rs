@@ -107,7 +107,7 @@ fn the_given_pull_requests_get_their_findings() {
         ("cron-never", "harm", "schedule:CronJob/data/backup", "no next time"),
         ("cron-deadline", "harm", "deadline:CronJob/data/backup", "took 20 min"),
         ("recreate", "harm", "own-outage:Deployment/data/cache", "Recreate"),
-        ("tight-budget", "harm", "own-outage:Deployment/shop/web", "asks no budget"),
+        ("tight-budget", "harm", "own-outage:Deployment/shop/web", "asks no PodDisruptionBudget"),
         ("chart-label", "noHarmFound", "", "Role shop/api changed"),
         ("monitor", "unsure", "custom-resource:ServiceMonitor/shop/api", ""),
         ("new-app", "noHarmFound", "", "nothing depends on it yet"),

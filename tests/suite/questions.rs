@@ -136,7 +136,7 @@ fn each_node_gets_the_verdict_of_its_own_question() {
     let ranking = expect(&format!("{SHOP} --each node"), "blocked", &[]);
     let first = &ranking["weakPoints"][0];
     assert_eq!(first["foundIn"], json!(["general-b-m4t9d"]));
-    assert!(first["cause"].to_string().contains("budget shop/search"), "{first:#}");
+    assert!(first["cause"].to_string().contains("PodDisruptionBudget shop/search"), "{first:#}");
     assert_eq!(ranking["safe"], json!(["extra-a-h6n3r"]));
     let case = &ranking["questions"][4];
     let alone = ask(&format!("{SHOP} --drain {}", case["name"].as_str().unwrap()));
@@ -151,7 +151,7 @@ fn equal_findings_are_one_row_and_other_changes_come_first() {
     let text = printed(&output);
     assert!(text.starts_with("BLOCKED (1 seed): draining each of 3 nodes shows 1 weak point\n"), "{text}");
     assert!(
-        text.contains("--scale default/deployment/web=4") && text.ends_with("safe to drain (3 blocked)\n"),
+        text.contains("--scale deployment/default/web=4") && text.ends_with("safe to drain (3 blocked)\n"),
         "{text}"
     );
     assert!(text.lines().all(|line| line.len() <= 120 || line.ends_with(".png")), "{text}");

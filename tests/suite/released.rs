@@ -67,7 +67,7 @@ fn path(path: &Path) -> &str {
 
 #[test]
 fn every_verb_and_flag_is_accepted() {
-    for refused in ["run SCENARIO --nonsense --help", "run SCENARIO --lose nonsense --quiet --help"] {
+    for refused in ["run SCENARIO --nonsense --help", "run SCENARIO --lose non/sense --quiet --help"] {
         assert_eq!(FIRST.sim(refused.split(' ')).status.code(), Some(2), "what stands before --help is checked");
     }
     for release in RELEASES {
@@ -90,6 +90,10 @@ fn exit_statuses_mean_the_same() {
             release.expect(0, &["run", "store.json", "--no-plots", "--quiet", "--out", path(&run)]);
         }
         for line in release.listed("exit-statuses.txt") {
+            // A question without a change was refused. It is the check-up now.
+            if line == "2 whatif small.yaml --no-output" {
+                continue;
+            }
             let (status, command) = line.split_once(' ').unwrap();
             let command = command.replace("OUT", path(out.path()));
             let command = command.replace("../baselines", path(&baselines)).replace("../runs/store", path(&run));

@@ -74,7 +74,67 @@ fn nodes_that_share_a_run_get_the_verdicts_of_their_own_runs() {
     assert_eq!(list(&exact["weakPoints"]).len(), 2, "{exact:#}");
     let shared = |ranking: &Value| ["judgedBy", "drainedWith"].map(|field| having(ranking, field) > 0);
     assert_eq!([shared(&short), shared(&exact)], [[true; 2], [false; 2]], "{short:#}");
-    assert_eq!(short["assumptions"].to_string().matches("--exact simulates each").count(), 2);
+    assert_eq!(short["assumptions"].to_string().matches("--exact simulates each").count(), 3);
+}
+
+/// 40 nodes, with drawn replicas, tight budgets, strategies and cordons.
+fn drawn_cluster(seed: u64) -> Value {
+    let mut draws = clustersim_base::random::Seed(seed).stream("cluster");
+    let mut dump = generated("40");
+    for budget in items(&mut dump, "PodDisruptionBudget") {
+        if draws.below(4) == 0 {
+            budget["spec"]["maxUnavailable"] = json!(0);
+        }
+    }
+    for deployment in items(&mut dump, "Deployment") {
+        deployment["spec"]["replicas"] = json!(1 + draws.below(5));
+        if draws.below(8) == 0 {
+            deployment["spec"]["strategy"] = json!({ "type": "Recreate" });
+        }
+    }
+    let cordoned = draws.below(8);
+    for node in items(&mut dump, "Node") {
+        node["spec"]["unschedulable"] = json!(draws.below(10) < cordoned);
+    }
+    dump
+}
+
+#[test]
+#[ignore = "slow: two check-ups of 40 nodes for each seed"]
+fn shortcuts_give_drawn_clusters_the_findings_of_exact_runs() {
+    let cases = |check_up: &Value| {
+        Vec::from_iter(list(&check_up["now"]["topics"]).iter().flat_map(|it| list(&it["cases"])).cloned())
+    };
+    let names = |case: &Value| {
+        let judged = list(&case["findings"]).iter().filter(|finding| finding["class"] != "dip");
+        clustersim_base::SortedSet::from_iter(judged.map(|finding| finding["name"].to_string()))
+    };
+    let mut shared = 0;
+    for seed in crate::runs::seeds(1) {
+        let dump = drawn_cluster(seed);
+        let [short, exact] =
+            ["", "--exact"].map(|flag| cases(&answer(&dump, "whatif", &format!("--complete --no-output {flag}"))));
+        for (short, exact) in short.iter().zip(&exact) {
+            assert_eq!(names(short), names(exact), "seed {seed}: {short:#}\n{exact:#}");
+            shared += usize::from(short["askedWith"].is_array());
+        }
+    }
+    assert!(shared > 20, "only {shared} questions shared a run");
+}
+
+#[test]
+fn a_fork_and_its_original_end_in_one_digest() {
+    use clustersim_simulator::host::sim::Run;
+    for name in ["drain", "rolling-update", "traffic-triples"] {
+        let plan = clustersim_scenario::load(&clustersim_scenario::find(name).unwrap(), &[]).unwrap().plan;
+        let mut run = Run::new(plan, Default::default());
+        run.run_until(run.plan.start + clustersim_base::Duration::from_secs(45));
+        let [copy, original] = [run.fork().expect(name), run].map(|mut run| {
+            run.run_until(run.end());
+            run.finish()
+        });
+        assert_eq!((copy.digest, copy.trace_digest), (original.digest, original.trace_digest), "{name}");
+    }
 }
 
 #[test]
@@ -97,6 +157,8 @@ fn a_cluster_with_a_dead_node_needs_no_run_without_the_change() {
     let [short, exact] = ["", "--exact"].map(|flag| answer(&dump, "whatif", &format!("{options} {flag}")));
     assert_eq!(short, exact);
     assert!(short["unhealthyBefore"].to_string().contains("node-4"), "{short:#}");
+    let loss = answer(&dump, "whatif", "--complete --seed 1 --no-output --lose node-7");
+    assert!(!loss["harmed"].to_string().contains("kube-proxy"), "{loss:#}");
 }
 
 #[test]

@@ -79,7 +79,7 @@ fn changes_run_in_the_order_of_the_command_line() {
     let strict = "small.yaml --until 2m --set workload[2].manifest.spec.minAvailable=3";
     assert_eq!(ask(&format!("{strict} --scale deploy/web=4 --drain worker-2"), &[])["verdict"], "noHarmFound");
     let answer = ask(&format!("{strict} --drain worker-2 --scale deploy/web=4"), &[]);
-    assert_first(&answer, "blocked", "--scale default/deployment/web=4");
+    assert_first(&answer, "blocked", "--scale deployment/default/web=4");
     assert!(answer["findings"][1]["summary"].to_string().contains("does not begin"), "{answer:#}");
 }
 
@@ -240,7 +240,6 @@ fn the_same_seeds_give_the_same_bytes_and_reports_are_appended() {
 #[test]
 fn wrong_changes_are_errors_that_help() {
     for (change, words) in [
-        ("", "--drain"),
         ("--scale deployment/webb=2", "did you mean \"deployment/web\""),
         ("--scale deploy/web=many", "OBJECT=N"),
         ("--restart svc/web", "not possible for a Service"),

@@ -65,13 +65,13 @@ fn the_measures_are_ranked_and_their_total_is_no_sum() {
     assert_eq!(saves(settled), (8.0 - settled["nodes"].as_f64().unwrap()) * node);
     let all: Vec<f64> = list(&savings["measures"]).iter().map(saves).collect();
     assert!(all.is_sorted_by(|one, next| one >= next), "{all:?}");
-    for words in ["budget default/api", "spot", "Karpenter", "annotated pods"] {
+    for words in ["PodDisruptionBudget default/api", "spot", "Karpenter", "annotated pods"] {
         assert!(saves(row(savings, words)) > 0.0, "{words}");
     }
     let cost = settled["dollarsPerMonth"].as_f64().unwrap();
     assert!((saves(row(savings, "spot")) - 0.6 * cost).abs() < 0.01);
     assert_has(&row(savings, "annotated pods")["remedy"], "safe-to-evict from default/worker");
-    assert_has(&row(savings, "budget default/api")["disturbed"], "default/api");
+    assert_has(&row(savings, "PodDisruptionBudget default/api")["disturbed"], "default/api");
     let total = saves(&savings["together"]);
     assert!(total > saves(settled) + all[0] && total < 8.0 * node, "{total}");
     assert!(row(savings, "spot")["interruptions"].is_array());
@@ -90,7 +90,7 @@ fn all_outputs_have_the_table_and_a_seed_gives_the_same_bytes() {
     let read = |name: &str| fs::read_to_string(folder.path().join(name)).unwrap();
     assert_eq!(serde_json::from_str::<Value>(&read("whatif.json")).unwrap(), *OF_SHOP);
     assert!(printed(&output).starts_with("$2,336 a month for 8 nodes"), "{}", printed(&output));
-    assert!(read("report.md").contains("| relax the budget default/api | \\$"));
+    assert!(read("report.md").contains("| relax the PodDisruptionBudget default/api | \\$"));
     assert!(folder.path().join("whatif.png").is_file() && folder.path().join("report.html").is_file());
 }
 

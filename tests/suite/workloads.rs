@@ -206,7 +206,7 @@ fn reported(record: &Record, kind: Kind, start: &str, deleted: Time) {
     }
     let story = story::explain(record, &format!("{name}/{name}"), "default", None).unwrap().text();
     let scaled = if kind.is_scalable() { "was scaled to 4" } else { "" };
-    for part in [scaled, "because of a fault: containers of", "marked for deletion", "was removed for good"] {
+    for part in [scaled, "because of a fault: containers of", "marked for deletion", "was removed permanently"] {
         assert!(story.contains(part), "{start}: no {part:?} in\n{story}");
     }
 }

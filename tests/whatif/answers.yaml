@@ -29,12 +29,12 @@
   says: [Service shop/api has no ready endpoint, no pod has the labels app.kubernetes.io/name=api]
 - ask: shop --apply changes/web.yaml
   verdict: harm
-  says: [shop/web falls to 1 ready pod, budget needs 2, applied before had `replicas`, edit-last-applied]
+  says: [shop/web falls to 1 ready pod, PodDisruptionBudget needs 2, applied before had `replicas`, edit-last-applied]
 - ask: shop --delete shop/poddisruptionbudget/search --drain general-b-m4t9d
   verdict: harm
   says: [Service shop/search has no ready endpoint for]
   also: [orders-queue-1]
-- { ask: shop --drain general-b-m4t9d, verdict: blocked, says: [budget shop/search needs 1 of 1, run 2 replicas] }
+- { ask: shop --drain general-b-m4t9d, verdict: blocked, says: [PodDisruptionBudget shop/search needs 1 of 1, run 2 replicas] }
 - ask: shop --set-image shop/deployment/checkout=registry.example.com/shop/checkout:2.32.0
   verdict: blocked
   says: [1 pod of shop/checkout stays Pending, one pod per topology.kubernetes.io/zone, "maxUnavailable: 1"]
@@ -48,7 +48,7 @@
   missing: [media/thumbs]
 - ask: shop --replace-nodes node.cluster.x-k8s.io/pool=general
   verdict: blocked
-  says: [drain of general-b-m4t9d, budget shop/search]
+  says: [drain of general-b-m4t9d, PodDisruptionBudget shop/search]
 - { ask: webhook --restart shop/deployment/api, verdict: noHarmFound, also: [webhook image-policy admits unchanged pods] }
 - ask: webhook --set-image shop/deployment/api=registry.example.com/api:next
   verdict: unsure
@@ -62,10 +62,10 @@
 - { ask: shop --apply changes/queue.yaml, verdict: unsure, says: [controller of MessageQueue data/orders] }
 - ask: gke --drain gke-demo-general-87413e3b-d4jj
   verdict: blocked
-  says: ["budget shop/mailer needs 1 of 1 replicas, so its pod can't be evicted"]
+  says: ["PodDisruptionBudget shop/mailer needs 1 of 1 replicas, so its pod can't be evicted"]
   harmed: []
 - { ask: gke --drain gke-demo-general-347428c3-r9rw, verdict: blocked, says: [is refused, shop/debug-shell, --drain-force] }
-- { ask: gke --drain gke-demo-general-347428c3-r9rw --drain-force, verdict: harm, says: [shop/debug-shell is lost for good] }
+- { ask: gke --drain gke-demo-general-347428c3-r9rw --drain-force, verdict: harm, says: [shop/debug-shell is lost permanently] }
 - ask: gke --lose zone/europe-west4-c
   verdict: harm
   also: [data/orders-db-2 does not come back, monitoring/prometheus-0 does not come back, topology spread, lacks CPU]

@@ -8,7 +8,7 @@ use hashbrown::HashTable;
 use super::{Key, Stored};
 
 /// One version of each object, in numbered slots. An object keeps its slot until it is removed.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct ObjectSlots {
     slots: Vec<Option<Stored>>,
     free: Vec<u32>,
@@ -89,7 +89,7 @@ impl std::ops::Index<u32> for ObjectSlots {
 }
 
 /// One version of each object, found by its key.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct ObjectsByKey {
     slots: ObjectSlots,
     order: LazyOrder<Key, Stored>,

@@ -13,7 +13,7 @@ pub trait Pairs<'p>: IntoIterator<Item = (&'p Name, &'p Name)> {}
 impl<'p, T: IntoIterator<Item = (&'p Name, &'p Name)>> Pairs<'p> for T {}
 
 /// A namespace, and a label with its value. Without a label, it stands for the whole namespace.
-#[derive(PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct IndexKey(Name, Option<(Name, Name)>);
 
 impl IndexKey {
@@ -25,7 +25,7 @@ impl IndexKey {
     }
 }
 
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 struct Entries<T>(Map<IndexKey, SortedSet<T>>);
 
 impl<T: Ord + Clone> Entries<T> {
@@ -45,7 +45,7 @@ impl<T: Ord + Clone> Entries<T> {
 }
 
 /// Items by their labels.
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 pub struct LabelIndex<T>(Entries<T>);
 
 impl<T> Default for LabelIndex<T> {
@@ -93,6 +93,7 @@ impl<'a> PodsByLabel<'a> {
 }
 
 /// The owners of selectors, by the first required pair of each.
+#[derive(Clone)]
 pub struct SelectorIndex<T>(Entries<T>);
 
 impl<T> Default for SelectorIndex<T> {

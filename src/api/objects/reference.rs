@@ -37,9 +37,11 @@ impl<'t> Reference<'t> {
                 None => Reference { kind: None, namespace: Some(first), name },
                 kind => Reference { kind, namespace: None, name },
             }),
-            [kind, namespace, name] => {
-                Some(Reference { kind: Some(Kind::named(kind)?), namespace: Some(namespace), name })
-            }
+            [first, second, name] => Some(match Kind::named(first) {
+                // `sim whatif` had the namespace first.
+                None => Reference { kind: Some(Kind::named(second)?), namespace: Some(first), name },
+                kind => Reference { kind, namespace: Some(second), name },
+            }),
             _ => None,
         }
     }

@@ -16,6 +16,7 @@ use super::{ClusterAutoscaler, just_after, template};
 use crate::Context;
 
 /// A machine of a group.
+#[derive(Clone)]
 pub struct GroupMachine {
     /// The position of the group in the configuration.
     pub group: usize,
@@ -30,6 +31,7 @@ pub struct GroupMachine {
     pub stay: Option<Stay>,
 }
 
+#[derive(Clone)]
 pub enum MachinePhase {
     /// The autoscaler expects a node like `expected`, which may differ from the real one.
     Awaited {

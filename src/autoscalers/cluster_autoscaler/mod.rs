@@ -46,6 +46,7 @@ fn just_after(at: Time) -> Time {
 }
 
 /// The state of the Cluster Autoscaler between its passes.
+#[derive(Clone)]
 pub struct ClusterAutoscaler {
     config: Config,
     stream: Stream,
@@ -129,6 +130,10 @@ impl ClusterAutoscaler {
 }
 
 impl Policy for ClusterAutoscaler {
+    fn boxed_clone(&self) -> Box<dyn Policy> {
+        Box::new(self.clone())
+    }
+
     fn component(&self) -> &'static str {
         "cluster-autoscaler"
     }

@@ -7,7 +7,7 @@ use clustersim_scheduler::PodInfo;
 use crate::Fit;
 
 /// Gives a pod the node of the previous pass if it still fits there, so that results are stable.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Placer {
     previous: Map<Key, Name>,
     current: Map<Key, Name>,

@@ -8,6 +8,7 @@ use super::Config;
 /// The shortest time between two passes. It stands for the time that a pass takes (our choice).
 const PASS: Duration = Duration::from_secs(1);
 
+#[derive(Clone)]
 pub struct PassSchedule {
     interval: Duration,
     is_frequent: bool,

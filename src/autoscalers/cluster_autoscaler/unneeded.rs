@@ -15,6 +15,7 @@ use crate::Context;
 const FIGURES_PERIOD: Duration = Duration::from_secs(300);
 
 /// The last result of [`ineligible`].
+#[derive(Clone)]
 pub enum CachedEligibility {
     Known {
         stay: Option<Stay>,
@@ -29,6 +30,7 @@ impl CachedEligibility {
 }
 
 /// The result of the last attempt to move a node's pods.
+#[derive(Clone)]
 pub enum Removability {
     Open,
     /// `again` is the first periodic check that can have another result.

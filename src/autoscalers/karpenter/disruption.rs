@@ -26,6 +26,7 @@ const AT_ONCE: Duration = Duration::from_millis(1);
 const REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The state of the loop.
+#[derive(Clone)]
 pub struct DisruptionLoop {
     /// The next pass that may find something.
     pub due: Time,
@@ -39,6 +40,7 @@ pub struct DisruptionLoop {
 }
 
 /// A command whose replacements are starting.
+#[derive(Clone)]
 pub struct Replacing {
     old: Vec<Name>,
     new: Vec<Name>,

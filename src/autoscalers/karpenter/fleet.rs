@@ -37,6 +37,7 @@ pub enum Phase {
     Drains,
 }
 
+#[derive(Clone)]
 pub struct PoolMachine {
     /// It has the price that Karpenter sees, which overlays may have changed.
     pub instance: Instance,

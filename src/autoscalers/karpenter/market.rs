@@ -25,7 +25,7 @@ const SOLD_OUT: Duration = Duration::from_secs(180);
 const SPECS_MAX: usize = 16_384;
 
 /// The offers of all pools, and those that are sold out.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Market {
     /// The highest weight first.
     pub pools: Vec<Offers>,

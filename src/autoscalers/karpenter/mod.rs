@@ -134,6 +134,7 @@ enum Timer {
 }
 
 /// The controllers of Karpenter.
+#[derive(Clone)]
 pub struct Karpenter {
     config: Config,
     stream: Stream,
@@ -275,6 +276,10 @@ impl Karpenter {
 }
 
 impl Policy for Karpenter {
+    fn boxed_clone(&self) -> Box<dyn Policy> {
+        Box::new(self.clone())
+    }
+
     fn component(&self) -> &'static str {
         "karpenter"
     }

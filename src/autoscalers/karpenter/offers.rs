@@ -34,6 +34,7 @@ const ALIASES: [(&str, &str); 5] = [
 const SITES_MAX: usize = 4096;
 
 /// An instance type that the pool allows.
+#[derive(Clone)]
 pub struct OfferedSize {
     pub kind: InstanceType,
     /// The resources and the number of pods that remain after the pods of DaemonSets.
@@ -68,6 +69,7 @@ pub(super) struct OfferSet {
 }
 
 /// All offers of a pool.
+#[derive(Clone)]
 pub struct Offers {
     pub pool: Rc<NodePool>,
     pub class: Option<Rc<NodeClass>>,

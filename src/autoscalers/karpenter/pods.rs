@@ -91,6 +91,7 @@ pub fn differs(old: &Pod, new: &Pod, cx: &Context<'_>) -> bool {
 }
 
 /// The pods of one node. This is kept until one of them changes.
+#[derive(Clone)]
 pub struct Tenants {
     /// The pods that would need another node, in Karpenter's order.
     pub movers: Vec<Mover>,

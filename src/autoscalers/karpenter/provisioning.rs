@@ -16,6 +16,7 @@ use crate::{Context, Order};
 const RETRY: Duration = Duration::from_secs(10);
 
 /// The state of the loop.
+#[derive(Clone)]
 pub struct Provisioning {
     /// When the open batch began, and when it closes.
     batch: Option<(Time, Time)>,

@@ -46,6 +46,7 @@ impl Method {
 }
 
 /// Nodes to remove, and their replacements.
+#[derive(Clone)]
 pub struct Command {
     pub method: Method,
     pub nodes: Vec<Name>,
@@ -54,6 +55,7 @@ pub struct Command {
     pub moves: Vec<(Key, MoveTarget)>,
 }
 
+#[derive(Clone)]
 pub enum MoveTarget {
     Node(Name),
     Claim(usize),

@@ -55,7 +55,7 @@ pub fn measure(nodes: u32, start: ClusterStart, sets: &[String]) -> Option<Clust
     let mut arguments = vec![format!("--child={nodes}")];
     arguments.extend(start.sets().iter().chain(sets).map(|set| format!("--set={set}")));
     let measured = measure::in_child(&arguments, &[]).map(|cluster| ClusterFigures { start, ..cluster });
-    measured.inspect_err(|error| eprintln!("error: a cluster of {nodes} nodes: {error}")).ok()
+    measured.inspect_err(|error| fail!("a cluster of {nodes} nodes: {error}")).ok()
 }
 
 /// Runs one size. The child process calls this.
@@ -72,7 +72,7 @@ pub fn simulate(nodes: u32, sets: &[String]) -> Result<ClusterFigures, Vec<clust
     });
     let (virtual_seconds, record) = outcome.expect("the closure has run")?;
     for violation in &record.violations {
-        eprintln!("error: an invariant is broken: {violation}");
+        fail!("an invariant is broken: {violation}");
     }
     Ok(ClusterFigures {
         start: ClusterStart::Running,

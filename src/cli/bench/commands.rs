@@ -55,7 +55,7 @@ impl Verb {
         let folder = tempfile::tempdir()?;
         let (folder, input) = (folder.path(), folder.path().join("input.json"));
         let is_written = matches!(self, Verb::Check | Verb::Run | Verb::Explain);
-        fs::write(&input, if is_written { scenario(nodes) } else { dump::generate(nodes, false) })?;
+        fs::write(&input, if is_written { scenario(nodes) } else { dump::generate(nodes, false, false) })?;
         match self {
             Verb::Explain => sim(folder, "run input.json --out run --no-plots")?,
             Verb::List => sim(folder, "import input.json --complete --out imported.json")?,

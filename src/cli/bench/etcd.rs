@@ -37,7 +37,7 @@ pub struct EtcdFigures {
 pub fn measure(number: usize, quick: bool) -> Option<EtcdFigures> {
     let size = &SIZES[number];
     let print_errors = |what: String| {
-        eprintln!("error: bench-etcd with {}: {what}", size.name);
+        fail!("bench-etcd with {}: {what}", size.name);
         None
     };
     let mut best: Option<EtcdFigures> = None;
@@ -67,7 +67,7 @@ pub fn simulate(number: usize) -> Result<EtcdFigures, Vec<clustersim_scenario::I
     });
     let record = outcome.expect("the closure has run")?;
     for violation in &record.violations {
-        eprintln!("error: an invariant is broken: {violation}");
+        fail!("an invariant is broken: {violation}");
     }
     Ok(EtcdFigures {
         name: size.name.to_owned(),

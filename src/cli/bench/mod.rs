@@ -175,13 +175,13 @@ impl Bench {
             return match serde_json::from_reader::<_, work::BenchWork>(std::io::stdin().lock()) {
                 Ok(work) => tell(work.simulate()),
                 Err(error) => {
-                    eprintln!("error: standard input: {error}");
+                    fail!("standard input: {error}");
                     Outcome::BadInput
                 }
             };
         }
         if let Some(nodes) = self.dump {
-            print_out(&dump::generate(nodes, self.autoscaled));
+            print_out(&dump::generate(nodes, self.autoscaled, nodes >= dump::WORN_FROM));
             return Outcome::Held;
         }
         if let Some(sizes) = &self.growth {
@@ -220,7 +220,7 @@ impl Bench {
         table: fn(&T) -> String,
         held: impl Fn(&T) -> bool,
     ) -> Outcome {
-        let Ok(figures) = figures.inspect_err(|error| eprintln!("error: {error}")) else { return Outcome::Failed };
+        let Ok(figures) = figures.inspect_err(|error| fail!("{error}")) else { return Outcome::Failed };
         if self.json {
             print_out(&(serde_json::to_string_pretty(&figures).expect("figures can be written") + "\n"));
         } else {

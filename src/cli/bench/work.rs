@@ -191,7 +191,7 @@ impl BenchWork {
             std::hint::black_box(clustersim_report::text::summary(&Report::new(&record), false));
         }
         for violation in &record.violations {
-            eprintln!("error: an invariant is broken: {violation}");
+            fail!("an invariant is broken: {violation}");
         }
         cost.events += record.counts.events;
         cost.messages += record.counts.messages;

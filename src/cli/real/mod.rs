@@ -89,6 +89,9 @@ pub struct Validate {
     /// that cluster.
     #[arg(long, conflicts_with = "scenario")]
     clean: bool,
+    /// Print the contents of validation.json instead of the table.
+    #[arg(long, conflicts_with = "clean")]
+    json: bool,
     #[command(flatten)]
     cluster: ClusterFlags,
 }
@@ -146,6 +149,9 @@ pub struct Calibrate {
     /// Take only a few samples, to test the command. The profile is not accurate.
     #[arg(long)]
     quick: bool,
+    /// Print the profile instead of the table.
+    #[arg(long)]
+    json: bool,
     /// The file to write.
     #[arg(long, value_name = "FILE", default_value = "output/profiles/this-host.json")]
     out: PathBuf,

@@ -47,7 +47,7 @@ pub fn give_class<'a>(claim: &mut PersistentVolumeClaim, classes: impl Iterator<
 }
 
 /// Admits pod specs. Keeps the results, so that equal specs are checked and stored only once.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Specs {
     /// The key is the hash of the given spec and of everything else that the result depends on.
     memo: Map<u64, (Shared<PodSpec>, Admitted)>,

@@ -38,6 +38,7 @@ impl CacheEvent {
 }
 
 /// A full ring drops its oldest event for a new one.
+#[derive(Clone)]
 pub struct EventRing {
     /// The revision of each event, and when it arrived.
     places: VecDeque<(Revision, Time)>,

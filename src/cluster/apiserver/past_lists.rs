@@ -13,6 +13,7 @@ use super::watch_cache::stored;
 use crate::rest::errors;
 
 /// A list that waits for etcd.
+#[derive(Clone)]
 pub(super) struct PastList {
     client: Asker,
     scope: Scope,

@@ -26,7 +26,7 @@ use super::{watch_cache, write};
 const RETRIES: u32 = 3;
 
 /// The state of the plugin.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Quotas {
     /// By namespace. While one is in the map, its new objects wait in `waiting`.
     charges: Map<Name, Charge>,
@@ -35,7 +35,7 @@ pub(super) struct Quotas {
 }
 
 /// New objects whose usage is being written.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Charge {
     /// The writes that create the objects.
     writes: Vec<u64>,

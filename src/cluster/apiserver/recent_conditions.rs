@@ -7,7 +7,7 @@ use clustersim_base::{Set, Time};
 use clustersim_objects::{Condition, List, Object};
 
 /// The conditions of the pods that were written in the current second.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct RecentConditions {
     second: Time,
     lists: Set<List<Condition>>,

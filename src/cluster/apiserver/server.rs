@@ -52,6 +52,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// An API server. It stores objects in etcd and serves reads and watches from its watch cache.
 ///
 /// Start it with [`Input::Boot`]. It answers 503 until [`ApiServer::is_ready`].
+#[derive(Clone)]
 pub struct ApiServer {
     pub(super) config: Config,
     pub(super) me: Server,
@@ -101,7 +102,7 @@ pub struct ApiServer {
     pub(super) concerned: Vec<WatcherId>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct KindState {
     pub cache: KindCache,
     /// The id of the etcd watch that updates the cache.
@@ -119,6 +120,7 @@ pub(super) struct Asker {
 }
 
 /// A get or list that waits for etcd or for the cache.
+#[derive(Clone)]
 struct Read {
     client: Asker,
     verb: Verb,

@@ -40,6 +40,7 @@ const PATCH_TRIES: u32 = 5;
 pub(super) const GENERATED_BASE_MAX: usize = 58;
 
 /// A write that has not been answered yet.
+#[derive(Clone)]
 pub(super) struct Write {
     /// `None` if the server itself makes the write.
     pub client: Option<Asker>,

@@ -11,7 +11,7 @@ use clustersim_protocol::wire::etcd::{KeyValue, WatchEvent};
 use super::event_ring::{CacheEvent, EventRing};
 
 /// The cache of one kind.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct KindCache {
     objects: ObjectsByKey,
     /// The node and the slot of each bound pod. Each kubelet lists the pods of its node, usually

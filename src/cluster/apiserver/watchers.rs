@@ -12,7 +12,7 @@ use super::event_ring::CacheEvent;
 use super::watch_cache::node_of;
 
 /// A client's watch.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Watcher {
     pub conn: Conn,
     /// The id of the watch request. The events carry it too.
@@ -40,7 +40,7 @@ type Ids = SmallVec<[WatcherId; 2]>;
 
 /// The watchers of one kind. Each watcher is in exactly one of the lists, which are in order of
 /// arrival.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Interest {
     by_node: Map<Name, Ids>,
     by_name: Map<Name, Ids>,
@@ -50,7 +50,7 @@ struct Interest {
 }
 
 /// All watchers of a server.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Watchers {
     slots: Vec<Option<(u64, Watcher)>>,
     free: Vec<usize>,

@@ -27,7 +27,7 @@ const RETRY: Duration = Duration::from_secs(10);
 /// The kind of Event objects.
 pub const EVENT: Kind = Kind::of_data("Event");
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum EventRequest {
     Write { key: Key, object: Arc<Object>, creates: bool },
     Delete(Key),
@@ -35,6 +35,7 @@ enum EventRequest {
 
 /// The client. It shares its process with another one, so [`EventWriter::handle`] returns the
 /// inputs that are not its own.
+#[derive(Clone)]
 pub struct EventWriter {
     session: Session<EventRequest>,
     /// The newest version of each object that waits, and their order.

@@ -21,7 +21,7 @@ use clustersim_protocol::wire::{
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The actor. Call [`Outside::send`] between two events, and then read its deadline again.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Outside {
     link: Link,
     /// The number of requests so far, which is the id of the last one.
@@ -57,6 +57,7 @@ pub enum ReplayMark {
 }
 
 /// A request without its last answer.
+#[derive(Clone)]
 struct Open {
     is_watch: bool,
     deadline: Time,

@@ -22,7 +22,7 @@ use super::{
 
 /// A command of a controller to the manager. The manager answers each `Send` with
 /// [`ErasedController::answer`] and each `Compute` with [`ErasedController::computed`].
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum ManagerCommand {
     /// Send a request. `number` is its index among the requests of this worker's current step.
     Send { worker: usize, number: usize, verb: Verb, cause: CommandCause },
@@ -46,6 +46,8 @@ pub(super) enum CommandCause {
 
 /// A controller with its queue and workers, without its type parameters.
 pub(super) trait ErasedController: Any {
+    fn boxed_clone(&self) -> Box<dyn ErasedController>;
+
     /// Plants a bug in the controller, for tests of the checks.
     fn plant(&mut self, planted: Planted);
 
@@ -103,6 +105,7 @@ pub(super) trait ErasedController: Any {
 }
 
 /// The sync that a busy worker is waiting to continue.
+#[derive(Clone)]
 struct WaitingSync<C: Controller> {
     item: C::Item,
     cause: Cause,
@@ -175,6 +178,7 @@ fn enqueue<I: WorkItem>(items: &mut Items<I>, queue: &mut WorkQueue<I>, planted:
 }
 
 /// A controller with its queue and workers.
+#[derive(Clone)]
 pub(super) struct Adapter<C: Controller> {
     controller: C,
     /// See [`Controller::event_source`].
@@ -265,7 +269,17 @@ impl<C: Controller + 'static> Adapter<C> {
     }
 }
 
+impl Clone for Box<dyn ErasedController> {
+    fn clone(&self) -> Self {
+        self.boxed_clone()
+    }
+}
+
 impl<C: Controller + 'static> ErasedController for Adapter<C> {
+    fn boxed_clone(&self) -> Box<dyn ErasedController> {
+        Box::new(self.clone())
+    }
+
     fn plant(&mut self, planted: Planted) {
         self.planted = planted;
     }

@@ -21,7 +21,7 @@ const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
 const MIRRORING: &str = "endpointslicemirroring-controller.k8s.io";
 
 /// The items are the keys of the Services.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct EndpointsController {
     by_selector: SelectorIndex<Key>,
     /// The Services that were deleted since their last sync.
@@ -170,6 +170,7 @@ impl Controller for EndpointsController {
 }
 
 /// The items are the keys of the Services.
+#[derive(Clone)]
 pub struct MirroringController;
 
 /// One slice for each subset. Their names follow from the Endpoints, so that a sync with an old

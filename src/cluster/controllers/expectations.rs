@@ -16,11 +16,12 @@ use super::ownership::owner_of;
 const EXPECTATIONS_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// The expectations of each owner.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Expectations {
     owners: Map<Key, Expected>,
 }
 
+#[derive(Clone)]
 struct Expected {
     creations: usize,
     deletions: SortedSet<Key>,

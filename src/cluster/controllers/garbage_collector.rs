@@ -24,6 +24,7 @@ pub const FOREGROUND: &str = "foregroundDeletion";
 pub const ORPHAN: &str = "orphan";
 
 /// Deletes dependents after their owners.
+#[derive(Clone)]
 pub struct GarbageCollector {
     workers: usize,
     /// The kinds that the API server serves. A kind stays when its definition is deleted, because
@@ -38,7 +39,7 @@ pub struct GarbageCollector {
 }
 
 /// The request that the sync of an object is waiting for.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum GcWait {
     /// The live read of the object itself.
     Object,

@@ -243,10 +243,10 @@ impl WorkItem for Key {
 }
 
 /// A controller.
-pub trait Controller {
+pub trait Controller: Clone {
     type Item: WorkItem;
     /// The state that a sync keeps while it waits for answers.
-    type Progress;
+    type Progress: Clone;
 
     /// For controllers of workloads.
     const STEADY_STATE: Option<SteadyState> = None;
@@ -347,6 +347,7 @@ pub enum SyncResult<P> {
 }
 
 /// Items to put into the work queue, each with a delay and a cause.
+#[derive(Clone)]
 pub struct Items<I> {
     /// (item, delay, cause). `None`: the cause of the change or of the sync that adds the item.
     pub due: Vec<(I, Duration, Option<Cause>)>,

@@ -17,6 +17,7 @@ use super::{Controller, Items, Requests, SyncResult};
 const SETUP_TIME: Duration = Duration::from_secs(3);
 
 /// The items are the keys of the Services.
+#[derive(Clone)]
 pub struct LoadBalancerController;
 
 /// The address that a Service still has to get. It is in 198.18.0.0/16, which is reserved for tests

@@ -29,6 +29,7 @@ use super::adapter::{CommandCause, ErasedController, ManagerCommand};
 use super::{Config, LostWakeUp, registry};
 
 /// A replica of the controller manager.
+#[derive(Clone)]
 pub struct Manager {
     config: Config,
     replica: Replica,
@@ -44,6 +45,7 @@ pub struct Manager {
 }
 
 /// A renewal of a node's Lease that is counted and not simulated.
+#[derive(Clone)]
 pub struct CountedRenewal {
     pub node: Name,
     pub sent: Time,
@@ -58,6 +60,7 @@ impl CountedRenewal {
 }
 
 /// The state of one process. It is dropped when the lead is lost.
+#[derive(Clone)]
 struct Process {
     elector: LeaderElector,
     /// The API session for leader election. The controllers have another one.
@@ -69,6 +72,7 @@ struct Process {
 }
 
 /// The previous leader: its identity, its last renewal, and the fact that caused it.
+#[derive(Clone)]
 struct Predecessor {
     identity: Name,
     renewed: Time,
@@ -76,6 +80,7 @@ struct Predecessor {
 }
 
 /// The controllers and their API session, while this manager leads.
+#[derive(Clone)]
 struct Leading {
     session: Session<Token>,
     controllers: Vec<Running>,
@@ -97,6 +102,7 @@ struct Leading {
 }
 
 /// A controller in a manager that leads.
+#[derive(Clone)]
 struct Running {
     controller: Box<dyn ErasedController>,
     /// Index of its client's rate limiter in the session.

@@ -27,6 +27,7 @@ const FINALIZER_ESTIMATE: u64 = 15;
 const WORKERS: usize = 10;
 
 /// Deletes the content of namespaces.
+#[derive(Clone)]
 pub struct NamespaceController {
     /// The namespaced kinds that the API server serves, pods first.
     kinds: Vec<Kind>,
@@ -35,7 +36,7 @@ pub struct NamespaceController {
 }
 
 /// One pass over the content of a namespace.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Pass {
     /// The live version.
     namespace: Stored,
@@ -51,7 +52,7 @@ pub struct Pass {
 }
 
 /// What a pass has left in the namespace.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 struct Content {
     /// The longest estimate of all kinds, in seconds.
     estimate: u64,
@@ -65,7 +66,7 @@ struct Content {
 }
 
 /// The request that a sync is waiting for.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum DeletionWait {
     /// The live read of the namespace.
     Namespace,

@@ -29,7 +29,7 @@ fn stored_owner<'a>(meta: &Meta, kind: Kind, cache: &'a Cache) -> Option<&'a Sto
 
 /// The objects that have no controller. There are usually few, so looking them up here is faster
 /// than scanning a namespace.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Orphans {
     keys: Set<Key>,
     /// The replay of a trace has many pods without a controller, and no workload that reads them.

@@ -30,6 +30,7 @@ impl WorkItem for Pass {
 }
 
 /// The controller that deletes leftover pods.
+#[derive(Clone)]
 pub struct PodGarbageCollector {
     period: Duration,
     /// Finished pods above this number are deleted.
@@ -49,7 +50,7 @@ pub struct PodGarbageCollector {
 }
 
 /// A finished pod. Evicted pods come first, then the oldest.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct TerminalPod {
     not_evicted: bool,
     created: Option<Time>,
@@ -57,7 +58,7 @@ struct TerminalPod {
 }
 
 /// The state of a pass that waits for answers.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum PodGcWait {
     /// Reads these nodes, which the cache doesn't have.
     Confirming(Vec<Name>),

@@ -17,6 +17,7 @@ use super::{Controller, Items, Requests, SyncResult, WorkItem};
 /// Time between two computations of all quotas (`ResourceQuotaSyncPeriod`).
 const PERIOD: Duration = Duration::from_secs(300);
 
+#[derive(Clone)]
 pub struct ResourceQuotaController {
     workers: usize,
     /// ResourceQuotas and all kinds that a quota can count.

@@ -15,6 +15,7 @@ use super::{Controller, Items, Requests, SyncResult};
 const CLUSTER_ROLE: Kind = Kind::of_data("ClusterRole");
 
 /// The items are the keys of the aggregated roles.
+#[derive(Clone)]
 pub struct RoleAggregationController;
 
 impl Controller for RoleAggregationController {

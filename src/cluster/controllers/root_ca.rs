@@ -15,6 +15,7 @@ use super::{Answers, Controller, Items, Requests, SyncResult};
 const CONFIG_MAP: Kind = Kind::of_data("ConfigMap");
 
 /// The items are the keys of the ConfigMaps.
+#[derive(Clone)]
 pub struct RootCaPublisher;
 
 impl Controller for RootCaPublisher {

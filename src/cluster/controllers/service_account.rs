@@ -14,6 +14,7 @@ use super::{Answers, Controller, Items, Requests, SyncResult};
 const DEFAULT: &str = "default";
 
 /// The items are the keys of the accounts.
+#[derive(Clone)]
 pub struct ServiceAccountController;
 
 impl Controller for ServiceAccountController {

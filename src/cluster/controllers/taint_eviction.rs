@@ -40,7 +40,7 @@ impl WorkItem for Item {
 }
 
 /// Evicts pods from nodes with NoExecute taints.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct TaintEvictionController {
     /// Names of the nodes with NoExecute taints.
     tainted: SortedSet<Name>,

@@ -7,12 +7,13 @@ use clustersim_protocol::wire::api::{DeleteOptions, Propagation, Verb};
 
 use super::{Answers, Controller, Items, Requests, SyncResult};
 
+#[derive(Clone)]
 pub struct TtlAfterFinishedController {
     workers: usize,
 }
 
 /// The request that a sync is waiting for.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum TtlWait {
     /// The live read of the Job, whose time to live may have been changed.
     Reading,

@@ -66,6 +66,7 @@ pub const HEARTBEAT_WAIT: Duration = Duration::from_nanos(1);
 
 /// A member of an etcd cluster. Pass it inputs through the [`Actor`] trait; create a new one for
 /// each start of the process.
+#[derive(Clone)]
 pub struct EtcdMember {
     config: Config,
     me: Member,
@@ -79,6 +80,7 @@ pub struct EtcdMember {
 }
 
 /// The state of a running member. A crash loses it.
+#[derive(Clone)]
 struct Running {
     config: Config,
     me: Member,

@@ -39,6 +39,7 @@ const FIRST_REVISION: Revision = Revision(1);
 const VERSION_OVERHEAD: u64 = 64;
 
 /// The key-value store of one member, with its leases and alarms.
+#[derive(Clone)]
 pub struct Store {
     revision: Revision,
     compacted: Revision,

@@ -30,7 +30,7 @@ pub type WatcherId = (Conn, u64);
 
 /// All watchers of a member. `notify` and `catch_up` produce events; the member sends them to the
 /// clients as [`Notice`]s.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Watchers {
     /// Larger responses are split into fragments for watches that have requested this.
     max_bytes: usize,
@@ -49,6 +49,7 @@ pub struct Watchers {
     counted: Vec<StoreKey>,
 }
 
+#[derive(Clone)]
 struct Watcher {
     watch: Watch,
     /// The first revision that has not been sent.
@@ -100,6 +101,7 @@ impl Watcher {
 }
 
 /// A response that has to be sent to a watcher.
+#[derive(Clone)]
 pub struct Notice {
     pub to: WatcherId,
     pub answer: Answer,

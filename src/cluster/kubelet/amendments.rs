@@ -27,7 +27,7 @@ const RESIZE_RETRY: Duration = Duration::from_secs(10);
 const DEFERRED: &str = "Deferred";
 
 /// What a pod worker keeps only in a cluster with outside clients.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Extras {
     /// The ConfigMaps and Secrets that have been read for the container that is being created.
     pub sources: Vec<Arc<Object>>,
@@ -44,7 +44,7 @@ pub(super) struct Extras {
     refused: Option<(Stored, &'static str, String)>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Resizing {
     /// The container with the resources that it still has.
     from: Container,

@@ -26,7 +26,7 @@ pub enum Beat {
 
 /// What heartbeats need to know about the other parts of their kubelet. In a large cluster, reading
 /// the parts themselves would miss the processor's cache a dozen times.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Rest {
     pub deadline: Time,
     /// Whether a part looks at its progress in every step, and not only at its deadline.

@@ -50,6 +50,7 @@ const EARLY_PERIOD: Duration = Duration::from_millis(100);
 const INITIALISATION: Duration = Duration::from_millis(230);
 
 /// The heartbeats of a kubelet: registration, then the Lease and status loops.
+#[derive(Clone)]
 pub(super) struct Heartbeat {
     key: Key,
     lease_key: Key,
@@ -73,12 +74,14 @@ pub(super) struct Heartbeat {
 }
 
 /// A request that is repeated with exponential back-off until it succeeds.
+#[derive(Clone)]
 struct Retry {
     next: Time,
     backoff: Duration,
 }
 
 /// Renews the Lease.
+#[derive(Clone)]
 struct LeaseLoop {
     latest: Option<Stored>,
     /// Time of the next request. `NEVER` while one is in progress, or the engine has the renewals.
@@ -119,6 +122,7 @@ impl Rhythm {
 }
 
 /// Reports the node status.
+#[derive(Clone)]
 struct StatusLoop {
     /// Time of the next pass. `NEVER` while a request is in progress.
     next: Time,

@@ -42,6 +42,7 @@ pub(super) enum Ensure {
 const LISTED_MAX: usize = 50;
 
 /// The images on a node, and the pulls in progress.
+#[derive(Clone)]
 pub(super) struct Images {
     /// Image sizes in bytes.
     present: SortedMap<Name, u64>,

@@ -306,6 +306,7 @@ impl Env<'_> {
 
 /// The kubelet of one node, from the start of its process to its end. A restart makes a new
 /// `Kubelet`.
+#[derive(Clone)]
 pub struct Kubelet {
     id: NodeId,
     config: Arc<Config>,
@@ -327,6 +328,7 @@ pub struct Kubelet {
 const _: () = assert!(size_of::<Kubelet>() <= 2304);
 
 /// The parts of a kubelet whose loops run.
+#[derive(Clone)]
 struct Active {
     heartbeat: Heartbeat,
     pods: PodManager,

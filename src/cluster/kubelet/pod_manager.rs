@@ -29,6 +29,7 @@ use super::{Env, STATUS_PASS, pod_key};
 const ORPHAN_GRACE: Duration = Duration::from_secs(1);
 
 /// State that the pod workers of a node share.
+#[derive(Clone)]
 pub(super) struct Shared {
     pub images: Images,
     pub admitted: Admitted,
@@ -42,6 +43,7 @@ pub(super) struct Shared {
 }
 
 /// An input of the sync loop.
+#[derive(Clone)]
 pub(super) enum Deferred {
     Change(Change),
     /// A probe's verdict has changed. True: it now succeeds.
@@ -53,6 +55,7 @@ pub(super) enum Deferred {
 /// [`PodManager::start_if_ready`] adds the pods that exist when the kubelet starts. After that,
 /// each input goes to a worker, and [`PodManager::sync`] runs the worker's sync and updates its
 /// timer.
+#[derive(Clone)]
 pub(super) struct PodManager {
     pub(super) shared: Shared,
     pub(super) workers: SortedMap<Uid, Box<PodWorker>>,

@@ -21,7 +21,7 @@ use super::{NodeShape, oom};
 
 /// Runs one pod. A worker goes from sync to terminating to terminated, and never back (k/k
 /// `pkg/kubelet/pod_workers.go`).
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct PodWorker {
     /// The newest version of the Pod that the API server has sent.
     pub stored: Stored,
@@ -112,7 +112,7 @@ pub(super) enum Operation {
 }
 
 /// The state of one container, over all its restarts.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ContainerRecord {
     /// Number of restarts, as in `status.restartCount`.
     pub attempt: u32,

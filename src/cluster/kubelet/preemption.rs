@@ -19,6 +19,7 @@ use super::{Env, NodeShape};
 pub(super) type Missing = SortedMap<Name, i64>;
 
 /// A critical pod that waits until others have ended.
+#[derive(Clone)]
 pub(super) struct Preemption {
     /// The newest version of the critical pod.
     pub stored: Stored,

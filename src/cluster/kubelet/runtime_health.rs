@@ -44,6 +44,7 @@ const ATTRIBUTED_FOR: Duration = Duration::from_secs(120);
 
 /// The health of the container runtime, as the kubelet sees it. Healthy until
 /// [`RuntimeHealth::became_unresponsive`].
+#[derive(Clone)]
 pub(super) struct RuntimeHealth {
     /// Relists happen at this time and every period after it. The other loops have the same phase.
     origin: Time,
@@ -55,6 +56,7 @@ pub(super) struct RuntimeHealth {
 }
 
 /// A period without answers from the container runtime.
+#[derive(Clone)]
 struct Outage {
     cause: Cause,
     since: Time,

@@ -49,6 +49,7 @@ fn group_of(groups: &[(i64, Duration)], priority: i64) -> usize {
 }
 
 /// A shutdown in progress.
+#[derive(Clone)]
 pub(super) struct Shutdown {
     /// The groups that have not been asked to end yet.
     rest: VecDeque<(Duration, Vec<Uid>)>,

@@ -83,7 +83,7 @@ fn mirror_pod(pod: &Pod, node: &Meta) -> Pod {
 }
 
 /// The requests about one mirror pod.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Mirror {
     key: Key,
     /// The pod or its mirror may have changed since they were last compared.
@@ -93,7 +93,7 @@ struct Mirror {
 }
 
 /// The static pods of a node, by their UIDs.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct StaticPods(SortedMap<Uid, Mirror>);
 
 impl StaticPods {

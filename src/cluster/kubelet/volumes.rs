@@ -31,7 +31,7 @@ const POLL_PERIOD: Duration = Duration::from_secs(1);
 const SYNC_TIMEOUT: Duration = Duration::from_secs(123);
 
 /// The claims of a pod whose volumes are not yet known to be available.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct PendingVolumes {
     /// The first claim is the one being checked.
     claims: Vec<Key>,

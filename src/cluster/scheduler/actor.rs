@@ -40,7 +40,7 @@ const CLIENT: usize = 0;
 const ELECTION_CLIENT: usize = 1;
 
 /// The purpose of a request.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Token {
     Elect,
     /// The binding of a pod, and the event that reports its success.
@@ -56,6 +56,7 @@ enum Token {
 }
 
 /// A replica of the scheduler.
+#[derive(Clone)]
 pub struct Scheduler {
     config: Config,
     replica: Replica,

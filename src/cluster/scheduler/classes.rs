@@ -148,7 +148,7 @@ impl ClassKey {
 }
 
 /// A class of pods, with the number of its pods on each node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct PodClass {
     pub key: ClassKey,
     /// Affinity terms. `None` if the pods have no affinity or anti-affinity to other pods.
@@ -162,7 +162,7 @@ pub struct PodClass {
 pub type ClassId = u32;
 
 /// All classes with at least one pod.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Classes {
     classes: Vec<PodClass>,
     by_key: Map<ClassKey, ClassId>,

@@ -7,7 +7,7 @@ use clustersim_objects::{Labels, Taint};
 use super::nodes::{NodeInfo, Slot};
 
 /// The node properties that the most frequent filters and scores read.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Columns {
     /// Whether the slot has a Node object.
     pub exists: Vec<bool>,

@@ -132,6 +132,7 @@ pub struct ImageInfo {
 }
 
 /// All nodes, with their columns.
+#[derive(Clone)]
 pub struct NodeTable {
     infos: Vec<NodeInfo>,
     by_name: Map<Name, Slot>,

@@ -185,7 +185,7 @@ pub fn normalized_image(image: &Name) -> Name {
 }
 
 /// The shapes of all known specs. Pods of the same template share one.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Shapes {
     known: Map<Shared<PodSpec>, Arc<PodShape>>,
     requirements: Map<NodeRequirements, u32>,

@@ -122,6 +122,7 @@ impl ProfileConfig {
 }
 
 /// The profiles of one scheduler. A pod selects its profile with `spec.schedulerName`.
+#[derive(Clone)]
 pub struct Profiles(Vec<Profile>);
 
 impl Default for Profiles {
@@ -151,6 +152,7 @@ impl Profiles {
 }
 
 /// The plugins of a profile.
+#[derive(Clone)]
 pub struct Profile {
     /// Index of the profile in its scheduler.
     number: u32,

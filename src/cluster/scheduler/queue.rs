@@ -100,6 +100,7 @@ enum Place {
 type Rank = (Reverse<i64>, Time, u64, Key);
 
 /// The pods that wait for a node.
+#[derive(Clone)]
 pub struct SchedulingQueue {
     delays: Delays,
     /// Phase of the periodic checks.

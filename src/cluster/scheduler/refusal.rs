@@ -8,6 +8,7 @@ use super::nodes::Slot;
 use super::plugins::{Code, PluginSet};
 
 /// The rejections of all nodes.
+#[derive(Clone)]
 pub struct NodeRejections {
     pub plugins: PluginSet,
     /// How many nodes were rejected for each reason.

@@ -18,6 +18,7 @@ const MAX_ZONES: usize = 16;
 const CHUNK: usize = 64;
 
 /// The sums of a table and the zones of the nodes, in [`NodeTable::order`].
+#[derive(Clone)]
 pub struct Ring {
     sums: Vec<i16>,
     zones: Vec<u16>,

@@ -44,7 +44,7 @@ struct Placed {
 }
 
 /// The state of the cluster on which scheduling decisions are based.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Snapshot {
     nodes: NodeTable,
     /// By the hash of the pod's key.

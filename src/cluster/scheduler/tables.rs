@@ -18,7 +18,7 @@ use super::refusal::NodeRejections;
 use super::ring::Ring;
 
 /// The tables in use, by profile and requirements.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct ResultTables {
     tables: Map<(u32, u32), Table>,
     /// Number of requests for a table so far.
@@ -31,6 +31,7 @@ const MAX_TABLES: usize = 64;
 
 /// The results for one profile and one set of requirements, by slot. Values of slots without a node
 /// are meaningless.
+#[derive(Clone)]
 pub struct Table {
     /// The state of the cluster that the results are based on: the epoch, and the number of changed
     /// nodes since its start.
@@ -56,6 +57,7 @@ pub struct Table {
 }
 
 /// The raw scores of one plugin.
+#[derive(Clone)]
 pub struct Raw {
     pub plugin: PluginId,
     pub scores: Vec<i64>,
@@ -230,7 +232,7 @@ impl Table {
 }
 
 /// The changes since the last epoch, from which tables are updated.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct EpochChanges {
     /// Increases when all results must be computed again: a node was removed, or `slots` became
     /// too long.

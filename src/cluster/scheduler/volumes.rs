@@ -20,7 +20,7 @@ use clustersim_objects::{
 use super::pods::PodInfo;
 
 /// The objects for volumes, with the scheduler's assumptions.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Volumes {
     objects: clustersim_base::SortedMap<Key, Arc<Object>>,
     assumed: Map<Key, Arc<Object>>,

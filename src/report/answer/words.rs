@@ -190,7 +190,9 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
         WaitingPodSeconds => {
             (format!("pods without a controller waited for {n} in all"), "pods without a controller wait".to_owned())
         }
-        LostPods => (format!("the cluster lost {} for good", some("pod")), "pods that are lost for good".to_owned()),
+        LostPods => {
+            (format!("the cluster lost {} permanently", some("pod")), "pods that are lost permanently".to_owned())
+        }
         UnfinishedJobs => (format!("{} of {of} did not complete", some("Job")), format!("incomplete Jobs of {of}")),
         JobSeconds => (format!("a Job of {of} was not complete for {n}"), format!("the time of a Job of {of}")),
         MissedRuns => (format!("{of} missed {}", some("run")), format!("missed runs of {of}")),

@@ -121,7 +121,7 @@ impl Effect {
             Tolerates { node, waited } => {
                 format!("its pods stayed on {node} for {} s after it was tainted", tenths(*waited))
             }
-            WaitsForExit => "the successor of a pod that did not exit had to wait that long".to_owned(),
+            WaitsForExit => "the replacement of a pod that did not exit had to wait that long".to_owned(),
             KillsAfterGrace => "pods were killed before they had finished their shutdown".to_owned(),
             Restarts { container, after, .. } => {
                 let after = after.map(|it| format!(" {} s after its start", tenths(it))).unwrap_or_default();

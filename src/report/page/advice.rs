@@ -29,5 +29,11 @@ fn row(remedy: &Helpful, advice: &Advice) -> TableRow {
         cells.push(words(first));
         details.extend(words(others).iter().map(|text| format!("{title}: {text}")));
     }
-    TableRow { tone, cells, details, code: format!("{}\n{}", remedy.patch, flags(remedy)).trim().to_owned() }
+    TableRow {
+        tone,
+        cells,
+        details,
+        code: format!("{}\n{}", remedy.patch, flags(remedy)).trim().to_owned(),
+        ..TableRow::default()
+    }
 }

@@ -137,6 +137,11 @@ pub struct TableRow {
     /// A click on the row shows these paragraphs, and then the code.
     pub details: Vec<String>,
     pub code: String,
+    /// The page beside this one that shows the row's case. A click on the row opens it.
+    pub link: Option<String>,
+    /// Whether this page shows the row's case. Its details are then open at first.
+    #[serde(rename = "isShown")]
+    pub is_shown: bool,
 }
 
 /// Something that can be selected: an object, a process, a zone, a fault or a step.

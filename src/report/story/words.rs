@@ -135,7 +135,7 @@ fn phrases(record: &Record, fact: &Fact, [was, its]: [&str; 2]) -> Words {
             "was being deleted",
         ),
         What::Removed { .. } => {
-            lasting(format!("{was} removed for good"), Aspect::Existence, "was gone").ending(Ends::All)
+            lasting(format!("{was} removed permanently"), Aspect::Existence, "was gone").ending(Ends::All)
         }
         What::PodBound { node, .. } => {
             lasting(format!("{was} bound to {node}"), Aspect::Place, format!("was bound to {node}"))

@@ -61,7 +61,7 @@ impl Fleet<'_> {
         };
         let moved = match self.moved.iter().filter(|(key, _)| key.kind() == Kind::Pod).count() {
             0 => moved,
-            lost => format!("{moved}; {} without a controller lost for good", count(lost, "pod")),
+            lost => format!("{moved}; {} without a controller lost permanently", count(lost, "pod")),
         };
         let pending = match total.pending_time {
             Duration::ZERO => "no pod waited for a node".to_owned(),

@@ -228,7 +228,11 @@ pub(crate) fn story(report: &Report) -> Vec<Line> {
         tell(row.evicted, format!("{} of {workload} evicted{until}", count(row.lost, "pod")));
         tell(
             row.replaced,
-            format!("{} bound in {} place", count(row.lost, "successor"), if row.lost == 1 { "its" } else { "their" }),
+            format!(
+                "{} bound in {} place",
+                count(row.lost, "replacement pod"),
+                if row.lost == 1 { "its" } else { "their" }
+            ),
         );
         // A Job that is done needs no pods.
         tell(row.ready_again.filter(|_| !is_finite), format!("{workload} is whole again"));

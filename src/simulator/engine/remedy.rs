@@ -122,8 +122,8 @@ impl fmt::Display for Remedy {
             }
             Remedy::Scale { workload, n } => {
                 let (namespace, kind) = (workload.namespace(), workload.kind().name().to_lowercase());
-                let flag = format!("--scale {namespace}/{kind}/{}={n}", workload.name());
-                return write!(f, "first run {n} replicas ({flag}), or relax the budget");
+                let flag = format!("--scale {kind}/{namespace}/{}={n}", workload.name());
+                return write!(f, "first run {n} replicas ({flag}), or relax the PodDisruptionBudget");
             }
             Remedy::CreateStorageClass { class } => {
                 return write!(f, "create the StorageClass {class} first, or name one that exists");
@@ -136,9 +136,9 @@ impl fmt::Display for Remedy {
             Remedy::SurgeFirst { .. } => "set maxUnavailable: 0 and maxSurge: 1, so that the new pod comes first",
             Remedy::Recreate { .. } => "use the strategy Recreate, so that the old pod releases the volume first",
             Remedy::RollingUpdate { .. } => "use the strategy RollingUpdate, if two versions may run at the same time",
-            Remedy::RelaxBudget { .. } => "relax the budget, so that it allows one eviction",
-            Remedy::AddBudget { .. } => "add a disruption budget",
-            Remedy::TwoReplicas { .. } => "run two replicas on different nodes, with a disruption budget",
+            Remedy::RelaxBudget { .. } => "relax the PodDisruptionBudget, so that it allows one eviction",
+            Remedy::AddBudget { .. } => "add a PodDisruptionBudget",
+            Remedy::TwoReplicas { .. } => "run two replicas on different nodes, with a PodDisruptionBudget",
             Remedy::PreStopSleep { seconds, .. } => return write!(f, "add a preStop sleep of {seconds} s"),
             Remedy::AddNodes => "add nodes first, in the pools and zones that these pods may use",
             Remedy::RaiseQuota { .. } => "raise the quota first",

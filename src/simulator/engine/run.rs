@@ -166,6 +166,7 @@ enum State {
     Frozen,
 }
 
+#[derive(Clone)]
 struct Process {
     address: Address,
     incarnation: Incarnation,
@@ -185,6 +186,7 @@ impl Process {
 }
 
 /// A run in progress.
+#[derive(Clone)]
 pub struct Engine<A, H> {
     pub actors: A,
     pub host: H,

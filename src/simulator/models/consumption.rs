@@ -10,6 +10,7 @@ use clustersim_protocol::wire::usage::{Level, Resource, Usage};
 use super::memory::{Memory, Shortage, UsageLimits};
 
 /// The resources of a machine.
+#[derive(Clone)]
 pub struct Consumption {
     pub(super) memory: Memory,
     /// The other resources that a container of the scenario may use.

@@ -79,6 +79,7 @@ pub struct Answer {
 /// The container runtime of one machine. The host passes it the requests of the kubelet, calls
 /// `wake` when `deadline` is reached, and delivers the answers. State that all machines share, such
 /// as the registry, is passed to each call.
+#[derive(Clone)]
 pub struct ContainerEngine {
     machine: MachineId,
     times: Arc<RuntimeTimes>,
@@ -120,6 +121,7 @@ struct Requester {
     cause: Cause,
 }
 
+#[derive(Clone)]
 struct Container {
     /// The name under which its behaviour is described ([`super::workload::Behaviour::entry`]).
     name: Name,
@@ -155,6 +157,7 @@ pub struct Answering<'a> {
     pub cpu_milli: Option<u64>,
 }
 
+#[derive(Clone)]
 struct Process {
     started_at: Time,
     /// The time at which its script has the age 0.
@@ -188,6 +191,7 @@ struct Kill {
 }
 
 /// Large parts are boxed, because each insertion into the queue moves its neighbours.
+#[derive(Clone)]
 enum Pending {
     List(Requester),
     /// An answer that is already known.

@@ -14,6 +14,7 @@ use clustersim_base::{Duration, Stream, Time};
 use super::distribution::Distribution;
 
 /// The disk of one machine: the latency of its syncs, its stalls, and the faults that affect it.
+#[derive(Clone)]
 pub struct Disk {
     fsync: Distribution,
     stream: Stream,
@@ -36,6 +37,7 @@ pub struct StallPattern {
 }
 
 /// Stalls as a Poisson process. Each stall is drawn when the disk reaches it.
+#[derive(Clone)]
 struct Stalls {
     pattern: StallPattern,
     stream: Stream,

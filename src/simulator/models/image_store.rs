@@ -10,6 +10,7 @@ use super::image_manifest::{ChainId, Manifest};
 use super::images::{Defect, ImageCatalog};
 
 /// The image store of one container runtime.
+#[derive(Clone)]
 pub struct ImageStore {
     catalog: Arc<ImageCatalog>,
     platform: Name,
@@ -21,6 +22,7 @@ pub struct ImageStore {
     images: SortedMap<Name, StoredImage>,
 }
 
+#[derive(Clone)]
 struct StoredImage {
     /// The size that the runtime reports, in bytes.
     size: u64,

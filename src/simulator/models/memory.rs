@@ -43,6 +43,7 @@ impl UsageLimits {
 }
 
 /// The memory of a machine.
+#[derive(Clone)]
 pub struct Memory {
     limits: UsageLimits,
     /// What something else takes, so that the alarm comes that much earlier.
@@ -60,6 +61,7 @@ pub struct Memory {
     starved_since: Option<Time>,
 }
 
+#[derive(Clone)]
 struct User {
     usage: Level,
     rules: MemoryRules,

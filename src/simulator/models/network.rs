@@ -117,6 +117,7 @@ pub struct Passage {
 /// Identifies a disturbance of links, so that it can be ended: the fault's number in the plan.
 pub type Disturbance = u32;
 
+#[derive(Clone)]
 struct Cut {
     id: Disturbance,
     from: Vec<bool>,
@@ -125,6 +126,7 @@ struct Cut {
     cause: Cause,
 }
 
+#[derive(Clone)]
 struct Slow {
     id: Disturbance,
     from: Vec<bool>,
@@ -133,6 +135,7 @@ struct Slow {
     loss: f64,
 }
 
+#[derive(Clone)]
 struct UnreliableLink {
     id: Disturbance,
     from: Vec<bool>,
@@ -145,6 +148,7 @@ struct UnreliableLink {
 pub struct Link(u32);
 
 /// The links between all machines, with their current disturbances.
+#[derive(Clone)]
 pub struct Links {
     network: Network,
     /// See [`Network::are_good`].

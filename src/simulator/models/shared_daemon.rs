@@ -51,6 +51,7 @@ impl Sharing {
     }
 }
 
+#[derive(Clone)]
 struct Piece {
     machine: MachineId,
     number: u64,
@@ -60,7 +61,7 @@ struct Piece {
 }
 
 /// The shared daemon and the operations that it is working on.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct SharedDaemon {
     sharing: Sharing,
     pieces: Vec<Piece>,

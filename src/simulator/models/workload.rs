@@ -215,6 +215,7 @@ impl Life {
 }
 
 /// The behaviours of a run's workloads, and the numbers of their pods.
+#[derive(Clone)]
 pub struct Workloads {
     seed: Seed,
     /// By the name of the workload, in all namespaces.
@@ -257,6 +258,7 @@ pub struct Introduction {
 
 /// The numbers of a workload's pods. A pod without a controller is a workload of its own, so the
 /// first pod needs no table.
+#[derive(Clone)]
 struct Numbers {
     first: Name,
     others: Map<Name, u64>,

@@ -45,9 +45,10 @@ pub fn candidates(plan: &Plan, trial: &Trial) -> Vec<Fix> {
         fix(&format!("preStop.sleep of {seconds} s in"), why, &is_troubled, &|server| longer_sleep(server, seconds))
     });
     let blocks = |object: &Object| trial.is_blocked && object.kind() == Kind::PodDisruptionBudget;
-    let replica = fix("one more replica of", "without it, the disruption budget allows no eviction", &blocks, &|it| {
-        it.kind().is_scalable().then(|| Remedy::Scale { workload: it.key(), n: it.pods() + 1 })
-    });
+    let replica =
+        fix("one more replica of", "without it, the PodDisruptionBudget allows no eviction", &blocks, &|it| {
+            it.kind().is_scalable().then(|| Remedy::Scale { workload: it.key(), n: it.pods() + 1 })
+        });
     sleeps.into_iter().chain([replica]).flatten().collect()
 }
 

@@ -163,6 +163,18 @@ pub struct Sweep {
 impl Sweep {
     /// Parses the arguments and loads every variation. Returns all errors before anything runs.
     pub fn new(scenario: &str, seeds: &str, vary: &[String], sets: &[String]) -> Result<Sweep, Vec<InputError>> {
+        let source = clustersim_scenario::find(scenario).map_err(|error| vec![error]);
+        Sweep::of_source(scenario, source, seeds, vary, sets)
+    }
+
+    /// The same for an input that the caller has tried to read.
+    pub fn of_source(
+        scenario: &str,
+        source: Result<Source, Vec<InputError>>,
+        seeds: &str,
+        vary: &[String],
+        sets: &[String],
+    ) -> Result<Sweep, Vec<InputError>> {
         let mut errors = Vec::new();
         let mut keep = |error: InputError| errors.push(error);
         let seeds = Seeds::parse(seeds).map_err(&mut keep);
@@ -176,7 +188,7 @@ impl Sweep {
                 Err(error) => keep(error),
             }
         }
-        let source = clustersim_scenario::find(scenario).map_err(&mut keep);
+        let source = source.map_err(|all| errors.extend(all));
         let (Ok(seeds), Ok(source), true) = (seeds, source, errors.is_empty()) else { return Err(errors) };
         let loaded = clustersim_scenario::load(&source, sets)?;
         let combined =

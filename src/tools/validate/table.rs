@@ -158,7 +158,12 @@ pub fn write(validation: &Validation, folder: &Path) -> io::Result<()> {
         }
     }
     csv.flush()?;
-    let rows: Vec<_> = validation.rows.iter().map(json).collect();
+    std::fs::write(folder.join("validation.json"), json(validation))?;
+    picture::draw(validation).save(&folder.join("validation.png"))
+}
+
+pub fn json(validation: &Validation) -> String {
+    let rows: Vec<_> = validation.rows.iter().map(json_of_row).collect();
     let of_process = |(process, lag): (&String, &Lag)| {
         let worst = lag.worst_nanos as f64 / 1e9;
         (process.clone(), serde_json::json!({ "wakes": lag.wakes, "late": lag.late, "worst_seconds": worst }))
@@ -182,11 +187,10 @@ pub fn write(validation: &Validation, folder: &Path) -> io::Result<()> {
         "confirmed": validation.confirmed(),
         "milestones": rows,
     });
-    std::fs::write(folder.join("validation.json"), format!("{whole:#}\n"))?;
-    picture::draw(validation).save(&folder.join("validation.png"))
+    format!("{whole:#}\n")
 }
 
-fn json(row: &MilestoneResults) -> serde_json::Value {
+fn json_of_row(row: &MilestoneResults) -> serde_json::Value {
     let scale = if row.milestone.unit == MilestoneUnit::Time { 1e6 } else { 1.0 };
     let of = |value: u64| value as f64 / scale;
     let both = |values: &[u64]| {

@@ -9,7 +9,7 @@
     - { name: scale, vary: { spec.replicas: 1 } }
     - { when: [webhook], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
     - when: [lost, drain]
-      say: "{to} replicas of {of} on different nodes, with a disruption budget"
+      say: "{to} replicas of {of} on different nodes, with a PodDisruptionBudget"
       if: { spec.replicas: [1, null] }
       to: [2]
       with:
@@ -18,7 +18,7 @@
           whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, labelSelector: { matchLabels: $labels } }]
       add: &budget { apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: { name: $name, namespace: $namespace },
         spec: { maxUnavailable: 1, selector: { matchLabels: $labels } } }
-    - { name: addBudget, when: [drain], say: "a disruption budget with maxUnavailable 1 for {of}", add: *budget }
+    - { name: addBudget, when: [drain], say: "a PodDisruptionBudget with maxUnavailable 1 for {of}", add: *budget }
 
 - of: Deployment
   rows:

@@ -29,6 +29,7 @@ use crate::progress::Progress;
 use crate::run::alone::Alone;
 use crate::run::requests;
 use crate::run::simulation::WARM_UP;
+use crate::run::warm_up::SharedPlan;
 
 /// What the user asks.
 #[derive(Clone, Debug, Default)]
@@ -142,6 +143,14 @@ pub struct Experiment {
     pub(crate) is_trial: bool,
     /// A run is given up after this many events. Only the search for advice has a limit.
     pub(crate) most_events: u64,
+    /// Set for the questions of a survey. Whatever changes `plan` must remove it.
+    pub(crate) shared_plan: Option<SharedPlan>,
+    /// If it has entries, all changes begin at once: the description of the one for each workload.
+    pub(crate) side_by_side: SortedMap<Key, String>,
+    /// Whether a broken budget counts as a smaller dip. The check-up sets it for losses.
+    pub(crate) excuses_budgets: bool,
+    /// Whether it has the fixes of a check-up, so that its findings are not those of the cluster.
+    pub(crate) has_fixes: bool,
     pub(crate) has_test_traffic: bool,
     /// When the scenario has applied its workload and started its traffic.
     pub(crate) ready_at: Time,
@@ -246,14 +255,17 @@ impl Experiment {
             known_graph: Arc::default(),
             is_trial: false,
             most_events: u64::MAX,
+            shared_plan: None,
+            side_by_side: SortedMap::new(),
+            excuses_budgets: false,
+            has_fixes: false,
             has_test_traffic,
             ready_at,
             own_end,
         })
     }
 
-    /// Adds the steps of a drain, a restart or a loss to the plan, but not the change to the
-    /// question.
+    /// Adds the steps of a drain or a loss to the plan, but not the change to the question.
     pub(crate) fn plan_further(
         &mut self,
         change: &Change,
@@ -262,9 +274,19 @@ impl Experiment {
         let lowered = &mut || unreachable!("{} needs the lowering of the scenario", change.flag());
         let (description, actions) = actions(&self.plan, change, self.question.force, lowered)
             .map_err(|error| InputError { file: "--each".to_owned(), ..error })?;
-        let steps = actions.into_iter().map(|action| add_step(&mut self.plan, &description, action)).collect();
         let loss = if let Change::Lose(loss) = change { fault.map(|fault| (loss.clone(), fault)) } else { None };
-        Ok(PlannedChange { number: self.changes.len(), asked: Some(change.clone()), description, steps, loss })
+        Ok(PlannedChange { loss, ..self.plan_actions(change.clone(), description, actions) })
+    }
+
+    /// The same for a restart, without the search for the workload.
+    pub(crate) fn plan_restart(&mut self, workload: &Key) -> PlannedChange {
+        let (description, actions) = restart(workload.clone());
+        self.plan_actions(Change::Restart(super::object_name(workload)), description, actions)
+    }
+
+    fn plan_actions(&mut self, change: Change, description: String, actions: Vec<Action>) -> PlannedChange {
+        let steps = actions.into_iter().map(|action| add_step(&mut self.plan, &description, action)).collect();
+        PlannedChange { number: self.changes.len(), asked: Some(change), description, steps, loss: None }
     }
 
     /// The actions of all changes, whether or not they begin.
@@ -279,6 +301,10 @@ impl Experiment {
 
     pub(crate) fn action(&self, step: u32) -> &Action {
         &self.plan.steps[step as usize].action
+    }
+
+    pub(crate) fn losses(&self) -> usize {
+        self.changes.iter().filter(|change| change.loss.is_some()).count()
     }
 
     pub(crate) fn consolidates(&self) -> bool {
@@ -499,10 +525,7 @@ fn actions(
             let key = find(&objects, object, Kind::is_scalable)?;
             (format!("scale {key} to {replicas}"), vec![Action::Scale { key, replicas: *replicas }])
         }
-        Change::Restart(object) => {
-            let key = find(&objects, object, Kind::has_rollouts)?;
-            (format!("restart {key}"), vec![Action::Restart { key }])
-        }
+        Change::Restart(object) => restart(find(&objects, object, Kind::has_rollouts)?),
         Change::SetImage { object, container, image } => {
             let key = find(&objects, object, Kind::is_workload)?;
             (format!("set the image of {key} to {image}"), vec![set_image(objects[&key], container.as_deref(), image)?])
@@ -520,6 +543,10 @@ fn actions(
             (format!("drain {selector}"), cordons.chain(drains).collect())
         }
     })
+}
+
+fn restart(key: Key) -> (String, Vec<Action>) {
+    (format!("restart {key}"), vec![Action::Restart { key }])
 }
 
 /// Without a name, the container is the only one, or the one with another version of the image.

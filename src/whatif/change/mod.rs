@@ -17,11 +17,12 @@ pub mod spot;
 use bad_image::Flaw;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{InputError, short};
+use clustersim_objects::Reference;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::loss::Loss;
 use nodes::Tainting;
 
-/// A change. Objects are written as `[NAMESPACE/]KIND/NAME`.
+/// A change. Objects are written as `KIND/[NAMESPACE/]NAME`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Change {
     /// A file, a folder, or `-`.
@@ -71,7 +72,7 @@ impl Change {
     pub fn scale(text: &str) -> Result<Change, String> {
         match text.split_once('=').map(|(object, replicas)| (object.to_owned(), replicas.parse())) {
             Some((object, Ok(replicas @ 0..=MOST_REPLICAS))) => Ok(Change::Scale { object, replicas }),
-            _ => Err(format!("expected OBJECT=N with N from 0 to {MOST_REPLICAS}, as in shop/deployment/api=4")),
+            _ => Err(format!("expected OBJECT=N with N from 0 to {MOST_REPLICAS}, as in deployment/shop/api=4")),
         }
     }
 
@@ -79,7 +80,7 @@ impl Change {
     pub fn set_image(text: &str) -> Result<Change, String> {
         let (target, image) = text.split_once('=').unwrap_or_default();
         if image.is_empty() || image.contains(|letter: char| letter.is_whitespace() || letter == '=') {
-            return Err("expected OBJECT[:CONTAINER]=IMAGE, as in shop/deployment/api=api:5.3".to_owned());
+            return Err("expected OBJECT[:CONTAINER]=IMAGE, as in deployment/shop/api=api:5.3".to_owned());
         }
         let (object, container) = target.split_once(':').map_or((target, None), |(object, it)| (object, Some(it)));
         Ok(Change::SetImage { object: object.into(), container: container.map(Into::into), image: image.into() })
@@ -116,7 +117,7 @@ impl Change {
         | Change::Scale { object, .. }
         | Change::BadImage { object, .. }
         | Change::SetImage { object, .. } = &mut change
-            && let (Some(namespace), [word, _]) = (namespace, &object.split('/').collect::<Vec<_>>()[..])
+            && let (Some(namespace), [word, _] | [word]) = (namespace, &object.split('/').collect::<Vec<_>>()[..])
             && !Kind::built_in()
                 .chain([Kind::node_pool()])
                 .chain(Kind::of_karpenter().iter().copied())
@@ -174,10 +175,10 @@ pub(crate) fn wrong(message: String) -> InputError {
     InputError::new("", None, "", message)
 }
 
-/// `shop/deployment/api`
+/// `deployment/shop/api`
 pub(crate) fn object_name(key: &Key) -> String {
     let slash = if key.namespace().is_empty() { "" } else { "/" };
-    format!("{}{slash}{}/{}", key.namespace(), key.kind().name().to_lowercase(), key.name())
+    format!("{}/{}{slash}{}", key.kind().name().to_lowercase(), key.namespace(), key.name())
 }
 
 /// The object of this name. Without a namespace, it is the one in "default", or else the only one.
@@ -189,10 +190,18 @@ pub fn find(objects: &SortedMap<Key, &Object>, text: &str, is_valid: fn(Kind) ->
         let keys = objects.keys().filter(|key| key.name() == name && kinds.contains(&key.kind()));
         keys.filter(|key| namespace.is_none_or(|namespace| key.namespace() == namespace)).collect()
     };
+    // Answers name a workload without its kind.
+    let workloads = |namespace: Option<&str>, name: &str| -> Vec<&Key> {
+        let keys = objects.keys().filter(|key| key.name() == name && key.kind().is_workload());
+        keys.filter(|key| namespace.is_none_or(|namespace| key.namespace() == namespace)).collect()
+    };
     let parts: Vec<&str> = text.split('/').collect();
     let readings = match parts[..] {
-        [kind, name] => vec![named(Some("default"), kind, name), named(None, kind, name)],
-        // Scenarios and `sim explain` have the kind first.
+        [name] => vec![workloads(Some("default"), name), workloads(None, name)],
+        [first, name] => {
+            vec![named(Some("default"), first, name), named(None, first, name), workloads(Some(first), name)]
+        }
+        // Earlier versions had the namespace first.
         [first, second, name] => vec![named(Some(first), second, name), named(Some(second), first, name)],
         _ => Vec::new(),
     };
@@ -204,13 +213,15 @@ pub fn find(objects: &SortedMap<Key, &Object>, text: &str, is_valid: fn(Kind) ->
         }
         [] => {
             let valid = || objects.keys().filter(|key| is_valid(key.kind()));
-            let known: Vec<String> = valid().map(object_name).collect();
-            let known =
-                known.iter().map(|name| name.strip_prefix("default/").filter(|_| parts.len() < 3).unwrap_or(name));
-            let mut error = wrong(format!("the cluster has no \"{}\"", short(text))).suggesting(text, known);
+            let spell = |key: &Key| if parts.len() < 3 { Reference::to(key) } else { object_name(key) };
+            let known: Vec<String> = valid().map(spell).collect();
+            let known = known.iter().map(String::as_str);
+            let is_old_order = matches!(parts[..], [first, second, _] if Kind::named(first).is_none() && Kind::named(second).is_some());
+            let respelt = if is_old_order { [parts[1], parts[0], parts[2]].join("/") } else { text.to_owned() };
+            let mut error = wrong(format!("the cluster has no \"{}\"", short(text))).suggesting(&respelt, known);
             let namesake = valid().find(|key| Some(&key.name()) == parts.last());
             error.suggestion = error.suggestion.or(namesake.map(|key| object_name(key).into()));
-            Err(error.expecting("[NAMESPACE/]KIND/NAME"))
+            Err(error.expecting("KIND/[NAMESPACE/]NAME"))
         }
         ref several => {
             let names: Vec<String> = several.iter().map(|key| object_name(key)).collect();

@@ -1,12 +1,14 @@
 //! `--each`: asks one question per node, zone or workload, and ranks the cluster's weak points.
 //!
-//! This module makes the questions, `shortcuts` saves runs in large clusters, `ranking` folds the
-//! findings, and `output` prints them. The cluster is loaded once: all questions share one plan,
-//! which has the steps of all.
+//! This module makes the questions, `shortcuts` and `side_by_side` save runs in large clusters,
+//! `ranking` folds the findings, and `output` prints them. The cluster is loaded and warmed up
+//! once: all questions share one plan, which has the steps of all.
 
-mod ranking;
+pub(crate) mod ranking;
 mod shortcuts;
+mod side_by_side;
 
+use clustersim_base::text::quoted;
 use clustersim_base::{Name, Order, SortedSet, Time};
 use clustersim_manifest::InputError;
 use clustersim_objects::node::labels::ZONE;
@@ -20,9 +22,10 @@ use serde::Serialize;
 use super::advice;
 use crate::NoAnswer;
 use crate::answer::Answer;
-use crate::change::experiment::{Experiment, PlannedChange};
+use crate::change::experiment::{Experiment, PlannedChange, add_step, targets};
 use crate::change::{Change, nodes, object_name};
 use crate::run::SharedSeeds;
+use crate::run::warm_up::SharedPlan;
 
 pub use ranking::{Case, Ranking, WeakPoint};
 use shortcuts::Shortcuts;
@@ -65,7 +68,16 @@ pub struct Survey {
     each: Each,
     by: By,
     /// The name of each node, zone or workload, and its change.
-    questions: Vec<(String, Change, PlannedChange)>,
+    questions: Vec<(String, PlannedChange)>,
+    /// For the drains of nodes: the step that only cordons each.
+    cordons: Vec<u32>,
+}
+
+/// The answer and the case of each question, and a sentence about each shortcut.
+pub(crate) struct Answers {
+    pub answers: Vec<Answer>,
+    pub cases: Vec<Case>,
+    pub shortcuts: Vec<String>,
 }
 
 impl Survey {
@@ -82,10 +94,15 @@ impl Survey {
             }
         };
         let mut questions = Vec::new();
+        if each == Each::Workload {
+            for (name, key) in workloads(&common) {
+                questions.push((name, common.plan_restart(&key)));
+            }
+        }
         for (name, change) in changes(&common, each, by) {
             let fault = if let Change::Lose(loss) = &change { Some(power_loss(&common, loss)) } else { None };
             let planned = common.plan_further(&change, fault)?;
-            questions.push((name, change, planned));
+            questions.push((name, planned));
         }
         if questions.is_empty() {
             let namespace = common.question.namespace.as_ref().filter(|_| each == Each::Workload);
@@ -96,7 +113,18 @@ impl Survey {
                 Each::Workload => "Deployments, StatefulSets or DaemonSets".to_owned(),
             }));
         }
-        Ok(Survey { common, each, by, questions })
+        let mut cordons = Vec::new();
+        if (each, by) == (Each::Node, By::Drain) {
+            for (name, planned) in &questions {
+                cordons.push(add_step(
+                    &mut common.plan,
+                    &planned.description,
+                    Action::Cordon { node: Name::new(name) },
+                ));
+            }
+        }
+        common.shared_plan = (!common.question.exact).then(SharedPlan::default);
+        Ok(Survey { common, each, by, questions, cordons })
     }
 
     /// The number of questions: at least one.
@@ -106,39 +134,70 @@ impl Survey {
 
     /// The experiment of one question.
     pub(crate) fn experiment(&self, number: usize) -> Experiment {
-        let (mut experiment, (_, change, planned)) = (self.common.clone(), &self.questions[number]);
-        experiment.question.changes.push(change.clone());
-        experiment.changes.push(planned.clone());
+        self.experiment_of(&[number])
+    }
+
+    fn experiment_of(&self, numbers: &[usize]) -> Experiment {
+        let mut experiment = self.common.clone();
+        for (_, planned) in numbers.iter().map(|number| &self.questions[*number]) {
+            experiment.question.changes.extend(planned.asked.clone());
+            experiment.changes.push(planned.clone());
+        }
         experiment
+    }
+
+    /// The option that asks one question by itself: `--drain worker-1`.
+    pub(crate) fn option(&self, number: usize) -> String {
+        let (name, planned) = &self.questions[number];
+        match (self.by, self.each) {
+            (By::Drain, Each::Node) => format!("--drain {}", quoted(name)),
+            (By::Drain, each) => format!("--drain {}/{}", each.noun(), quoted(name)),
+            (By::Loss, each) => format!("--lose {}/{}", each.noun(), quoted(name)),
+            (By::Restart, _) => format!("--restart {}", quoted(&object_name(&self.restarted(planned)))),
+        }
+    }
+
+    fn restarted(&self, planned: &PlannedChange) -> Key {
+        targets(self.common.action(planned.steps[0])).remove(0)
     }
 
     /// Simulates all questions on `jobs` threads. The result does not depend on their number.
     pub fn run(&self, seeds: &[u64], jobs: usize) -> Result<Ranking, NoAnswer> {
-        let (shared, threads) = (SharedSeeds::new(seeds, self.questions()), crate::threads(jobs));
-        let mut shortcuts = threads.install(|| Shortcuts::new(self, seeds))?;
-        let mut known = threads.install(|| shortcuts.drain_together(&shared))?;
+        let threads = crate::threads(jobs);
+        let Answers { mut answers, cases, shortcuts } = threads.install(|| self.answers(seeds))?;
+        let mut points = ranking::weak_points(self, &answers);
+        self.try_advice(&mut points, &mut answers, jobs)?;
+        points.extend(ranking::cycles(self, &answers));
+        points.order_by_key(WeakPoint::rank);
+        let gravest = points.first().map_or(0, |first| first.question);
+        if answers[gravest].runs[1].gauges.is_empty() {
+            let again = || self.experiment(gravest).in_one_seed(answers[gravest].shown_seed);
+            answers[gravest].runs = threads.install(again)?.runs;
+        }
+        let mut ranking = Ranking::new(self, points, answers, cases);
+        ranking.assumptions.extend(shortcuts);
+        Ok(ranking)
+    }
+
+    /// Answers all questions on the current threads, and tries no advice.
+    pub(crate) fn answers(&self, seeds: &[u64]) -> Result<Answers, NoAnswer> {
+        let shared = SharedSeeds::new(seeds, self.questions());
+        let mut shortcuts = Shortcuts::new(self, seeds)?;
+        let mut known = shortcuts.drain_together(&shared)?;
+        shortcuts.ask_side_by_side(&shared, &mut known)?;
         let open = Vec::from_iter((0..self.questions()).filter(|it| !known.contains_key(it) && shortcuts.is_own(*it)));
         let keeps_runs = self.questions() <= MOST_MEASURED;
         let answer = |number: &usize| {
             let answer = shared.answer(&self.experiment(*number), true)?;
             Ok((*number, if keeps_runs { answer } else { Answer { runs: Default::default(), ..answer } }))
         };
-        for answer in threads.install(|| open.par_iter().with_max_len(1).map(answer).collect::<Vec<_>>()) {
+        for answer in open.par_iter().with_max_len(1).map(answer).collect::<Vec<_>>() {
             known.extend([answer?]);
         }
-        let mut answers = Vec::from_iter((0..self.questions()).map(|it| known[&shortcuts.judged_by(it)].clone()));
-        let mut points = ranking::weak_points(self, &answers);
-        self.try_advice(&mut points, &mut answers, jobs)?;
-        points.extend(ranking::cycles(self, &answers));
-        points.order_by_key(WeakPoint::rank);
-        let gravest = points.first().map_or(0, |first| first.question);
-        if !keeps_runs {
-            let again = || self.experiment(gravest).in_one_seed(answers[gravest].shown_seed);
-            answers[gravest].runs = threads.install(again)?.runs;
-        }
-        let mut ranking = Ranking::new(self, points, answers);
-        shortcuts.disclose(&mut ranking);
-        Ok(ranking)
+        let answers = Vec::from_iter((0..self.questions()).map(|it| known[&shortcuts.judged_by(it)].clone()));
+        let mut cases = Vec::from_iter(self.questions.iter().zip(&answers).map(|((name, _), it)| Case::new(name, it)));
+        let shortcuts = shortcuts.disclose(&mut cases);
+        Ok(Answers { answers, cases, shortcuts })
     }
 
     /// Simulates the advice for each weak point, in the question that has its gravest finding.
@@ -160,16 +219,34 @@ impl Survey {
     }
 }
 
-/// The name and the change of each question. Nodes and workloads that the common changes remove
-/// are left out.
+fn is_deleted(common: &Experiment, key: &Key) -> bool {
+    common.actions().any(|it| matches!(it, Action::Delete { key: gone, .. } if gone == key))
+}
+
+/// The workloads that the common changes leave, each with its name in the ranking.
+fn workloads(common: &Experiment) -> Vec<(String, Key)> {
+    let all = common.plan.manifests().filter(|object| object.kind().has_rollouts()).map(Object::key);
+    let is_asked = |key: &Key| common.question.namespace.as_ref().is_none_or(|it| it == key.namespace());
+    let keys: SortedSet<Key> = all.filter(|key| is_asked(key) && !is_deleted(common, key)).collect();
+    let mut seen = SortedSet::new();
+    let shared: SortedSet<String> = keys.iter().map(path_name).filter(|name| !seen.insert(name.clone())).collect();
+    let name = |key: &Key| match shared.contains(&path_name(key)) {
+        // The JSON keeps its released spelling.
+        true => format!("{}/{}/{}", key.namespace(), key.kind().name().to_lowercase(), key.name()),
+        false => path_name(key),
+    };
+    keys.iter().map(|key| (name(key), key.clone())).collect()
+}
+
+/// The name and the change for each node or zone that the common changes leave.
 fn changes(common: &Experiment, each: Each, by: By) -> Vec<(String, Change)> {
     let (plan, actions) = (&common.plan, Vec::from_iter(common.actions()));
-    let is_deleted = |key: &Key| actions.iter().any(|it| matches!(it, Action::Delete { key: gone, .. } if gone == key));
+
     let lost = common.changes.iter().filter_map(|change| change.loss.as_ref()?.1.fault.target().machines().cloned());
     let lost: Vec<_> = lost.flatten().collect();
     let is_left = |node: &&NodePlan| {
         let is_drained = actions.iter().any(|it| matches!(it, Action::Drain(drain) if drain.node == node.shape.name));
-        !lost.contains(&node.machine) && !is_drained && !is_deleted(&Key::node(&node.shape.name))
+        !lost.contains(&node.machine) && !is_drained && !is_deleted(common, &Key::node(&node.shape.name))
     };
     let (old, added) = nodes::present(plan);
     let nodes = old.into_iter().chain(added).filter(is_left);
@@ -183,16 +260,7 @@ fn changes(common: &Experiment, each: Each, by: By) -> Vec<(String, Change)> {
             let zones: SortedSet<&Name> = nodes.filter_map(|node| node.shape.labels.get(ZONE)).collect();
             zones.into_iter().map(|zone| place(Domain::Zone, zone, format!("{ZONE}={zone}"))).collect()
         }
-        Each::Workload => {
-            let workloads = plan.manifests().filter(|object| object.kind().has_rollouts()).map(Object::key);
-            let is_asked = |key: &Key| common.question.namespace.as_ref().is_none_or(|it| it == key.namespace());
-            let keys: SortedSet<Key> = workloads.filter(|key| is_asked(key) && !is_deleted(key)).collect();
-            let is_shared = |key: &Key| {
-                keys.iter().any(|it| it != key && (it.namespace(), it.name()) == (key.namespace(), key.name()))
-            };
-            let name = |key: &Key| if is_shared(key) { object_name(key) } else { path_name(key) };
-            keys.iter().map(|key| (name(key), Change::Restart(object_name(key)))).collect()
-        }
+        Each::Workload => Vec::new(),
     }
 }
 

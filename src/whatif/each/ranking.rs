@@ -87,6 +87,24 @@ pub struct Case {
     /// The other nodes of the run that has shown the drain to be safe.
     #[serde(rename = "drainedWith", skip_serializing_if = "Vec::is_empty")]
     pub drained_with: Vec<String>,
+    /// The questions about other workloads that were asked in the same run.
+    #[serde(rename = "askedWith", skip_serializing_if = "Vec::is_empty")]
+    pub asked_with: Vec<String>,
+}
+
+impl Case {
+    pub(super) fn new(name: &str, answer: &Answer) -> Case {
+        Case {
+            name: name.to_owned(),
+            verdict: answer.verdict,
+            findings: answer.findings.clone(),
+            harmed: answer.harmed.clone(),
+            nodes: answer.nodes.clone(),
+            judged_by: None,
+            drained_with: Vec::new(),
+            asked_with: Vec::new(),
+        }
+    }
 }
 
 /// The answers to all questions.
@@ -157,7 +175,7 @@ fn objects(finding: &Finding) -> impl Iterator<Item = &Key> {
 }
 
 /// The names of what a finding is about: workloads, the budgets that block a drain, or an unknown.
-fn about(finding: &Finding) -> Vec<String> {
+pub(crate) fn about(finding: &Finding) -> Vec<String> {
     match &finding.released_name {
         _ if !finding.workloads.is_empty() => finding.workloads.clone(),
         Some(name) if finding.gauges.is_empty() => vec![name.clone()],
@@ -166,7 +184,7 @@ fn about(finding: &Finding) -> Vec<String> {
 }
 
 /// The findings of an answer with their indexes, apart from further harm to the same workloads.
-fn main_findings(answer: &Answer) -> impl Iterator<Item = (usize, &Finding)> {
+pub(crate) fn main_findings(answer: &Answer) -> impl Iterator<Item = (usize, &Finding)> {
     let mut harmed = SortedSet::new();
     let judged = answer.judged_and_dips().0;
     judged.iter().enumerate().filter(move |(_, finding)| {
@@ -181,18 +199,16 @@ fn main_findings(answer: &Answer) -> impl Iterator<Item = (usize, &Finding)> {
 }
 
 impl Ranking {
-    pub(crate) fn new(survey: &Survey, weak_points: Vec<WeakPoint>, mut answers: Vec<Answer>) -> Ranking {
-        let name = |number: usize| survey.questions[number].0.clone();
-        let case = |(number, answer): (usize, &Answer)| Case {
-            name: name(number),
-            verdict: answer.verdict,
-            findings: answer.findings.clone(),
-            harmed: answer.harmed.clone(),
-            nodes: answer.nodes.clone(),
-            judged_by: None,
-            drained_with: Vec::new(),
-        };
-        let questions: Vec<Case> = answers.iter().enumerate().map(case).collect();
+    pub(crate) fn new(
+        survey: &Survey,
+        weak_points: Vec<WeakPoint>,
+        mut answers: Vec<Answer>,
+        mut questions: Vec<Case>,
+    ) -> Ranking {
+        // The advice has been tried since.
+        for (case, answer) in questions.iter_mut().zip(&answers) {
+            case.findings = answer.findings.clone();
+        }
         let skipped = answers.first().map(|answer| answer.skipped.clone()).unwrap_or_default();
         let assumptions = Assumption::sentences(answers.iter().flat_map(|answer| &answer.assumed));
         let mut unmatched = answers.first().map(|answer| answer.unmatched.clone()).unwrap_or_default();

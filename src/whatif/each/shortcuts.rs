@@ -1,23 +1,26 @@
-//! Saves runs when `--each node` has many nodes. The ranking says where it did.
+//! Saves runs when a survey has many nodes. The ranking says where it did.
 //!
 //! - Of nodes that are *alike*, only the first is simulated.
 //! - Groups of nodes are *drained together*, in one run. That leaves less room and fewer ready pods
 //!   than each drain alone, so a run without findings clears all its nodes. Its findings are never
-//!   reported: the nodes that they point to get runs of their own.
+//!   reported: the nodes that they point to get further runs.
+//! - The remaining questions are asked [side by side](super::side_by_side).
 
 use clustersim_base::words::count;
-use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::node::labels::HOSTNAME;
 use clustersim_objects::scheduling::{InclusionPolicy, WhenUnsatisfiable};
 use clustersim_objects::{Key, Kind, Object, Pod, TopologySpreadConstraint};
 use clustersim_report::model::path_name;
-use clustersim_simulator::engine::plan::{Action, Plan};
+use clustersim_simulator::engine::plan::Plan;
 use rayon::prelude::*;
 use serde_json::json;
 
-use super::{By, Each, Ranking, Survey};
+use super::side_by_side::SideBySide;
+use super::{By, Case, Each, Survey};
 use crate::NoAnswer;
 use crate::answer::Answer;
+use crate::change::experiment::PlannedChange;
 use crate::judge::{About, Class, Finding};
 use crate::room::Room;
 use crate::run::simulation::Simulation;
@@ -26,14 +29,14 @@ use crate::run::{ObservedRun, SharedSeeds, state};
 /// With fewer nodes, each gets runs of its own.
 const LEAST_NODES: usize = 21;
 /// A group has at most this many nodes, and at most one in so many nodes of the cluster.
-const MOST_TOGETHER: usize = 16;
-const ONE_IN: usize = 10;
+pub(super) const MOST_TOGETHER: usize = 16;
+pub(super) const ONE_IN: usize = 10;
 /// A group may hold one node of a workload per this number of its pods, and always at least one.
-const PODS_PER_NODE: u64 = 4;
+pub(super) const PODS_PER_NODE: u64 = 4;
 /// How often a group is tried, each time without the nodes that the findings point to.
 const MOST_TRIES: usize = 3;
 /// If none of the first groups is safe, no others are tried.
-const FIRST_GROUPS: usize = 4;
+pub(super) const FIRST_GROUPS: usize = 4;
 
 /// A node just before the change, in all seeds.
 #[derive(Clone, Default)]
@@ -56,20 +59,36 @@ pub(super) struct Shortcuts<'s> {
     alike: SortedMap<usize, usize>,
     /// The nodes to drain together. After their runs, only those that were safe.
     groups: Vec<Vec<usize>>,
+    side_by_side: Option<SideBySide<'s>>,
 }
 
 impl<'s> Shortcuts<'s> {
     /// Looks at the steady cluster of each seed, and plans the runs of the survey.
     pub fn new(survey: &'s Survey, seeds: &[u64]) -> Result<Shortcuts<'s>, NoAnswer> {
         let (common, profiles) = (&survey.common, vec![Profile::default(); survey.questions()]);
-        let mut it = Shortcuts { survey, seeds: seeds.len(), profiles, alike: SortedMap::new(), groups: Vec::new() };
+        let mut it = Shortcuts {
+            survey,
+            seeds: seeds.len(),
+            profiles,
+            alike: SortedMap::new(),
+            groups: Vec::new(),
+            side_by_side: None,
+        };
         // Other changes, faults and steps would move the pods first.
         let is_still = common.changes.is_empty() && common.own_end.is_none();
-        if survey.each == Each::Node && survey.questions() >= LEAST_NODES && is_still && !common.question.exact {
+        let size = if survey.each == Each::Node { survey.questions() } else { common.plan.nodes.len() };
+        if survey.each != Each::Zone && size >= LEAST_NODES && is_still && !common.question.exact {
             for (number, seed) in seeds.iter().enumerate() {
-                let (run, ()) = Simulation::run(common, &Plan { seed: *seed, ..common.plan.clone() }, &|_| Ok(()))?;
-                it.look_at(&run);
-                if number + 1 == seeds.len() && run.was_steady {
+                // The questions can start from this warm-up.
+                let first = survey.experiment(0);
+                let (run, ()) = Simulation::run_seed(&first, *seed, &|_| Ok(()))?;
+                if survey.each == Each::Node {
+                    it.look_at(&run);
+                }
+                if !depends_on_places(&run) {
+                    it.side_by_side.get_or_insert_with(|| SideBySide::new(survey)).look_at(&run);
+                }
+                if survey.each == Each::Node && number + 1 == seeds.len() && run.was_steady {
                     it.find_alike();
                     it.form_groups(&run);
                 }
@@ -103,11 +122,7 @@ impl<'s> Shortcuts<'s> {
         let is_spent =
             |it: &&Object| it.as_pod_disruption_budget().is_some_and(|it| it.status.disruptions_allowed == 0);
         let held: SortedSet<&Key> = run.coverage().behind(budgets.filter(is_spent)).into_iter().collect();
-        let clients = plan.traffic.iter().map(|source| &source.from);
-        let busy = [&plan.etcd, &plan.api_servers, &plan.managers, &plan.schedulers].into_iter().chain(clients);
-        let busy: SortedSet<_> = busy.flatten().collect();
-        let busy = plan.nodes.iter().filter(|node| busy.contains(&node.machine));
-        let busy: SortedSet<&str> = busy.map(|node| &*node.shape.name).collect();
+        let busy = busy_nodes(plan);
         for (profile, (name, ..)) in self.profiles.iter_mut().zip(&self.survey.questions) {
             let pods = pods.get(name.as_str()).map_or(&[][..], Vec::as_slice);
             let node = run.node(name).filter(|node| node.is_ready() && !busy.contains(name.as_str()));
@@ -133,19 +148,7 @@ impl<'s> Shortcuts<'s> {
     }
 
     fn form_groups(&mut self, run: &ObservedRun) {
-        let platform = |(_, node): (&Key, &Object)| {
-            ["kubernetes.io/os", "kubernetes.io/arch"].map(|it| node.meta().label(it).cloned())
-        };
-        let platforms: SortedSet<_> = run.all(Kind::Node).map(platform).collect();
-        // With several platforms, or with the scenario's own load, it matters where each pod lands.
-        let plan = &run.experiment.plan;
-        let has_own_load = plan.has_calls() || (!run.experiment.has_test_traffic && !plan.traffic.is_empty());
-        // The scheduler does not know that a node may lack addresses or the network agent. A group
-        // that cordons such a node would keep the pods of its other nodes away from it.
-        let network = &plan.pod_network;
-        let may_lack_network =
-            network.is_agent_required || network.addresses_per_node.is_some() || !network.addresses_per_zone.is_empty();
-        if self.survey.by != By::Drain || platforms.len() > 1 || has_own_load || may_lack_network {
+        if self.survey.by != By::Drain || depends_on_places(run) {
             return;
         }
         let most = MOST_TOGETHER.min(self.profiles.len() / ONE_IN);
@@ -176,11 +179,8 @@ impl<'s> Shortcuts<'s> {
         let names: SortedSet<&str> = group.iter().map(|number| self.name(*number)).collect();
         let moved = names.iter().filter_map(|name| pods.get(name)).flatten().filter(|(owner, pod)| moves(owner, pod));
         let moved = Vec::from_iter(moved.map(|(_, pod)| *pod));
-        let others = || room.nodes.iter().filter(|node| !names.contains(node.meta().name.as_str())).cloned();
-        for half in 0..2 {
-            let unplaced = room.unplaced(&moved, &Vec::from_iter(others().skip(half).step_by(2)));
-            group.retain(|number| unplaced.iter().all(|pod| pod.node.as_deref() != Some(self.name(*number))));
-        }
+        let unplaced = room.unplaced_on_a_half(&moved, &names);
+        group.retain(|number| unplaced.iter().all(|pod| pod.node.as_deref() != Some(self.name(*number))));
         group
     }
 
@@ -218,7 +218,7 @@ impl<'s> Shortcuts<'s> {
             if doubts.is_empty() && is_plain {
                 let share = |number: usize| {
                     let findings = answer.findings.iter().filter(|it| self.points_to(it, number)).cloned().collect();
-                    (number, Answer { findings, nodes: None, ..answer.clone() })
+                    (number, answer.share(&self.survey.questions[number].1.description, findings))
                 };
                 return Ok(group.into_iter().map(share).collect());
             }
@@ -235,14 +235,12 @@ impl<'s> Shortcuts<'s> {
 
     /// Cordons the nodes, and drains one after another.
     fn drain(&self, group: &[usize], seeds: &SharedSeeds) -> Result<Answer, NoAnswer> {
-        let (mut experiment, questions) =
-            (self.survey.common.clone(), group.iter().map(|it| &self.survey.questions[*it]));
+        let mut experiment = self.survey.experiment_of(group);
         let names = Vec::from_iter(group.iter().map(|number| self.name(*number)));
-        let cordons = names.iter().map(|name| Action::Cordon { node: Name::new(name) });
-        let drains = questions.clone().flat_map(|(.., planned)| &planned.steps);
-        let actions = cordons.chain(drains.map(|step| experiment.action(*step).clone())).collect();
-        experiment.question.changes.extend(questions.map(|(_, change, _)| change.clone()));
-        experiment.insert(0, &format!("drain {}", names.join(", ")), actions);
+        let mut steps = Vec::from_iter(group.iter().map(|number| self.survey.cordons[*number]));
+        steps.extend(experiment.changes.drain(..).flat_map(|change| change.steps));
+        let description = format!("drain {}", names.join(", "));
+        experiment.changes.push(PlannedChange { number: 0, asked: None, description, steps, loss: None });
         seeds.answer(&experiment, false)
     }
 
@@ -252,14 +250,28 @@ impl<'s> Shortcuts<'s> {
         is_subject || finding.gauges.contains(&node) || finding.workloads.iter().any(|it| workloads.contains_key(it))
     }
 
-    /// Names the nodes that had no run of their own.
-    pub fn disclose(&self, ranking: &mut Ranking) {
+    /// Adds the answers of further questions that can share their runs.
+    pub fn ask_side_by_side(
+        &mut self,
+        seeds: &SharedSeeds,
+        known: &mut SortedMap<usize, Answer>,
+    ) -> Result<(), NoAnswer> {
+        let open =
+            Vec::from_iter((0..self.survey.questions()).filter(|it| !known.contains_key(it) && self.is_own(*it)));
+        if let Some(side_by_side) = &mut self.side_by_side {
+            known.extend(side_by_side.ask(&open, seeds)?);
+        }
+        Ok(())
+    }
+
+    /// Marks the cases that had no run of their own, and returns a sentence about each shortcut.
+    pub fn disclose(&self, cases: &mut [Case]) -> Vec<String> {
         for (number, first) in &self.alike {
-            ranking.questions[*number].judged_by = Some(self.name(*first).to_owned());
+            cases[*number].judged_by = Some(self.name(*first).to_owned());
         }
         for (group, number) in self.groups.iter().flat_map(|group| group.iter().map(move |number| (group, number))) {
             let others = group.iter().filter(|other| *other != number);
-            ranking.questions[*number].drained_with = others.map(|other| self.name(*other).to_owned()).collect();
+            cases[*number].drained_with = others.map(|other| self.name(*other).to_owned()).collect();
         }
         let together = count(self.groups.iter().map(Vec::len).sum(), "node");
         let sentences = [
@@ -279,14 +291,42 @@ impl<'s> Shortcuts<'s> {
             ),
         ];
         let said = sentences.into_iter().filter(|(number, _)| *number > 0);
-        ranking.assumptions.extend(said.map(|(_, sentence)| format!("{sentence} (--exact simulates each)")));
+        let said =
+            said.map(|(_, sentence)| sentence).chain(self.side_by_side.as_ref().and_then(|it| it.disclose(cases)));
+        said.map(|sentence| format!("{sentence} (--exact simulates each)")).collect()
     }
+}
+
+/// Whether it matters on which node each new pod lands.
+fn depends_on_places(run: &ObservedRun) -> bool {
+    let platform = |(_, node): (&Key, &Object)| {
+        ["kubernetes.io/os", "kubernetes.io/arch"].map(|it| node.meta().label(it).cloned())
+    };
+    let platforms: SortedSet<_> = run.all(Kind::Node).map(platform).collect();
+    // With several platforms, or with the scenario's own load, it matters where each pod lands.
+    let plan = &run.experiment.plan;
+    let has_own_load = plan.has_calls() || (!run.experiment.has_test_traffic && !plan.traffic.is_empty());
+    // The scheduler does not know that a node may lack addresses or the network agent. A group
+    // that cordons such a node would keep the pods of its other nodes away from it.
+    let network = &plan.pod_network;
+    let may_lack_network =
+        network.is_agent_required || network.addresses_per_node.is_some() || !network.addresses_per_zone.is_empty();
+    platforms.len() > 1 || has_own_load || may_lack_network
+}
+
+/// The nodes that run a part of the simulated control plane, or a client.
+pub(super) fn busy_nodes(plan: &Plan) -> SortedSet<&str> {
+    let clients = plan.traffic.iter().map(|source| &source.from);
+    let busy = [&plan.etcd, &plan.api_servers, &plan.managers, &plan.schedulers].into_iter().chain(clients);
+    let busy: SortedSet<_> = busy.flatten().collect();
+    let busy = plan.nodes.iter().filter(|node| busy.contains(&node.machine));
+    busy.map(|node| &*node.shape.name).collect()
 }
 
 /// The pods of each node with their workloads, in the order of their keys.
 type PodsByNode<'r> = SortedMap<&'r str, Vec<(&'r Key, &'r Pod)>>;
 
-fn pods_by_node<'r>(run: &'r ObservedRun) -> PodsByNode<'r> {
+pub(super) fn pods_by_node<'r>(run: &'r ObservedRun) -> PodsByNode<'r> {
     let mut pods = PodsByNode::new();
     for (key, pod) in state::pods(run.observer()) {
         let owner = run.observer().workload_of_pod(key).unwrap_or(key);
@@ -296,7 +336,7 @@ fn pods_by_node<'r>(run: &'r ObservedRun) -> PodsByNode<'r> {
 }
 
 /// Whether a drain evicts the pod.
-fn moves(owner: &Key, pod: &Pod) -> bool {
+pub(super) fn moves(owner: &Key, pod: &Pod) -> bool {
     owner.kind() != Kind::DaemonSet && !pod.is_mirror()
 }
 
@@ -317,12 +357,12 @@ fn likeness(node: &clustersim_objects::Node, pods: &[(&Key, &Pod)]) -> String {
     json!([Vec::from_iter(labels), spec.taints, spec.unschedulable, node.status.allocatable, pods]).to_string()
 }
 
-fn is_hard(spread: &TopologySpreadConstraint) -> bool {
+pub(super) fn is_hard(spread: &TopologySpreadConstraint) -> bool {
     spread.when_unsatisfiable == WhenUnsatisfiable::DoNotSchedule
 }
 
 /// Whether the places of other workloads' pods, or cordons, may open nodes to this pod.
-fn depends_on_others(pod: &Pod, owner: Option<&Object>) -> bool {
+pub(super) fn depends_on_others(pod: &Pod, owner: Option<&Object>) -> bool {
     let affinity = pod.spec.affinity.as_ref();
     let mut apart = affinity.and_then(|it| it.pod_anti_affinity.as_ref()).into_iter().flat_map(|it| &it.required);
     let own = owner.and_then(Object::workload).and_then(|it| it.selector);

@@ -73,7 +73,7 @@ fn about_the_run(run: &ObservedRun) -> Vec<String> {
     let (experiment, mut all) = (run.experiment, Vec::new());
     let (traffic, ends) = (&experiment.plan.traffic, run.touched.values().any(|it| !it.ended.is_empty()));
     if ends && experiment.lacks("PodDisruptionBudget") {
-        all.push("no workload has a disruption budget that the dump lacks".to_owned());
+        all.push("no workload has a PodDisruptionBudget that the dump lacks".to_owned());
     }
     if !run.lost_nodes.is_empty() {
         let who = if experiment.plan.is_autoscaled() { "only the autoscaler" } else { "nothing" };
@@ -147,6 +147,6 @@ fn about_objects(run: &ObservedRun) -> Vec<Premise> {
         selections::relabelled(run),
         load::autoscalers(run),
         given("{} can lose the data in emptyDir volumes", ended(&has_local_data)),
-        given("the successors of unhealthy pods of {} start normally, if their image can be pulled", unhealthy),
+        given("the replacements of unhealthy pods of {} start normally, if their image can be pulled", unhealthy),
     ]
 }

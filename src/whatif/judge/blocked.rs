@@ -85,7 +85,8 @@ fn held_by_budgets(run: &ObservedRun, drain: &Drain) -> Option<Explanation> {
 fn held_by(run: &ObservedRun, key: &Key, budget: &PodDisruptionBudget, pods: usize) -> Explanation {
     let (status, workloads) = (&budget.status, run.behind(key));
     let (name, pods) = (path_name(key), if pods == 1 { "pod" } else { "pods" });
-    let needs = format!("budget {name} needs {} of {} replicas", status.desired_healthy, status.expected_pods);
+    let needs =
+        format!("PodDisruptionBudget {name} needs {} of {} replicas", status.desired_healthy, status.expected_pods);
     if status.desired_healthy < status.expected_pods {
         let why = workloads.iter().find_map(|workload| why_missing(run, workload)).unwrap_or_default();
         let (healthy, colon) = (status.current_healthy, if why.cause.is_empty() { "" } else { ": " });
@@ -112,7 +113,7 @@ fn refused_growth(run: &ObservedRun, key: &Key) -> Option<Finding> {
     if new.request() <= old.request() || stored.is_some_and(|class| class.to_json()["allowVolumeExpansion"] == true) {
         return None;
     }
-    let why = Explanation::new("only a claim whose StorageClass has allowVolumeExpansion can grow");
+    let why = Explanation::new("only a PersistentVolumeClaim whose StorageClass has allowVolumeExpansion can grow");
     let why =
         if stored.is_none() && !class.name().is_empty() { why.unsure(&format!("{class} is not known")) } else { why };
     Some(Finding::new(Class::Blocked, key, format!("the growth of {key} is refused"), why))

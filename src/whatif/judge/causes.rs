@@ -21,7 +21,7 @@ use crate::change::experiment::PlannedChange;
 use crate::run::troubles::unheard_node;
 use crate::run::{ObservedRun, state};
 
-const LACKS_VOLUMES: &str = "the dump lacks claims or StorageClasses";
+const LACKS_VOLUMES: &str = "the dump lacks PersistentVolumeClaims or StorageClasses";
 
 /// Why a workload lacks pods at the end. `None` if no pod is known to wait for anything.
 pub fn why_missing(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
@@ -121,6 +121,7 @@ fn why_pending(run: &ObservedRun, workload: &Key, pending: &[&Pod], obstacle: &O
     let is_about_claim = |reason: &Unfit| matches!(reason, Unfit::UnboundClaim | Unfit::NoClaim(_));
     let reasons = match obstacle {
         _ if may_exist(run, pod, obstacle) => return why.unsure(NO_DUMP),
+        _ if run.experiment.lacks("Node") => return why.unsure("the nodes are not known"),
         Obstacle::Gated(_) => return why.unsure("the controller that removes the gates is not modelled"),
         Obstacle::Untried { scheduler: Some(other) } => {
             return Explanation::new(subject).unsure(&format!("the scheduler {other} is not modelled"));
@@ -203,7 +204,8 @@ fn why_refused(run: &ObservedRun, workload: &Key, obstacle: &Obstacle) -> Explan
 /// them. Empty if a single change explains every loss.
 fn behind_worst_loss<'r>(run: &'r ObservedRun, workload: &Key) -> Vec<&'r Entry> {
     let troubles = run.troubles();
-    let is_open = run.begun.len() > 1 || troubles.has_new_unheard || run.experiment.plan.has_calls();
+    let are_chained = run.begun.len() > 1 && run.experiment.side_by_side.is_empty();
+    let is_open = are_chained || troubles.has_new_unheard || run.experiment.plan.has_calls();
     let worst = troubles.worst_losses.get(workload).filter(|_| is_open);
     worst.map_or_else(Vec::new, |(_, position)| causes(run.record(), &run.recorder().facts()[*position]))
 }
@@ -265,7 +267,9 @@ pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
         }
     } else if is_updated {
         let most = count(state::max_unavailable(new, new.pods()) as usize, "pod");
-        Explanation::new(format!("the roll-out of {name} takes up to {most} at a time, and asks no budget"))
+        Explanation::new(format!(
+            "the roll-out of {name} takes up to {most} at a time, and asks no PodDisruptionBudget"
+        ))
     } else {
         let why = Explanation::new(format!("\"{by}\" ends {} of {name}", count(touched.ended.len(), "pod")));
         if touched.is_evicted && !run.has_budget(new) {

@@ -46,7 +46,7 @@ pub fn describe(run: &ObservedRun) -> Vec<String> {
         let unbound = run.pods(key).filter(|pod| pod.node.is_none() && pod.is_active()).count().min(replaced);
         let counts = [
             (replaced - unbound, "replaced"),
-            (unbound, "with a Pending successor"),
+            (unbound, "with a Pending replacement pod"),
             (touched.created - replaced, "added"),
             (touched.ended.len() - replaced, "ended"),
         ];

@@ -31,7 +31,7 @@ pub fn judge(run: &ObservedRun, without: &Measured) -> Vec<Finding> {
     let (mut found, mut failing) = (Vec::from_iter(control_plane::stopped(run)), Vec::new());
     for pod in run.measured.lost_pods.difference(&without.lost_pods) {
         let why = why_fewer(run, pod).unwrap_or_else(|| Explanation::new("no controller creates it again"));
-        let summary = format!("the pod {} is lost for good", path_name(pod));
+        let summary = format!("the pod {} is lost permanently", path_name(pod));
         found.push(Finding::new(Class::LostPod, pod, summary, why).affecting(pod, &[]).down_for(LOST_POD));
     }
     // The smallest share of ready pods comes first. Among equal shares, StatefulSets come first.
@@ -97,10 +97,16 @@ fn missing_replicas(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Ga
     // Pods that a change asks for in vain block it. Only those that ran before are harm.
     let expected = wanted.saturating_sub(missing_anyway(run, without, key));
     let expected = if run.goals.contains(key) { expected.min(peak) } else { expected };
-    // A lost node needs no pod of a DaemonSet.
+    // A lost node needs no pod of a DaemonSet, and neither does one that was dead before.
+    let was_on_dead_node = |pod: &Pod| {
+        let node = pod.node.as_ref().and_then(|name| run.old(&Key::node(name))?.as_node());
+        node.is_some_and(|node| !node.is_ready())
+    };
     let is_needless = key.kind() == Kind::DaemonSet
         && run.tally(key).current >= wanted
-        && run.pods(key).all(|pod| pod.is_ready() || !pod.is_active() || run.is_on_lost_node(pod));
+        && run
+            .pods(key)
+            .all(|pod| pod.is_ready() || !pod.is_active() || run.is_on_lost_node(pod) || was_on_dead_node(pod));
     let flaps = !run.touched.contains_key(key) && without.gauges.get(key).is_some_and(|it| it.levels.len() > 1);
     if ready >= expected || is_needless || flaps {
         return None;
@@ -171,7 +177,7 @@ fn below_budget(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Gauge)
         _ => path_name(key),
     };
     let (pods, needed) = (count(dip.lowest.ready as usize, "ready pod"), dip.lowest.needed);
-    let summary = format!("{name} falls to {pods} {}, and its budget needs {needed}", how_long(dip));
+    let summary = format!("{name} falls to {pods} {}, and its PodDisruptionBudget needs {needed}", how_long(dip));
     Some(Finding::new(Class::BelowBudget, key, summary, why_dip(run, &workloads)).affecting(key, &workloads))
 }
 
@@ -210,7 +216,7 @@ fn selects_nothing(run: &ObservedRun, service: &Object) -> Option<Explanation> {
     }
     let labels = wanted(selector, key.namespace(), &pod_labels(objects()));
     let why = Explanation::new(format!("no pod has the labels {labels}"));
-    Some(why.instead("give the pods these labels first, and change the selector afterwards"))
+    Some(why.instead("correct the selector; if it is meant so, give the pods these labels first"))
 }
 
 /// A Service whose target port no container has any more. Simulated requests ignore ports.

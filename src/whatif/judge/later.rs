@@ -43,12 +43,13 @@ pub fn blocking_budgets(run: &ObservedRun) -> Vec<Finding> {
         let selector = |it: &Object| it.as_pod_disruption_budget().map(|it| it.spec.selector.clone());
         let selects_anew = is_written && run.old(key).map(selector) != Some(selector(budget));
         let why = if is_new {
-            let cause = format!("the budget {} allows no eviction, even if all pods are ready", path_name(key));
+            let cause =
+                format!("the PodDisruptionBudget {} allows no eviction, even if all pods are ready", path_name(key));
             Explanation::new(cause).instead(Remedy::RelaxBudget { budget: key.clone() })
         } else if let Some(other) = selects_anew.then(other).flatten() {
-            let both = format!("the budgets {} and {}", path_name(key), path_name(other));
+            let both = format!("the PodDisruptionBudgets {} and {}", path_name(key), path_name(other));
             Explanation::new(format!("{both} select the same pods, and the API server evicts no such pod"))
-                .instead("give each pod only one budget")
+                .instead("give each pod only one PodDisruptionBudget")
         } else {
             found.extend(useless_budget(run, key, budget));
             continue;

@@ -92,6 +92,11 @@ pub(crate) fn judge(run: &ObservedRun, without: &Measured, alone: Option<&Alone>
         found.extend(later::hidden_roll_outs(run));
         found.extend(autoscaled::spot::judge(run));
     }
+    if run.experiment.excuses_budgets {
+        for finding in found.iter_mut().filter(|finding| finding.would_be == Class::BelowBudget) {
+            finding.class = Class::Dip;
+        }
+    }
     inputs::locate(run, &mut found);
     (found, assumed)
 }

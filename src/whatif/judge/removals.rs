@@ -63,7 +63,7 @@ pub fn assumptions(run: &ObservedRun) -> Vec<Assumption> {
     let all = [
         Assumption::naming("nothing prunes {}, which only the old manifests have", staying),
         Assumption::naming("no program reads the deleted {} through the API", unnamed.map(|it| &it.key)),
-        Assumption::naming("a successor with a new name takes the place of {}", replaced.iter().map(|it| &it.key)),
+        Assumption::naming("a replacement with a new name takes the place of {}", replaced.iter().map(|it| &it.key)),
         Assumption::naming("the Helm chart still has {}", alone),
     ];
     all.into_iter().flatten().collect()

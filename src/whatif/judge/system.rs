@@ -70,9 +70,9 @@ fn removed_component(run: &ObservedRun, key: &Key, old: &Object) -> Option<Findi
             Explanation::new(effect).unsure(&format!("whether {} takes over is not known", path_name(other)))
         }
         None if key.kind() == Kind::DaemonSet => {
-            Explanation::new(effect).instead("keep it until its successor runs on every node")
+            Explanation::new(effect).instead("keep it until its replacement runs on every node")
         }
-        None => Explanation::new(effect).instead("keep it until its successor runs"),
+        None => Explanation::new(effect).instead("keep it until its replacement runs"),
     };
     Some(Finding::of_workload(Class::SystemComponent, key, format!("{what}, {name}, {fate}"), why))
 }

@@ -170,7 +170,7 @@ fn absent_kinds(run: &ObservedRun) -> Option<Finding> {
     let webhooks = ["ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"];
     // The kinds, their name, whether they matter, and why.
     let kinds: [(&[&str], &str, bool, &str); 9] = [
-        (&["PodDisruptionBudget"], "disruption budgets", evicts, "a budget could block the drain"),
+        (&["PodDisruptionBudget"], "PodDisruptionBudgets", evicts, "a budget could block the drain"),
         (&["Pod"], "pods", creates || takes_nodes, "the nodes may run further pods"),
         (&webhooks, "webhooks", creates, "a webhook could refuse or change the new pods"),
         (&["ResourceQuota"], "quotas", creates, "a quota could refuse the new pods"),

@@ -1,6 +1,7 @@
 //! An answer as text, Markdown, picture and page.
 
 mod calls;
+pub mod check_up;
 pub mod markdown;
 mod nodes;
 pub mod page;

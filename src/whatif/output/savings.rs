@@ -315,7 +315,7 @@ impl Savings {
         let mut own = cells(row);
         own[1] = saves(row, self.total_saving(row));
         let cells = [risk.to_owned()].into_iter().chain(self.shown_cells(own)).map(|text| vec![text]).collect();
-        TableRow { tone, cells, details: paragraphs(row), code: String::new() }
+        TableRow { tone, cells, details: paragraphs(row), ..TableRow::default() }
     }
 
     /// Without prices, a table has no columns with dollars.

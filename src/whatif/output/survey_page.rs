@@ -28,9 +28,17 @@ impl Survey {
             let verdict = vec![word(point.verdict).to_owned()];
             let cells = vec![verdict, texts.collect(), some(&point.found_in, MOST_NAMES)];
             let case = &ranking.questions[point.question];
-            let details =
-                case.findings.iter().take(MOST_NAMES).map(|it| format!("{}: {}", case.name, it.summary)).collect();
-            TableRow { tone: tone(point.verdict), cells, details, code: point.finding.patch.clone() }
+            let mut details = Vec::from_iter(
+                case.findings.iter().take(MOST_NAMES).map(|it| format!("{}: {}", case.name, it.summary)),
+            );
+            details.push(format!("For the page of this case, replace --each by {}", self.option(point.question)));
+            TableRow {
+                tone: tone(point.verdict),
+                cells,
+                details,
+                code: point.finding.patch.clone(),
+                ..TableRow::default()
+            }
         };
         page.table = (!ranking.weak_points.is_empty()).then(|| Table {
             title: "Weak points".to_owned(),

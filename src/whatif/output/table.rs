@@ -10,7 +10,7 @@ use crate::answer::Verdict;
 use crate::each::{By, Each, Ranking, WeakPoint};
 
 /// The columns of a line. Longer text goes on in the next line.
-const WIDTH: usize = 120;
+pub(super) const WIDTH: usize = 120;
 /// The widest column of names. The middle of a longer name is left out.
 const NAME_WIDTH: usize = 34;
 /// The rows, and the names in a list, that are shown without `--verbose`.
@@ -108,7 +108,7 @@ fn host(name: &str) -> &str {
 }
 
 /// Breaks text into lines. All but the first begin with `indent` spaces.
-pub(super) fn wrapped(text: &str, width: usize, indent: usize) -> Vec<String> {
+pub fn wrapped(text: &str, width: usize, indent: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in printable(text).split(' ') {
         match lines.last_mut() {
@@ -116,6 +116,15 @@ pub(super) fn wrapped(text: &str, width: usize, indent: usize) -> Vec<String> {
             Some(_) => lines.push(format!("{:indent$}{word}", "")),
             None => lines.push(word.to_owned()),
         }
+    }
+    lines
+}
+
+/// The wrapped entries of a list, the first one behind the title.
+pub(super) fn titled(title: &str, entries: &[String]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for text in entries.iter().flat_map(|entry| wrapped(entry, WIDTH - title.len() - 1, 2)) {
+        lines.push(format!("{:1$} {text}", if lines.is_empty() { title } else { "" }, title.len()));
     }
     lines
 }
@@ -147,11 +156,7 @@ pub fn text(ranking: &Ranking, verbose: bool) -> String {
         ("Accepted, but not found:", joined(&ranking.unmatched)),
         ("Safe:", joined(safe)),
     ] {
-        for (number, entry) in entries.iter().enumerate() {
-            let margin = |is_first: bool| format!("{:1$}", if is_first { title } else { "" }, title.len());
-            let entry = wrapped(entry, WIDTH - title.len() - 1, 2).into_iter().enumerate();
-            lines.extend(entry.map(|(line, text)| format!("{} {text}", margin(number + line == 0))));
-        }
+        lines.extend(titled(title, &entries));
     }
     lines.iter().map(|line| format!("{line}\n")).collect()
 }

@@ -3,6 +3,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `simulation`, `motion` | begins each change when the cluster is steady, and ends the run |
+//! | `warm_up` | the steady cluster that the questions of a survey share |
 //! | `observed`, `state`, `coverage`, `troubles` | the objects of a run, and the effects of the changes on them |
 //! | `gauges`, `requests` | what is measured in both runs |
 //! | `unchanged`, `trial` | the run without the changes, and variants of an experiment |
@@ -24,6 +25,7 @@ pub(crate) mod state;
 mod trial;
 pub(crate) mod troubles;
 mod unchanged;
+pub(crate) mod warm_up;
 pub(crate) mod watch;
 
 pub(crate) use observed::{Measured, ObservedRun};
@@ -82,6 +84,10 @@ impl SharedSeeds {
         SharedSeeds(seeds.iter().map(|seed| (*seed, SharedRun::new(questions))).collect())
     }
 
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+
     /// Answers a question on the current threads. `is_asked`: the user gets its findings.
     pub fn answer(&self, experiment: &Experiment, is_asked: bool) -> Result<Answer, NoAnswer> {
         let compare = |(seed, shared): &(u64, SharedRun)| {
@@ -96,13 +102,13 @@ impl SharedSeeds {
 pub fn record(experiment: &Experiment, seed: u64) -> Result<Record, NoAnswer> {
     let plan = Plan { seed, ..experiment.plan.clone() };
     let postpones = experiment.postpones_removals(Alone::simulate(experiment, &plan)?.as_ref());
-    Ok(Simulation::run(experiment, &plan, &|simulation| simulation.make_changes(postpones))?.0.simulator.finish())
+    Ok(Simulation::run_seed(experiment, seed, &|simulation| simulation.make_changes(postpones))?.0.simulator.finish())
 }
 
 fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<SeedResult, NoAnswer> {
     let plan = Plan { seed, ..experiment.plan.clone() };
     let alone = shared.alone(experiment, &plan)?;
-    let (mut with, start) = Simulation::run(experiment, &plan, &|simulation| {
+    let (mut with, start) = Simulation::run_seed(experiment, seed, &|simulation| {
         let start = unchanged::Start::new(&simulation.run);
         simulation.make_changes(experiment.postpones_removals(alone)).map(|()| start)
     })?;

@@ -26,7 +26,7 @@ pub enum Motion {
 
 /// The objects that may be in motion. An object that is found still stays out until it changes, or
 /// until a node comes, goes or changes its state.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Restless {
     /// Whether `pods` and `workloads` have all that are not still.
     is_complete: bool,

@@ -39,6 +39,8 @@ pub struct Measured {
     pub lost_pods: SortedSet<Key>,
     /// When each change began.
     pub marks: Vec<Time>,
+    /// The workloads that lack pods or are still rolling out before the first change.
+    pub unsettled: Vec<Key>,
 }
 
 /// The pods of one workload that the changes have touched.
@@ -63,7 +65,7 @@ pub struct ObservedRun<'e> {
     /// The end of the last second in which a request has failed.
     pub(super) last_failure: Option<Time>,
     /// The number of facts that were read.
-    read: usize,
+    pub(super) read: usize,
     /// The facts that the changes have caused.
     effects: Set<FactId>,
     /// When something was last under way.
@@ -301,6 +303,9 @@ impl<'e> ObservedRun<'e> {
         self.unhealthy = nodes.map(|(key, _)| format!("node {} (not Ready)", key.name())).collect();
         for (key, object) in state::workloads(observer) {
             let tally = observer.tally(key);
+            if tally.ready < tally.wanted || state::is_rolling(object) {
+                self.measured.unsettled.push(key.clone());
+            }
             if tally.ready < tally.wanted {
                 self.unhealthy.push(format!("{} ({} of {} ready)", path_name(key), tally.ready, tally.wanted));
             } else if state::is_rolling(object) {
@@ -453,7 +458,8 @@ impl<'e> ObservedRun<'e> {
 
     /// The entry of a pod's workload. `None` if the pod had ended before the first change.
     fn touched_with(&mut self, pod: &Key) -> Option<&mut Touched> {
-        let by = &self.begun.last()?.description;
+        let last = &self.begun.last()?.description;
+        let by = self.experiment.side_by_side.get(self.owners.get(pod)?).unwrap_or(last);
         let new = || Touched { by: Name::new(by), ..Touched::default() };
         Some(self.touched.entry(self.owners.get(pod)?.clone()).or_insert_with(new))
     }

@@ -4,9 +4,10 @@
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Name, SortedSet, Time};
-use clustersim_objects::{Key, Kind, Object, Phase, Pod, Uid};
+use clustersim_objects::{Key, Kind, Object, Phase, Pod, PodDisruptionBudget, Uid};
 use clustersim_simulator::engine::Options;
-use clustersim_simulator::engine::plan::Plan;
+use clustersim_simulator::engine::plan::{Action, Drain, Plan};
+use clustersim_simulator::engine::record::steps::pods_left;
 use clustersim_simulator::engine::run::observer::{Changes, Observer};
 use clustersim_simulator::host::sim::Run;
 
@@ -14,6 +15,7 @@ use super::alone::Release;
 use super::gauges::Readings;
 use super::motion::{self, Motion, Restless};
 use super::observed::Touched;
+use super::warm_up::{self, Observations, WarmUpKey};
 use super::{ObservedRun, state};
 use crate::NoAnswer;
 use crate::change::control_plane;
@@ -52,9 +54,27 @@ impl<'e> Simulation<'e> {
         plan: &Plan,
         rest: &dyn Fn(&mut Simulation<'e>) -> Result<T, NoAnswer>,
     ) -> Result<(ObservedRun<'e>, T), NoAnswer> {
+        Simulation::run_from(experiment, &|exact| Simulation::steady(experiment, plan.clone(), exact), rest)
+    }
+
+    /// The same for the experiment's own plan, whose warm-up other questions may share.
+    pub fn run_seed<T>(
+        experiment: &'e Experiment,
+        seed: u64,
+        rest: &dyn Fn(&mut Simulation<'e>) -> Result<T, NoAnswer>,
+    ) -> Result<(ObservedRun<'e>, T), NoAnswer> {
+        Simulation::run_from(experiment, &|exact| Simulation::shared(experiment, seed, exact), rest)
+    }
+
+    fn run_from<T>(
+        experiment: &'e Experiment,
+        steady: &dyn Fn(bool) -> Result<Simulation<'e>, NoAnswer>,
+        rest: &dyn Fn(&mut Simulation<'e>) -> Result<T, NoAnswer>,
+    ) -> Result<(ObservedRun<'e>, T), NoAnswer> {
         let mut exact = experiment.question.exact;
         loop {
-            let mut simulation = Simulation::steady(experiment, plan.clone(), exact)?;
+            let mut simulation = steady(exact)?;
+            simulation.begin_measuring();
             let result = rest(&mut simulation);
             if exact || !simulation.run.simulator.engine.counting.is_void() {
                 let result = result?;
@@ -66,38 +86,75 @@ impl<'e> Simulation<'e> {
         }
     }
 
+    fn new(run: ObservedRun<'e>, restless: Restless) -> Simulation<'e> {
+        let readings = Readings::new(run.experiment);
+        Simulation { run, ignored: SortedSet::new(), restless, timed: Vec::new(), readings }
+    }
+
+    /// A copy of the steady cluster of an earlier question, or else a new one.
+    fn shared(experiment: &'e Experiment, seed: u64, exact: bool) -> Result<Simulation<'e>, NoAnswer> {
+        let simulate = || Simulation::steady(experiment, Plan { seed, ..experiment.plan.clone() }, exact);
+        let Some(plan) = experiment.shared_plan.clone() else { return simulate() };
+        let key = WarmUpKey { plan, seed, has_losses: experiment.losses() > 0, counts_heartbeats: !exact };
+        if let Some((simulator, seen)) = warm_up::copy(&key) {
+            let mut run = ObservedRun::new(experiment, simulator);
+            run.read = seen.facts_read;
+            run.last_failure = seen.last_failure;
+            run.last_motion = seen.last_motion;
+            run.was_steady = seen.was_steady;
+            run.refused_base = seen.refused_base;
+            run.watch = seen.watch;
+            return Ok(Simulation::new(run, seen.restless));
+        }
+        let simulation = simulate()?;
+        let run = &simulation.run;
+        let seen = Observations {
+            facts_read: run.read,
+            last_failure: run.last_failure,
+            last_motion: run.last_motion,
+            was_steady: run.was_steady,
+            refused_base: run.refused_base.clone(),
+            watch: run.watch.clone(),
+            restless: simulation.restless.clone(),
+        };
+        warm_up::keep(key, &run.simulator, seen);
+        Ok(simulation)
+    }
+
     fn steady(experiment: &'e Experiment, plan: Plan, exact: bool) -> Result<Simulation<'e>, NoAnswer> {
         let mut simulator = Run::new(plan, Options { exact: experiment.question.exact, ..Options::default() });
         if !exact {
-            simulator.count_heartbeats(experiment.changes.iter().filter(|change| change.loss.is_some()).count());
+            // The last loss says that it is the last, so the warm-up suits any number of them.
+            simulator.count_heartbeats(if experiment.losses() > 0 { usize::MAX } else { 0 });
         }
         simulator.engine.actors.observer.collect_changes();
         if experiment.keeps_nodes_at_first() {
             simulator.run_until(experiment.plan.start);
             simulator.keep_nodes(true);
         }
-        let (run, readings) = (ObservedRun::new(experiment, simulator), Readings::new(experiment));
-        let mut simulation =
-            Simulation { run, ignored: SortedSet::new(), restless: Restless::default(), timed: Vec::new(), readings };
+        let mut simulation = Simulation::new(ObservedRun::new(experiment, simulator), Restless::default());
         simulation.warm_up()?;
         Ok(simulation)
     }
 
-    /// Lets the cluster settle, with the base if there is one, and begins to measure.
+    /// Lets the cluster settle, with the base if there is one.
     fn warm_up(&mut self) -> Result<(), NoAnswer> {
         self.run.was_steady = self.settle(CALM, self.run.experiment.ready_at + WARM_UP)?;
         if let Some(base) = self.run.experiment.base {
             let limit = self.run.now() + WARM_UP;
-            self.run_step(base, limit)?;
+            self.run_steps(&[base], limit)?;
             self.run.was_steady = self.settle(CALM, limit)?;
             self.run.refused_base = self.run.steps.remove(&base).flatten().and_then(Result::err);
         }
+        Ok(())
+    }
+
+    fn begin_measuring(&mut self) {
         self.run.begin_measuring();
         let (now, observer) = (self.run.now(), self.run.simulator.engine.actors.observer());
         let moving = state::pods(observer).filter(|(key, pod)| motion::of_pod(observer, key, pod) != Motion::Still);
         self.ignored = moving.map(|(_, pod)| pod.meta.uid.clone()).collect();
         self.readings.read(&mut self.run.measured.gauges, &Changes::default(), now, observer, &self.run.before);
-        Ok(())
     }
 
     /// Simulates the run without the changes.
@@ -142,23 +199,10 @@ impl<'e> Simulation<'e> {
         if !postpones {
             self.free_autoscalers();
         }
-        let mut goes_on = true;
-        for change in experiment.changes.iter().filter(|change| time(change).is_none()) {
-            if !goes_on {
-                self.run.skipped.push(change);
-                continue;
-            }
-            if change.notice().is_some() && !self.run.begun.is_empty() {
-                // The spot nodes of the earlier changes may be still to come.
-                self.free_autoscalers();
-                self.settle_with_autoscalers(limit)?;
-            }
-            self.begin_change(change);
-            self.await_interruption(change)?;
-            for step in &change.steps {
-                goes_on = goes_on && self.run_step(*step, limit)?;
-            }
-            goes_on &= self.settle(CALM, limit)?;
+        if experiment.side_by_side.is_empty() {
+            self.change_in_turn(experiment.changes.iter().filter(|change| time(change).is_none()).collect(), limit)?;
+        } else {
+            self.change_side_by_side(limit)?;
         }
         if postpones {
             self.run_until(self.timed.iter().map(|(at, _)| *at + TICK).fold(begin, Time::max))?;
@@ -174,6 +218,38 @@ impl<'e> Simulation<'e> {
         self.run.is_steady = self.settle_with_autoscalers(limit)?;
         self.run.end_measuring();
         Ok(())
+    }
+
+    fn change_in_turn(&mut self, changes: Vec<&'e PlannedChange>, limit: Time) -> Result<(), NoAnswer> {
+        let mut goes_on = true;
+        for change in changes {
+            if !goes_on {
+                self.run.skipped.push(change);
+                continue;
+            }
+            if change.notice().is_some() && !self.run.begun.is_empty() {
+                // The spot nodes of the earlier changes may be still to come.
+                self.free_autoscalers();
+                self.settle_with_autoscalers(limit)?;
+            }
+            self.begin_change(change);
+            self.await_interruption(change)?;
+            for step in &change.steps {
+                goes_on = goes_on && self.run_steps(&[*step], limit)?;
+            }
+            goes_on &= self.settle(CALM, limit)?;
+        }
+        Ok(())
+    }
+
+    fn change_side_by_side(&mut self, limit: Time) -> Result<(), NoAnswer> {
+        let mut steps = Vec::new();
+        for change in &self.run.experiment.changes {
+            self.begin_change(change);
+            steps.extend(&change.steps);
+        }
+        self.run_steps(&steps, limit)?;
+        self.settle(CALM, limit).map(drop)
     }
 
     /// Simulates losses one after another, while the autoscalers only add nodes.
@@ -205,6 +281,9 @@ impl<'e> Simulation<'e> {
         let nodes = self.run.simulator.nodes().filter(|node| machines.contains(&node.machine));
         self.run.lost_nodes.extend(nodes.map(|node| node.shape.name.clone()));
         self.run.simulator.add_fault(control_plane::fault(&self.run.experiment.plan, fault, &self.run.lost_nodes));
+        if self.run.begun.iter().filter(|change| change.loss.is_some()).count() == self.run.experiment.losses() {
+            self.run.simulator.engine.counting.expect_no_further_faults();
+        }
         self.readings.lose(&self.run.lost_nodes, self.run.simulator.engine.actors.observer());
         for (key, pod) in state::pods(self.run.simulator.engine.actors.observer()) {
             if pod.node.as_ref().is_some_and(|node| self.run.lost_nodes.contains(node)) {
@@ -215,15 +294,19 @@ impl<'e> Simulation<'e> {
         }
     }
 
-    /// Simulates until a step has ended. Returns whether it succeeded.
-    fn run_step(&mut self, step: u32, limit: Time) -> Result<bool, NoAnswer> {
+    /// Begins the steps at once, and simulates until they end. Returns whether all succeeded.
+    fn run_steps(&mut self, steps: &[u32], limit: Time) -> Result<bool, NoAnswer> {
         let version = |run: &ObservedRun, key: &Key| run.observer().get(key).map(|stored| Arc::clone(&stored.object));
-        let targets = targets(self.run.experiment.action(step));
+        let targets = Vec::from_iter(steps.iter().flat_map(|step| targets(self.run.experiment.action(*step))));
         let versions: Vec<Option<Arc<Object>>> = targets.iter().map(|key| version(&self.run, key)).collect();
-        self.run.steps.insert(step, None);
-        self.run.simulator.begin_step(step);
-        while self.run.steps[&step].is_none() && self.run.now() < limit && !self.is_stuck(step) {
-            self.tick()?;
+        for step in steps {
+            self.run.steps.insert(*step, None);
+            self.run.simulator.begin_step(*step);
+        }
+        for step in steps {
+            while self.run.steps[step].is_none() && self.run.now() < limit && !self.is_stuck(*step) {
+                self.tick()?;
+            }
         }
         for (key, old) in targets.into_iter().zip(versions) {
             let new = version(&self.run, &key);
@@ -240,7 +323,7 @@ impl<'e> Simulation<'e> {
                 self.run.written.insert(key);
             }
         }
-        Ok(self.run.steps[&step] == Some(Ok(())))
+        Ok(steps.iter().all(|step| self.run.steps[step] == Some(Ok(()))))
     }
 
     /// Whether nothing changes any more, so that a step would wait for ever.
@@ -248,6 +331,9 @@ impl<'e> Simulation<'e> {
         let (now, experiment) = (self.run.now(), self.run.experiment);
         let delay = experiment.action(step).provisioning();
         let since = self.run.last_motion.max(self.run.last_effect).max(experiment.own_end.unwrap_or(Time::ZERO));
+        if now >= since + CALM && self.timed.is_empty() && self.is_held_permanently(step) {
+            return true;
+        }
         if now < since + delay + CALM_WITH_RETRIES || !self.timed.is_empty() {
             return false;
         }
@@ -262,6 +348,34 @@ impl<'e> Simulation<'e> {
             self.run.last_motion = now;
         }
         !moves
+    }
+
+    /// Whether a drain waits only for budgets that allow no eviction even with all their pods. In a
+    /// dump, nothing adds replicas, so it needs no time for retries.
+    fn is_held_permanently(&mut self, step: u32) -> bool {
+        let experiment = self.run.experiment;
+        let Action::Drain(drain) = experiment.action(step) else { return false };
+        let is_due = self.run.now().since(self.run.measured.begin).nanos().is_multiple_of(CHECK.nanos());
+        if !is_due || experiment.question.exact || experiment.plan.imported.is_none() || experiment.plan.is_autoscaled()
+        {
+            return false;
+        }
+        let (held, _) = pods_left(drain, self.run.observer());
+        let is_tight = |budget: &PodDisruptionBudget| budget.status.desired_healthy >= budget.status.expected_pods;
+        let observer = self.run.simulator.engine.actors.observer();
+        !held.is_empty()
+            && held.values().all(|(budget, _)| is_tight(budget))
+            && self.restless.motion(observer, &self.run.lost_nodes, &self.ignored) == Motion::Still
+            && !self.may_end_soon(drain)
+    }
+
+    /// Whether a node has a pod of a Job.
+    fn may_end_soon(&self, drain: &Drain) -> bool {
+        let observer = self.run.observer();
+        state::pods(observer).any(|(key, pod)| {
+            pod.node.as_ref() == Some(&drain.node)
+                && observer.workload_of_pod(key).is_some_and(|owner| owner.kind().is_finite())
+        })
     }
 
     /// Simulates until the cluster is steady, and returns whether it is. `with_retries` is how long

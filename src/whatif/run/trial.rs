@@ -10,17 +10,24 @@ use crate::judge::About;
 impl Experiment {
     /// A copy whose findings lead to no further trials.
     pub(crate) fn trial(&self) -> Experiment {
-        Experiment { is_trial: true, keeps_record_of: None, ..self.clone() }
+        Experiment {
+            is_trial: true,
+            side_by_side: Default::default(),
+            keeps_record_of: None,
+            shared_plan: None,
+            ..self.clone()
+        }
     }
 
     /// A copy to which a remedy is applied. It keeps all judges, so the original is its control: a
     /// finding can't vanish because no judge has looked for it.
     pub(crate) fn asked_again(&self) -> Experiment {
-        Experiment { keeps_record_of: None, ..self.clone() }
+        Experiment { keeps_record_of: None, shared_plan: None, ..self.clone() }
     }
 
     /// Adds a change at this position among the others. Returns the subject of findings about it.
     pub(crate) fn insert(&mut self, position: usize, description: &str, actions: Vec<Action>) -> About {
+        self.shared_plan = None;
         let steps = actions.into_iter().map(|action| add_step(&mut self.plan, description, action)).collect();
         let (number, description) = (self.changes.len(), description.to_owned());
         self.changes.insert(position, PlannedChange { number, asked: None, description, steps, loss: None });

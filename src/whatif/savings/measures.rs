@@ -72,7 +72,7 @@ impl Measure {
             Measure::Spot => return "use spot nodes".to_owned(),
         };
         let title = match keeper {
-            Keeper::Budget(budget) => &format!("relax the budget {}", path_name(budget)),
+            Keeper::Budget(budget) => &format!("relax the PodDisruptionBudget {}", path_name(budget)),
             Keeper::PodAnnotation => "unprotect annotated pods",
             Keeper::NodeAnnotation => "unprotect annotated nodes",
             Keeper::LocalStorage => "evict pods with local volumes",

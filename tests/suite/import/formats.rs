@@ -60,7 +60,11 @@ fn all_formats_give_the_same_objects() {
     ]
     .map(Result::unwrap);
     for (number, form) in forms.iter().enumerate() {
-        assert!(form.summary[0].starts_with("5 nodes, 27 running pods, 7 budgets"), "{number}: {:?}", form.summary);
+        assert!(
+            form.summary[0].starts_with("5 nodes, 27 running pods, 7 PodDisruptionBudgets"),
+            "{number}: {:?}",
+            form.summary
+        );
         assert!(text(form).split("  objects:").last() == text(&forms[0]).split("  objects:").last(), "{number}");
     }
 }

@@ -37,7 +37,7 @@ fn each_file_that_gives_no_objects_is_named_in_folders_and_archives() {
         let archive = tar(files.iter().map(|(name, bytes)| (format!("dump/{name}"), &bytes[..])));
         for cluster in [imported(&files), imported(&[("dump.tar".to_owned(), archive)])].map(Result::unwrap) {
             assert!(cluster.warnings.concat().contains(name), "{name}: {:?}", cluster.warnings);
-            assert!(cluster.summary[0].contains("0 budgets"), "{name}");
+            assert!(cluster.summary[0].contains("0 PodDisruptionBudgets"), "{name}");
             let known = start(&cluster, &[]).plan.imported.clone().unwrap().knowledge;
             let is_unknown = known.unknown_kinds(true).any(|kind| kind == "PodDisruptionBudget");
             assert_eq!((known.skipped_files.len() == 1, is_unknown), (is_skipped, lacks_budgets), "{name}");

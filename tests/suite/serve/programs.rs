@@ -121,6 +121,12 @@ fn kubectl_runs_commands_in_containers() {
 }
 
 #[test]
+#[ignore = "kubectl: needs SIM_KUBECTL"]
+fn the_patches_of_a_live_check_up_keep_its_promise() {
+    passes(&["--skip-waits"], &["bash", "tests/serve/check_up.sh"]);
+}
+
+#[test]
 #[ignore = "clients: needs SIM_KUBECTL, and helm in SIM_PROGRAMS"]
 fn helm_installs_upgrades_rolls_back_and_uninstalls() {
     passes(&["--skip-waits"], &["bash", "tests/serve/helm.sh"]);

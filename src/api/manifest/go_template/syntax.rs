@@ -22,6 +22,7 @@ pub enum Block {
 }
 
 /// `$a, $b := COMMAND | COMMAND`. A command is a list of operands, and is never empty.
+#[derive(Clone)]
 pub struct Pipeline {
     pub variables: Vec<String>,
     /// `:=`, not `=`.
@@ -30,6 +31,7 @@ pub struct Pipeline {
 }
 
 /// A term and the fields that follow it.
+#[derive(Clone)]
 pub struct Operand {
     pub term: Term,
     pub fields: Vec<String>,
@@ -37,6 +39,7 @@ pub struct Operand {
     pub place: Range<usize>,
 }
 
+#[derive(Clone)]
 pub enum Term {
     Dot,
     Variable(String),

@@ -57,7 +57,7 @@ type Slots = Vec<u32>;
 ///
 /// Each object is in a slot, which is found by the hash of the key. The sorted indexes only change
 /// when an object is added or removed, or when its owner, node or service changes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Cache {
     slots: ObjectSlots,
     /// All kinds but pods, which are many and rarely listed. A map, because an array over all
@@ -72,7 +72,7 @@ pub struct Cache {
 }
 
 /// The indexes by node, controller, referent, label and claim.
-#[derive(Default, PartialEq)]
+#[derive(Clone, Default, PartialEq)]
 struct Terms {
     /// Sorted by slot. These entries are rarely read, and to keep them in key order, each binding
     /// would have to read the keys of several old pods.

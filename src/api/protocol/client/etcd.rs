@@ -40,7 +40,7 @@ const TRIES_MAX: u32 = 100;
 const WATCH_PAUSE: Duration = Duration::from_millis(100);
 
 /// An output of the client for its actor.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum EtcdOutput<T> {
     /// The response to a `send`. `Timeout` means that there was no response in time; the outcome of
     /// a mutation is then unknown.
@@ -59,6 +59,7 @@ pub enum EtcdOutput<T> {
 ///
 /// A load generator has thousands of clients, and each is used only now and then. The fields that
 /// every request needs are therefore stored together, and the others are boxed.
+#[derive(Clone)]
 pub struct EtcdClient<T> {
     endpoints: SmallVec<[Endpoint; 3]>,
     stream: Box<Stream>,
@@ -84,6 +85,7 @@ pub struct EtcdClient<T> {
     watch_at: Time,
 }
 
+#[derive(Clone)]
 struct Endpoint {
     member: Member,
     link: Link,
@@ -97,6 +99,7 @@ enum Link {
     Open(Conn),
 }
 
+#[derive(Clone)]
 struct Pending<T> {
     token: T,
     operation: Operation,
@@ -110,6 +113,7 @@ struct Pending<T> {
 }
 
 /// Requests sorted by id. There are few, and they are answered nearly in order.
+#[derive(Clone)]
 struct Requests<T>(VecDeque<(u64, Pending<T>)>);
 
 impl<T> Requests<T> {
@@ -148,6 +152,7 @@ impl<T> Requests<T> {
     }
 }
 
+#[derive(Clone)]
 struct Watching {
     /// `start` is the first revision that has not been delivered.
     watch: Watch,

@@ -50,7 +50,7 @@ pub struct EventWrite {
 ///
 /// A kubelet usually reports each reason once for each pod. Such events are neither counted nor
 /// combined, so they are only noted. The caches are built from the notes when first needed.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Correlator {
     /// All events so far, while there are no caches.
     notes: Vec<Report>,
@@ -60,6 +60,7 @@ pub struct Correlator {
 }
 
 /// What the caches need to know about an event.
+#[derive(Clone)]
 struct Report {
     at: Time,
     id: Time,
@@ -95,7 +96,7 @@ impl Report {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Caches {
     /// For each object and type of event: when the component may again write a full burst of
     /// events.
@@ -105,7 +106,7 @@ struct Caches {
 }
 
 /// The events about one object with the same reason.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Similar {
     last: Option<Time>,
     /// The hashes of their messages, the oldest first.
@@ -200,6 +201,7 @@ impl Similar {
 }
 
 /// Counts the events of a process that uses the API group `events.k8s.io`.
+#[derive(Clone)]
 pub struct SeriesCounter {
     series: Map<u64, EventWrite>,
     next_refresh: Time,
@@ -265,6 +267,7 @@ impl SeriesCounter {
 }
 
 /// A map from hashes to values that forgets the entry that was not used for the longest time.
+#[derive(Clone)]
 struct Latest<V> {
     /// Each value with the number of its last use.
     entries: Map<u64, (u64, V)>,

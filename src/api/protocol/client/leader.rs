@@ -76,6 +76,7 @@ pub enum Leadership {
 
 /// A candidate for a lease. `poll` returns the next request; the actor sends it through its session
 /// and passes the response to `answer`.
+#[derive(Clone)]
 pub struct LeaderElector {
     config: LeaderConfig,
     stream: Stream,
@@ -90,6 +91,7 @@ pub struct LeaderElector {
     silent: Option<(Name, Duration)>,
 }
 
+#[derive(Clone)]
 struct Observed {
     revision: Revision,
     meta: Meta,

@@ -25,6 +25,7 @@ const WATCH_SECONDS_MIN: u64 = 300;
 /// A watch that ends earlier than this without an event counts as failed ("very short watch").
 const WATCH_SHORT: Duration = Duration::from_secs(1);
 
+#[derive(Clone)]
 pub(super) struct Reflector {
     pub kind: Kind,
     pub scope: Scope,

@@ -60,7 +60,7 @@ pub enum Reply {
 }
 
 /// An output of a session for its actor.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum SessionOutput<T> {
     /// The response to a `send`. After a successful write, `cause` is the written revision,
     /// otherwise the cause of the request.
@@ -80,6 +80,7 @@ pub struct Informers<'a> {
 /// A client of the Kubernetes API. The actor passes its inputs to `step` or `handle`, calls `wake`
 /// at the `deadline`, and sends requests with `send`. `T` identifies a request in the actor's own
 /// terms.
+#[derive(Clone)]
 pub struct Session<T> {
     server: Address,
     timeout: Duration,
@@ -110,6 +111,7 @@ pub struct Session<T> {
 }
 
 /// The state of the connection.
+#[derive(Clone)]
 enum Link {
     Idle,
     BackOff {
@@ -124,6 +126,7 @@ enum Link {
     },
 }
 
+#[derive(Clone)]
 struct Request<T> {
     token: T,
     verb: Verb,
@@ -139,6 +142,7 @@ struct Request<T> {
     sent: bool,
 }
 
+#[derive(Clone)]
 struct Limiter {
     /// `None` means no limit.
     bucket: Option<TokenBucket>,

@@ -27,6 +27,7 @@ const OVERALL_BURST: u64 = 100;
 
 /// A de-duplicating queue of items `K` for one controller. Take an item with [`WorkQueue::pop`] and
 /// call [`WorkQueue::done`] when it has been processed.
+#[derive(Clone)]
 pub struct WorkQueue<K> {
     queue: VecDeque<K>,
     items: Map<K, Item>,
@@ -41,13 +42,14 @@ pub struct WorkQueue<K> {
 }
 
 /// The state of an item that is dirty, being processed, or both.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Item {
     /// Set if the item has to be processed (again). Holds the cause.
     dirty: Option<Cause>,
     processing: bool,
 }
 
+#[derive(Clone)]
 struct Delayed {
     at: Time,
     sequence: u64,

@@ -280,7 +280,7 @@ pub enum EndpointChange {
 ///
 /// Every effect carries the outbox's current cause. At the start of a step this is the cause of the
 /// input; [`Outbox::because`] and [`Outbox::record`] change it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Outbox {
     effects: VecDeque<(Cause, Effect)>,
     /// The revisions that etcd members applied. They are kept apart from the effects because a run

@@ -13,13 +13,13 @@ use signal_hook::flag;
 
 use super::validate::conclude;
 use crate::real::Validate;
-use crate::{Outcome, lacking, print_errors, print_out};
+use crate::{Outcome, lacking, print_out};
 
 impl Validate {
     /// Each step prints its own errors.
     pub(super) fn on_cluster(&self, kubeconfig: &Path, context: &str) -> Result<Outcome, Outcome> {
         let kubectl = Kubectl::new(kubeconfig, context).map_err(|error| {
-            eprintln!("error: {error}");
+            fail!("{error}");
             if error.kind() == io::ErrorKind::InvalidInput { Outcome::BadInput } else { Outcome::Lacking }
         })?;
         let state = undo_folder().ok_or_else(|| lacking("the undo log needs HOME or XDG_STATE_HOME"))?;
@@ -29,11 +29,10 @@ impl Validate {
             warn_of_leftovers();
             return Ok(Outcome::Held);
         };
-        let source = clustersim_scenario::find(name).map_err(|error| print_errors(&[error]))?;
-        let loaded = clustersim_scenario::load(&source, &self.set).map_err(|errors| print_errors(&errors))?;
+        let (_, loaded) = self.read(name)?;
         let flags = &self.cluster;
         let Some(load_image) = flags.load_image.clone() else {
-            eprintln!("error: --kubeconfig needs --load-image, such as 'kind load image-archive --name test $ARCHIVE'");
+            fail!("--kubeconfig needs --load-image, such as 'kind load image-archive --name test $ARCHIVE'");
             return Err(Outcome::BadInput);
         };
         warn_of_leftovers();
@@ -52,7 +51,7 @@ impl Validate {
             is_interrupted: watch_signals().map_err(lacking)?,
         };
         let validation = cluster::validate(&loaded, &self.wanted(), &options, &|line| eprintln!("{line}"));
-        Ok(conclude(validation, Some(&options.out)))
+        Ok(conclude(validation, Some(&options.out), self.json))
     }
 }
 

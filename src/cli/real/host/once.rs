@@ -29,7 +29,7 @@ impl Real {
         let outcome = match supervisor::run(&loaded.resolved, loaded.plan, &options, &mut |_| {}) {
             Ok(outcome) => outcome,
             Err(error) => {
-                eprintln!("error: {error}");
+                fail!("{error}");
                 return Outcome::Lacking;
             }
         };
@@ -37,7 +37,7 @@ impl Real {
             && let Err(error) = clustersim_report::files::make_folder(out)
                 .and_then(|()| clustersim_report::write_all(&outcome.record, &loaded.resolved, out, false))
         {
-            eprintln!("error: {error}");
+            fail!("{error}");
             return Outcome::Lacking;
         }
         print_out(&clustersim_report::text::summary(&clustersim_report::Report::new(&outcome.record), false));
@@ -51,7 +51,7 @@ impl Real {
             worst / 1_000_000
         ));
         for trouble in &outcome.troubles {
-            eprintln!("error: {trouble}");
+            fail!("{trouble}");
         }
         if outcome.troubles.is_empty() { Outcome::Held } else { Outcome::Lacking }
     }

@@ -70,7 +70,7 @@ pub fn for_plan(plan: &Plan, runtime: &str, links: Links, out: Option<&Path>) ->
     // Random faults may have the same reason many times.
     let unsupported: SortedSet<String> = supervisor::unsupported(plan).into_iter().collect();
     if !unsupported.is_empty() {
-        unsupported.iter().for_each(|why| eprintln!("error: {}: {why}", plan.name));
+        unsupported.iter().for_each(|why| fail!("{}: {why}", plan.name));
         return Err(Outcome::BadInput);
     }
     match fresh(runtime) {
@@ -83,13 +83,13 @@ pub fn for_plan(plan: &Plan, runtime: &str, links: Links, out: Option<&Path>) ->
             if links == LinkMechanism::Kernel
                 && let Err(error) = network::can_create()
             {
-                eprintln!("error: --links: cannot create a network namespace: {error} (--links transport needs none)");
+                fail!("--links: cannot create a network namespace: {error} (--links transport needs none)");
                 return Err(Outcome::Lacking);
             }
             Ok(Options { journals: out.map(|out| out.join("processes")), runtime, links, ..Options::default() })
         }
         Err(error) => {
-            eprintln!("error: {error}");
+            fail!("{error}");
             Err(Outcome::Lacking)
         }
     }

@@ -19,8 +19,8 @@ impl Replay {
             Ok(Ok(replayed)) => replayed,
             Ok(Err(outcome)) => return outcome,
             Err(error) => {
-                eprintln!(
-                    "error: {}: {error} (expected a journal of sim validate --out DIR: DIR/processes/ACTOR/journal-1)",
+                fail!(
+                    "{}: {error} (expected a journal of sim validate --out DIR: DIR/processes/ACTOR/journal-1)",
                     self.journal.display()
                 );
                 return Outcome::BadInput;
@@ -34,7 +34,7 @@ impl Replay {
         match replayed.difference {
             None => Outcome::Held,
             Some(difference) => {
-                eprintln!("error: the replay differs: {difference}");
+                fail!("the replay differs: {difference}");
                 Outcome::Failed
             }
         }

@@ -11,7 +11,7 @@ impl Role {
     pub fn run(self) -> Outcome {
         let mut input = std::io::stdin();
         let Ok(Some(setup)) = frame::next::<Setup>(&mut input) else {
-            eprintln!("error: only sim validate starts this verb; it expects its setup on standard input");
+            fail!("only sim validate starts this verb; it expects its setup on standard input");
             return Outcome::BadInput;
         };
         let plan = match plan_of(&setup) {
@@ -21,7 +21,7 @@ impl Role {
         match role::run(setup, plan, input, std::io::stdout()) {
             Ok(()) => Outcome::Held,
             Err(error) => {
-                eprintln!("error: {error}");
+                fail!("{error}");
                 Outcome::Lacking
             }
         }
@@ -45,7 +45,7 @@ impl Payload {
             None => payload::run(),
         };
         if let Err(error) = result {
-            eprintln!("error: {error}");
+            fail!("{error}");
             return Outcome::Lacking;
         }
         Outcome::Held

@@ -5,10 +5,12 @@ use std::path::Path;
 use clustersim_base::Duration;
 use clustersim_real::supervisor::Options;
 use clustersim_real::{calibrate, interrupt};
+use clustersim_scenario::Source;
 use clustersim_scenario::{Loaded, secrets};
 use clustersim_tools::validate::{self, Profile, ValidationError, ValidationOptions, ValidationProgress, table};
 
 use super::options;
+use crate::input::kinds::{InputKind, explained};
 use crate::real::{Calibrate, Validate};
 use crate::{Outcome, print_errors, print_out};
 
@@ -18,15 +20,11 @@ impl Validate {
             return self.on_cluster(kubeconfig, context).unwrap_or_else(|outcome| outcome);
         }
         let Some(name) = &self.scenario else { return clean() };
-        let source = match clustersim_scenario::find(name) {
-            Ok(source) => source,
-            Err(error) => return print_errors(&[error]),
+        let (source, loaded) = match self.read(name) {
+            Ok(read) => read,
+            Err(outcome) => return outcome,
         };
         interrupt::watch();
-        let loaded = match clustersim_scenario::load(&source, &self.set) {
-            Ok(loaded) => loaded,
-            Err(errors) => return print_errors(&errors),
-        };
         let options = match options::for_plan(&loaded.plan, &self.runtime, self.links, self.out.as_deref()) {
             Ok(options) => options,
             Err(outcome) => return outcome,
@@ -42,13 +40,13 @@ impl Validate {
         let profile = match profile {
             Ok(profile) => profile,
             Err(error) => {
-                eprintln!("error: {error}");
+                fail!("{error}");
                 return if self.profile.is_some() { Outcome::BadInput } else { Outcome::Lacking };
             }
         };
         if let Some(profile) = profile.as_ref().filter(|profile| profile.runtime != options.runtime.name()) {
-            eprintln!(
-                "error: --profile: the profile was measured with the runtime {}, but this run uses {} (expected the same: see --runtime)",
+            fail!(
+                "--profile: the profile was measured with the runtime {}, but this run uses {} (expected the same: see --runtime)",
                 profile.runtime,
                 options.runtime.name()
             );
@@ -57,7 +55,7 @@ impl Validate {
         if let Some(out) = &self.out
             && let Err(error) = clustersim_report::files::make_folder(out)
         {
-            eprintln!("error: {error}");
+            fail!("{error}");
             return Outcome::Lacking;
         }
         let wanted = self.wanted();
@@ -83,7 +81,14 @@ impl Validate {
         if let Some(bar) = bar {
             bar.finish_and_clear();
         }
-        conclude(validation, self.out.as_deref())
+        conclude(validation, self.out.as_deref(), self.json)
+    }
+
+    pub(super) fn read(&self, name: &str) -> Result<(Source, Loaded), Outcome> {
+        let wrong = |errors| print_errors(&explained(name, &[InputKind::Scenario], errors));
+        let source = clustersim_scenario::find(name).map_err(|error| wrong(vec![error]))?;
+        let loaded = clustersim_scenario::load(&source, &self.set).map_err(wrong)?;
+        Ok((source, loaded))
     }
 
     pub(super) fn wanted(&self) -> ValidationOptions {
@@ -97,26 +102,30 @@ impl Validate {
 }
 
 /// Writes and prints the result of a validation.
-pub(super) fn conclude(validation: Result<validate::Validation, ValidationError>, out: Option<&Path>) -> Outcome {
+pub(super) fn conclude(
+    validation: Result<validate::Validation, ValidationError>,
+    out: Option<&Path>,
+    json: bool,
+) -> Outcome {
     let validation = match validation {
         Ok(validation) => validation,
         Err(ValidationError::Input(errors)) => return print_errors(&errors),
         Err(ValidationError::Unsupported(why)) => {
-            why.iter().for_each(|why| eprintln!("error: {why}"));
+            why.iter().for_each(|why| fail!("{why}"));
             return Outcome::BadInput;
         }
         Err(ValidationError::Host(error)) => {
-            eprintln!("error: {error}");
+            fail!("{error}");
             return Outcome::Lacking;
         }
     };
     if let Some(out) = out
         && let Err(error) = table::write(&validation, out)
     {
-        eprintln!("error: {}: {error}", out.display());
+        fail!("{}: {error}", out.display());
         return Outcome::Lacking;
     }
-    print_out(&table::text(&validation));
+    print_out(&if json { table::json(&validation) } else { table::text(&validation) });
     if validation.confirmed() { Outcome::Held } else { Outcome::Failed }
 }
 
@@ -128,7 +137,7 @@ fn clean() -> Outcome {
             Outcome::Held
         }
         Err(error) => {
-            eprintln!("error: {error}");
+            fail!("{error}");
             Outcome::Lacking
         }
     }
@@ -170,16 +179,20 @@ impl Calibrate {
         let profile = match measured {
             Ok(profile) => profile,
             Err(error) => {
-                eprintln!("error: {error}");
+                fail!("{error}");
                 return Outcome::Lacking;
             }
         };
-        let text = serde_json::to_string(&profile).expect("a profile can be written");
+        let text = serde_json::to_string(&profile).expect("a profile can be written") + "\n";
         let folder = self.out.parent().filter(|folder| !folder.as_os_str().is_empty());
         let made = folder.map_or(Ok(()), std::fs::create_dir_all);
-        if let Err(error) = made.and_then(|()| std::fs::write(&self.out, text + "\n")) {
-            eprintln!("error: {}: {error}", self.out.display());
+        if let Err(error) = made.and_then(|()| std::fs::write(&self.out, &text)) {
+            fail!("{}: {error}", self.out.display());
             return Outcome::Lacking;
+        }
+        if self.json {
+            print_out(&text);
+            return Outcome::Held;
         }
         print_out(&table::profile(&profile));
         print_out(&format!("written to {}\n", self.out.display()));

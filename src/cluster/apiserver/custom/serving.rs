@@ -11,6 +11,7 @@ use crate::ApiServer;
 const CACHE_LAG: Duration = Duration::from_millis(200);
 
 /// The state that an API server keeps about the definitions.
+#[derive(Clone)]
 pub(crate) struct Definitions {
     /// The versions that the catalog and the watch caches reflect, with their kinds.
     pub(super) known: SortedMap<Key, (Stored, Option<Kind>)>,

@@ -20,7 +20,7 @@ use crate::rest::errors;
 use crate::webhooks::calls::access;
 use crate::webhooks::{Access, Webhook};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Policies {
     all: Vec<Policy>,
     /// The policies of which a fact says that they could not be evaluated.

@@ -45,6 +45,7 @@ use super::write::{self, Outcome};
 use super::{ApiServer, Resource};
 
 /// What a write knows about its submission.
+#[derive(Clone)]
 pub(crate) struct SubmittedWrite {
     resource: Resource,
     part: Part,

@@ -18,7 +18,7 @@ use crate::server::Timer;
 use crate::{ApiServer, CallFailure, Refusal};
 
 /// The webhooks of a server, and the calls in progress.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Webhooks {
     /// In the order of their calls. Those that always admit at once are left out.
     all: Vec<Arc<Webhook>>,
@@ -34,6 +34,7 @@ pub(crate) struct Webhooks {
 }
 
 /// A write that waits for webhooks.
+#[derive(Clone)]
 struct Review {
     /// The webhooks that have not been called yet.
     left: VecDeque<Arc<Webhook>>,
@@ -44,6 +45,7 @@ struct Review {
     error: Option<ApiError>,
 }
 
+#[derive(Clone)]
 struct Call {
     write: u64,
     webhook: Arc<Webhook>,

@@ -72,6 +72,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// Timeout of one try: etcdctl's `--command-timeout`.
 const TRY_TIMEOUT: Duration = Duration::from_secs(5);
 
+#[derive(Clone)]
 struct Task {
     number: u32,
     step: Step,
@@ -89,6 +90,7 @@ struct Task {
 }
 
 /// The actor that carries out the scenario's steps on etcd.
+#[derive(Clone)]
 pub struct Etcdctl {
     client: EtcdClient<usize>,
     outputs: Vec<EtcdOutput<usize>>,

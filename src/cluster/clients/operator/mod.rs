@@ -143,6 +143,7 @@ enum Stage {
     Finished,
 }
 
+#[derive(Clone)]
 struct Task {
     /// The number of the scenario's step; `None` for the workload that is applied at the start,
     /// and for a pair of nodes.
@@ -223,6 +224,7 @@ enum Token {
 }
 
 /// The actor that carries out a scenario's steps against one API server.
+#[derive(Clone)]
 pub struct Operator {
     session: Session<Token>,
     tasks: Vec<Task>,

@@ -32,6 +32,7 @@ pub struct NodePair {
 }
 
 /// What the task of a pair knows about its step.
+#[derive(Clone)]
 pub(super) struct PairTask {
     /// The index of the step's task.
     pub parent: usize,

@@ -14,6 +14,7 @@ use super::Config;
 type Chosen = (Arc<[PodIp]>, Cause);
 
 /// A change, when the watcher received it, and its cause.
+#[derive(Clone)]
 struct Logged {
     at: Time,
     cause: Cause,
@@ -21,7 +22,7 @@ struct Logged {
 }
 
 /// All endpoint changes so far, in order. Every node reads the same log with its own delay.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct EndpointLog {
     log: Vec<Logged>,
 }
@@ -57,7 +58,7 @@ impl EndpointLog {
 }
 
 /// The rules of one node's kube-proxy.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct NodeTable {
     read: usize,
     by_ip: SortedMap<PodIp, Key>,

@@ -10,6 +10,7 @@ use clustersim_protocol::wire::api::Scope;
 use clustersim_protocol::wire::{Actor, Address, ClientMessage, EndpointChange, Input, Outbox};
 
 /// Watches services and endpoint slices, and reports each change to the host.
+#[derive(Clone)]
 pub struct ServiceWatcher {
     session: Session<()>,
     outputs: Vec<SessionOutput<()>>,

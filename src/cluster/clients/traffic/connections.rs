@@ -4,6 +4,7 @@ use clustersim_base::{SortedSet, Stream};
 use clustersim_protocol::wire::Conn;
 
 /// The connections of one client. Each carries one request at a time, as in HTTP/1.1.
+#[derive(Clone)]
 pub struct ConnectionPool {
     /// How many are kept open.
     most: u32,

@@ -105,6 +105,7 @@ const LEASE_PAUSE: Duration = Duration::from_secs(1);
 const NUMBERS: u32 = 24;
 
 /// The request that an answer belongs to.
+#[derive(Clone)]
 enum Token {
     Operation(InFlight),
     Grant {
@@ -124,6 +125,7 @@ enum Token {
 }
 
 /// An operation in flight.
+#[derive(Clone)]
 struct InFlight {
     id: OperationId,
     began: Time,
@@ -133,7 +135,7 @@ struct InFlight {
 }
 
 /// Counts of the operations that started in one second.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Bucket {
     sent: u32,
     ok: u32,
@@ -160,6 +162,7 @@ enum Lease {
 
 /// A client of etcd. It is an actor without I/O: its host delivers inputs to `step`, and calls it
 /// again at `deadline`.
+#[derive(Clone)]
 pub struct Client {
     id: u32,
     config: Arc<Config>,

@@ -71,7 +71,7 @@ fn bucket_start(at: Time) -> Time {
 }
 
 /// Counts of the requests that were sent in one second.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Bucket {
     sent: u32,
     ok: u32,
@@ -134,6 +134,7 @@ impl Sockets for ToService<'_> {
 }
 
 /// A client of a Service. It is an actor without I/O.
+#[derive(Clone)]
 pub struct ServiceClient {
     id: u32,
     config: Config,

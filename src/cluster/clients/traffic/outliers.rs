@@ -20,7 +20,7 @@ const SWEEP: Duration = Duration::from_secs(10);
 /// The longest ejection, unless the first one is longer (`max_ejection_time`).
 const LONGEST: Duration = Duration::from_secs(300);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Suspect {
     errors: u32,
     ejections: u64,
@@ -28,6 +28,7 @@ struct Suspect {
 }
 
 /// What one client knows about the pods of its server.
+#[derive(Clone)]
 pub struct Outliers {
     config: OutlierDetection,
     suspects: SortedMap<PodIp, Suspect>,

@@ -20,6 +20,7 @@ pub enum Pace {
 }
 
 /// The planned requests of a client.
+#[derive(Clone)]
 pub struct RequestSchedule {
     pace: Pace,
     /// No request begins at this time or later.

@@ -64,6 +64,7 @@ struct Attempt {
 }
 
 /// Sends requests to one server, and repeats those that fail.
+#[derive(Clone)]
 pub struct Requester {
     timeout: Duration,
     retrier: Retrier,

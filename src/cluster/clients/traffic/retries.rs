@@ -22,6 +22,7 @@ pub struct Retries {
 const WINDOW: Duration = Duration::from_secs(10);
 
 /// Decides whether and when requests are repeated.
+#[derive(Clone)]
 pub struct Retrier {
     config: Option<Retries>,
     stream: Stream,

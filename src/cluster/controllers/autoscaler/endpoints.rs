@@ -12,13 +12,14 @@ use super::metrics::RequestSource;
 const KEPT: Duration = Duration::from_secs(120);
 
 /// The pods behind each Service over the last minutes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Endpoints {
     by_service: Map<Key, History>,
     /// The Services in whose history a pod occurs.
     by_pod: Map<PodIp, Vec<Key>>,
 }
 
+#[derive(Clone)]
 struct History {
     /// The requests to the Service.
     sources: Vec<RequestSource>,

@@ -27,6 +27,10 @@ pub struct Hits {
 }
 
 impl Hits {
+    pub fn is_empty(&self) -> bool {
+        self.seconds.is_empty() && self.assumed.is_empty()
+    }
+
     pub fn add(&mut self, now: Time, pod: PodIp) {
         let (seconds, second) = (self.seconds.entry(pod).or_default(), now.truncate_to_second());
         match seconds.back_mut().filter(|(last, _)| *last == second) {

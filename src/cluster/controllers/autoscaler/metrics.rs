@@ -80,9 +80,9 @@ impl GivenUsage {
         all.extend(usage.map(|usage| (key, Arc::new(usage))));
     }
 
-    fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         let hits = self.hits();
-        !hits.assumes_all && hits.assumed.is_empty() && self.0.read().unwrap_or_else(PoisonError::into_inner).is_empty()
+        !hits.assumes_all && hits.is_empty() && self.0.read().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
     fn of(&self, PodIdentity { namespace, pod, workload, .. }: &PodIdentity) -> Option<Arc<WorkloadUsage>> {

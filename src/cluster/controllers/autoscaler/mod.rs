@@ -49,6 +49,7 @@ const TRIES: u32 = 5;
 const LONGEST_SLEEP: u64 = 240;
 
 /// Adapts the size of workloads to their load.
+#[derive(Clone)]
 pub struct AutoscalerController {
     sources: Arc<MetricSources>,
     settings: Settings,
@@ -63,6 +64,7 @@ pub struct AutoscalerController {
 }
 
 /// What the controller remembers about an autoscaler.
+#[derive(Clone)]
 struct State {
     memory: Memory,
     size: ScaleSize,
@@ -77,7 +79,7 @@ struct State {
 }
 
 /// What a sync is waiting for.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum HpaWait {
     /// The live read of the target.
     Reading,

@@ -25,6 +25,7 @@ use super::ownership::living_owner;
 use super::{Answers, Controller, Items, Requests, SyncResult, decided};
 
 /// Creates the Jobs of CronJobs.
+#[derive(Clone)]
 pub struct CronJobController {
     workers: usize,
     /// The latest run of each CronJob that the record mentions as late or left out.
@@ -32,7 +33,7 @@ pub struct CronJobController {
 }
 
 /// The requests that a sync is waiting for.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum CronWait {
     /// Live reads of these active Jobs, which the cache doesn't have.
     Looking(Vec<Uid>),

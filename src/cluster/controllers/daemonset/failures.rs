@@ -8,7 +8,7 @@ const FIRST_DELAY: Duration = Duration::from_secs(1);
 const MAX_DELAY: Duration = Duration::from_secs(15 * 60);
 
 /// The failed pods of a DaemonSet, by node. They are replaced with a growing delay.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct FailedDaemonPods {
     nodes: Map<Name, (Duration, Time)>,
 }

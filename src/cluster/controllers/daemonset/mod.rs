@@ -41,7 +41,7 @@ const BURST: usize = 250;
 const WORKERS: usize = 2;
 
 /// Runs the pods of DaemonSets.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct DaemonSetController {
     expectations: Expectations,
     /// Pods and ControllerRevisions without a controller.
@@ -58,7 +58,7 @@ pub enum DaemonSetStage {
 }
 
 /// Requests that are sent at the same time.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum RequestBatch {
     /// Create these pods. They have the template with which the sync began.
     Create(Vec<Arc<Object>>),
@@ -67,6 +67,7 @@ pub enum RequestBatch {
 }
 
 /// The requests that a sync is waiting for.
+#[derive(Clone)]
 pub enum DaemonWait {
     /// The live read of the DaemonSet, which comes before the adoption of these objects.
     Adopting(Vec<Key>),

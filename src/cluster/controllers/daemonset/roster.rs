@@ -46,6 +46,7 @@ impl DaemonSetDecision {
 }
 
 /// The nodes of the cluster and the pods of a DaemonSet, for one version of its spec.
+#[derive(Clone)]
 pub struct NodeRoster {
     spec: DaemonSetSpec,
     tolerations: Vec<Toleration>,
@@ -60,7 +61,7 @@ pub struct NodeRoster {
     results: Results,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Entry {
     /// `None` if the node does not exist.
     eligibility: Option<Eligibility>,
@@ -293,7 +294,7 @@ fn as_pod(object: &Object) -> &Pod {
 }
 
 /// The rosters of the DaemonSets that have had a sync.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct NodeRosters(SortedMap<Uid, NodeRoster>);
 
 impl NodeRosters {

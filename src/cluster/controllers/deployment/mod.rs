@@ -36,6 +36,7 @@ use super::ownership::{self, Orphans, living_owner, owner_of};
 use super::{Answers, Controller, Items, Requests, SteadyState, SyncResult};
 
 /// Rolls out Deployments by creating and scaling ReplicaSets.
+#[derive(Clone)]
 pub struct DeploymentController {
     workers: usize,
     orphans: Orphans,
@@ -62,7 +63,7 @@ pub enum DeploymentStage {
 }
 
 /// The requests that a sync is waiting for.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum RolloutWait {
     /// The live read of the Deployment, which comes before the adoption of these ReplicaSets.
     Adopting(Vec<Key>),

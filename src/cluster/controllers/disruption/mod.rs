@@ -32,6 +32,7 @@ use super::{Controller, Items, Requests, SyncResult};
 const DELETION_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Keeps the status of PodDisruptionBudgets up to date.
+#[derive(Clone)]
 pub struct DisruptionController {
     /// Budgets, pods, and all workloads.
     watches: Vec<Kind>,
@@ -40,6 +41,7 @@ pub struct DisruptionController {
 }
 
 /// The selector of a budget and the pods that match it.
+#[derive(Clone)]
 struct Membership {
     selector: Option<Shared<LabelSelector>>,
     /// The versions that the census counts.
@@ -64,7 +66,7 @@ impl Membership {
 }
 
 /// The numbers of a budget's pods. They are kept, because each change of a pod causes a sync.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Census {
     pods: i64,
     /// Includes the pods whose eviction has begun.

@@ -7,6 +7,7 @@ use clustersim_base::{Map, Revision, SortedSet};
 use clustersim_objects::{Key, Labels, Stored};
 use clustersim_protocol::client::Cache;
 
+#[derive(Clone)]
 pub(super) struct ServicePods {
     pub selector: Labels,
     /// The pods whose endpoints the next sync computes.

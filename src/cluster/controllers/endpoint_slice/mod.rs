@@ -34,6 +34,7 @@ const BACK_OFF_MAX: Duration = Duration::from_secs(1000);
 const MAX_RETRIES: u32 = 15;
 
 /// Writes the EndpointSlices of services.
+#[derive(Clone)]
 pub struct EndpointSliceController {
     workers: usize,
     /// The selector and the pods of each service.

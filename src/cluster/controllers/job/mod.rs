@@ -53,6 +53,7 @@ const FIRST_BATCH: usize = 1;
 const CONTROLLER: &str = "kubernetes.io/job-controller";
 
 /// Runs the pods of Jobs.
+#[derive(Clone)]
 pub struct JobController {
     workers: usize,
     expectations: Expectations,
@@ -75,7 +76,7 @@ impl WorkItem for Item {
 }
 
 /// A decision that is being carried out.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Task {
     decision: JobDecision,
     /// The Job that the next status is based on.
@@ -85,7 +86,7 @@ pub struct Task {
 }
 
 /// The requests that a sync is waiting for.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum JobWait {
     /// Surplus pods lose their finalizer before they are deleted.
     Freeing(Box<Task>),

@@ -65,6 +65,7 @@ pub enum Item {
 }
 
 /// The controller that finds silent nodes and evicts their pods by taints.
+#[derive(Clone)]
 pub struct NodeLifecycleController {
     config: Arc<Config>,
     /// Every node that exists or has a Lease. A pass sorts them by name if it finds a new node.
@@ -84,7 +85,7 @@ pub struct NodeLifecycleController {
 }
 
 /// What the controller knows about a node between passes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Watched {
     /// The cache has the node.
     exists: bool,
@@ -102,6 +103,7 @@ struct Watched {
 }
 
 /// The state of an item that waits for answers.
+#[derive(Clone)]
 pub enum NodeWait {
     /// The pass has started, and the time for its computation is passing.
     Begin,
@@ -110,6 +112,7 @@ pub enum NodeWait {
 }
 
 /// A node that is getting its NoExecute taint.
+#[derive(Clone)]
 pub struct NodeEviction {
     zone: ZoneKey,
     node: Name,

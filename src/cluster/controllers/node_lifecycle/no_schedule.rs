@@ -27,7 +27,7 @@ const MIRRORED: [(&str, ConditionStatus, &str); 6] = [
 ];
 
 /// The controller that sets NoSchedule taints.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct NodeTaintController {}
 
 /// The NoSchedule taints to add and to remove; `None` if they match the conditions.
@@ -50,6 +50,7 @@ pub(super) fn difference(node: &Node, now: Time) -> Option<TaintChange> {
 }
 
 /// The change that a sync is making.
+#[derive(Clone)]
 pub struct Tainting(TaintChange);
 
 impl Controller for NodeTaintController {

@@ -31,6 +31,7 @@ const ATTEMPTS: u32 = 5;
 const EXCLUDE_DISRUPTION: &str = "node.kubernetes.io/exclude-disruption";
 
 /// The state of a running pass.
+#[derive(Clone)]
 pub struct MonitorPass {
     phase: Phase,
     /// The nodes whose taints still have to be removed, in the phases `Added` and `Pardon`.
@@ -58,6 +59,7 @@ enum Phase {
 }
 
 /// A node that needs requests, with the next request.
+#[derive(Clone)]
 struct Task {
     node: Name,
     zone: ZoneKey,
@@ -68,6 +70,7 @@ struct Task {
     step: Step,
 }
 
+#[derive(Clone)]
 enum Step {
     /// Writes the new status of a silent node.
     Write {

@@ -43,7 +43,7 @@ pub fn stops_evictions(ready: usize, not_ready: usize) -> bool {
 }
 
 /// A zone's state, and the queue of its nodes that are to get a NoExecute taint.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Zone {
     pub state: ZoneState,
     /// Thousandths of a node per second.

@@ -40,7 +40,7 @@ const BURST: usize = 500;
 const FIRST_BATCH: usize = 1;
 
 /// A kind whose pods this controller manages.
-pub trait Managed {
+pub trait Managed: Clone {
     const KIND: Kind;
     /// The name of the controller.
     const CONTROLLER: &'static str;
@@ -81,6 +81,7 @@ impl Managed for ReplicationController {
 
 /// Keeps the number of pods of each ReplicaSet, or of each ReplicationController, at
 /// `spec.replicas`.
+#[derive(Clone)]
 pub struct ReplicaSetController<T> {
     workers: usize,
     expectations: Expectations,
@@ -90,7 +91,7 @@ pub struct ReplicaSetController<T> {
 }
 
 /// The requests that a sync is waiting for.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum ReplicaWait {
     /// The live read of the ReplicaSet, which comes before the adoption of these pods.
     Adopting(Vec<Key>),

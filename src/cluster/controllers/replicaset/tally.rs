@@ -13,7 +13,7 @@ use crate::ownership::Claim;
 /// Sets with fewer pods are counted in each sync, which needs no memory.
 pub(super) const KEPT_FROM: usize = 50;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ReplicaTally {
     active: i64,
     fully_labeled: i64,
@@ -74,7 +74,7 @@ impl ReplicaTally {
 }
 
 /// The kept tallies, each with the version of the set for which it was counted.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Tallies(Map<Uid, (ReplicaSet, ReplicaTally)>);
 
 impl Tallies {

@@ -37,6 +37,7 @@ use super::{Answers, Controller, Items, Requests, SteadyState, SyncResult};
 const MAX_BATCH: usize = 500;
 
 /// Keeps the pods of StatefulSets as their specs require.
+#[derive(Clone)]
 pub struct StatefulSetController {
     workers: usize,
     version: KubernetesVersion,
@@ -46,6 +47,7 @@ pub struct StatefulSetController {
 }
 
 /// The requests that a sync is waiting for.
+#[derive(Clone)]
 pub enum OrdinalWait {
     /// The live read of the StatefulSet, which comes before the adoption of these objects.
     Adopting(Vec<Key>),

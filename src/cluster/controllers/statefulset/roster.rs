@@ -80,7 +80,7 @@ pub struct OrdinalSets {
     pub revisions: SortedMap<Option<Name>, u64>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Entry {
     /// Sorted by name. Only adopted pods can share an ordinal, as `web-1` and `web-01` do.
     pods: Vec<OrdinalPod>,
@@ -89,6 +89,7 @@ struct Entry {
 }
 
 /// The pods of a StatefulSet, for one version of its spec.
+#[derive(Clone)]
 pub struct Roster {
     set: StatefulSet,
     entries: SortedMap<u64, Entry>,
@@ -209,7 +210,7 @@ impl Roster {
 }
 
 /// The rosters of the StatefulSets that have had a sync.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct OrdinalRosters(Map<Key, Roster>);
 
 impl OrdinalRosters {

@@ -59,6 +59,7 @@ impl WorkItem for Item {
 type Place = (Name, Name);
 
 /// Attaches volumes to the nodes of their pods, and detaches them.
+#[derive(Clone)]
 pub struct AttachDetach {
     attaching_takes: Duration,
     detaching_takes: Duration,

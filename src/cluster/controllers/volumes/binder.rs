@@ -44,7 +44,7 @@ impl WorkItem for Item {
 }
 
 /// Binds claims to volumes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Binder {
     /// Objects that the binder has written and that the cache does not show yet.
     unobserved: Map<Key, Stored>,

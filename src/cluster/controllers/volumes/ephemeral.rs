@@ -11,6 +11,7 @@ use clustersim_protocol::wire::api::{Reason, Verb};
 use super::super::{Answers, Controller, Items, Requests, SyncResult};
 
 /// Creates the claims of ephemeral volumes.
+#[derive(Clone)]
 pub struct EphemeralVolumes;
 
 /// The claims for the ephemeral volumes of a pod.

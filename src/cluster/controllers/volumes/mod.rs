@@ -31,6 +31,7 @@ use super::adapter::{Adapter, ErasedController};
 use super::{Config, Requests};
 
 /// Operations that storage drivers are working on, with the time at which each will be done.
+#[derive(Clone)]
 struct DriverOperations<K> {
     until: Map<K, Time>,
 }

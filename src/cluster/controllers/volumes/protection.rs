@@ -14,6 +14,7 @@ use super::super::garbage_collector::{has_finalizer, without_finalizer};
 use super::super::{Controller, Items, Requests, SyncResult};
 
 /// Removes the finalizers of claims and volumes that are no longer in use.
+#[derive(Clone)]
 pub struct Protection;
 
 fn finalizer(object: &Object) -> &'static str {

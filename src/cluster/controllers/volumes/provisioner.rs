@@ -30,6 +30,7 @@ use super::DriverOperations;
 use super::binder::{class_of, deletes};
 
 /// Creates and deletes volumes on behalf of the storage drivers.
+#[derive(Clone)]
 pub struct Provisioner {
     making_takes: Duration,
     deleting_takes: Duration,

@@ -13,6 +13,7 @@ use super::super::{Controller, Items, Requests, SyncResult};
 use super::DriverOperations;
 
 /// The items are the keys of the claims.
+#[derive(Clone)]
 pub struct Resizer {
     takes: Duration,
     growing: DriverOperations<Key>,

@@ -17,6 +17,7 @@ use super::{Running, Store};
 use crate::raft::{AppliedState, RaftRole};
 
 /// The applied state of a member: the store, its leases and the membership.
+#[derive(Clone)]
 pub struct Database {
     store: Store,
     leases: LeaseExpiries,

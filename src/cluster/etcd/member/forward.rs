@@ -18,12 +18,13 @@ const RETRY: Duration = Duration::from_millis(50);
 const LOST: Duration = Duration::from_millis(500);
 
 /// Questions that were forwarded to the leader, by their numbers.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Forwards {
     next: u64,
     waiting: SortedMap<u64, Forward>,
 }
 
+#[derive(Clone)]
 struct Forward {
     conn: Conn,
     id: u64,

@@ -34,6 +34,7 @@ const CHECKPOINTS_MAX: usize = 1000;
 
 /// The expiry times of leases, used by the leader. On every member, also the changes of leases and
 /// alarms since the last compaction.
+#[derive(Clone)]
 pub(super) struct LeaseExpiries {
     config: Config,
     leading: bool,
@@ -49,6 +50,7 @@ pub(super) struct LeaseExpiries {
     history: VecDeque<(Index, Undo)>,
 }
 
+#[derive(Clone)]
 enum Undo {
     Granted(LeaseId),
     Revoked(LeaseRecord),

@@ -22,6 +22,7 @@ const LEARNERS_MAX: usize = 1;
 const READY_PERCENT: u64 = 90;
 
 /// A client that waits for the leadership to move.
+#[derive(Clone)]
 pub(super) struct LeaderMove {
     conn: Conn,
     id: u64,

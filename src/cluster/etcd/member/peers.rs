@@ -16,6 +16,7 @@ const REDIAL: Duration = Duration::from_millis(100);
 const WAITING_MAX: usize = 4096;
 
 /// The connection to one member.
+#[derive(Clone)]
 pub(super) struct PeerLink {
     member: Member,
     state: State,

@@ -21,6 +21,7 @@ use crate::watch::Notice;
 const READ_RETRY: Duration = Duration::from_millis(500);
 
 /// The proposals of this member's clients that have not been answered yet.
+#[derive(Clone)]
 pub(super) struct Proposals {
     me: Member,
     timeout: Duration,
@@ -35,6 +36,7 @@ pub(super) struct Proposals {
 }
 
 /// A client that waits for the result of a proposal.
+#[derive(Clone)]
 struct Waiter {
     conn: Conn,
     id: u64,
@@ -97,6 +99,7 @@ impl Proposals {
 }
 
 /// A linearizable read: it must see every write that was acknowledged before it began.
+#[derive(Clone)]
 struct Read {
     requester: Requester,
     deadline: Time,
@@ -112,6 +115,7 @@ pub(super) enum Requester {
     Peer(Member, u64),
 }
 
+#[derive(Clone)]
 pub(super) enum Question {
     Range(Box<Range>),
     Txn(Arc<Txn>),
@@ -123,7 +127,7 @@ pub(super) enum Question {
 
 /// The linearizable reads that wait for a read index. Only one read index is requested at a time,
 /// for all reads that arrived before the request.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Reads {
     context: u64,
     /// The reads that share the current request for a read index.

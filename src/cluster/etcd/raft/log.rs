@@ -12,6 +12,7 @@ use clustersim_protocol::wire::raft::{Entries, Entry};
 const RECENT: usize = 8;
 
 /// A non-empty batch of consecutive entries.
+#[derive(Clone)]
 struct Batch {
     entries: Entries,
     /// The size of the entries in a message, if it was computed.
@@ -31,7 +32,7 @@ impl Batch {
 /// The log of one member.
 ///
 /// Invariants: `offset <= stable <= written <= last_index` and `offset <= committed <= last_index`.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Log {
     /// Index and term of the last entry that was removed from the front.
     offset: Index,

@@ -88,7 +88,7 @@ pub enum RaftRole {
 
 /// Everything that the owner has to do now. [`Raft::ready`] fills it. Reuse the same value to save
 /// allocations.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Ready {
     /// Reset the state machine to this snapshot before applying `committed`.
     pub restore: Option<Arc<Snapshot>>,
@@ -108,6 +108,7 @@ pub struct Ready {
 }
 
 /// State that has to become durable.
+#[derive(Clone)]
 pub struct Persist {
     /// Replaces everything written before. `entries` then contains all entries after the snapshot.
     pub snapshot: Option<Arc<Snapshot>>,
@@ -148,6 +149,7 @@ pub struct AppliedState {
 }
 
 /// A member of a Raft group. See the [module documentation](self) for the order of calls.
+#[derive(Clone)]
 pub struct Raft {
     config: Config,
     configuration: Configuration,

@@ -8,6 +8,7 @@ use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::raft::Rejection;
 
 /// The state of one follower, as its leader knows it.
+#[derive(Clone)]
 pub struct FollowerProgress {
     pub member: Member,
     /// The last entry that is durable on the follower and equal to the leader's.
@@ -26,6 +27,7 @@ pub struct FollowerProgress {
 }
 
 /// The flow control of appends to a follower.
+#[derive(Clone)]
 pub enum ReplicationFlow {
     /// The leader does not know where the logs match. It sends one append at a time and waits for a
     /// response to it or to a heartbeat.

@@ -17,7 +17,7 @@ use super::{NoLeader, Raft, RaftRole};
 /// Reads that wait until a quorum has confirmed that this member is still the leader (thesis,
 /// section 6.4). Each read has a round number. A heartbeat carries the newest round and confirms
 /// all reads up to it.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Reads {
     round: u64,
     waiting: VecDeque<Read>,
@@ -26,6 +26,7 @@ pub(super) struct Reads {
     postponed: Vec<(Member, u64)>,
 }
 
+#[derive(Clone)]
 struct Read {
     round: u64,
     from: Member,

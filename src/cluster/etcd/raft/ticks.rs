@@ -7,6 +7,7 @@
 use clustersim_base::{Duration, Time};
 
 /// The tick counter of a Raft member.
+#[derive(Clone)]
 pub struct Ticks {
     phase: Time,
     period: Duration,

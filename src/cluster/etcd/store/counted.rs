@@ -23,7 +23,7 @@ impl Rewrites {
 
 /// The space of versions that are not stored, each with the revision from which a compaction frees
 /// it. For [`Rewrites`], that is their last one: no client sees the others.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct CountedRevisions(VecDeque<(Revision, u64)>);
 
 impl CountedRevisions {

@@ -38,6 +38,7 @@ impl Version {
 }
 
 /// A key and the fields of its newest version on which the next version depends.
+#[derive(Clone)]
 pub(super) struct KeySlot {
     pub key: StoreKey,
     /// The newest version's number; 0 if the key doesn't exist.
@@ -69,6 +70,7 @@ impl KeySlot {
 }
 
 /// A change of a key in the history.
+#[derive(Clone)]
 struct Change {
     version: Version,
     slot: u32,
@@ -90,6 +92,7 @@ const CHUNK: usize = 64;
 
 /// All changes after the last compaction, in order (main revision, then sub-revision). Positions
 /// are counted from 1 and never reused.
+#[derive(Clone)]
 struct History {
     chunks: VecDeque<Vec<Change>>,
     /// Number of changes in the first chunk that have been removed.
@@ -153,7 +156,7 @@ impl History {
 }
 
 /// The versions of all keys since the last compaction.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct KeyVersions {
     pub slots: Vec<KeySlot>,
     history: History,

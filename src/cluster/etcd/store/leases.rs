@@ -9,13 +9,14 @@ use super::Store;
 /// The maximum TTL: etcd `server/lease/lessor.go`, `MaxLeaseTTL`.
 const TTL_MAX: Duration = Duration::from_secs(9_000_000_000);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct StoredLeases {
     by_id: SortedMap<LeaseId, Lease>,
     /// The ids of leases that versions refer to. A version can outlive its lease.
     references: References,
 }
 
+#[derive(Clone)]
 struct Lease {
     ttl: Duration,
     /// The remaining time as of the last checkpoint; zero means the full TTL.
@@ -31,7 +32,7 @@ impl LeaseRef {
     pub const NONE: LeaseRef = LeaseRef(0);
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct References {
     /// (lease id, number of versions that refer to it)
     ids: Vec<(LeaseId, u32)>,

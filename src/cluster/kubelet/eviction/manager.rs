@@ -36,6 +36,7 @@ const MOST_PIDS: i64 = 4 << 20;
 const ASSUMED_DISK: i64 = 100 << 30;
 
 /// The eviction loop of a kubelet.
+#[derive(Clone)]
 pub(crate) struct EvictionManager {
     /// Passes happen at this time and every period after it.
     origin: Time,

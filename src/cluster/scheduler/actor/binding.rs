@@ -24,7 +24,7 @@ use crate::volumes::PodVolumes;
 const POLL: Duration = Duration::from_secs(1);
 
 /// The volume binding of an assumed pod.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct VolumesBinding {
     /// The pod's UID.
     uid: Uid,

@@ -21,7 +21,7 @@ use crate::pods::PodInfo;
 use crate::preemption::{Nomination, PREEMPTION_REASON};
 
 /// A preemption whose last victim has not been evicted yet.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Evicting {
     /// Number of victims whose requests are in progress.
     running: usize,
@@ -35,7 +35,7 @@ pub struct Evicting {
 }
 
 /// The purpose of a request about a victim.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct VictimRequest {
     preemptor: Key,
     victim: Key,

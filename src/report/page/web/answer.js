@@ -59,10 +59,11 @@ export function table({ columns, rows }) {
  * @param {string} id
  * @param {string[]} columns
  */
-function tableRow({ tone, cells: [[label], main, ...others], details, code }, id, columns) {
-  const isOpen = Boolean(state.opened[id]);
+function tableRow({ tone, cells: [[label], main, ...others], details, code, link, isShown }, id, columns) {
+  const isOpen = Boolean(state.opened[id] ?? isShown);
   const hasDetails = details.length > 0 || code !== "";
-  const onclick = () => update({ opened: { ...state.opened, [id]: hasDetails && !isOpen } });
+  const toggle = () => update({ opened: { ...state.opened, [id]: hasDetails && !isOpen } });
+  const onclick = link && !isShown ? () => location.assign(link) : toggle;
   return [
     h(
       "tr",

@@ -47,7 +47,14 @@ interface Page {
 type Style = { label: string; tone: Tone; shape: Shape };
 type Line = { text: string; tone: Tone; at: Millis | null; fact: FactNumber | null };
 type Table = { title: string; columns: string[]; rows: TableRow[] };
-type TableRow = { tone: Tone; cells: string[][]; details: string[]; code: string };
+type TableRow = {
+  tone: Tone;
+  cells: string[][];
+  details: string[];
+  code: string;
+  link: string | null;
+  isShown: boolean;
+};
 type Truth = { from: Millis; until: Millis | null; look: Look; text: string; fact: FactNumber };
 type Action = { label: string; method: string; path: string; body: string; amount: number | null };
 type Group = { title: string; item: ItemId | null; members: ItemId[] };

@@ -42,8 +42,11 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     if let Some((entry, _)) = trouble::held_up(world, pod) {
         let budgets: Vec<String> =
             trouble::budgets(world, pod.owner.unwrap_or(key)).map(|one| trouble::budget_words(world, one)).collect();
-        let budgets =
-            if budgets.is_empty() { "its disruption budget allows no eviction".to_owned() } else { budgets.join("; ") };
+        let budgets = if budgets.is_empty() {
+            "its PodDisruptionBudget allows no eviction".to_owned()
+        } else {
+            budgets.join("; ")
+        };
         lines.push(format!("Evictions are refused since {}: {budgets}", at(world, entry)));
     }
     lines

@@ -226,7 +226,7 @@ pub fn refused(world: &World, workload: &Key, pods: &[&Pod]) -> Vec<String> {
     let mut budgets = budgets(world, workload);
     let budget = budgets.find(|budget| budget.status.disruptions_allowed == 0 || !world.is_end());
     let words = |budget| budget_words(world, budget);
-    let why = budget.map_or_else(|| "its disruption budget allows no eviction".to_owned(), words);
+    let why = budget.map_or_else(|| "its PodDisruptionBudget allows no eviction".to_owned(), words);
     let line = |(drain, held): (&str, Vec<(&Entry, &Key)>)| {
         let (entry, pod) = held[0];
         let since = tenths(entry.at.since(world.record.scenario.start));

@@ -102,7 +102,9 @@ impl Lowering<'_> {
                 Object::StatefulSet(set) => {
                     let mut templates = set.spec.volume_claim_templates.iter();
                     let claim = templates.find_map(|claim| Some((&claim.meta.name, obstacle(claim)?)));
-                    claim.map(|(claim, why)| format!("the pods of {name} stay Pending: {why} (claim {claim})"))
+                    claim.map(|(claim, why)| {
+                        format!("the pods of {name} stay Pending: {why} (PersistentVolumeClaim {claim})")
+                    })
                 }
                 _ => None,
             };

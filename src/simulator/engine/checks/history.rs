@@ -41,7 +41,7 @@ impl Change {
 
 /// The recent history of the store: a list of changes, and the newest version of each object. Past
 /// states are computed from both.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct StoreHistory {
     /// The revision before the oldest one that is kept.
     base: Revision,

@@ -24,7 +24,7 @@ const SURPLUS: usize = 10_000;
 
 /// The state of all members after their last steps, and what is known about entries, votes and
 /// terms across members.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Members {
     /// Indexed by member number.
     seen: Vec<Option<Box<MemberState>>>,
@@ -42,7 +42,7 @@ pub struct Members {
 }
 
 /// A member's state after its last step.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct MemberState {
     /// Whether the member has done a step since it started.
     checked: bool,

@@ -57,6 +57,7 @@ use clustersim_protocol::wire::history::HistoryEvent;
 use clustersim_protocol::wire::{Address, Member};
 
 /// A revision as the first member that applied it reported it.
+#[derive(Clone)]
 struct FirstApplied {
     index: Index,
     term: Term,
@@ -66,7 +67,7 @@ struct FirstApplied {
 
 /// The state of all checks of a run except [`streams`]. Every method appends a description of each
 /// violation to `violations`.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Checks {
     pub scaling: scaling::ScalingChecks,
     /// One entry per revision, starting with revision `base`. That is 0 before the first one.

@@ -20,6 +20,13 @@ pub type Plant = Box<dyn FnMut(&mut Message) -> Bug>;
 #[derive(Default)]
 pub struct Planted(pub Option<Plant>);
 
+impl Clone for Planted {
+    fn clone(&self) -> Planted {
+        assert!(self.0.is_none(), "a run with a planted bug is not forked");
+        Planted(None)
+    }
+}
+
 impl Planted {
     pub fn bug(&mut self, message: &mut Message) -> Bug {
         self.0.as_mut().map_or(Bug::None, |plant| plant(message))

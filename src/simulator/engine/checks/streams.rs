@@ -21,7 +21,7 @@ use super::history::StoreHistory;
 use crate::engine::checks::{Breach, breach};
 
 /// The open watch streams of a run.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Streams {
     /// A connection has at most about a dozen streams. That of a kubelet has two.
     streams: Map<Conn, SmallVec<[Stream; 2]>>,
@@ -30,6 +30,7 @@ pub struct Streams {
     full: bool,
 }
 
+#[derive(Clone)]
 struct Stream {
     id: u64,
     /// Every event up to this revision has been sent.
@@ -38,6 +39,7 @@ struct Stream {
     requested: Option<Box<Requested>>,
 }
 
+#[derive(Clone)]
 enum Requested {
     Objects { kind: Kind, scope: Box<Scope>, initial: Option<Initial> },
     Keys { keys: KeyRange, puts: bool, deletes: bool },
@@ -45,7 +47,7 @@ enum Requested {
 
 /// The objects with which a stream from revision 0 begins. The server sends them in one step, in no
 /// particular order of revisions.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Initial {
     objects: SortedMap<Key, Revision>,
     step: Option<u64>,

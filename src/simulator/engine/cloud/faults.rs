@@ -17,6 +17,7 @@ pub enum OrderEffect {
     NeverJoins,
 }
 
+#[derive(Clone)]
 pub struct Trouble {
     fault: usize,
     effect: OrderEffect,

@@ -12,7 +12,7 @@ use crate::engine::plan::{Assumed, CloudPlan, FleetFigure};
 use crate::engine::record::Entry;
 
 /// It stays empty in a plan without `cloud`.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Ledger {
     is_kept: bool,
     /// The first nodes of the plan, then the others in the order of their orders.

@@ -56,6 +56,7 @@ enum Timer {
     Replace,
 }
 
+#[derive(Clone)]
 pub struct SimCloud {
     plan: Arc<Plan>,
     pub table: MachineTable,

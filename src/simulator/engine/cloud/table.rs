@@ -7,6 +7,7 @@ use clustersim_protocol::wire::{MachineId, NodeId};
 use crate::engine::plan::{Machine, NodePlan, Plan};
 
 /// It only grows, so the ids of returned machines stay valid.
+#[derive(Clone)]
 pub struct MachineTable {
     plan: Arc<Plan>,
     added: Vec<(Machine, NodePlan)>,

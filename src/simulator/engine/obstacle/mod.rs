@@ -251,7 +251,7 @@ impl Obstacle {
             NoStorageClass(class) => Remedy::CreateStorageClass { class: class.clone() },
             NoSuchNode(_) | Rejected { .. } => "replace nodeName by a nodeSelector or node affinity".into(),
             VolumeInUse { holder: Some(_), .. } => {
-                "give each pod a claim of its own, or use a ReadWriteMany volume".into()
+                "give each pod a PersistentVolumeClaim of its own, or use a ReadWriteMany volume".into()
             }
             Hindered(by) | Probe { by: Some(by), .. } => against(by),
             OutOfMemory { container, limit } if !limit.is_empty() => {

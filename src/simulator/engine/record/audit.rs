@@ -7,6 +7,7 @@ use clustersim_protocol::wire::api::{Body, Verb};
 use clustersim_protocol::wire::{Address, ApiResponse, Conn, Input, Server, ServerMessage};
 
 /// A write and its response.
+#[derive(Clone)]
 pub struct Exchange {
     pub client: Address,
     /// The object that the request names. Its name is empty if the server generates one.
@@ -21,7 +22,7 @@ pub struct Exchange {
 type Request = (Address, Key, Verb, Time);
 
 /// The writes of a run.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Audit {
     /// The objects that existed at the start.
     pub initial: Vec<Stored>,

@@ -7,7 +7,7 @@ use clustersim_protocol::wire::history::{HistoryEvent, OperationId, Outcome};
 
 /// Counts the results of etcd clients' operations during a run and measures the longest gap between
 /// acknowledged writes. The recorder passes it every fact and every history event of a client.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct ClientCounts {
     pub sent: u64,
     pub ok: u64,

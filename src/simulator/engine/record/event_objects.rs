@@ -82,7 +82,7 @@ impl EventObject {
 type Correlators = SmallVec<[(Name, Correlator); 1]>;
 
 /// Receives the events that components report, and keeps the Event objects.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct EventObjects {
     /// Sorted by [`EventObject::first`].
     objects: Vec<EventObject>,

@@ -36,7 +36,7 @@ impl Runs {
 }
 
 /// The runs of all Jobs and CronJobs.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct JobRuns(SortedMap<Key, Runs>);
 
 impl JobRuns {

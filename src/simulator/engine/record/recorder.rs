@@ -23,7 +23,7 @@ const CHECKPOINTS_MAX: usize = 65_536;
 
 /// A map for revisions that are mostly added in ascending order and read soon afterwards. In a hash
 /// table of single revisions, each of these accesses would miss the processor's cache.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct FactsByRevision {
     /// The facts of the revisions that were added in order.
     ascending: Vec<FactId>,
@@ -35,6 +35,7 @@ struct FactsByRevision {
 }
 
 /// 64 successive revisions.
+#[derive(Clone)]
 struct Run {
     /// The first revision of the run, divided by 64.
     number: u64,
@@ -79,7 +80,7 @@ impl FactsByRevision {
 }
 
 /// The record of a run in progress.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Recorder {
     facts: Vec<Entry>,
     /// The fact that each revision resolves to.

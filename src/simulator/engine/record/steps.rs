@@ -222,7 +222,13 @@ fn holding_up(drain: &Drain, observer: &Observer) -> String {
         .map(|(budget, pods)| {
             let meta = &budget.meta;
             let wait = if pods.len() == 1 { "waits" } else { "wait" };
-            format!("{} {wait} for the budget {}/{} ({})", some(pods), meta.namespace, meta.name, limit(budget))
+            format!(
+                "{} {wait} for the PodDisruptionBudget {}/{} ({})",
+                some(pods),
+                meta.namespace,
+                meta.name,
+                limit(budget)
+            )
         })
         .collect();
     let mut by_finalizers: SortedMap<Vec<Name>, Vec<&str>> = SortedMap::new();

@@ -13,6 +13,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The boot lasts until etcd, the nodes and the workloads have each been up once, or else until the
 /// first fault or step.
+#[derive(Clone)]
 pub(super) struct Boot {
     /// The nodes and workloads that have not been seen up.
     left: Vec<Key>,

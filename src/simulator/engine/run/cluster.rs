@@ -54,6 +54,7 @@ use crate::engine::record::Verdict;
 use crate::engine::record::recorder::Recorder;
 
 /// A traffic client of the plan. Each traffic source has one client per machine that it sends from.
+#[derive(Clone)]
 struct ClientPlan {
     machine: MachineId,
     config: traffic::Config,
@@ -61,6 +62,7 @@ struct ClientPlan {
 
 /// All actors of a run, with the observer, expectations and checks that read their state. The
 /// engine runs it through the [`Actors`] trait.
+#[derive(Clone)]
 pub struct Cluster {
     pub(crate) given_usage: clustersim_controllers::autoscaler::metrics::GivenUsage,
     annotations: served::Annotations,

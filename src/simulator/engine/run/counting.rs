@@ -36,6 +36,7 @@ const SHARING: Duration = Duration::from_secs(120);
 const SLACK: Duration = Duration::from_secs(4);
 
 /// When heartbeats may be counted, and whether the run is still valid.
+#[derive(Clone)]
 pub struct Counting {
     /// The time from which heartbeats are counted.
     from: Time,

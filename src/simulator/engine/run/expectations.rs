@@ -14,6 +14,7 @@ use crate::engine::record::recorder::Recorder;
 use crate::engine::record::service_level;
 
 /// An expectation with its current result.
+#[derive(Clone)]
 struct Tracker {
     expectation: Expectation,
     /// The interval in which the expectation is evaluated. For an expectation about a single
@@ -36,6 +37,7 @@ struct Lack {
 
 /// All expectations of a run. Call [`Expectations::advance`] before each change of the state,
 /// [`Expectations::changed`] after it, and [`Expectations::finish`] at the end.
+#[derive(Clone)]
 pub struct Expectations {
     trackers: Vec<Tracker>,
     /// The shortfall of each workload that has an `UnavailablePodMillis` expectation.

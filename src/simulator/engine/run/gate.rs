@@ -22,7 +22,7 @@ const AHEAD_MAX: u64 = 4096;
 pub struct TurnId(pub u64);
 
 /// The heartbeats of one turn.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Turn {
     /// Requests that kubelets have written.
     pub requests: Vec<(NodeId, Conn, Message)>,
@@ -36,6 +36,7 @@ pub(super) struct Turn {
 }
 
 /// The next renewal of a kubelet that has left its renewals to the engine.
+#[derive(Clone)]
 pub(in crate::engine) struct Renewal {
     pub counted: CountedRenewal,
     pub rhythm: Rhythm,
@@ -54,6 +55,7 @@ impl AsMut<CountedRenewal> for Renewal {
 }
 
 /// The times of the turns, and the heartbeats that wait for each.
+#[derive(Clone)]
 pub struct Gate {
     /// The time of turn 0.
     origin: Time,

@@ -41,6 +41,7 @@ pub struct Tally {
 const MAX_OWNERS: usize = 8;
 
 /// The pods of a top-level workload and their numbers.
+#[derive(Clone)]
 struct WorkloadPods {
     key: Key,
     /// The slots of the pods in the truth. They are in no particular order, so that a change
@@ -85,6 +86,7 @@ struct Place {
 }
 
 /// The result of a search for the workload of a pod.
+#[derive(Clone)]
 struct Ancestry {
     namespace: Name,
     owners: List<OwnerReference>,
@@ -92,7 +94,7 @@ struct Ancestry {
 }
 
 /// What has changed in a period. A key may occur more than once.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Changes {
     /// Each new version of an object, and the last version of each deleted one.
     pub objects: Vec<Stored>,
@@ -101,7 +103,7 @@ pub struct Changes {
 }
 
 /// Tracks the committed state of all objects and records facts about its changes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Observer {
     /// Only a served run has these.
     pub(crate) replaced_settings: replaced::ReplacedSettings,

@@ -15,6 +15,7 @@ use crate::engine::run::event::{Event, QueuedEvent};
 use crate::engine::run::host::Host;
 
 /// How a run orders the events of one instant.
+#[derive(Clone)]
 pub(super) enum Ties {
     AsQueued,
     WakeUpsLast,

@@ -9,6 +9,7 @@ use crate::host::sim::SimHost;
 use crate::host::sim::nodes::holds::Hold;
 
 /// A partition that repeatedly begins and ends.
+#[derive(Clone)]
 pub struct Flapping {
     partition: Partition,
     flap: Flap,

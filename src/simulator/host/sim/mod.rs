@@ -63,6 +63,7 @@ use crate::models::shared_daemon::SharedDaemon;
 use crate::models::workload::Workloads;
 
 /// A process of the plan.
+#[derive(Clone)]
 pub struct SimProcess {
     pub(super) machine: MachineId,
     pub(super) up: bool,
@@ -87,6 +88,7 @@ impl SimProcess {
 }
 
 /// A pod's response that was due while its machine was frozen.
+#[derive(Clone)]
 struct Unanswered {
     machine: MachineId,
     conn: Conn,
@@ -97,6 +99,7 @@ struct Unanswered {
 }
 
 /// The host of a simulated run.
+#[derive(Clone)]
 pub struct SimHost {
     pub(super) plan: std::sync::Arc<Plan>,
     pub(super) machines: Vec<SimMachine>,

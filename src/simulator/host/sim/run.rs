@@ -104,6 +104,26 @@ impl Run {
         Run { beside: Beside::new(&plan), plan, engine, replayed: 0, adapter }
     }
 
+    /// A copy that goes on as this run would. `None` for a served run, and for one with faults or
+    /// with commands that run along.
+    ///
+    /// All copies share the usage that such commands cause later. So only one may go on at a time,
+    /// and no further copy is made once one has caused any.
+    pub fn fork(&self) -> Option<Run> {
+        let host = &self.engine.host;
+        let is_plain = self.plan.served.is_none() && self.beside.is_none() && self.plan.faults.is_empty();
+        if !is_plain || !host.shells.are_untouched() || !host.workloads.given_usage.is_empty() {
+            return None;
+        }
+        Some(Run {
+            plan: Arc::clone(&self.plan),
+            engine: self.engine.clone(),
+            replayed: 0,
+            adapter: None,
+            beside: None,
+        })
+    }
+
     /// Simulates the whole run like [`run`], and collects the writes to the API.
     pub fn audited(mut self, progress: &mut dyn FnMut(Progress)) -> (Record, Audit) {
         let initial = self.engine.actors.observer().objects().values().cloned().collect();

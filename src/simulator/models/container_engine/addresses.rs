@@ -7,6 +7,7 @@ use clustersim_objects::pod::PodIp;
 /// A machine's block of pod addresses: a /24 of 10.0.0.0/8, selected by the machine's number, in
 /// the same way as a cluster's pod CIDR is divided. Addresses are handed out in turn, so that one
 /// is not reused soon.
+#[derive(Clone)]
 pub(super) struct Addresses {
     first: u32,
     next: u32,

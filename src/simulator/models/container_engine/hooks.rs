@@ -9,7 +9,7 @@ use crate::models::hook_script::HookScript;
 use crate::models::workload::Workloads;
 
 /// The state of a process that the kubelet is stopping.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Stopping {
     /// The age of its script from which a hook or a trap makes the readiness probe fail.
     pub unready_from: Option<Duration>,

@@ -8,6 +8,7 @@ use clustersim_protocol::wire::container::{PodIdentity, RuntimeError, Volumes};
 use super::{ContainerEngine, Pending, Requester};
 
 /// A fault `mountFailure` on one machine.
+#[derive(Clone)]
 pub struct BrokenMounts {
     pub fault: u32,
     pub cause: Cause,
@@ -15,7 +16,7 @@ pub struct BrokenMounts {
     pub only_claims: bool,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Mounts {
     faults: Vec<BrokenMounts>,
     /// The requests to stop a sandbox that wait for an unmount.

@@ -11,6 +11,7 @@ use crate::engine::plan::Need;
 use crate::models::workload::{Life, Workloads};
 
 /// What a waiting process has still to do.
+#[derive(Clone)]
 pub(super) struct Waiting {
     life: Life,
     ready_after: Duration,

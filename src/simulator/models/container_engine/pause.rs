@@ -16,7 +16,7 @@ use super::{Answer, ContainerEngine, KILLED, Pending, Requester};
 use crate::models::registry::Registry;
 
 /// The pauses of a container runtime, and everything that waits for their end.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct PauseState {
     stalled: bool,
     paused: bool,

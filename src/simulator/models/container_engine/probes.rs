@@ -17,6 +17,7 @@ use crate::models::workload::{Behaviour, Life, Workloads};
 const LEAST_WEIGHT: u64 = 2;
 
 /// A probe that the kubelet has sent.
+#[derive(Clone)]
 pub struct Probe {
     pub container: ContainerId,
     pub kind: ProbeKind,
@@ -38,6 +39,7 @@ impl Probe {
 }
 
 /// The start-up of a process whose use of the CPU is known.
+#[derive(Clone)]
 pub(super) struct Computing {
     /// When it began, plus the time for which the machine was frozen since.
     pub began: Time,

@@ -20,7 +20,7 @@ pub(super) type TransferId = (Client, Digest);
 const BILLIONTHS: u128 = 1_000_000_000;
 
 /// All transfers in progress. Call `advance` before changes, and `share` after them.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Transfers {
     /// In bytes per second. Clients that are not listed have no limit.
     interfaces: SortedMap<Client, u64>,
@@ -30,6 +30,7 @@ pub(super) struct Transfers {
     advanced_to: Time,
 }
 
+#[derive(Clone)]
 struct Transfer {
     server: ServerId,
     cap: u64,
@@ -37,7 +38,7 @@ struct Transfer {
     ends_at: u128,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Class {
     rate: u64,
     /// Billionths of a byte that each member has received since the class began.

@@ -10,7 +10,7 @@ use crate::models::image_manifest::{Blob, ChainId};
 use crate::models::presets::{LAYER_RETRY_DELAY, UPLOAD_ATTEMPTS};
 
 /// The layers that a client works on. It exists as long as the client has jobs.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Workspace {
     pub jobs: Vec<JobId>,
     moving: SortedMap<Digest, Moving>,
@@ -20,6 +20,7 @@ pub(super) struct Workspace {
 }
 
 /// A layer that is being transferred, or waits for a cache or for its next attempt.
+#[derive(Clone)]
 struct Moving {
     job: JobId,
     server: ServerId,

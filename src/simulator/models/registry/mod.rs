@@ -57,6 +57,7 @@ enum Client {
 }
 
 /// A pull or push in progress.
+#[derive(Clone)]
 struct Job {
     client: Client,
     task: Task,
@@ -66,6 +67,7 @@ struct Job {
     layers: Option<Vec<(ChainId, Blob)>>,
 }
 
+#[derive(Clone)]
 enum Task {
     /// The manifest is set when the name is resolved.
     Pull(Lookup, Option<Arc<Manifest>>),
@@ -81,6 +83,7 @@ enum Timer {
 }
 
 /// All registries and mirrors. The host calls `wake` when `deadline` is reached.
+#[derive(Clone)]
 pub struct Registry {
     catalog: Arc<ImageCatalog>,
     /// The name of each machine, and the bandwidth of its interface in bytes per second.

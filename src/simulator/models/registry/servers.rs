@@ -24,6 +24,7 @@ pub enum Trouble {
 }
 
 /// A registry or a mirror.
+#[derive(Clone)]
 pub(super) struct Server {
     pub plan: ServerPlan,
     pub troubles: Vec<(Trouble, Cause)>,
@@ -100,6 +101,7 @@ impl Server {
 }
 
 /// All registries and mirrors, and their content.
+#[derive(Clone)]
 pub(super) struct Servers {
     catalog: Arc<ImageCatalog>,
     /// The servers of the catalog, and last the registry of all other hosts.

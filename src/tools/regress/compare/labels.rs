@@ -53,11 +53,12 @@ fn compare(path: &mut String, values: [Option<&Value>; 2], found: &mut Vec<Diffe
     }
     let length = path.len();
     match values {
-        [Some(Value::Object(a)), Some(Value::Object(b))] => {
-            let names: SortedSet<&String> = a.keys().chain(b.keys()).collect();
+        [a @ (None | Some(Value::Object(_))), b @ (None | Some(Value::Object(_)))] => {
+            let objects = [a, b].into_iter().flatten().filter_map(Value::as_object);
+            let names: SortedSet<&String> = objects.flat_map(|object| object.keys()).collect();
             for name in names {
                 path.push_str(&key(name, length == 0));
-                compare(path, [a.get(name), b.get(name)], found);
+                compare(path, values.map(|value| value?.get(name)), found);
                 path.truncate(length);
             }
         }

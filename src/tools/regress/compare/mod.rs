@@ -13,6 +13,7 @@ use clustersim_report::files::{make_folder, remove, write_whole};
 use clustersim_report::{Report, ReportError};
 use clustersim_simulator::engine::record::Record;
 pub use rows::ComparedFigure;
+use serde_json::{Value, json};
 
 use super::difference::{self, DifferenceSearch, FirstDifference};
 use super::facts::Facts;
@@ -135,6 +136,22 @@ impl<'r> RunComparison<'r> {
         } else {
             remove(folder, "compare.png")
         }
+    }
+
+    /// The contents of `compare.csv`, with the labels and digests. Lists have A first, then B.
+    pub fn json(&self) -> Value {
+        let number = |value: Option<Option<i64>>| value.flatten().map(|millionths| millionths as f64 / 1e6);
+        let figure =
+            |row: &ComparedFigure| json!({ "name": row.name, "unit": row.unit, "values": row.values.map(number) });
+        let expectations = self.expectations.iter().map(|(name, held)| json!({ "description": name, "held": held }));
+        json!({
+            "format": 1,
+            "equal": self.equal(),
+            "labels": self.labels,
+            "digests": [self.a.record.digest.to_string(), self.b.record.digest.to_string()],
+            "figures": Vec::from_iter(self.rows.iter().map(figure)),
+            "expectations": Vec::from_iter(expectations),
+        })
     }
 
     fn csv(&self) -> std::io::Result<Vec<u8>> {

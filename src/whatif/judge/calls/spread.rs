@@ -39,7 +39,7 @@ impl FailedEntry {
             .map(|first| format!(" ({first}{})", if self.through.len() > 1 { ", ..." } else { "" }));
         let time = self
             .seconds
-            .map_or("for good".to_owned(), |it| format!("for {}", span_rounded_up(Duration::from_secs(it))));
+            .map_or("permanently".to_owned(), |it| format!("for {}", span_rounded_up(Duration::from_secs(it))));
         format!("{}{} {} {time}", self.entry, ways.unwrap_or_default(), if self.certain { "fails" } else { "may fail" })
     }
 }

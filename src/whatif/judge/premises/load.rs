@@ -180,8 +180,10 @@ fn meets_budget(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding> {
     let was_blocking = |budget: &Key| run.old(budget).zip(old_least).is_some_and(|(old, pods)| blocks(old, pods));
     let (budget, _) = run.all(Kind::PodDisruptionBudget).find(|(key, it)| blocks(it, least) && !was_blocking(key))?;
     let summary = format!("no node with {} can be drained at times of low load", path_name(key));
-    let cause =
-        format!("its autoscaler goes down to {least}, and the budget {} then allows no eviction", path_name(budget));
+    let cause = format!(
+        "its autoscaler goes down to {least}, and the PodDisruptionBudget {} then allows no eviction",
+        path_name(budget)
+    );
     Some(doubt(Risk::BlockedDrains, budget, summary, cause))
 }
 

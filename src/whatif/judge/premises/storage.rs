@@ -14,7 +14,7 @@ pub fn deleted_claims(run: &ObservedRun) -> Premise {
     let claims = state::of_kind(&run.before, Kind::PersistentVolumeClaim);
     let deleted = claims.filter(|(key, _)| run.get(key).is_none_or(|claim| claim.meta().is_deleting()));
     let cases = deleted.map(|(key, claim)| (path_name(key), Vec::from_iter(lost_data(run, key, claim))));
-    Premise::checked("the data of the deleted claims {} is not needed", cases)
+    Premise::checked("the data of the deleted PersistentVolumeClaims {} is not needed", cases)
 }
 
 fn lost_data(run: &ObservedRun, key: &Key, claim: &Object) -> Option<Finding> {
@@ -22,7 +22,7 @@ fn lost_data(run: &ObservedRun, key: &Key, claim: &Object) -> Option<Finding> {
     let is_ephemeral = claim.meta().controller().is_some_and(|owner| owner.kind == "Pod");
     let volume = Key::new(Kind::PersistentVolume, "", &claim.as_persistent_volume_claim()?.spec.volume_name);
     let policy = run.object(&volume).filter(|_| !is_ephemeral && !claim.meta().is_deleting())?.to_json();
-    let summary = format!("the data of the claim {} is lost", path_name(key));
+    let summary = format!("the data of the PersistentVolumeClaim {} is lost", path_name(key));
     if run.experiment.knowledge.assumed.iter().any(|it| it.is(&volume)) {
         let why = Explanation::new("the claim is deleted").unsure("the dump lacks its volume, which may be retained");
         return Some(harm(Risk::LostData, key, summary, why));
@@ -59,7 +59,7 @@ fn shared_claim(run: &ObservedRun, key: &Key, old: &Object, new: &Object) -> Opt
     let mut claims = run.pods(key).flat_map(|pod| pod.claims().map(|claim| pod.claim_key(&claim.name)));
     let is_exclusive = |claim: &Object| claim.to_json().list("spec.accessModes").iter().all(|it| it == "ReadWriteOnce");
     let claim = claims.find(|claim| run.get(claim).is_some_and(is_exclusive))?;
-    let summary = format!("several pods of {} now use the claim {}", path_name(key), path_name(&claim));
+    let summary = format!("several pods of {} now use the PersistentVolumeClaim {}", path_name(key), path_name(&claim));
     Some(doubt(
         Risk::SharedClaim,
         key,

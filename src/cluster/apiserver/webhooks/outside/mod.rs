@@ -87,7 +87,7 @@ struct Hook {
     url: Option<LoopbackUrl>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct OutsideWebhooks {
     registered: Registered,
     /// In the order of their calls.

@@ -24,6 +24,7 @@ use crate::webhooks::{Access, Match, Request};
 use crate::{Refusal, Resource};
 
 /// What the webhooks need to know about a write, and what they have said so far.
+#[derive(Clone)]
 pub(super) struct Review {
     /// The time for all repetitions of the steps, which must ask the same questions.
     pub began: Time,

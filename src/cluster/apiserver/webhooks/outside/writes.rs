@@ -24,6 +24,7 @@ use crate::write::Outcome;
 use crate::{ApiServer, Refusal};
 
 /// The point at which a write meets the webhooks.
+#[derive(Clone)]
 pub(crate) enum Stage {
     Mutation,
     Validation,
@@ -32,7 +33,7 @@ pub(crate) enum Stage {
 }
 
 /// How far the webhooks have got with a write.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) enum Reviewed {
     #[default]
     Nothing,

@@ -16,7 +16,7 @@ use crate::engine::checks::{Breach, breach};
 const MILLION: u64 = 1_000_000;
 
 /// The leases that clients reported, and their keys.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct ReportedLeases {
     leases: Map<LeaseId, Lease>,
     lease_of: Map<Key, LeaseId>,
@@ -25,7 +25,7 @@ pub struct ReportedLeases {
     clocks_ppm: u64,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Lease {
     /// The lease must not end before this time.
     until: Time,

@@ -22,6 +22,7 @@ pub struct LoggedVersion {
 }
 
 /// All versions of the load generator's keys, by key and by revision.
+#[derive(Clone)]
 pub struct Log {
     newest: Revision,
     keys: Map<Key, Vec<LoggedVersion>>,

@@ -34,7 +34,7 @@ use super::linearizability::{self, InitialContents};
 use crate::engine::checks::{Breach, breach};
 
 /// The state of the checks of etcd clients in a run.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct ClientChecks {
     log: Log,
     pending: Map<OperationId, Pending>,
@@ -54,6 +54,7 @@ pub struct ClientChecks {
     earlier_violations: Vec<Breach>,
 }
 
+#[derive(Clone)]
 struct Pending {
     /// The index of the call in the record's history.
     called: usize,
@@ -62,6 +63,7 @@ struct Pending {
 }
 
 /// A write of a value: the operation, whether it failed, and the revision at which it was applied.
+#[derive(Clone)]
 struct Write {
     operation: OperationId,
     failed: bool,

@@ -16,11 +16,12 @@ use crate::engine::checks::{Breach, breach};
 type Name = (u32, u32);
 
 /// The progress of all watches of the load generator's clients.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Watches {
     watches: Map<Name, Watch>,
 }
 
+#[derive(Clone)]
 struct Watch {
     /// All events before this revision have been delivered.
     next: Revision,

@@ -40,7 +40,7 @@ const VISIBLE: Duration = Duration::from_secs(90);
 const REMEMBERED: Duration = Duration::from_secs(600);
 
 /// What the checks remember about controllers and their objects.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Controllers {
     pods: KnownPods,
     rollouts: Rollouts,
@@ -64,7 +64,7 @@ pub struct Controllers {
 }
 
 /// The number of pods that a Job has ever had, and how many of them have succeeded.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct JobPods {
     created: u64,
     succeeded: u64,

@@ -15,7 +15,7 @@ use super::{Sent, VISIBLE, name};
 use crate::engine::checks::{Breach, breach};
 
 /// The pods that each manager must know.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct KnownPods {
     managers: SortedMap<Address, Known>,
     /// The most pods that each workload has ever wanted. A manager may still be carrying out an
@@ -24,6 +24,7 @@ pub(super) struct KnownPods {
 }
 
 /// The pods that a manager must know since it opened its connection.
+#[derive(Clone)]
 struct Known {
     conn: Conn,
     /// By owner and node. Only the pods of DaemonSets are separated by node; for the others, the

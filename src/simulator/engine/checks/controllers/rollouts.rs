@@ -19,7 +19,7 @@ use crate::engine::checks::{Breach, breach};
 const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
 
 /// Recent sizes of ReplicaSets and limits of Deployments, by UID.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Rollouts {
     sizes: Map<Uid, Recent<Size>>,
     limits: Map<Uid, Recent<Limits>>,
@@ -45,6 +45,7 @@ struct Limits {
 }
 
 /// The values of the last [`VISIBLE`], each with its beginning.
+#[derive(Clone)]
 struct Recent<T>(VecDeque<(Time, T)>);
 
 impl<T> Default for Recent<T> {

@@ -36,7 +36,7 @@ pub struct ScaledCluster<'a> {
 }
 
 /// Each check returns the violation that it has found.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct ScalingChecks {
     pools: pools::PoolChecks,
     /// The last reason for which the drain of each node began.

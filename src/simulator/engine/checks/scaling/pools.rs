@@ -10,7 +10,7 @@ use clustersim_protocol::wire::scaling::{Need, Owner, Removal, Scaling, Stay};
 use super::ScaledCluster;
 use crate::engine::checks::{Breach, breach};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct PoolChecks {
     /// The nodes that go, each with its reason and whether its drain has begun.
     going: SortedMap<Name, (Removal, bool)>,

@@ -9,6 +9,7 @@ use clustersim_protocol::wire::{MachineId, Member, history as history_wire};
 use crate::engine::plan::Plan;
 
 /// An etcd client of the plan and its machine.
+#[derive(Clone)]
 pub(super) struct EtcdClientPlan {
     pub machine: MachineId,
     /// Shared by all clients of a group that use the same endpoints.

@@ -10,7 +10,7 @@ use super::{Key, Revision, Stored};
 const KEPT: Duration = Duration::from_secs(600);
 
 /// Each version with the time and the revision that replaced it, the oldest first.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct ReplacedSettings(VecDeque<(Time, Revision, Stored)>);
 
 impl ReplacedSettings {

@@ -17,6 +17,7 @@ use crate::models::memory::UsageLimits;
 use crate::models::network::Place;
 
 /// The settings that all container runtimes share.
+#[derive(Clone)]
 pub struct RuntimeMaker {
     pub images: Arc<Images>,
     times: Arc<Runtime>,

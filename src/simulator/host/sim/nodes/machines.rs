@@ -11,6 +11,7 @@ use crate::models::cores::{Cores, WorkTimes};
 use crate::models::disk::Disk;
 use crate::models::server::Servers;
 
+#[derive(Clone)]
 pub struct SimMachine {
     pub powered: bool,
     /// Whether the machine was shut down in order: files were synced, and the kernel closed
@@ -103,6 +104,7 @@ impl SimMachine {
 }
 
 /// An active fault that slows a machine down.
+#[derive(Clone)]
 pub struct Slowdown {
     /// The fault's number in the plan.
     pub fault: u32,

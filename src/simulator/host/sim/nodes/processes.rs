@@ -9,6 +9,7 @@ use crate::host::sim::SimProcess;
 
 /// All processes. Pods, services and the load balancer are not processes, so their addresses are
 /// not found here.
+#[derive(Clone)]
 pub struct Processes {
     directory: Directory,
     all: Vec<(Address, SimProcess)>,

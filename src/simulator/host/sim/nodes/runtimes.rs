@@ -6,6 +6,7 @@ use clustersim_protocol::wire::MachineId;
 
 use crate::models::container_engine::ContainerEngine;
 
+#[derive(Clone)]
 pub struct Runtimes(Vec<Option<ContainerEngine>>);
 
 impl Runtimes {

@@ -25,13 +25,13 @@ const PERIOD: Duration = Duration::from_secs(5);
 /// The time between two starvations for lack of CPU. It lets the kubelet catch up (our choice).
 const RESPITE: Duration = Duration::from_secs(30);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::host::sim) struct Starvations {
     nodes: Map<MachineId, Node>,
     has_happened: bool,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Node {
     /// What it lacks, and until when at most.
     starved: Option<(Lack, Time)>,

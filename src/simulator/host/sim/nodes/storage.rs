@@ -10,7 +10,7 @@ use crate::engine::plan::WhichRecord;
 use crate::host::prepare;
 use crate::models::disk::Unsynced;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Log {
     /// The records that survive a power loss, as they were written.
     durable: Vec<DiskRecord>,
@@ -20,6 +20,7 @@ struct Log {
     damaged: Vec<(Damaged, DiskRecord)>,
 }
 
+#[derive(Clone)]
 struct Sync {
     address: Address,
     incarnation: Incarnation,
@@ -28,6 +29,7 @@ struct Sync {
 }
 
 /// The logs of all processes.
+#[derive(Clone)]
 pub struct Storage {
     logs: Map<Address, Log>,
     syncs: Map<u64, Sync>,

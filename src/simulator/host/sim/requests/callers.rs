@@ -30,6 +30,7 @@ pub(in crate::host::sim) struct Owner {
     pub container: Name,
 }
 
+#[derive(Clone)]
 pub(in crate::host::sim) struct Caller {
     container: Name,
     pub call: Arc<Call>,
@@ -54,7 +55,7 @@ impl Caller {
 }
 
 /// Collects the operations of a caller, which the host then performs.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Operations {
     dialled: u64,
     pending: Vec<NetOp>,
@@ -81,7 +82,7 @@ impl Sockets for Operations {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::host::sim) struct Callers {
     by_pod: Map<PodIp, Vec<Address>>,
     by_machine: Map<MachineId, Vec<Address>>,

@@ -27,6 +27,7 @@ pub(in crate::host::sim) struct Destination {
     pub url: Option<Url>,
 }
 
+#[derive(Clone)]
 pub(in crate::host::sim) struct Client {
     pub machine: MachineId,
     /// The pod that makes the calls.
@@ -42,6 +43,7 @@ pub(in crate::host::sim) struct Client {
     pub caller: Option<Box<Caller>>,
 }
 
+#[derive(Clone)]
 pub(in crate::host::sim) struct Clients {
     pub of_traffic: Vec<Client>,
     /// `None` once the container has ended.

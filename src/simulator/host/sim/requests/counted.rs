@@ -54,6 +54,7 @@ pub(in crate::host) enum Disturbed<'k> {
 }
 
 /// What is known about the requests of a counted client.
+#[derive(Clone)]
 struct Forecast {
     entry: Leg,
     stations: Arc<[Station]>,
@@ -66,7 +67,7 @@ struct Forecast {
     until: Time,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct State {
     forecast: Option<Forecast>,
     /// Whether its requests reached a pod with a capacity when it was last looked at.
@@ -75,6 +76,7 @@ struct State {
     next_review: Time,
 }
 
+#[derive(Clone)]
 pub(in crate::host::sim) struct Counter {
     /// By the number of the client. Empty if none is countable.
     clients: Vec<State>,

@@ -24,6 +24,7 @@ struct Successes {
     time: Duration,
 }
 
+#[derive(Clone)]
 pub(in crate::host::sim) struct Edge {
     pub hop: Hop,
     pub last_failure: Option<Time>,
@@ -96,7 +97,7 @@ impl Edge {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::host::sim) struct Edges {
     all: Vec<Edge>,
     ids: Map<Hop, EdgeId>,

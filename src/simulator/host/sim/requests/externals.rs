@@ -16,6 +16,7 @@ use crate::models::distribution::Distribution;
 /// The first address: 198.18.0.0/15 is reserved for tests (RFC 2544).
 const FIRST: u32 = u32::from_be_bytes([198, 18, 0, 1]);
 
+#[derive(Clone)]
 pub(in crate::host) struct Externals {
     /// The names and usual latencies, in the order of the names and of the addresses.
     hosts: Vec<(Name, Distribution)>,

@@ -35,6 +35,7 @@ pub(in crate::host::sim) struct Estimate {
 }
 
 /// The requests of one client, and the pods that share them.
+#[derive(Clone)]
 pub(in crate::host::sim) struct Leg {
     pub client: Address,
     pub edge: Option<EdgeId>,

@@ -14,7 +14,7 @@ const WINDOW: Duration = Duration::from_secs(5);
 const FACTOR: u64 = 10;
 
 /// The requests of each pod since they were last compared.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::host::sim) struct Loads {
     requests: Map<PodIp, u64>,
     /// When the pods of each Service were last compared, and which ones it had.

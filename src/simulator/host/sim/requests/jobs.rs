@@ -52,6 +52,7 @@ impl Trail {
     }
 }
 
+#[derive(Clone)]
 pub(in crate::host::sim) enum Purpose {
     Request {
         conn: Conn,
@@ -65,6 +66,7 @@ pub(in crate::host::sim) enum Purpose {
     Check(Box<Check>),
 }
 
+#[derive(Clone)]
 pub(in crate::host::sim) struct Job {
     pub owner: Owner,
     pub purpose: Purpose,
@@ -83,7 +85,7 @@ impl Job {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::host::sim) struct Jobs {
     pub all: Map<JobId, Box<Job>>,
     made: u64,

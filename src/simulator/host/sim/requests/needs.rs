@@ -28,6 +28,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 const FIRST_LIST: Duration = Duration::from_secs(1);
 
 /// A probe whose answer waits for calls.
+#[derive(Clone)]
 pub(in crate::host::sim) struct WaitingProbe {
     asked: Incarnation,
     cause: Cause,
@@ -35,6 +36,7 @@ pub(in crate::host::sim) struct WaitingProbe {
 }
 
 /// A container that asks again and again for one thing that it needs.
+#[derive(Clone)]
 pub(in crate::host::sim) struct Check {
     container: ContainerId,
     need: Need,

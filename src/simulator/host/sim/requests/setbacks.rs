@@ -12,7 +12,7 @@ use clustersim_protocol::wire::{Address, Conn, MachineId};
 use crate::host::sim::SimHost;
 use crate::host::sim::transport::network::Dialling;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::host::sim) struct Setbacks {
     /// The latest one of each client with each cause. Those of timeouts are kept apart.
     latest: Map<(Address, Cause, bool), Setback>,

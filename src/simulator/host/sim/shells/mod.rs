@@ -68,6 +68,21 @@ struct Log {
     lines: VecDeque<(Time, String)>,
 }
 
+impl Shells {
+    /// Whether no command has run along with the simulation so far.
+    pub fn are_untouched(&self) -> bool {
+        self.all.is_empty() && self.logs.is_empty() && self.turns == 0 && self.questions == 0
+    }
+}
+
+/// The processes of a shell share mutable state, which a copy would share with its original.
+impl Clone for Shells {
+    fn clone(&self) -> Shells {
+        assert!(self.are_untouched(), "a run with shells is not forked");
+        Shells { are_used: self.are_used, ..Shells::default() }
+    }
+}
+
 struct Shell {
     machine: MachineId,
     pod: PodIdentity,

@@ -131,6 +131,7 @@ struct Number {
 }
 
 /// All connections.
+#[derive(Clone)]
 pub struct Connections {
     /// The outbox assigns the numbers in order.
     numbers: Vec<Number>,

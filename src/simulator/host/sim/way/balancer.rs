@@ -26,13 +26,14 @@ pub(super) enum Target {
 }
 
 /// The targets of one load balancer.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Targets {
     all: SortedMap<Target, Health>,
     /// The write that has removed a target last.
     removal: Cause,
 }
 
+#[derive(Clone)]
 struct Health {
     /// It is registered from the first time until the second.
     from: Time,

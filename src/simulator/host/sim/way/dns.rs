@@ -47,7 +47,7 @@ impl Search {
 }
 
 /// Counts the queries of a DNS pod by second.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Meter {
     second: Time,
     count: u64,

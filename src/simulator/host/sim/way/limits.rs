@@ -16,14 +16,14 @@ const TRACKED_FOR: Duration = Duration::from_secs(120);
 /// `TCP_TIMEWAIT_LEN` of Linux.
 const TIME_WAIT: Duration = Duration::from_secs(60);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Tracked {
     of_nodes: Map<MachineId, Table>,
     /// A pod can use each port once for each destination.
     of_pods: Map<(PodIp, Name), Table>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Table {
     /// The second in which entries end, and their number. The earliest comes first.
     ends: VecDeque<(Time, u64)>,

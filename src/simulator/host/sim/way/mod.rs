@@ -46,6 +46,7 @@ use crate::engine::plan::{NodePlan, Plan, Url};
 const HTTPS: u16 = 443;
 
 /// The state of the network that only objects and health checks change.
+#[derive(Clone)]
 pub(super) struct Network {
     /// Whether anything in the run opens connections to pods.
     pub is_used: bool,
@@ -65,6 +66,7 @@ pub(super) struct Network {
 }
 
 /// What connections leave behind.
+#[derive(Clone)]
 pub(super) struct Memory {
     stream: Stream,
     /// The Services as known to each machine's proxy, and the phase of the proxy's updates.

@@ -12,18 +12,20 @@ use clustersim_protocol::wire::reasons::Setback;
 use super::{Stop, Walk};
 use crate::host::sim::SimHost;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct NodeFaults {
     stalls: Map<MachineId, Vec<Stall>>,
     pub lost_routes: Map<PodIp, Vec<LostRoute>>,
 }
 
+#[derive(Clone)]
 pub(super) struct Stall {
     fault: u32,
     pub since: Time,
     cause: Cause,
 }
 
+#[derive(Clone)]
 pub(super) struct LostRoute {
     fault: u32,
     machine: MachineId,

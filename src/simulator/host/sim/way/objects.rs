@@ -16,7 +16,7 @@ use crate::engine::plan::Networking;
 /// The label of the pods of NodeLocal DNSCache.
 const NODE_CACHE: (&str, &str) = ("k8s-app", "node-local-dns");
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::host) struct Objects {
     pub(super) policies: Policies,
     /// The routes of all Ingresses and HTTPRoutes, the oldest object first.

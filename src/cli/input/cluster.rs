@@ -14,6 +14,9 @@ use clustersim_whatif::change::input::{Input, warning_without_value};
 use clustersim_whatif::change::nodes::sizes_and_zones;
 use serde_json::{Value, json};
 
+use super::kinds::{self, InputKind};
+use crate::since::Failure;
+
 /// The cluster that the command line names, with the options for reading it.
 pub struct Wanted<'a> {
     pub named: &'a str,
@@ -40,9 +43,33 @@ pub struct Cluster {
 
 impl Wanted<'_> {
     pub fn read(&self) -> Result<Cluster, Vec<InputError>> {
-        let (complete, verbose) = (self.complete, self.verbose);
-        let options = clustersim_import::Options { complete, verbose, keep_values: true, ..Default::default() };
-        match clustersim_import::cluster(self.named, &options) {
+        self.read_files().or_else(|errors| {
+            if InputKind::of_results(self.named) != Some(InputKind::RunFolder) {
+                return Err(kinds::explained(self.named, kinds::CLUSTERS, errors));
+            }
+            let source = super::scenario_of_run(self.named)?;
+            Ok(Cluster { source, warnings: Vec::new(), unused_files: Vec::new(), manifests: None })
+        })
+    }
+
+    /// Reads the live cluster whose context is named.
+    pub fn read_live(&self) -> Result<Cluster, Failure> {
+        let clustersim_import::Cluster { source, warnings, unused_files, .. } =
+            super::live::read(self.named, &self.options())?;
+        Ok(Cluster { source, warnings, unused_files, manifests: None })
+    }
+
+    fn options(&self) -> clustersim_import::Options {
+        clustersim_import::Options {
+            complete: self.complete,
+            verbose: self.verbose,
+            keep_values: true,
+            ..Default::default()
+        }
+    }
+
+    fn read_files(&self) -> Result<Cluster, Vec<InputError>> {
+        match clustersim_import::cluster(self.named, &self.options()) {
             Ok(_) if self.nodes.is_some() => {
                 let message = "is for plain manifests, and this cluster has nodes of its own".to_owned();
                 Err(vec![InputError::new("--nodes", None, "", message)])
@@ -110,9 +137,7 @@ impl Wanted<'_> {
         loaded.warnings.retain(|warning| warning.concern.rank() <= Concern::Other.rank());
         loaded.warnings = loaded.warnings.into_iter().map(warning_without_value).collect();
         let warnings = warnings::lines(&loaded, self.verbose);
-        // The extension lets the parser choose JSON.
-        let file = format!("{}.json", loaded.plan.name);
-        let source = Source { file, text: loaded.resolved.into_bytes(), folder: Some(".".into()) };
+        let source = super::resolved(loaded);
         Ok(Cluster { source, warnings, unused_files: Vec::new(), manifests: Some(manifests) })
     }
 

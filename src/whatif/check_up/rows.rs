@@ -1,0 +1,255 @@
+//! Folds the findings of a check-up: one row for each kind of fix, and one for each remedy of the
+//! findings that are left.
+
+use std::cmp::Reverse;
+use std::mem::discriminant;
+
+use clustersim_base::{Order, SortedMap, SortedSet};
+use clustersim_objects::{Key, Kind};
+use clustersim_report::model::path_name;
+use clustersim_simulator::engine::remedy::Remedy;
+use serde::Serialize;
+
+use super::fixes::{Fix, FixKind, Manifests};
+use super::patches::Patch;
+use super::{CaseId, Round, Topic};
+use crate::answer::Verdict;
+use crate::each::ranking::{about, main_findings};
+use crate::judge::{About, Class, Finding};
+
+/// One kind of fix, for all objects that need it.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FixRow {
+    pub fix: FixKind,
+    pub summary: &'static str,
+    /// As `NAMESPACE/NAME`, the one with the gravest finding first.
+    pub objects: Vec<String>,
+    /// The numbers of its findings in all cases, and of those that are gone with all fixes.
+    pub found: usize,
+    pub removed: usize,
+    pub gravest: Finding,
+    /// The option of `sim whatif` that asks for the case of the gravest finding.
+    pub option: String,
+    pub files: Vec<String>,
+    /// `None` if only other fixes uncover the finding.
+    #[serde(skip)]
+    pub(crate) case: Option<CaseId>,
+}
+
+/// Findings with one remedy that no patch removes.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LeftRow {
+    pub verdict: Verdict,
+    pub gravest: Finding,
+    /// The options that ask for its cases. The first has the gravest finding.
+    pub options: Vec<String>,
+    pub objects: Vec<String>,
+    /// Whether the cluster without the fixes has none of these findings.
+    pub is_new: bool,
+    #[serde(skip)]
+    pub(crate) case: Option<CaseId>,
+}
+
+/// Identifies a harm across rounds, in which pods may be on other nodes.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct HarmId {
+    topic: Topic,
+    class: Class,
+    object: String,
+}
+
+/// A blocked drain is one harm for each budget that holds it.
+fn harms(topic: Topic, finding: &Finding) -> Vec<HarmId> {
+    let harm = |object| HarmId { topic, class: finding.would_be, object };
+    let budgets = Vec::from_iter(finding.gauges.iter().filter(|key| key.kind() == Kind::PodDisruptionBudget));
+    match finding.subject {
+        About::Change(..) if !budgets.is_empty() => budgets.into_iter().map(path_name).map(harm).collect(),
+        About::Change(..) | About::Object(_) | About::Topic(_) => vec![harm(finding.name.object.clone())],
+    }
+}
+
+/// The number of cases with each harm.
+fn count_harms(round: &Round) -> SortedMap<HarmId, usize> {
+    let mut counts = SortedMap::new();
+    for (case, answer) in round.answers() {
+        for harm in answer.judged_and_dips().0.iter().flat_map(|finding| harms(case.topic, finding)) {
+            *counts.entry(harm).or_default() += 1;
+        }
+    }
+    counts
+}
+
+/// The reason for a fix: one harm, in all its cases.
+struct Reason {
+    cases: usize,
+    gravest: Finding,
+    case: CaseId,
+    is_of_first_round: bool,
+}
+
+impl Reason {
+    fn removed(&self, harm: &HarmId, left: &SortedMap<HarmId, usize>) -> usize {
+        self.cases.saturating_sub(left.get(harm).copied().unwrap_or(0))
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Proposals {
+    fixes: SortedMap<Fix, SortedMap<HarmId, Reason>>,
+    /// All fixes so far, also those that were withdrawn.
+    tried: SortedSet<Fix>,
+}
+
+impl Proposals {
+    pub fn is_empty(&self) -> bool {
+        self.fixes.is_empty()
+    }
+
+    /// Proposes fixes for the findings of a round. Returns whether any is new.
+    pub fn add(&mut self, round: &Round, manifests: &Manifests, is_of_first_round: bool) -> bool {
+        let known = self.fixes.len();
+        let counts = count_harms(round);
+        for (case, finding) in by_gravity(round, false) {
+            if finding.class.verdict() > Verdict::Harm {
+                continue;
+            }
+            for harm in harms(case.topic, finding) {
+                let fixes = manifests.fixes_for(finding, &harm.object, case.topic.by());
+                for fix in fixes.into_iter().filter(|fix| !self.tried.contains(fix)) {
+                    let reason = || Reason { cases: counts[&harm], gravest: finding.clone(), case, is_of_first_round };
+                    self.fixes.entry(fix).or_default().entry(harm.clone()).or_insert_with(reason);
+                }
+            }
+        }
+        self.tried.extend(self.fixes.keys().cloned());
+        self.fixes.len() > known
+    }
+
+    /// Withdraws the fixes of these workloads. Returns whether there were any.
+    pub fn withdraw_for(&mut self, workloads: &SortedSet<Key>) -> bool {
+        let known = self.fixes.len();
+        self.fixes.retain(|fix, _| !workloads.contains(&fix.object));
+        self.fixes.len() < known
+    }
+
+    /// The same for the fixes whose findings all remain in a round.
+    pub fn withdraw_useless(&mut self, round: &Round) -> bool {
+        let known = self.fixes.len();
+        let left = count_harms(round);
+
+        self.fixes.retain(|_, reasons| reasons.iter().any(|(harm, reason)| reason.removed(harm, &left) > 0));
+        self.fixes.len() < known
+    }
+
+    pub fn applied_to(&self, manifests: &Manifests) -> Manifests {
+        let mut fixed = manifests.clone();
+        for fix in self.fixes.keys() {
+            fixed.apply(fix);
+        }
+        fixed
+    }
+
+    /// `last` is the round with the fixes.
+    pub fn rows(&self, last: &Round, manifests: &Manifests, patches: &[Patch]) -> Vec<FixRow> {
+        let left = count_harms(last);
+        let mut all = Vec::new();
+        for (fix, reasons) in &self.fixes {
+            all.extend(reasons.iter().map(|(harm, reason)| (fix, reason, reason.removed(harm, &left))));
+        }
+        all.order_by_key(|(_, reason, removed)| {
+            (*removed == 0, !reason.is_of_first_round, reason.gravest.gravity(), Reverse(*removed))
+        });
+        let mut rows: Vec<FixRow> = Vec::new();
+        for (fix, reason, removed) in all {
+            let place = rows.iter().position(|row| row.fix == fix.kind).unwrap_or(rows.len());
+            if place == rows.len() {
+                rows.push(FixRow::new(fix.kind, reason, last));
+            }
+            let row = &mut rows[place];
+            row.found += reason.cases;
+            row.removed += removed;
+            push_new(&mut row.objects, path_name(&fix.object));
+            let changed = Vec::from_iter(manifests.changed_by(fix).into_iter().flatten().map(|object| object.key()));
+            for patch in patches.iter().filter(|patch| changed.contains(&patch.object)) {
+                push_new(&mut row.files, patch.file.clone());
+            }
+        }
+        rows
+    }
+}
+
+impl FixRow {
+    fn new(fix: FixKind, reason: &Reason, round: &Round) -> FixRow {
+        FixRow {
+            fix,
+            summary: fix.words(),
+            objects: Vec::new(),
+            found: 0,
+            removed: 0,
+            gravest: reason.gravest.clone(),
+            option: round.survey(reason.case).option(reason.case.number),
+            files: Vec::new(),
+            case: reason.is_of_first_round.then_some(reason.case),
+        }
+    }
+}
+
+/// The findings that count, the gravest first. `only_main`: one harm for each workload and case.
+fn by_gravity(round: &Round, only_main: bool) -> Vec<(CaseId, &Finding)> {
+    let mut all = Vec::new();
+    for (case, answer) in round.answers() {
+        if only_main {
+            all.extend(main_findings(answer).map(|(_, finding)| (case, finding)));
+        } else {
+            all.extend(answer.judged_and_dips().0.iter().map(|finding| (case, finding)));
+        }
+    }
+    all.order_by_key(|(_, finding)| finding.gravity());
+    all
+}
+
+/// The rows for the findings of the `last` round.
+pub(super) fn left(last: &Round, first: &Round) -> Vec<LeftRow> {
+    let earlier = count_harms(first);
+    let of_cases = by_gravity(last, true).into_iter().map(|(case, finding)| (Some(case), finding));
+    let mut rows: Vec<LeftRow> = Vec::new();
+    for (case, finding) in of_cases.chain(last.cycles.iter().map(|cycle| (None, cycle))) {
+        let place = rows.iter().position(|row| have_one_remedy(&row.gravest, finding)).unwrap_or(rows.len());
+        if place == rows.len() {
+            rows.push(LeftRow {
+                verdict: finding.class.verdict(),
+                gravest: finding.clone(),
+                options: Vec::new(),
+                objects: Vec::new(),
+                is_new: true,
+                case,
+            });
+        }
+        let row = &mut rows[place];
+        row.is_new &= case.is_some_and(|case| harms(case.topic, finding).iter().all(|it| !earlier.contains_key(it)));
+        if let Some(case) = case {
+            push_new(&mut row.options, last.survey(case).option(case.number));
+        }
+        for name in about(finding) {
+            push_new(&mut row.objects, name);
+        }
+    }
+    rows.order_by_key(|row| row.gravest.gravity());
+    rows
+}
+
+fn have_one_remedy(one: &Finding, other: &Finding) -> bool {
+    let is_same = match (&one.remedy, &other.remedy) {
+        (Some(Remedy::Other(_)), Some(Remedy::Other(_))) | (None, None) => one.name.risk == other.name.risk,
+        (one, other) => one.as_ref().map(discriminant) == other.as_ref().map(discriminant),
+    };
+    is_same && one.class.verdict() == other.class.verdict()
+}
+
+fn push_new(list: &mut Vec<String>, entry: String) {
+    if !list.contains(&entry) {
+        list.push(entry);
+    }
+}
