@@ -74,8 +74,11 @@ impl Regress {
             Ok(cases) => cases,
             Err(errors) => {
                 // A folder of scenarios may also have their manifests.
-                let is_unusable =
-                    |named: &&String| !Path::new(named).is_dir() || errors.iter().any(|error| error.file == **named);
+                let is_unusable = |named: &&String| {
+                    !Path::new(named).is_dir()
+                        || InputKind::of_results(named).is_some()
+                        || errors.iter().any(|error| error.file == **named)
+                };
                 let misfit = self
                     .scenarios
                     .iter()

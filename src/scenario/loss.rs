@@ -100,9 +100,7 @@ impl Loss {
             Form::Named(loss) => Ok(loss),
             Form::Any(lose) => Err(format!("{expected} (sim plan tries the loss of {})", lose.words())),
             // As with `--drain`, a bare name is that of a node.
-            Form::Unknown if text.starts_with(char::is_alphanumeric) && !text.contains('/') => {
-                Loss::parse(&format!("node/{text}"))
-            }
+            Form::Unknown if is_bare_name(text) => Loss::parse(&format!("node/{text}")),
             Form::Unknown => Err(expected.to_owned()),
         }
     }
@@ -118,6 +116,12 @@ impl fmt::Display for Loss {
         write!(f, "{}/{}", self.domain.word(), self.name)?;
         self.at.map_or(Ok(()), |at| write!(f, "@{}", format_duration(at)))
     }
+}
+
+fn is_bare_name(text: &str) -> bool {
+    let name = text.split('@').next().unwrap_or_default();
+    let is_other_form = name.parse::<u64>().is_ok() || ["node", "rack", "zone"].contains(&name);
+    name.starts_with(char::is_alphanumeric) && !name.contains('/') && !is_other_form
 }
 
 #[cfg(test)]

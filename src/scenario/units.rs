@@ -471,7 +471,7 @@ mod tests {
             assert_eq!(parse_duration(text), Some(Duration::from_nanos(nanos)), "{text}");
         }
         for bad in
-            ["", "5", "s", "5x", "-5s", "5s3m", "1s1s", "1.s", ".5s", "0.5ns", "5 s", "1e3s", "999999999999d", "5m30"]
+            ["", "5", "s", "5x", "-5s", "5s3m", "1s1s", "1.s", ".5s", "0.5ns", "5 m", "1e3s", "999999999999d", "5m30"]
         {
             assert_eq!(parse_duration(bad), None, "{bad}");
         }

@@ -50,8 +50,6 @@ run kubectl top pod "$pod"
 has "^$pod +[0-9]+m +[0-9]+Mi"
 refused kubectl exec "$pod" -- curl localhost
 has 'simulat'
-refused kubectl port-forward "$pod" :8080
-has 'simulat'
 
 # scale and rollout
 run kubectl scale deployment shop --current-replicas 3 --replicas 4

@@ -7,7 +7,7 @@ use clustersim_base::SortedMap;
 
 use super::engine::{Failure, FailureKind};
 use super::spec::{FileKind, Image};
-use crate::shell::disk::{Disk, Program, absolute};
+use crate::shell::disk::{Disk, Program, absolute, is_within};
 use crate::shell::interior::{Inside, Interior};
 use crate::shell::tools::{self, Effect};
 use clustersim_objects::images::Files;
@@ -69,7 +69,10 @@ impl Context {
 
     /// Whether it is certain that a new container can't start this program.
     pub fn lacks(&self, word: &str) -> bool {
-        matches!(self.program(word, &mut self.interior.image.files.clone()), Program::Lacking(_))
+        // An init container may put it into a volume.
+        let path = absolute(&self.interior.workdir, word);
+        let may_come = word.contains('/') && self.interior.shared.iter().any(|mount| is_within(&path, mount));
+        !may_come && matches!(self.program(word, &mut self.interior.image.files.clone()), Program::Lacking(_))
     }
 
     /// What the first word of a command stands for, in a container with these files.

@@ -73,9 +73,14 @@ impl ImageStore {
         });
     }
 
+    /// The kubelet pulls no image that the node has under another spelling.
+    fn stored(&self, image: &str) -> Option<&StoredImage> {
+        self.images.get(image).or_else(|| Some(self.images.iter().find(|(name, _)| is_same(name, image))?.1))
+    }
+
     /// The contents of an image on the node that was pushed, or that the scenario states.
     pub fn contents(&self, image: &str) -> Option<&Arc<clustersim_objects::images::Contents>> {
-        let pushed = self.images.get(image).and_then(|stored| stored.manifest.as_ref()?.pushed.as_ref());
+        let pushed = self.stored(image).and_then(|stored| stored.manifest.as_ref()?.pushed.as_ref());
         pushed.map(|(_, contents)| contents).or_else(|| self.catalog.stated.own(image))
     }
 
@@ -89,7 +94,7 @@ impl ImageStore {
 
     /// The reported size of an image in bytes. `None` if it is not on the node.
     pub fn size(&self, image: &str) -> Option<u64> {
-        self.images.get(image).map(|stored| stored.size)
+        self.stored(image).map(|stored| stored.size)
     }
 
     /// All images with their sizes, sorted by name.
@@ -98,7 +103,7 @@ impl ImageStore {
     }
 
     pub fn manifest(&self, image: &str) -> Option<Arc<Manifest>> {
-        let stored = self.images.get(image)?;
+        let stored = self.stored(image)?;
         let size = if stored.size == 0 { self.catalog.size(image) } else { stored.size };
         Some(stored.manifest.clone().unwrap_or_else(|| Manifest::opaque(image, size)))
     }

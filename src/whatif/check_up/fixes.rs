@@ -81,8 +81,8 @@ impl Manifests {
         }
     }
 
-    /// The fixes that may remove a finding, and can be written as patches. For a blocked drain, they
-    /// are those for the budget that is `about`.
+    /// The fixes that may remove a finding, and can be written as patches. For a blocked drain,
+    /// they are those for the budget that is `about`.
     pub fn fixes_for(&self, finding: &Finding, about: &str, by: By) -> Vec<Fix> {
         let fix = |kind, object: &Key| Fix { kind, object: object.clone(), seconds: SLEEP };
         let mut fixes = Vec::new();

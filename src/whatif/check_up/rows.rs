@@ -127,10 +127,18 @@ impl Proposals {
         self.fixes.len() > known
     }
 
-    /// Withdraws the fixes of these workloads. Returns whether there were any.
+    /// Withdraws the fixes of these workloads. One that gets no further replica may lack the room
+    /// that others take, in its namespace or else anywhere. Returns whether any is withdrawn.
     pub fn withdraw_for(&mut self, workloads: &SortedSet<Key>) -> bool {
         let known = self.fixes.len();
+        let adds_pods = |fix: &Fix| fix.kind == FixKind::TwoReplicas;
+        let keeps_size = |key: &&Key| self.fixes.keys().all(|fix| fix.object != **key || !adds_pods(fix));
+        let crowded: SortedSet<&str> = workloads.iter().filter(keeps_size).map(Key::namespace).collect();
         self.fixes.retain(|fix, _| !workloads.contains(&fix.object));
+        self.fixes.retain(|fix, _| !adds_pods(fix) || !crowded.contains(fix.object.namespace()));
+        if self.fixes.len() == known && !crowded.is_empty() {
+            self.fixes.retain(|fix, _| !adds_pods(fix));
+        }
         self.fixes.len() < known
     }
 

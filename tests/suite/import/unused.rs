@@ -48,13 +48,13 @@ fn each_file_that_gives_no_objects_is_named_in_folders_and_archives() {
 
 #[test]
 fn a_document_on_the_line_of_its_marker_is_read() {
-    assert!(recorded("inline-document.yaml", &Options::default()).summary[0].contains("1 budget"));
+    assert!(recorded("inline-document.yaml", &Options::default()).summary[0].contains("1 PodDisruptionBudget"));
     let flow = "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: a}, spec: {}}";
     for budget in
         [format!("--- {flow}"), format!("---\t{flow} # a\n"), format!("---{BUDGET}"), format!("--- # a\n{BUDGET}")]
     {
         let cluster = of_text(format!("{NODE}{budget}")).unwrap();
-        assert!(cluster.summary[0].contains("1 budget") && cluster.warnings.is_empty(), "{budget}");
+        assert!(cluster.summary[0].contains("1 PodDisruptionBudget") && cluster.warnings.is_empty(), "{budget}");
     }
 }
 
@@ -70,7 +70,7 @@ fn a_note_within_a_dump_is_left_out_with_its_line() {
         for at in 0..=parts.len() {
             let (before, after) = (parts[..at].concat(), parts[at..].concat());
             let cluster = of_text(format!("{before}{note}\n{after}")).unwrap();
-            assert!(cluster.summary[0].starts_with("1 node, 0 running pods, 1 budget"), "{note}");
+            assert!(cluster.summary[0].starts_with("1 node, 0 running pods, 1 PodDisruptionBudget"), "{note}");
             let line = format!("dump:{}", before.lines().count() + 1);
             assert!(cluster.warnings.concat().ends_with(&line), "{note}: {:?}", cluster.warnings);
         }

@@ -1,6 +1,12 @@
 # Everyday pull requests against repository.yaml, which must pass (model-labelled). breaking.yaml describes the form.
 
 # Workloads.
+- both:
+    Deployment/worker pod/volumes: [{ name: bin, emptyDir: {} }]
+    Deployment/worker pod/initContainers: [{ name: copy, image: "tool:1", command: [cp, /app/tool, /tools], volumeMounts: [{ name: bin, mountPath: /tools }] }]
+    Deployment/worker container/volumeMounts: [{ name: bin, mountPath: /tools }]
+    Deployment/worker container/command: [/tools/tool, serve]
+  set: { Deployment/worker container/env: [{ name: LEVEL, value: debug }] }
 - { set: { Deployment/web container/image: "registry.example.com/web:1.1" } }
 - { set: { Deployment/api container/image: "mirror.example.org/team/api:2.1" } }
 - { set: { StatefulSet/db container/image: "postgres:16.5" } }
