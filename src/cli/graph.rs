@@ -35,6 +35,8 @@ pub struct Graph {
     cluster: String,
     #[command(flatten)]
     files: GraphFiles,
+    #[command(flatten)]
+    kinds: super::input::custom_kinds::KindFiles,
     /// Write the graph to this file, to correct it and pass it to --graph. - is standard output.
     #[arg(long, short, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -134,6 +136,7 @@ impl Graph {
         };
         let wanted = Wanted {
             named: &self.cluster,
+            kinds: &self.kinds.read()?,
             complete: false,
             verbose: false,
             recursive: self.recursive,

@@ -36,6 +36,11 @@ pub struct PlainOptions {
     lose: Vec<Loss>,
     #[command(flatten)]
     graph: super::graph::GraphFiles,
+    #[command(flatten)]
+    kinds: super::input::custom_kinds::KindFiles,
+    /// Set by `sim serve`, where the real controller of a custom kind may connect.
+    #[arg(skip)]
+    has_controllers: bool,
 }
 
 /// Loads an input with these values of `--set`.
@@ -72,6 +77,7 @@ impl PlainOptions {
 
     /// Reads the input as a scenario or as manifests.
     fn direct_loader<'a>(&'a self, named: &'a str) -> Result<Loader<'a>, Vec<InputError>> {
+        let kinds = self.kinds.read()?;
         if !plain::names_manifests(named) {
             let source = clustersim_scenario::find(named).map_err(|error| vec![error])?;
             return Ok(Box::new(move |sets| self.load_scenario(&source, sets)));
@@ -99,7 +105,10 @@ impl PlainOptions {
             target,
             losses: &self.lose,
         };
-        Ok(Box::new(move |sets| plain.load(&self.graph.before(sets))))
+        if self.has_controllers && !self.kinds.is_given() {
+            return Ok(Box::new(move |sets| plain.load(&self.graph.before(sets))));
+        }
+        Ok(Box::new(move |sets| super::input::custom_kinds::load(&plain, &kinds, &self.graph.before(sets))))
     }
 
     /// Like [`PlainOptions::load`], but also reads a dump. Without a name, the cluster is empty.
@@ -117,7 +126,7 @@ impl PlainOptions {
                 plain::load_losing(&cluster.source, &self.graph.before(sets), &self.lose)
             }
             Some(Err(errors)) if is_cluster => Err(errors),
-            Some(Err(_)) | None => self.load(named, sets),
+            Some(Err(_)) | None => PlainOptions { has_controllers: true, ..self.clone() }.load(named, sets),
         }
     }
 

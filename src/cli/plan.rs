@@ -93,6 +93,8 @@ pub struct Plan {
     /// Also read the subfolders of a folder with manifests.
     #[arg(long, short = 'R')]
     recursive: bool,
+    #[command(flatten)]
+    kinds: super::input::custom_kinds::KindFiles,
     /// Change a field of the scenario: duration=2m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
@@ -183,6 +185,7 @@ impl Plan {
     fn cluster(&self) -> Result<Cluster, Vec<InputError>> {
         let (named, node_size) = (self.scenario.as_str(), self.node_size.as_ref());
         let wanted = Wanted {
+            kinds: &self.kinds.read()?,
             verbose: false,
             named,
             complete: self.complete,

@@ -2,6 +2,7 @@
 
 mod changes;
 mod check_up;
+mod manifests;
 mod savings;
 
 use std::ffi::OsString;
@@ -11,22 +12,24 @@ use std::path::{Path, PathBuf};
 use changes::{By, Changes, Each};
 use clap::{ArgMatches, Args};
 use clustersim_base::text::{printable, quoted};
-use clustersim_base::{Duration, SortedMap};
+use clustersim_base::{Duration, Order};
 use clustersim_report::files::{make_folder, remove, write_whole};
 use clustersim_report::page::{self, Page};
 use clustersim_scenario::InputError;
+use clustersim_scenario::custom_kinds::CustomKinds;
 use clustersim_scenario::units::{parse_duration, parse_probability};
 use clustersim_simulator::engine;
 use clustersim_tools::sweep::plan::Seeds;
 use clustersim_whatif::accept::Acceptance;
 use clustersim_whatif::answer::{Answer, Verdict};
+use clustersim_whatif::change::Change;
 use clustersim_whatif::change::assumed::Demands;
 use clustersim_whatif::change::experiment::{Experiment, Question};
 use clustersim_whatif::change::input::{Input, without_value};
-use clustersim_whatif::change::{Change, inputs};
 use clustersim_whatif::each::{self, Survey};
 use clustersim_whatif::output::{markdown, picture, table, text};
 use clustersim_whatif::{NoAnswer, advice};
+use manifests::Manifests;
 
 use super::input::cluster::{Cluster, Wanted};
 use super::interrupt::{self, watched};
@@ -56,6 +59,7 @@ Examples:
   sim whatif dump.yaml --each node
   sim whatif dump.yaml --drain worker-1
   sim whatif dump.yaml --scale deployment/shop/search=2 --replace-nodes pool=general
+  sim whatif --since origin/main . --allow-source known --accept 'program:*'
   sim whatif --since origin/main overlays/prod --markdown report.md
   sim whatif dump.yaml --since origin/main charts/shop --values prod.yaml -n shop
   sim whatif cluster.yaml --base old/ --apply new/ --markdown report.md
@@ -98,7 +102,8 @@ pub struct Whatif {
     /// --since or --base, it may be left out: what the old manifests need is then assumed to exist.
     #[arg(required_unless_present_any = ["base", "since", "context"])]
     cluster: Option<String>,
-    /// With --since: a kustomization, a Helm chart, a folder with its subfolders, or a file.
+    /// With --since: a kustomization, a Helm chart, a folder with its subfolders, or a file. What
+    /// its objects of Flux and Argo CD point to is rendered, too.
     #[arg(requires = "since")]
     path: Option<String>,
     /// Read the live cluster of this context with your kubectl. It only lists, and no Secrets.
@@ -162,6 +167,8 @@ pub struct Whatif {
     set: Vec<String>,
     #[command(flatten)]
     graph: super::graph::GraphFiles,
+    #[command(flatten)]
+    kinds: super::input::custom_kinds::KindFiles,
     /// Exit with status 0 if the verdict is unsure.
     #[arg(long)]
     allow_unsure: bool,
@@ -205,6 +212,17 @@ pub struct Whatif {
     rendering: RenderOptions,
 }
 
+type Prepared = (Experiment, Seeds);
+
+#[derive(serde::Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Answers<'a> {
+    #[serde(flatten)]
+    gravest: &'a Answer,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    other_clusters: Vec<&'a Answer>,
+}
+
 /// Parses a time of at least so many seconds.
 fn time(text: &str, least: u64) -> Result<Duration, String> {
     let time = parse_duration(text).filter(|time| (Duration::from_secs(least)..=LONGEST).contains(time));
@@ -227,7 +245,7 @@ impl Whatif {
         let matches = matches.subcommand_matches("whatif").expect("this is the verb");
         let changes = self.changes.in_order(matches, self.places().1);
         let is_check_up = changes.is_empty() && self.changes.each.is_none() && !self.changes.savings;
-        let prepared = self.prepare(changes, is_check_up).map_err(|failure| {
+        let prepared = self.prepare_all(&changes, is_check_up).map_err(|failure| {
             let (outcome, errors) = match failure {
                 Failure::Lacking(error) => (super::lacking(&error), vec![error]),
                 Failure::Input(all) => {
@@ -237,11 +255,11 @@ impl Whatif {
             };
             self.append_report(&|| markdown::errors(&errors, &command(words))).err().unwrap_or(outcome)
         });
-        let verdict = prepared.and_then(|prepared| match self.changes.each {
-            Some(each) => self.ask_each(each, prepared, words),
-            None if self.changes.savings => self.ask_savings(prepared, words),
-            None if is_check_up => self.check_up(prepared, words),
-            None => self.ask_one(prepared, words),
+        let verdict = prepared.and_then(|mut all| match self.changes.each {
+            Some(each) => self.ask_each(each, all.remove(0).1, words),
+            None if self.changes.savings => self.ask_savings(all.remove(0).1, words),
+            None if is_check_up => self.check_up(all.remove(0).1, words),
+            None => self.ask_clusters(all, words),
         });
         match verdict {
             Ok(Verdict::Blocked | Verdict::Harm) => Outcome::Failed,
@@ -251,17 +269,35 @@ impl Whatif {
         }
     }
 
-    fn ask_one(&self, mut prepared: (Experiment, Seeds), words: &[OsString]) -> Result<Verdict, Outcome> {
-        // The page shows the first seed, unless only a later one has the gravest finding.
-        prepared.0.keeps_record_of = (!self.no_output && !self.no_plots).then_some(prepared.1.first);
-        let answer = simulate(&prepared.0, prepared.1)?;
-        let json = serde_json::to_string_pretty(&answer).expect("an answer is plain data") + "\n";
-        print_out(&if self.json { json.clone() } else { text::text(&answer, self.verbose) });
-        self.append_report(&|| markdown::markdown(&answer, &command(words)))?;
-        self.write_folder(&answer, &json, "Both runs", &|| {
-            clustersim_whatif::output::page::page(&prepared.0, &answer)
-        })?;
-        Ok(answer.verdict)
+    /// Prints the answers, the gravest first. That one is the JSON, and has the files.
+    fn ask_clusters(&self, clusters: Vec<(String, Prepared)>, words: &[OsString]) -> Result<Verdict, Outcome> {
+        let (is_alone, mut all) = (clusters.len() == 1, Vec::new());
+        for (name, (mut experiment, seeds)) in clusters {
+            // The page shows the first seed, unless only a later one has the gravest finding.
+            experiment.keeps_record_of = (!self.no_output && !self.no_plots).then_some(seeds.first);
+            let mut answer = simulate(&experiment, seeds)?;
+            if !is_alone {
+                answer.changes.iter_mut().for_each(|change| *change = format!("{change} to the cluster {name}"));
+            }
+            all.push((answer, experiment));
+        }
+        all.order_by_key(|(answer, _)| answer.verdict);
+        let (gravest, experiment) = &all[0];
+        let other_clusters = all[1..].iter().map(|(answer, _)| answer).collect();
+        let json =
+            serde_json::to_string_pretty(&Answers { gravest, other_clusters }).expect("an answer is plain data") + "\n";
+        let mut texts = Vec::new();
+        for (answer, _) in &all {
+            let heading =
+                if is_alone { String::new() } else { format!("What if: {}\n", printable(&answer.changes.concat())) };
+            texts.push(heading + &text::text(answer, self.verbose));
+        }
+        print_out(&if self.json { json.clone() } else { texts.join("\n") });
+        for (answer, _) in &all {
+            self.append_report(&|| markdown::markdown(answer, &command(words)))?;
+        }
+        self.write_folder(gravest, &json, "Both runs", &|| clustersim_whatif::output::page::page(experiment, gravest))?;
+        Ok(gravest.verdict)
     }
 
     fn ask_each(
@@ -312,34 +348,29 @@ impl Whatif {
         }
     }
 
-    /// The name of the base, and the manifests of the base and of the changes by their names.
-    fn read_inputs(&self) -> Result<(Option<String>, SortedMap<String, Input>), Failure> {
-        let paths = self.changes.apply.iter().chain(&self.base).chain(&self.cluster);
-        if paths.filter(|name| *name == "-").count() > 1 {
-            return Err(InputError::new("-", None, "", "standard input can be read only once".to_owned()).into());
-        }
-        let mut all = SortedMap::new();
-        let applied = self.changes.apply.iter().map(|path| ("--apply", path));
-        for (flag, path) in self.base.iter().map(|path| ("--base", path)).chain(applied) {
-            all.insert(path.clone(), inputs::read(flag, path, self.recursive)?);
-        }
-        let Some(revision) = &self.changes.since else { return Ok((self.base.clone(), all)) };
-        let no_path = InputError::new("--since", None, "", "the PATH of the manifests is missing".to_owned());
-        let path = self.places().1.ok_or_else(|| no_path.expecting("sim whatif [CLUSTER] --since REV PATH"))?;
-        let [old, new] = self.rendering.render(revision, path, self.namespace.as_deref())?;
-        let base = format!("{revision}:{path}");
-        all.extend([(base.clone(), old), (path.clone(), new)]);
-        Ok((Some(base), all))
-    }
-
-    fn prepare(&self, changes: Vec<Change>, is_check_up: bool) -> Result<(Experiment, Seeds), Failure> {
+    /// One question for each cluster that the changes reach, with its name.
+    fn prepare_all(&self, changes: &[Change], is_check_up: bool) -> Result<Vec<(String, Prepared)>, Failure> {
         if let (Some(_), Some(named)) = (&self.context, self.places().0) {
             let error = InputError::new(named, None, "", "--context names the cluster already".to_owned());
             return Err(error.expecting("either a file or --context").into());
         }
+        let (kinds, mut all) = (self.kinds.read()?, Vec::new());
+        for manifests in self.read_manifests(changes, &kinds)? {
+            all.push((manifests.cluster.clone(), self.prepare(changes.to_vec(), manifests, &kinds, is_check_up)?));
+        }
+        Ok(all)
+    }
+
+    fn prepare(
+        &self,
+        changes: Vec<Change>,
+        manifests: Manifests,
+        kinds: &CustomKinds,
+        is_check_up: bool,
+    ) -> Result<Prepared, Failure> {
         let seeds = self.seeds.as_deref().map(Seeds::of_question).transpose().map_err(|error| vec![error])?;
         let brings_nodes = !self.changes.add_nodes.is_empty() || !self.changes.replace_nodes.is_empty();
-        let ((base, inputs), (named, rendered)) = (self.read_inputs()?, self.places());
+        let (Manifests { base, inputs, .. }, (named, rendered)) = (manifests, self.places());
         let named = named.or(self.context.as_ref());
         let applied: Vec<&Input> = self.changes.apply.iter().chain(rendered).map(|path| &inputs[path]).collect();
         let (namespace, nodes) = (self.namespace.as_deref(), self.nodes);
@@ -350,6 +381,7 @@ impl Whatif {
         let wanted = Wanted {
             named: named.or(rendered).or(base.as_ref()).expect("a question without a cluster has a base"),
             verbose: self.verbose,
+            kinds,
             complete: self.complete,
             // The subfolders of a rendered path are never left out.
             recursive: self.recursive || named.is_none(),
@@ -377,6 +409,8 @@ impl Whatif {
             base,
             inputs,
             warnings: cluster.warnings.clone(),
+            kinds: kinds.clone(),
+            follows_pointers: self.changes.since.is_some() && self.changes.apply.is_empty(),
             recursive: self.recursive,
             namespace: self.namespace.clone(),
             accepted: self.accepted()?,

@@ -453,7 +453,10 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
                     redact::data(&mut value);
                 }
                 if !context.keeps_values || kind.name() == "Secret" {
-                    clean::remove(&mut value, "/status", &["currentMetrics"]);
+                    // The other metrics have names and selectors.
+                    if let Some(Value::Array(metrics)) = value.pointer_mut("/status/currentMetrics") {
+                        metrics.retain(|metric| metric["type"] == "Resource");
+                    }
                     redact::object(&mut value);
                 }
                 (kind, serde_json::to_string(&value).expect("a tree of JSON can be written"))

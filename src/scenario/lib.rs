@@ -12,8 +12,9 @@
 //! No input makes this module panic, and no file is accepted in part (`tests/suite/inputs.rs`). The
 //! command line checks whether a plan fits into the machine's memory.
 
-#[doc(hidden)]
 pub mod compose;
+#[doc(hidden)]
+pub mod custom_kinds;
 #[doc(hidden)]
 pub mod file;
 #[doc(hidden)]

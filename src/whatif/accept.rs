@@ -4,7 +4,7 @@ use clustersim_manifest::{InputError, Node, Syntax, Value, short};
 use serde::Serialize;
 
 use crate::Assumption;
-use crate::judge::{Class, Finding, MAYBE, Risk};
+use crate::judge::{Class, Finding, MAYBE, PROGRAM, Risk};
 
 const FORM: &str = "RISK:KIND or RISK:KIND/NAMESPACE/NAME, as in own-outage:Deployment/data/cache";
 
@@ -43,7 +43,7 @@ impl Pattern {
         let (what, about) = text.split_once(':').unwrap_or((text, ""));
         let (risk, detail) = what.split_once('.').unwrap_or((what, "*"));
         let (kind, object) = about.split_once('/').unwrap_or((about, "*"));
-        if kind.is_empty() || !Risk::WORDS.contains(&risk.strip_prefix(MAYBE).unwrap_or(risk)) {
+        if kind.is_empty() || !(risk == PROGRAM || Risk::WORDS.contains(&risk.strip_prefix(MAYBE).unwrap_or(risk))) {
             return Err(risk);
         }
         Ok(Pattern { risk: risk.into(), detail: detail.into(), kind: kind.to_lowercase(), object: object.into() })
@@ -115,13 +115,32 @@ impl Acceptance {
     }
 
     pub(crate) fn covers(&self, finding: &Finding) -> bool {
+        if self.names_pointer(finding) {
+            return true;
+        }
         let Some(Pattern { risk, detail, kind, object }) = &self.pattern else { return finding.answers_to(&self.text) };
         let name = &finding.name;
         finding.class != Class::Dip
-            && *risk == name.word()
+            && (*risk == name.word() || (risk == PROGRAM && finding.only_program_knows))
             && fits(detail, &name.detail)
             && fits(kind, &name.kind.to_lowercase())
             && fits(object, &name.object)
+    }
+
+    /// Whether this accepts a pointer that can't be rendered, by its name as a custom object.
+    fn names_pointer(&self, finding: &Finding) -> bool {
+        let input = finding.name.object.split("/source-").next().unwrap_or_default();
+        let Some((own_kind, own_object)) = input.split_once('/') else { return false };
+        let is_pointer = ["Application", "ApplicationSet", "HelmRelease", "Kustomization"].contains(&own_kind);
+        let is_named = match &self.pattern {
+            Some(Pattern { risk, kind, object, .. }) => {
+                risk == Risk::WORDS[Risk::CustomResource as usize]
+                    && fits(kind, &own_kind.to_lowercase())
+                    && fits(object, own_object)
+            }
+            None => self.text == own_object,
+        };
+        finding.name.risk == Risk::Skipped && is_pointer && is_named
     }
 
     /// What the answer says about a finding that this covers.

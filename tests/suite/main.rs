@@ -79,6 +79,7 @@ mod shortages;
 mod since;
 mod sizing;
 mod speed;
+mod stand_ins;
 mod start_ups;
 mod stories;
 mod summaries;

@@ -65,14 +65,54 @@ fn edited(mut objects: Vec<Value>, edits: &Value) -> Vec<Value> {
     objects
 }
 
+/// `cluster` may have options.
+fn ask_case(case: &Value, cluster: &str) -> Value {
+    let (folder, old) = (tempfile::tempdir().unwrap(), edited(read("repository.yaml"), &case["both"]));
+    let new = write(folder.path(), "new.json", &edited(old.clone(), &case["set"]));
+    let until = if cluster.contains("--until") { "" } else { "--until 4m" };
+    let line = format!("{cluster} {until} {}", case["ask"].as_str().unwrap_or_default());
+    ask(&line, &["--base", &write(folder.path(), "old.json", &old), "--apply", &new])
+}
+
+/// Runs a check on a sample of all cases. It returns what is wrong.
+fn check_all(one_in: usize, check: impl Fn(&Value) -> Option<String> + Sync) {
+    let cases = ["breaking.yaml", "harmless.yaml"].map(|file| list(&read(file)[0]).to_vec()).concat();
+    let wrong = for_each(&sample(&cases, one_in), |case| check(case).map(|why| format!("{case}\n{why}\n")));
+    let wrong: String = wrong.into_iter().flatten().collect();
+    assert!(wrong.is_empty(), "{wrong}");
+}
+
+#[test]
+fn a_dump_and_its_saved_import_give_the_same_verdict() {
+    let folder = tempfile::tempdir().unwrap();
+    let saved = folder.path().join("saved.yaml").display().to_string();
+    assert_eq!(status(&sim_line(&format!("import {CLUSTER} -o {saved}"), &[])), 0);
+    check_all(17, |case| {
+        let [of_dump, of_saved] = [CLUSTER, &saved].map(|cluster| ask_case(case, cluster));
+        (of_dump["verdict"] != of_saved["verdict"]).then(|| format!("{:?} {:?}", names(&of_dump), names(&of_saved)))
+    });
+}
+
+#[test]
+fn no_harm_holds_with_other_numbers_of_nodes_and_start_up_times() {
+    let slow =
+        ["web", "api", "worker", "db", "cache"].map(|it| format!("--set behaviours.{it}.readyAfter=20s")).join(" ");
+    check_all(13, |case| {
+        if ask_case(case, "")["verdict"] != "noHarmFound" {
+            return None;
+        }
+        ["--nodes 4 --node-size cpu=16,memory=64Gi", "--nodes 9", &slow].iter().find_map(|other| {
+            let answer = ask_case(case, &format!("--until 10m {other}"));
+            (answer["verdict"] != "noHarmFound").then(|| format!("{other}: {:?}", names(&answer)))
+        })
+    });
+}
+
 fn check_cases(file: &str) {
-    let (repository, cases) = (read("repository.yaml"), read(file).remove(0));
+    let cases = read(file).remove(0);
     let cases = sample(list(&cases), 12);
     let wrong = for_each(&cases, |case| {
-        let (folder, old) = (tempfile::tempdir().unwrap(), edited(repository.clone(), &case["both"]));
-        let new = write(folder.path(), "new.json", &edited(old.clone(), &case["set"]));
-        let line = format!("{CLUSTER} --until 4m {}", case["ask"].as_str().unwrap_or_default());
-        let answer = ask(&line, &["--base", &write(folder.path(), "old.json", &old), "--apply", &new]);
+        let answer = ask_case(case, CLUSTER);
         let (names, text) = (names(&answer), answer.to_string());
         let is_found =
             case["finds"].as_str().map_or(names.is_empty(), |it| names.iter().any(|name| name.starts_with(it)));
@@ -141,6 +181,10 @@ fn a_removal_is_unsure_whatever_tracks_the_object_unless_pruning_is_stated() {
 fn a_name_accepts_one_risk_about_one_kind_and_a_released_name_no_removal() {
     let cases = [
         ("monitor", "shop/api", true),
+        ("monitor", "program:*", true),
+        ("cloud-role", "program:ServiceAccount", true),
+        ("env-service", "program:*", false),
+        ("removed-deployment", "program:*", false),
         ("monitor", "custom-resource:ServiceMonitor", true),
         ("monitor", "custom-resource:servicemonitor/sh*/*i", true),
         ("monitor", "custom-resource:ServiceMonitor/shop/ap", false),

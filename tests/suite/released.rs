@@ -94,6 +94,13 @@ fn exit_statuses_mean_the_same() {
             if line == "2 whatif small.yaml --no-output" {
                 continue;
             }
+            // A Deployment stands for its Rollout now. A kind without a row keeps this status.
+            let unknown = out.path().join("custom.yaml");
+            if line.contains(" custom.yaml") {
+                let text = std::fs::read_to_string("tests/released/0.2.0/scenarios/custom.yaml").unwrap();
+                std::fs::write(unknown, text.replace("argoproj.io", "example.com")).unwrap();
+            }
+            let line = line.replace(" custom.yaml", " OUT/custom.yaml");
             let (status, command) = line.split_once(' ').unwrap();
             let command = command.replace("OUT", path(out.path()));
             let command = command.replace("../baselines", path(&baselines)).replace("../runs/store", path(&run));

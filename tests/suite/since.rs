@@ -2,6 +2,8 @@
 //! tests use the real programs, which `.ci/common` installs.
 #![expect(clippy::disallowed_methods, reason = "variables name the programs")]
 
+mod pointers;
+
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -21,6 +23,10 @@ struct Repository(TempDir);
 
 impl Repository {
     fn new(renderers: &[&str]) -> Repository {
+        Repository::of("tests/whatif/gate", renderers)
+    }
+
+    fn of(folder: &str, renderers: &[&str]) -> Repository {
         let repository = Repository(tempfile::tempdir().unwrap());
         let bin = repository.beside("bin");
         fs::create_dir(&bin).unwrap();
@@ -33,9 +39,7 @@ impl Repository {
             symlink(found.unwrap_or_else(|| panic!("{variable} lacks {name}")), bin.join(name)).unwrap();
         }
         symlink(SIM, bin.join("sim")).unwrap();
-        assert!(
-            Command::new("cp").args(["-R", "tests/whatif/gate"]).arg(repository.file("")).status().unwrap().success()
-        );
+        assert!(Command::new("cp").args(["-R", folder]).arg(repository.file("")).status().unwrap().success());
         repository.shell("git init -q");
         repository.commit();
         repository
@@ -377,6 +381,8 @@ fn charts_are_rendered_with_the_values_and_dependencies_of_each_side() {
     repository.expect(&["--since=HEAD", "charts/shop", "--values=prod.yaml"], 2, &["prod.yaml: is no file"]);
     repository.edit("charts/shop/templates/api.yaml", ".Values.tag", ".Values.image.tag");
     repository.expect(&chart, 2, &["helm template fails", "nil pointer"]);
+    fs::remove_file(repository.file("charts/prod.yaml")).unwrap();
+    repository.expect(&chart, 4, &["charts/prod.yaml of --values is deleted"]);
 }
 
 #[test]
@@ -390,4 +396,14 @@ fn a_helmfile_needs_the_command_of_the_guide() {
     repository.expect(&["--since=HEAD", "."], 2, &["has a helmfile"]);
     let render = "--render=helmfile -e prod -l namespace=shop template --include-crds";
     repository.expect(&["--since=HEAD", ".", render, "-n=shop", "--prune"], 0, &["shop/prod-api: 3 pods replaced"]);
+}
+
+#[test]
+fn a_file_of_git_crypt_is_named_and_the_others_are_judged() {
+    let repository = Repository::new(&[]);
+    repository.write("needs/secret.yaml", "\0GITCRYPT\0a");
+    repository.commit();
+    repository.write("needs/secret.yaml", "\0GITCRYPT\0b");
+    repository.expect(&["--since=HEAD", "needs"], 4, &["git-crypt"]);
+    repository.expect(&["--since=HEAD", "needs", "--accept=skipped:Input/needs/secret.yaml"], 0, &[]);
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use clustersim_base::words::count;
 use clustersim_manifest::Concern;
+use clustersim_scenario::custom_kinds::{CustomKinds, name_stand_ins};
 use clustersim_scenario::manifest_files::{self, ManifestFile, Skip, Skipped};
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source, warnings};
@@ -21,6 +22,7 @@ use crate::since::Failure;
 pub struct Wanted<'a> {
     pub named: &'a str,
     pub complete: bool,
+    pub kinds: &'a CustomKinds,
     /// Whether warnings name all files and objects.
     pub verbose: bool,
     /// The others are for plain manifests, as with `sim run`.
@@ -109,7 +111,8 @@ impl Wanted<'_> {
     }
 
     /// The cluster on which these manifests run.
-    pub fn around(&self, input: Input) -> Result<Cluster, Vec<InputError>> {
+    pub fn around(&self, mut input: Input) -> Result<Cluster, Vec<InputError>> {
+        input.add_stand_ins(self.kinds);
         let plain = |target| Plain {
             named: self.named,
             recursive: self.recursive,
@@ -122,8 +125,13 @@ impl Wanted<'_> {
         let size = self.node_size.cloned().unwrap_or(json!({}));
         let mut loaded = match self.demands {
             Some(_) => plain(Target::Groups(nodes)).load_files(files, &[])?,
-            None => plain(Target::Nodes { count: self.nodes.unwrap_or(3), size }).load(&[])?,
+            None => super::custom_kinds::load(
+                &plain(Target::Nodes { count: self.nodes.unwrap_or(3), size }),
+                self.kinds,
+                &[],
+            )?,
         };
+        name_stand_ins(&mut loaded);
         let nodes: Vec<_> = loaded.plan.first_nodes().collect();
         let mut assumptions = vec![format!(
             "the manifests start on an empty cluster of {} with {} (--nodes, --node-size)",

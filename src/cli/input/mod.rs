@@ -2,6 +2,7 @@
 //! [`live`] through kubectl.
 
 pub mod cluster;
+pub mod custom_kinds;
 pub mod kinds;
 pub mod live;
 

@@ -10,10 +10,14 @@ use tempfile::TempDir;
 
 use super::{Failure, wrong};
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Side {
     Old,
     New,
+}
+
+impl Side {
+    pub const BOTH: [Side; 2] = [Side::Old, Side::New];
 }
 
 pub struct Copies {
@@ -23,7 +27,9 @@ pub struct Copies {
     pub folder: PathBuf,
     /// The root of the working tree.
     pub top: PathBuf,
-    revision: String,
+    pub revision: String,
+    /// The addresses of the remotes.
+    pub remotes: Vec<String>,
     /// The path to render, below the root.
     pub path: PathBuf,
     /// The files that Git ignores, such as `.env`. Both copies have today's.
@@ -71,12 +77,21 @@ impl Copies {
             let message = "Git ignores it, so its earlier state is not known";
             return Err(wrong(&path.display().to_string(), message).expecting("--base and --apply").into());
         }
-        // Archives of charts depend on the side: see `Renderer::add_dependencies`.
+        // Archives of charts depend on the side: see `Renderer::add_dependency`.
         let ignored = ignored.into_iter().filter(|file| !file.ends_with('/') && !file.ends_with(".tgz")).collect();
         let make = || {
             let guard = tempfile::Builder::new().prefix("sim").permissions(Permissions::from_mode(0o700)).tempdir()?;
             let (folder, top, revision) = (guard.path().canonicalize()?, top.to_owned(), revision.to_owned());
-            let mut copies = Copies { _guard: guard, folder, top, revision, path, ignored, broken_links: Vec::new() };
+            let mut copies = Copies {
+                _guard: guard,
+                folder,
+                top,
+                revision,
+                remotes: commit.remotes(),
+                path,
+                ignored,
+                broken_links: Vec::new(),
+            };
             copies.fill(Side::Old, &tree, &[])?;
             copies.fill(Side::New, &Listing::default(), &present).map(|()| copies)
         };

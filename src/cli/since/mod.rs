@@ -3,20 +3,32 @@
 //! A pull request is not trusted, so nothing in it chooses a program. `copies` makes plain copies
 //! of both sides without a checkout, which would run filters and hooks. `render` runs Helm and
 //! Kustomize on them without plugins, and `no_cluster` hides the user's cluster from all renderers.
+//! `reach` finds what they would download, and `addresses` decides whether they may. `pointers`
+//! follows the objects of Flux and Argo CD.
 
+mod addresses;
 mod copies;
+mod files;
+mod helm;
+mod kustomize;
 mod no_cluster;
+mod pointers;
+mod random;
+mod reach;
 mod render;
 
 use std::path::Path;
 
+use addresses::Addresses;
 use clap::Args;
 use clustersim_base::words::some_of;
-use clustersim_manifest::{InputError, Node, Step, Value};
+use clustersim_manifest::InputError;
+use clustersim_scenario::custom_kinds::CustomKinds;
 use clustersim_whatif::change::input::Input;
-use clustersim_whatif::change::inputs::{self, first_difference};
+use clustersim_whatif::change::inputs;
 use copies::{Copies, Side};
-use render::Renderer;
+use files::Files;
+use render::{Problem, Renderer};
 
 #[derive(Args)]
 #[command(next_help_heading = "Rendering, with --since")]
@@ -32,9 +44,14 @@ pub struct RenderOptions {
     /// kubeconfig reaches no cluster, unless it names one: 'KUBECONFIG=FILE COMMAND'.
     #[arg(long, value_name = "COMMAND", requires = "since", conflicts_with_all = ["values", "release"])]
     render: Option<String>,
+    /// Let Helm and Kustomize fetch from addresses that begin like this, besides those of `helm
+    /// repo add`. "known" allows the chart repositories that REV uses. Can be repeated.
+    #[arg(long, value_name = "URL|known", requires = "since", value_parser = addresses::source)]
+    allow_source: Vec<String>,
 }
 
 /// Why there is no question.
+#[derive(Clone)]
 pub enum Failure {
     Input(Vec<InputError>),
     /// The environment lacks a program or room on the disk.
@@ -57,116 +74,87 @@ fn wrong(file: &str, message: impl Into<String>) -> InputError {
     InputError::new(file, None, "", message.into())
 }
 
+/// What to render.
+pub struct Request<'a> {
+    pub revision: &'a str,
+    pub path: &'a str,
+    pub namespace: Option<&'a str>,
+    pub kinds: &'a CustomKinds,
+    /// Whether the question also needs the manifests that the change does not reach.
+    pub needs_all: bool,
+}
+
+/// The old and the new manifests of one cluster.
+pub struct Rendered {
+    /// The path or destination that tells it from other clusters.
+    pub name: String,
+    pub sides: [Input; 2],
+}
+
 impl RenderOptions {
-    /// The old and the new manifests.
-    pub fn render(&self, revision: &str, path: &str, namespace: Option<&str>) -> Result<[Input; 2], Failure> {
-        let copies = Copies::new(revision, path)?;
-        let renderer = |side| Renderer { options: self, copies: &copies, side, namespace };
-        let mut new = renderer(Side::New).input()?;
-        let mut old = match renderer(Side::Old).input() {
-            // The change may repair this.
-            Err(Failure::Input(errors)) if !new.documents.is_empty() => {
-                let why = format!("it can't be rendered: {}", errors[0]);
-                Input { skipped: vec![(copies.shown(Side::Old, &copies.path), why)], ..Input::default() }
+    /// Returns at least one cluster.
+    pub fn render(&self, request: &Request) -> Result<Vec<Rendered>, Failure> {
+        let copies = Copies::new(request.revision, request.path)?;
+        let (files, addresses) = (Files::new(&copies), Addresses::default());
+        let renderers = Side::BOTH.map(|side| Renderer {
+            options: self,
+            checkout: files.of(side),
+            addresses: &addresses,
+            namespace: request.namespace,
+        });
+        let is_stated = self.render.is_some() || self.release.is_some() || !self.values.is_empty();
+        let mut clusters = if !is_stated && pointers::are_in_folder(&files) {
+            pointers::follow(renderers, request, None)?
+        } else {
+            let sides = render_path(renderers, request)?;
+            if sides.iter().flat_map(|it| &it.documents).any(pointers::is_pointer) {
+                pointers::follow(renderers, request, Some(sides))?
+            } else {
+                vec![Rendered { name: request.path.to_owned(), sides }]
             }
-            other => other?,
         };
-        if old.documents.is_empty() && new.documents.is_empty() {
-            return Err(wrong(path, format!("has no manifests, neither at {revision} nor in the working tree")).into());
+        let ignored = some_of(copies.ignored.iter().filter(|file| Path::new(file).starts_with(&copies.path)).cloned());
+        for Rendered { sides: [old, _], .. } in clusters.iter_mut().filter(|_| !ignored.is_empty()) {
+            old.assumptions.push(format!("files that Git ignores have not changed: {ignored}"));
         }
-        if let Some(again) = renderer(Side::New).again(&new, &old)
-            && let Some(old_again) = renderer(Side::Old).again(&old, &again)
-        {
-            keep_random_values(&mut new, [&again, &old, &old_again]);
-        }
-        let ignored = copies.ignored.iter().filter(|file| Path::new(file).starts_with(&copies.path));
-        let ignored = Some(some_of(ignored.cloned())).filter(|names| !names.is_empty());
-        old.assumptions.extend(ignored.map(|names| format!("files that Git ignores have not changed: {names}")));
-        Ok([old, new])
+        Ok(clusters)
     }
+}
+
+/// The old and the new manifests of the path itself.
+fn render_path(
+    [earlier, today]: [Renderer; 2],
+    Request { revision, path, .. }: &Request,
+) -> Result<[Input; 2], Failure> {
+    let skipped = |renderer: Renderer, problem: Problem| Input {
+        skipped: vec![(renderer.shown(&renderer.copies().path), problem.to_string())],
+        ..Input::default()
+    };
+    let mut new = match today.input() {
+        Ok(input) => input,
+        Err(Problem::Failed(failure)) => return Err(failure),
+        Err(problem @ Problem::Unavailable(_)) => return Ok([Input::default(), skipped(today, problem)]),
+    };
+    let old = match earlier.input() {
+        Ok(input) => input,
+        Err(Problem::Failed(failure)) if new.documents.is_empty() || matches!(failure, Failure::Lacking(_)) => {
+            return Err(failure);
+        }
+        // The change may repair this.
+        Err(problem) => skipped(earlier, problem),
+    };
+    if old.documents.is_empty() && new.documents.is_empty() {
+        return Err(wrong(path, format!("has no manifests, neither at {revision} nor in the working tree")).into());
+    }
+    if let Some(again) = today.again(&new, &old)
+        && let Some(old_again) = earlier.again(&old, &again)
+    {
+        random::keep_random_values(&mut new, [&again, &old, &old_again]);
+    }
+    Ok([old, new])
 }
 
 fn is_same(one: &Input, other: &Input) -> bool {
     let mut pairs = one.documents.iter().zip(&other.documents);
     one.documents.len() == other.documents.len() && pairs.all(|(a, b)| inputs::is_same(a, b))
-}
-
-/// Charts make passwords and certificates at random, and mostly keep those that the cluster has.
-/// The others are a second rendering of the new side, and two of the old one.
-fn keep_random_values(new: &mut Input, others: [&Input; 3]) {
-    let mut names = Vec::new();
-    for document in &mut new.documents {
-        let same = others.map(|input| input.documents.iter().find(|it| it.id() == document.id()));
-        if let [Some(again), Some(old), Some(old_again)] = same
-            && keep(&mut document.node, [&again.node, &old.node, &old_again.node])
-        {
-            names.push(document.title());
-        }
-    }
-    let names = Some(some_of(names.into_iter())).filter(|names| !names.is_empty());
-    new.assumptions.extend(names.map(|names| format!("values that differ in each rendering don't change: {names}")));
-}
-
-/// Copies the old values that are random on both sides. Those in a pod template stay: they are
-/// there to start a roll-out.
-fn keep(new: &mut Node, others @ [again, old, old_again]: [&Node; 3]) -> bool {
-    let children: Vec<(Step, &mut Node)> = match &mut new.value {
-        Value::Map(entries) => entries.iter_mut().map(|it| (Step::Key(it.key.clone()), &mut it.node)).collect(),
-        Value::List(items) => items.iter_mut().enumerate().map(|(index, it)| (Step::Index(index), it)).collect(),
-        value => {
-            let is_random = *value != again.value && first_difference(old, old_again).is_some();
-            if is_random {
-                value.clone_from(&old.value);
-            }
-            return is_random;
-        }
-    };
-    let mut has_kept = false;
-    for (step, child) in children.into_iter().filter(|(_, child)| child.at("spec.containers").is_none()) {
-        if let [Some(again), Some(old), Some(old_again)] = others.map(|node| node.child(&step)) {
-            has_kept |= keep(child, [again, old, old_again]);
-        }
-    }
-    has_kept
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    /// The new value after [`keep`]. The renderings are two of the new side, then two of the old
-    /// one.
-    fn kept(renderings: [serde_json::Value; 4]) -> serde_json::Value {
-        let [mut new, again, old, old_again] = renderings.map(|value| Node::from_json(&value));
-        keep(&mut new, [&again, &old, &old_again]);
-        new.to_json()
-    }
-
-    #[test]
-    fn only_a_value_that_is_random_on_both_sides_keeps_its_old_text() {
-        for (renderings, expected) in [
-            (["a", "b", "c", "d"], "c"),
-            (["a", "a", "c", "c"], "a"),
-            (["a", "a", "c", "d"], "a"),
-            (["a", "b", "c", "c"], "a"),
-        ] {
-            let secret = |value: &str| json!({ "data": { "keys": [value] } });
-            assert_eq!(kept(renderings.map(secret)), secret(expected), "{renderings:?}");
-        }
-    }
-
-    #[test]
-    fn a_changed_field_beside_a_random_one_stays() {
-        let secret = |(host, password)| json!({ "host": host, "password": password });
-        let renderings = [("new", "a"), ("new", "b"), ("old", "c"), ("old", "d")];
-        assert_eq!(kept(renderings.map(secret)), secret(("new", "c")));
-    }
-
-    #[test]
-    fn a_random_value_in_a_pod_template_stays() {
-        let workload = |value: &str| json!({ "template": { "roll": value, "spec": { "containers": [] } } });
-        assert_eq!(kept(["a", "b", "c", "d"].map(workload)), workload("a"));
-    }
 }

@@ -95,6 +95,12 @@ impl Revision {
         Ok(Revision { top: top(folder)?, commit })
     }
 
+    /// The addresses of the repository's remotes.
+    pub fn remotes(&self) -> Vec<String> {
+        let lines = git(&self.top, &["config", "--get-regexp", r"^remote\..*\.url$"]).unwrap_or_default();
+        lines.lines().filter_map(|line| Some(line.split_once(' ')?.1.to_owned())).collect()
+    }
+
     /// The revision that applies to a folder: this one, or that of a submodule. `None`: the folder
     /// belongs to no repository or to another one.
     fn of(&self, folder: &Path) -> Option<Revision> {

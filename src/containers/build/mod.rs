@@ -26,7 +26,7 @@ mod edits;
 pub(crate) mod evaluate;
 pub mod files;
 pub mod git;
-mod glob;
+pub mod glob;
 pub mod ignore;
 mod image_blobs;
 pub mod image_file;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_base::{Name, Order, SortedMap, SortedSet};
 use clustersim_manifest::{Node, Step, Value};
 use clustersim_objects::imported::LAST_APPLIED;
 use clustersim_objects::{Key, Kind, Object};
@@ -46,6 +46,8 @@ pub(crate) struct Arrival {
     /// The objects of an upgraded Helm release that the manifests lack, if there is no base. Each
     /// has the number of objects of its release that they have.
     pub left_out: Vec<(Key, usize)>,
+    /// Whether objects are pruned, by kind, namespace and name, as far as pointers say so.
+    pruned: SortedMap<[String; 3], bool>,
     /// How many paths were read.
     reads: usize,
 }
@@ -61,6 +63,10 @@ impl Arrival {
         self.skipped.extend(input.skipped.iter().cloned());
         self.unused.extend(input.unused.iter().cloned());
         self.reads += 1;
+        for document in &input.documents {
+            let [_, kind, namespace, name] = document.id().map(str::to_owned);
+            self.pruned.extend(document.prunes.map(|prunes| ([kind, namespace, name], prunes)));
+        }
         for file in &mut files {
             let shown = file.shown.clone();
             for object in file.objects_mut() {
@@ -121,8 +127,15 @@ impl Arrival {
         let old = if base.is_some() { old } else { removal::implied_base(plan, &new, question) };
         let is_given = |key: &Key| base.is_none() || self.given.iter().any(|it| it.is(key));
         let is_meant = |key: &Key| is_given(key) && !deleted.contains(key);
-        self.removals = removal::find(plan, [&old, &new], question.prunes, &is_meant);
-        for Removal { key, .. } in self.removals.iter().filter(|it| it.fate == Fate::Deleted) {
+        let prunes = |key: &Key| {
+            let stated = |namespace| self.pruned.get(&[key.kind().name(), namespace, key.name()].map(str::to_owned));
+            question.prunes.or(stated(key.namespace()).or(stated("")).copied())
+        };
+        self.removals = removal::find(plan, [&old, &new], &prunes, &is_meant);
+        let mut pruned = Vec::from_iter(self.removals.iter().filter(|it| it.fate == Fate::Deleted));
+        // These take other objects with them, which could then not be deleted.
+        pruned.order_by_key(|it| ["Namespace", "CustomResourceDefinition"].contains(&it.key.kind().name()));
+        for Removal { key, .. } in pruned {
             let action = Action::Delete { key: key.clone(), grace_seconds: None, propagation: Propagation::Background };
             let step = add_step(plan, &changes[last].description, action);
             changes[last].steps.push(step);

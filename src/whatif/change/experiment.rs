@@ -9,6 +9,7 @@ use clustersim_clients::operator::in_template;
 use clustersim_manifest::{InputError, Syntax, Warning};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
+use clustersim_scenario::custom_kinds::CustomKinds;
 use clustersim_scenario::graph::Graph;
 use clustersim_scenario::loss::{Domain, Loss};
 use clustersim_scenario::manifest_files::ManifestFile;
@@ -39,6 +40,9 @@ pub struct Question {
     pub base: Option<String>,
     /// The manifests of the base and of changes that have been read or rendered, by their paths.
     pub inputs: SortedMap<String, Input>,
+    pub kinds: CustomKinds,
+    /// Whether the manifests have what their HelmReleases and other pointers point to.
+    pub follows_pointers: bool,
     /// The warnings about the cluster.
     pub warnings: Vec<String>,
     /// Whether folders of manifests are read with their subfolders.
@@ -161,6 +165,15 @@ pub struct Experiment {
 impl Experiment {
     pub fn new(source: &Source, mut question: Question) -> Result<Experiment, Vec<InputError>> {
         super::removal::check(&question)?;
+        let has_stand_ins = question.inputs.values().flat_map(|it| &it.documents).any(|it| it.stands_for().is_some());
+        if has_stand_ins && question.manifests.is_none() {
+            let namespace = question.namespace.as_deref().unwrap_or("default");
+            super::stand_ins::yield_to(
+                &clustersim_scenario::load(source, &[])?.plan,
+                question.inputs.values_mut(),
+                namespace,
+            );
+        }
         let mut inputs = Inputs::read(&mut question)?;
         let (loaded, added) = loop {
             match load(source, &question, &inputs) {

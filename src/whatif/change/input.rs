@@ -26,13 +26,33 @@ pub struct Document {
     /// Set if a program has rendered it, so that the places in `node` are not those of `file`.
     /// It has the place of the object in that file, if that is known.
     pub origin: Option<Option<Place>>,
+    /// Whether the tool that deploys it would delete it, if a pointer says so.
+    pub prunes: Option<bool>,
+    /// Whether Flux replaces its variables by values that the repository does not show.
+    pub has_unknown_values: bool,
+    /// Whether SOPS has encrypted its values.
+    pub is_encrypted: bool,
     /// Whether all its faults are those of the old manifests.
     is_lenient: bool,
 }
 
 impl Document {
     pub fn new(file: &str, node: Node) -> Document {
-        Document { file: file.to_owned(), node, origin: None, is_lenient: false }
+        Document {
+            file: file.to_owned(),
+            node,
+            origin: None,
+            prunes: None,
+            has_unknown_values: false,
+            is_encrypted: false,
+            is_lenient: false,
+        }
+    }
+
+    /// Sets a field. The check of the manifest reports a parent that is no map.
+    pub fn set(&mut self, path: &str, value: &str) {
+        let path = parse_path(path).expect("the path is valid");
+        _ = clustersim_manifest::set(&mut self.node, &path, Node::from_json(&value.into()));
     }
 
     pub fn text(&self, path: &str) -> &str {
@@ -84,6 +104,7 @@ impl Document {
     fn decrypt(&mut self) {
         let is_encrypted = self.text("kind") == "Secret" && self.node.get("sops").is_some();
         let (true, Value::Map(fields)) = (is_encrypted, &mut self.node.value) else { return };
+        self.is_encrypted = true;
         // The type would demand a format of the values.
         fields.retain(|field| !["sops", "type"].contains(&field.key.as_str()));
         for field in fields.iter_mut().filter(|field| field.key == "data") {
@@ -160,6 +181,7 @@ pub struct Input {
     pub unused: Vec<(String, String)>,
     pub warnings: Vec<Warning>,
     pub assumptions: Vec<String>,
+    pub has_stand_ins: bool,
 }
 
 /// The faults of the old manifests.
@@ -187,10 +209,19 @@ impl Input {
         Ok(input)
     }
 
+    pub fn append(&mut self, other: Input) {
+        self.documents.extend(other.documents);
+        self.skipped.extend(other.skipped);
+        self.unused.extend(other.unused);
+        self.warnings.extend(other.warnings);
+        self.assumptions.extend(other.assumptions);
+    }
+
     /// Adds an object, or the items of a List.
     pub fn add(&mut self, mut document: Document) {
-        if document.text("kind") == "List"
+        if document.text("kind").ends_with("List")
             && let Some(Node { value: Value::List(items), .. }) = document.node.get("items")
+            && (document.text("kind") == "List" || items.iter().all(|item| item.get("kind").is_some()))
         {
             let Document { file, origin, .. } = &document;
             items.iter().for_each(|item| self.add(Document { origin: *origin, ..Document::new(file, item.clone()) }));
@@ -224,7 +255,7 @@ impl Input {
     pub(crate) fn inherit(&mut self, faults: &Faults) {
         let mut is_tolerated = |document: &Document, fault: String| {
             let own = faults.own.get(&document.label()).filter(|_| fault != VARIABLE);
-            own.unwrap_or(&faults.known).contains(&fault)
+            own.unwrap_or(&faults.known).contains(&fault) || (fault == VARIABLE && document.has_unknown_values)
         };
         for document in self.repair(&mut is_tolerated) {
             if faults.unusable.iter().all(|old| old.node.to_json() != document.node.to_json()) {

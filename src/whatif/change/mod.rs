@@ -13,6 +13,7 @@ pub(crate) mod managed;
 pub mod nodes;
 pub(crate) mod removal;
 pub mod spot;
+pub mod stand_ins;
 
 use bad_image::Flaw;
 use clustersim_base::{SortedMap, SortedSet};

@@ -56,7 +56,7 @@ pub fn implied_base(plan: &Plan, new: &Manifests, question: &Question) -> Manife
 pub fn find(
     plan: &Plan,
     [old, new]: [&Manifests; 2],
-    prunes: Option<bool>,
+    prunes: &dyn Fn(&Key) -> Option<bool>,
     is_meant: &dyn Fn(&Key) -> bool,
 ) -> Vec<Removal> {
     let release = |it: &Object| (it.meta().namespace.clone(), it.meta().label("app.kubernetes.io/instance").cloned());
@@ -66,7 +66,7 @@ pub fn find(
         let manager = live.and_then(Manager::of).or(Manager::of(manifest));
         // A manifest of another release shows nothing about this one.
         let is_upgraded = || new.values().any(|other| release(other) == release(manifest));
-        let fate = match prunes {
+        let fate = match prunes(key) {
             _ if managed::is_kept(manifest, manager) => Fate::Stays,
             Some(true) => Fate::Deleted,
             Some(false) => Fate::Stays,

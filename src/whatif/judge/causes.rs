@@ -59,6 +59,9 @@ pub fn why_missing(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
     let why = Explanation::new(waiting::words(groups.iter().copied(), run.measured.begin)).due_to(&obstacle, workload);
     Some(match obstacle {
         Obstacle::VolumeInUse { holder: Some(holder), .. } => without_overlap(run, workload, &holder, why),
+        _ if lacks_dump(run) && run.measured.unsettled.contains(workload) => {
+            why.unsure("the old pods don't get ready in the assumed cluster either")
+        }
         _ => why,
     })
 }

@@ -126,6 +126,9 @@ pub struct Finding {
     /// The name, if the output offers `--accept`: for an unknown, and for harm from manifests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accept: Option<String>,
+    /// Whether it is a doubt without evidence in the inputs.
+    #[serde(rename = "onlyProgramKnows", skip_serializing_if = "std::ops::Not::not")]
+    pub only_program_knows: bool,
     /// The verdict of a run that follows the advice, if the advice was simulated by itself.
     #[serde(rename = "verdictWithAdvice", skip_serializing_if = "Option::is_none")]
     pub verdict_with_advice: Option<Verdict>,
@@ -166,6 +169,7 @@ impl Finding {
             class,
             name: FindingName { is_maybe: class != would_be, ..FindingName::new(Risk::of_class(would_be), &subject) },
             accept: None,
+            only_program_knows: false,
             released_name: (class == Class::Unknown).then_some(name),
             subject,
             summary,

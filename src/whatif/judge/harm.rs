@@ -7,6 +7,7 @@ use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_report::model::path_name;
 
 use super::causes::{why_fewer, why_missing};
+use super::inputs::lacks_dump;
 use super::{Class, Explanation, FOR_GOOD, Finding, control_plane, failures, system};
 use crate::run::gauges::{Dip, Gauge, Level, is_worse};
 use crate::run::{Measured, ObservedRun, state};
@@ -182,7 +183,10 @@ fn below_budget(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Gauge)
 }
 
 fn why_dip(run: &ObservedRun, workloads: &[&Key]) -> Explanation {
-    let why = workloads.iter().find_map(|workload| why_fewer(run, workload));
+    // Pods that stay away for a doubtful reason make the length of the dip doubtful, too.
+    let doubt = || workloads.iter().filter_map(|workload| why_missing(run, workload)).find(|why| why.is_unsure);
+    let why = lacks_dump(run).then(doubt).flatten();
+    let why = why.or_else(|| workloads.iter().find_map(|workload| why_fewer(run, workload)));
     why.or_else(|| workloads.iter().find_map(|workload| why_missing(run, workload))).unwrap_or_default()
 }
 
@@ -197,6 +201,10 @@ fn without_endpoints(run: &ObservedRun, without: &Measured, key: &Key, gauge: &G
     if let Some(service) = run.get(key).filter(|_| workloads.is_empty()) {
         // A new workload may never have had a pod.
         workloads.extend(run.workloads().filter(|(_, it)| state::covers(service, it)).map(|(key, _)| key));
+    }
+    let is_parked = |workload: &&Key| workload.kind() != Kind::DaemonSet && run.observer().tally(workload).wanted == 0;
+    if is_new && !workloads.is_empty() && workloads.iter().all(is_parked) {
+        return None;
     }
     let why = match run.get(key) {
         None => Explanation::new("the Service is deleted"),
@@ -215,7 +223,9 @@ fn selects_nothing(run: &ObservedRun, service: &Object) -> Option<Explanation> {
         return None;
     }
     let labels = wanted(selector, key.namespace(), &pod_labels(objects()));
-    let why = Explanation::new(format!("no pod has the labels {labels}"));
+    let mut why = Explanation::new(format!("no pod has the labels {labels}"));
+    // The pods of a new Service may be in what was not read.
+    why.is_unsure = run.old(&key).is_none() && run.experiment.skipped().next().is_some();
     Some(why.instead("correct the selector; if it is meant so, give the pods these labels first"))
 }
 
@@ -228,8 +238,12 @@ fn without_port(run: &ObservedRun, key: &Key) -> Option<Finding> {
     if !port.is_named && run.experiment.plan.networking.has_open_ports {
         return None;
     }
-    let old_pods = run.before.values().map(|stored| &*stored.object).filter(|it| it.kind() == Kind::Pod);
-    if run.old(key).and_then(Object::as_service).and_then(|old| missing_port(old, old_pods)).is_some() {
+    // A workload may have had no pods.
+    let lacked = |of_kind: fn(Kind) -> bool| {
+        let old = run.before.values().map(|stored| &*stored.object).filter(|it| of_kind(it.kind()));
+        missing_port(run.old(key)?.as_service()?, old)
+    };
+    if lacked(|kind| kind == Kind::Pod).or_else(|| lacked(Kind::has_rollouts)).is_some() {
         return None;
     }
     let why = Explanation { is_unsure: !port.is_named, ..Explanation::new(port.to_string()) };

@@ -1,10 +1,14 @@
 //! Finds the values of manifests that can't be compared, because an import has masked the old ones.
 
+use std::sync::Arc;
+
 use clustersim_base::words::some_of;
 use clustersim_base::{Name, SortedSet};
 use clustersim_objects::imported::{LAST_APPLIED, REDACTED};
+use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Labels, Object};
 use clustersim_report::model::path_name;
+use clustersim_simulator::engine::plan::Action;
 use serde_json::Value;
 
 use super::fields::is_unknown_annotation;
@@ -77,4 +81,39 @@ fn annotations(manifest: &Labels, old: &Labels) -> Vec<Name> {
 fn template_annotations(manifest: &Object, old: &Object) -> Vec<Name> {
     let Some((new, old)) = manifest.workload().zip(old.workload()) else { return Vec::new() };
     annotations(&new.template.meta.annotations, &old.template.meta.annotations)
+}
+
+/// The old version of a written object, with the base's values where an import has masked them.
+pub fn restored<'r>(run: &'r ObservedRun, key: &Key) -> Option<&'r Object> {
+    let Action::Apply(base) = run.experiment.action(run.experiment.base?) else { return None };
+    let with_values = |manifest: &Arc<Object>| {
+        let key = &Some(manifest.key()).filter(|key| run.written.contains(key))?;
+        let mut old = Some(run.old(key)?.to_json()).filter(|old| old.to_string().contains(REDACTED))?;
+        restore(&mut old, &manifest.to_json(), &run.get(key)?.to_json());
+        Some((key.clone(), Object::from_json_as(key.kind(), old).ok()?))
+    };
+    run.restored.get_or_init(|| base.iter().filter_map(with_values).collect()).get(key)
+}
+
+/// A value that is still masked in the `new` object has not changed, and stays masked.
+fn restore(old: &mut Value, base: &Value, new: &Value) {
+    match old {
+        _ if *old == *new => {}
+        Value::String(text) if text.contains(REDACTED) && base.is_string() => *old = base.clone(),
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                restore(field, &base[name], &new[name]);
+            }
+        }
+        Value::Array(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                let [base, new] = [base, new].map(|list| match item.get("name") {
+                    Some(name) => list.list("").iter().find(|it| it["name"] == *name).unwrap_or(&Value::Null),
+                    None => &list[index],
+                });
+                restore(item, base, new);
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
 }

@@ -11,6 +11,7 @@
 //! | `later`, `later_pods`, `policies` | harm to the next drain or pod |
 //! | `removals`, `premises` | what is removed, and what contradicts an assumption |
 //! | `unknown`, `arrival`, `fields`, `masked`, `references`, `services`, `webhooks` | what is not known |
+//! | `custom` | what the table of custom kinds explains |
 //! | `start_ups` | verdicts that depend on an estimated start-up time |
 //! | [`autoscaled`] | all of these for node autoscalers |
 //! | `causes`, `growth` | why pods are missing, and what helps |
@@ -27,6 +28,7 @@ mod calls;
 mod causes;
 mod commands;
 mod control_plane;
+mod custom;
 pub(crate) mod effects;
 mod failures;
 mod fields;
@@ -60,8 +62,8 @@ pub use calls::{FailedEntry, SharedGraph};
 pub(crate) use failures::failing_anyway;
 pub use finding::{About, Class, Finding};
 pub(crate) use finding::{Explanation, FOR_GOOD};
-pub(crate) use names::MAYBE;
 pub use names::{FindingName, Risk};
+pub(crate) use names::{MAYBE, PROGRAM};
 
 /// The findings of all judges, and the assumptions that the inputs don't contradict.
 pub(crate) fn judge(run: &ObservedRun, without: &Measured, alone: Option<&Alone>) -> (Vec<Finding>, Vec<Assumption>) {
@@ -83,6 +85,9 @@ pub(crate) fn judge(run: &ObservedRun, without: &Measured, alone: Option<&Alone>
     }
     removals::add_findings(run, &mut found);
     found.extend(premises::settings::removed_services(run));
+    found.extend(custom::naming_removed(run));
+    found.extend(start_ups::less_patience(run));
+    found.extend(premises::storage::lucky_attachments(run));
     calls::add_findings(run, &mut found);
     start_ups::check_both_ends(run, &mut found);
     assumed.extend(start_ups::shorter_timeouts(run));
@@ -96,6 +101,11 @@ pub(crate) fn judge(run: &ObservedRun, without: &Measured, alone: Option<&Alone>
         for finding in found.iter_mut().filter(|finding| finding.would_be == Class::BelowBudget) {
             finding.class = Class::Dip;
         }
+    }
+    for finding in &mut found {
+        let is_unrendered = matches!(&finding.subject, About::Object(key) if custom::hides_manifests(run, key));
+        finding.only_program_knows =
+            finding.would_be == Class::Unknown && finding.name.risk.needs_the_program() && !is_unrendered;
     }
     inputs::locate(run, &mut found);
     (found, assumed)

@@ -11,6 +11,9 @@ use super::{About, Class};
 /// Begins the name of a harm whose cause the real cluster may not have.
 pub(crate) const MAYBE: &str = "maybe-";
 
+/// In a pattern, stands for all risks that only the program can settle.
+pub(crate) const PROGRAM: &str = "program";
+
 macro_rules! risks {
     ($($risk:ident $word:literal,)*) => {
         /// Which doubt or harm a finding is. `docs/reference/findings.md` describes each.
@@ -98,6 +101,22 @@ risks! {
 }
 
 impl Risk {
+    /// Whether it only says that something has changed which a program reads.
+    pub(super) fn needs_the_program(self) -> bool {
+        [
+            Risk::Field,
+            Risk::Annotation,
+            Risk::Label,
+            Risk::Scaling,
+            Risk::CustomResource,
+            Risk::CustomController,
+            Risk::StoredKind,
+            Risk::Admission,
+            Risk::SystemSettings,
+        ]
+        .contains(&self)
+    }
+
     /// The risk of a finding whose judge names no other.
     pub(super) fn of_class(class: Class) -> Risk {
         match class {

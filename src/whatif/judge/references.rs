@@ -9,6 +9,7 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_report::model::path_name;
 use serde_json::Value;
 
+use super::custom;
 use super::removals::may_be_pruned;
 use super::{Class, Explanation, Finding, Risk};
 use crate::change::arrival::changes_manifests;
@@ -93,23 +94,19 @@ fn has_entry(object: &Object, entry: &str) -> bool {
     object.has_key(entry) || ports.any(|port| port.port.to_string() == entry || *port.name == *entry)
 }
 
-/// Whether a custom resource makes its controller create this Secret.
-fn is_generated(run: &ObservedRun, secret: &Key) -> bool {
-    let near = run
-        .observer()
-        .objects()
-        .iter()
-        .filter(|(key, _)| key.kind().is_custom() && key.namespace() == secret.namespace());
-    let mut names = near.filter(|(key, _)| !may_be_pruned(run, key)).filter_map(|(key, stored)| {
-        let field = match key.kind().name() {
-            "Certificate" => "spec.secretName",
-            "ExternalSecret" => "spec.target.name",
-            "SealedSecret" => "spec.template.metadata.name",
-            _ => return None,
-        };
-        Some(stored.object.to_json().at(field).as_str().unwrap_or(key.name()).to_owned())
-    });
-    secret.kind().name() == "Secret" && names.any(|name| name == secret.name())
+/// The [`needs`] of an object, and those that the row of its kind lists.
+fn all_needs(run: &ObservedRun, object: &Object) -> Vec<Need> {
+    let mut all = needs(object);
+    for named in custom::row(run, object.kind()).and_then(|row| row.needs(&object.to_json()).ok()).unwrap_or_default() {
+        let whole = Need { object: custom::key_of(&named), entry: None, is_optional: false };
+        all.push(whole.clone());
+        all.extend(named.entry.map(|entry| Need { entry: Some(entry), ..whole }));
+    }
+    all
+}
+
+pub fn is_needed_by(run: &ObservedRun, user: &Object, key: &Key) -> bool {
+    all_needs(run, user).iter().any(|need| need.object == *key)
 }
 
 pub fn judge(run: &ObservedRun) -> Vec<Finding> {
@@ -118,18 +115,20 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     }
     let removed = run.experiment.arrival.removals.iter().map(|it| &it.key);
     let namespaces: SortedSet<&str> = run.written.iter().chain(removed).map(Key::namespace).collect();
-    let is_near = |key: &Key| namespaces.contains("") || namespaces.contains(key.namespace());
+    let is_near = |key: &Key| namespaces.contains("") || namespaces.contains(key.namespace()) || key.kind().is_custom();
     // What was in use before exists, even if the cluster's description lacks it.
-    let used: SortedSet<Need> = run.before.values().flat_map(|stored| needs(&stored.object)).collect();
+    let used: SortedSet<Need> = run.before.values().flat_map(|stored| all_needs(run, &stored.object)).collect();
     let is_user = |key: &Key, object: &Object| match key.kind() {
         Kind::Job | Kind::Pod => run.written.contains(key),
         kind => !kind.is_workload() || kind == Kind::CronJob || state::keeps_pods_running(object),
     };
+    let abandoned = custom::no_longer_created(run);
     let users = run.observer().objects().iter().map(|(key, stored)| (key, &*stored.object));
     let mut found = Vec::new();
     for (key, object) in users.filter(|(key, it)| is_near(key) && is_user(key, it) && !may_be_pruned(run, key)) {
-        let (mut seen, needed) = (SortedSet::new(), needs(object));
-        let mut dropped = run.old(key).filter(|_| run.written.contains(key)).map(needs).unwrap_or_default();
+        let (mut seen, needed) = (SortedSet::new(), all_needs(run, object));
+        let mut dropped =
+            run.old(key).filter(|_| run.written.contains(key)).map(|old| all_needs(run, old)).unwrap_or_default();
         dropped.retain(|old| !needed.iter().any(|new| (&new.object, &new.entry) == (&old.object, &old.entry)));
         let missing = needed.iter().filter_map(|need| {
             let kind = need.object.kind();
@@ -137,7 +136,7 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
             let has_rivals = || run.all(kind).next().is_some() || used.iter().any(|it| it.object.kind() == kind);
             let replaces =
                 dropped.iter().any(|old| old.object.kind() == kind) || (kind.name() == "IngressClass" && has_rivals());
-            let finding = missing_reference(run, key, need, used.contains(need), replaces)?;
+            let finding = missing_reference(run, key, need, &used, replaces, &abandoned)?;
             let finding = finding.about(&need.object);
             seen.insert(finding.name.to_string()).then_some(finding)
         });
@@ -146,20 +145,30 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     found
 }
 
-/// `replaces`: the reference takes the place of one that resolved.
-fn missing_reference(run: &ObservedRun, user: &Key, need: &Need, was_used: bool, replaces: bool) -> Option<Finding> {
+/// `replaces`: the reference takes the place of one that resolved. `abandoned` has the objects that
+/// controllers no longer create.
+fn missing_reference(
+    run: &ObservedRun,
+    user: &Key,
+    need: &Need,
+    used: &SortedSet<Need>,
+    replaces: bool,
+    abandoned: &[Key],
+) -> Option<Finding> {
     let (Need { object: needed, entry, is_optional }, name) = (need, path_name(user));
+    let was_used = used.contains(need);
     let was_met = || run.old(needed).is_some_and(|old| entry.as_ref().is_none_or(|entry| has_entry(old, entry)));
     if *is_optional && !replaces && !was_met() {
         return None;
     }
-    let is_written = run.written.contains(needed);
+    let is_written = run.written.contains(needed) || abandoned.contains(needed);
     let part = if needed.kind() == Kind::Service { "port" } else { "key" };
     let what = entry.as_ref().map_or_else(|| needed.to_string(), |entry| format!("the {part} {entry} of {needed}"));
     let effect = match (user.kind().name(), needed.kind().name()) {
         ("Ingress", "Secret") => "its clients get no valid certificate",
-        ("Ingress", _) => "its requests fail",
+        ("Ingress", _) | (_, "Service") => "its requests fail",
         ("RoleBinding", _) => "it grants nothing",
+        _ if user.kind().is_custom() => "its controller can't work",
         _ if *is_optional => "it is optional, so real pods start",
         _ => "real pods can't start",
     };
@@ -168,7 +177,9 @@ fn missing_reference(run: &ObservedRun, user: &Key, need: &Need, was_used: bool,
         let entry = entry.as_ref().filter(|_| is_written || !was_used)?;
         let starts = run.touched.get(user).is_some_and(|touched| touched.created > 0);
         // Someone else may have added the key, if only the manifests show this object.
-        let class = if *is_optional || (was_used && !was_met()) {
+        let lacked = |entry: &String| run.old(needed).is_some_and(|old| !has_entry(old, entry));
+        let mut required = used.iter().filter(|it| it.object == *needed && !it.is_optional).flat_map(|it| &it.entry);
+        let class = if *is_optional || (!was_met() && (was_used || required.any(lacked))) {
             Class::Unknown
         } else if starts {
             Class::Blocked
@@ -183,10 +194,10 @@ fn missing_reference(run: &ObservedRun, user: &Key, need: &Need, was_used: bool,
     if is_written || run.get(needed).is_some() {
         let summary = format!("{name} needs {what}, which {} deleted", if is_written { "is" } else { "may be" });
         let why = why.instead("remove the reference first");
-        return (!is_generated(run, needed))
+        return (!custom::is_created(run, needed))
             .then(|| Finding::contradiction(Class::Unknown, Risk::StillNeeded, user, summary, why));
     }
-    if was_used || is_generated(run, needed) {
+    if was_used || custom::is_created(run, needed) {
         return None;
     }
     let (fate, instead) = match run.experiment.plan.imported.is_some() {

@@ -36,7 +36,9 @@ pub fn add_findings(run: &ObservedRun, found: &mut Vec<Finding>) {
     }
     for Removal { key, fate, .. } in arrival.removals.iter().filter(|it| it.successor.is_none()) {
         let is_named = |finding: &Finding| finding.name.risk == Risk::Removed && finding.subject == key.into();
+        let is_harmless = super::custom::row(run, key.kind()).is_some_and(|row| row.may_be_removed);
         match fate {
+            _ if is_harmless => {}
             Fate::Unknown(manager) => {
                 let tool = manager.map_or("the deploying tool", |manager| manager.name());
                 let why =
@@ -60,7 +62,12 @@ pub fn assumptions(run: &ObservedRun) -> Vec<Assumption> {
     let staying = others.iter().filter(|it| it.fate == Fate::Stays).map(|it| &it.key);
     let unnamed = others.iter().filter(|it| it.fate == Fate::Deleted && ONLY_NAMED.contains(&it.key.kind().name()));
     let alone = arrival.left_out.iter().filter(|(_, given)| *given == 1).map(|(key, _)| key);
+    let is_harmless = |it: &&&Removal| super::custom::row(run, it.key.kind()).is_some_and(|row| row.may_be_removed);
     let all = [
+        Assumption::naming(
+            "no pod depends on the removed {} itself",
+            others.iter().filter(is_harmless).map(|it| &it.key),
+        ),
         Assumption::naming("nothing prunes {}, which only the old manifests have", staying),
         Assumption::naming("no program reads the deleted {} through the API", unnamed.map(|it| &it.key)),
         Assumption::naming("a replacement with a new name takes the place of {}", replaced.iter().map(|it| &it.key)),

@@ -10,6 +10,7 @@ use clustersim_report::model::path_name;
 use clustersim_simulator::models::distribution::Distribution;
 use clustersim_simulator::models::workload::Behaviour;
 
+use super::Risk;
 use super::{Class, Finding, is_open_harm};
 use crate::Assumption;
 use crate::answer::Verdict;
@@ -107,4 +108,35 @@ pub fn shorter_timeouts(run: &ObservedRun) -> Option<Assumption> {
     };
     let hurried = run.written.iter().filter(|key| containers(run, key).any(is_shorter));
     Assumption::naming("the probes of {} are answered within their shorter timeoutSeconds", hurried.map(path_name))
+}
+
+/// The seconds after which the kubelet kills a container that has not started yet.
+fn patience(container: &Container) -> Option<i64> {
+    let probe = serde_json::json!(container.startup_probe.as_ref().or(container.liveness_probe.as_ref())?);
+    let field = |name: &str, default: i64| probe[name].as_i64().unwrap_or(default);
+    Some(field("initialDelaySeconds", 0) + field("periodSeconds", 10).saturating_mul(field("failureThreshold", 3)))
+}
+
+/// The containers whose probes wait clearly less long than before, if their start-up time is not
+/// known. The simulation takes it to be zero.
+pub fn less_patience(run: &ObservedRun) -> Vec<Finding> {
+    let mut found = Vec::new();
+    let is_timed = |key: &Key| {
+        run.behaviour(key).is_some_and(|it| it.ready_between.is_some() || it.ready_after.mean() > Duration::ZERO)
+    };
+    for key in run.written.iter().filter(|key| !is_timed(key)) {
+        for (old, new) in containers(run, key).filter(|(old, new)| old.name == new.name) {
+            // Without an earlier limit, the delay of the readiness probe shows what was expected.
+            let before = patience(old).or(serde_json::json!(old.readiness_probe)["initialDelaySeconds"].as_i64());
+            let Some((before, now)) = before.zip(patience(new)).filter(|(before, now)| *now < before - before / 4)
+            else {
+                continue;
+            };
+            let summary = format!("the probes of {} may not wait for its start", path_name(key));
+            let cause =
+                format!("the container {} had {before} s, and now has {now} s; its need is not known", new.name);
+            found.push(Finding::contradiction(Class::Unknown, Risk::Limit, key, summary, cause).detailed("start-up"));
+        }
+    }
+    found
 }

@@ -71,7 +71,7 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
     let (risk, summary, cause) = if key.kind().is_custom() && !is_simulated {
         (!fields::is_only_described(run, key)).then_some(())?;
         let summary = format!("what the controller of {key} does with the change is not known");
-        (Risk::CustomResource, summary, "custom controllers are not modelled")
+        return Some(Finding::unknown(Risk::CustomResource, key, summary, super::custom::unexplained(run, key)?));
     } else if let Some(custom) = custom {
         let cause = match own_pod {
             Some(_) => "only that controller knows whether, when and with which data the pod returns",

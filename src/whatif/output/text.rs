@@ -1,12 +1,14 @@
 //! The answer for a terminal, and the sentences that all outputs share.
 
 use clustersim_base::Duration;
+use clustersim_base::SortedMap;
 use clustersim_base::text::{printable, quoted};
 use clustersim_base::words::{count, span_rounded_up as span};
 use clustersim_simulator::engine::remedy::Remedy;
 
 use crate::answer::{Answer, SeedVerdict, Verdict};
 use crate::judge::Finding;
+use crate::judge::PROGRAM;
 use crate::run::fleet::FleetChange;
 
 /// The entries of a list that are shown without `--verbose`.
@@ -105,6 +107,26 @@ pub(crate) fn some(entries: &[String], most: usize) -> Vec<String> {
     entries.iter().take(most).cloned().chain(more).collect()
 }
 
+/// One line for each edit whose effect only the program knows, however many objects it reaches.
+fn notes(findings: &[Finding], most: usize) -> Vec<String> {
+    let mut edits: SortedMap<_, Vec<&Finding>> = SortedMap::new();
+    for finding in findings.iter().filter(|finding| finding.only_program_knows) {
+        edits.entry((finding.name.word(), &finding.name.detail, finding.name.kind)).or_default().push(finding);
+    }
+    let mut lines = Vec::new();
+    for edit in edits.values() {
+        let others = Vec::from_iter(edit[1..].iter().map(|finding| finding.name.object.clone()));
+        let likewise =
+            if others.is_empty() { String::new() } else { format!("; likewise {}", some(&others, most).join(", ")) };
+        lines.push(format!("{} (--accept {}){likewise}", edit[0].summary, quoted(&edit[0].name.to_string())));
+    }
+    let mut lines = some(&lines, most);
+    if !lines.is_empty() {
+        lines.push(format!("nothing in the inputs speaks against these: --accept '{PROGRAM}:*' accepts all"));
+    }
+    lines
+}
+
 pub fn text(answer: &Answer, verbose: bool) -> String {
     let most = if verbose { usize::MAX } else { FEW };
     let (judged, dips) = answer.judged_and_dips();
@@ -115,7 +137,7 @@ pub fn text(answer: &Answer, verbose: bool) -> String {
     let (harmed, unhealthy) = (names(&answer.harmed), names(&answer.unhealthy_before));
     lines.push(format!("Harmed: {harmed}. Unhealthy before the change: {unhealthy}"));
     let others = judged.iter().skip(1).filter(|it| !super::calls::is_about_entry(it));
-    let others: Vec<String> = others.map(|finding| sentence(answer, finding)).collect();
+    let others = Vec::from_iter(others.filter(|it| !it.only_program_knows).map(|finding| sentence(answer, finding)));
     let dips: Vec<String> = dips.iter().map(|finding| summary(answer, finding)).collect();
     let last = [
         ("Patch", judged.iter().take(1).flat_map(|first| first.patch.lines().map(str::to_owned)).collect()),
@@ -127,7 +149,10 @@ pub fn text(answer: &Answer, verbose: bool) -> String {
     ];
     let [entries, calls] = super::calls::lists(answer, most);
     for (title, entries) in
-        [entries, ("Also", some(&others, most)), calls].into_iter().chain(node_lists(answer, most)).chain(last)
+        [entries, ("Also", some(&others, most)), ("Only the program knows", notes(judged, most)), calls]
+            .into_iter()
+            .chain(node_lists(answer, most))
+            .chain(last)
     {
         let margin = |number: usize| if number == 0 { format!("{title}:") } else { " ".repeat(title.len() + 1) };
         lines.extend(entries.iter().enumerate().map(|(number, entry)| format!("{} {entry}", margin(number))));

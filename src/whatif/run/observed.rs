@@ -108,6 +108,8 @@ pub struct ObservedRun<'e> {
     ending: OnceCell<Ending>,
     troubles: OnceCell<Troubles>,
     record: OnceCell<Record>,
+    /// The cache of `judge/masked.rs`.
+    pub restored: OnceCell<SortedMap<Key, Object>>,
     /// The cache of `judge/growth.rs`.
     pub helped_by_growth: OnceCell<SortedSet<Key>>,
     /// How many copies of each node would make room for the Pending pods.
@@ -150,6 +152,7 @@ impl<'e> ObservedRun<'e> {
             troubles: OnceCell::new(),
             record: OnceCell::new(),
             helped_by_growth: OnceCell::new(),
+            restored: OnceCell::new(),
         }
     }
 

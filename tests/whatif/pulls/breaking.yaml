@@ -143,7 +143,7 @@
 - { set: { PodDisruptionBudget/db: null }, ask: --prune, finds: "removed:PodDisruptionBudget" }
 - { set: { Ingress/web: null }, ask: --prune, finds: "removed:Ingress/shop/web", says: [no Ingress serves] }
 - { set: { Secret/web-tls: null }, ask: "--accept removed:Secret", finds: "still-needed:Secret/shop/web-tls" }
-- { set: { ServiceMonitor/api: null }, ask: "--prune --accept custom-resource:ServiceMonitor --accept shop/api", finds: "removed:ServiceMonitor" }
+- { both: { ServiceMonitor/api apiVersion: example.com/v1 }, set: { ServiceMonitor/api: null }, ask: "--prune --accept custom-resource:ServiceMonitor --accept shop/api", finds: "removed:ServiceMonitor" }
 - { set: { RoleBinding/api: null }, ask: "--prune --accept permissions:* --accept api", finds: "removed:RoleBinding" }
 - { set: { Deployment/worker: null }, ask: "--prune --accept removed:Service", finds: "removed:Deployment/shop/worker" }
 - { set: { Deployment/api: null }, ask: "--prune --accept removed:Deployment", finds: "no-endpoint:Service/shop/api" }

@@ -12,6 +12,7 @@
 - { set: { StatefulSet/db container/image: "postgres:16.5" } }
 - { set: { Deployment/cache container/image: "redis:7.4.2" }, ask: "--accept own-outage:Deployment/data/cache" }
 - { set: { Deployment/api spec/replicas: 4 } }
+- { both: { Deployment/api spec/replicas: 0, Service/api spec/ports/0/targetPort: 9999 }, set: { Deployment/web container/image: "registry.example.com/web:1.1" } }
 - { set: { Deployment/worker spec/replicas: 1 } }
 - { set: { StatefulSet/db spec/replicas: 2 } }
 - { set: { Deployment/api container/resources: { requests: { cpu: 600m, memory: 1Gi }, limits: { memory: 2Gi } } } }

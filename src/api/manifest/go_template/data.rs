@@ -57,7 +57,7 @@ impl Data {
     }
 
     /// Whether `if` takes it as true.
-    pub(super) fn is_true(&self) -> bool {
+    pub fn is_true(&self) -> bool {
         match self {
             Data::Nil | Data::Missing | Data::NoList | Data::NoMap => false,
             Data::Bool(value) => *value,

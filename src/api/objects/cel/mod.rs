@@ -20,6 +20,7 @@ mod library;
 mod machine;
 pub(crate) mod rules;
 mod syntax;
+pub mod template;
 mod types;
 mod value;
 

@@ -138,7 +138,7 @@ pub fn changed_keys<'l>(old: &'l Labels, new: &'l Labels) -> SortedSet<&'l Name>
     old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key)).collect()
 }
 
-/// Whether the changes alter only the metadata of an object, and there only these keys.
+/// Whether the changes alter only these keys in the metadata of an object.
 fn alters_only(
     run: &ObservedRun,
     key: &Key,
@@ -146,27 +146,36 @@ fn alters_only(
     annotation: &dyn Fn(&Name) -> bool,
 ) -> bool {
     let Some((old, new)) = run.old(key).zip(run.get(key)) else { return false };
+
+    let (before, after) = (old.meta(), new.meta());
+    changed_keys(&before.labels, &after.labels).iter().all(|key| label(key, &before.labels))
+        && changed_keys(&before.annotations, &after.annotations).iter().all(|key| annotation(key))
+        && (&before.finalizers, before.is_deleting()) == (&after.finalizers, after.is_deleting())
+}
+
+fn has_same_content(run: &ObservedRun, key: &Key) -> bool {
     let content = |object: &Object| {
         let mut json = object.to_json();
         (json["metadata"], json["status"]) = Default::default();
         json
     };
-    let (before, after) = (old.meta(), new.meta());
-    changed_keys(&before.labels, &after.labels).iter().all(|key| label(key, &before.labels))
-        && changed_keys(&before.annotations, &after.annotations).iter().all(|key| annotation(key))
-        && (&before.finalizers, before.is_deleting()) == (&after.finalizers, after.is_deleting())
-        && content(old) == content(new)
+    run.old(key).map(content) == run.get(key).map(content)
 }
 
 /// Whether the changes alter only what each release of a chart alters.
 pub fn has_only_chart_labels(run: &ObservedRun, key: &Key) -> bool {
     let is_inert = |key: &Name| classes::of_annotation(key) == classes::FieldClass::Inert;
-    alters_only(run, key, &|key, _| is_chart_label(key), &is_inert)
+    alters_only(run, key, &|key, _| is_chart_label(key), &is_inert) && has_same_content(run, key)
 }
 
 /// Whether the changes only describe an object in another way. The controller of a custom resource
 /// may read any key with a domain, and may select the labels that it had.
 pub fn is_only_described(run: &ObservedRun, key: &Key) -> bool {
+    has_only_described_metadata(run, key) && has_same_content(run, key)
+}
+
+/// The same, whatever happens outside of the metadata.
+pub fn has_only_described_metadata(run: &ObservedRun, key: &Key) -> bool {
     let is_free =
         |name: &Name| !key.kind().is_custom() || !name.contains('/') || name.starts_with("app.kubernetes.io/");
     let label = |name: &Name, old: &Labels| {

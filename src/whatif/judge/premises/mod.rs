@@ -25,7 +25,13 @@ pub fn altered<'r>(run: &'r ObservedRun) -> impl Iterator<Item = (&'r Key, Optio
         let removal = run.experiment.arrival.removals.iter().find(|it| it.successor.as_ref() == Some(key))?;
         run.old(&removal.key)
     };
-    run.written.iter().filter_map(move |key| Some((key, run.old(key).or_else(|| predecessor(key)), run.get(key)?)))
+    run.written.iter().filter_map(move |key| {
+        Some((
+            key,
+            super::masked::restored(run, key).or_else(|| run.old(key)).or_else(|| predecessor(key)),
+            run.get(key)?,
+        ))
+    })
 }
 
 /// A fact that speaks against an assumption, but does not prove harm.

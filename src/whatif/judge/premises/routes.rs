@@ -1,14 +1,14 @@
-//! The hosts and paths that Ingresses serve. The test traffic does not pass through them.
+//! The hosts and paths that Ingresses and HTTPRoutes serve. Test traffic bypasses them.
 
 use clustersim_base::SortedMap;
 use clustersim_objects::{Key, Stored};
 use clustersim_report::model::path_name;
-use clustersim_simulator::network::routes::{INGRESS, Route, routes_of};
+use clustersim_simulator::network::routes::{INGRESS, Route, has_routes, routes_of};
 
 use super::{ONLY_READ, doubt, harm};
 use crate::assumption::Premise;
 use crate::judge::{Finding, Risk};
-use crate::run::{ObservedRun, state};
+use crate::run::ObservedRun;
 
 /// The Service to which a route of an Ingress leads.
 fn service(route: &Route) -> String {
@@ -17,7 +17,7 @@ fn service(route: &Route) -> String {
 
 /// Contradicted by a host or path that was served before, and now is not, or in another way.
 pub fn served(run: &ObservedRun) -> Premise {
-    let written: Vec<&Key> = run.written.iter().filter(|key| key.kind() == INGRESS).collect();
+    let written: Vec<&Key> = run.written.iter().filter(|key| has_routes(key.kind())).collect();
     let all = |objects| routes_in(objects, !written.is_empty());
     let (before, after) = (all(&run.before), all(run.observer().objects()));
     let cases = written.iter().map(|key| {
@@ -30,16 +30,19 @@ pub fn served(run: &ObservedRun) -> Premise {
 }
 
 fn routes_in(objects: &SortedMap<Key, Stored>, are_needed: bool) -> Vec<Route> {
-    state::of_kind(objects, INGRESS).filter(|_| are_needed).flat_map(|(_, object)| routes_of(object)).collect()
+    if are_needed { objects.values().flat_map(|stored| routes_of(&stored.object)).collect() } else { Vec::new() }
 }
 
 fn lost_route(run: &ObservedRun, old: &Route, after: &[Route]) -> Option<Finding> {
     let (key, address) = (&old.object, old.address());
+    if after.contains(old) {
+        return None;
+    }
     let is_same = |new: &Route| (&new.object, &new.host, &new.path) == (key, &old.host, &old.path);
     let serving = after.iter().filter(|new| new.covers(old) || (old.canary.is_some() && is_same(new)));
     let best = serving.max_by_key(|it| (it.host == old.host, it.path.len(), it.object == *key));
     let Some(new) = best else {
-        let summary = format!("no Ingress serves {address} any more");
+        let summary = format!("no {} serves {address} any more", key.kind());
         return Some(match run.get(key) {
             None => harm(Risk::Removed, key, summary, format!("{key} is deleted")),
             Some(_) => doubt(Risk::Route, key, summary, format!("{key} had this route, and clients may still use it")),
@@ -47,7 +50,7 @@ fn lost_route(run: &ObservedRun, old: &Route, after: &[Route]) -> Option<Finding
     };
     let cause = if service(new) != service(old) && old.canary.is_none() {
         format!("it led to the Service {}, and now leads to {}", service(old), service(new))
-    } else if old.has_tls && !new.has_tls {
+    } else if old.has_tls && !new.has_tls && new.object.kind() == INGRESS {
         "it had a TLS certificate, and now has none".to_owned()
     } else if new.class != old.class && !old.class.is_empty() {
         format!("it leaves the class {}, so another controller must serve it, at another address", old.class)
@@ -59,8 +62,14 @@ fn lost_route(run: &ObservedRun, old: &Route, after: &[Route]) -> Option<Finding
 
 /// A new route that another Ingress has, too.
 fn taken_route(new: &Route, after: &[Route]) -> Option<Finding> {
+    // HTTPRoutes may belong to different Gateways.
+    if new.object.kind() != INGRESS {
+        return None;
+    }
     let is_rival = |it: &&Route| {
-        (&it.host, &it.path, &it.class) == (&new.host, &new.path, &new.class) && it.canary.or(new.canary).is_none()
+        (&it.host, &it.path, &it.class) == (&new.host, &new.path, &new.class)
+            && it.canary.or(new.canary).is_none()
+            && it.object.kind() == INGRESS
     };
     let rival = after.iter().filter(is_rival).find(|it| service(it) != service(new))?;
     let cause = format!("{} leads it to the Service {}, and only one can win", rival.object, service(rival));

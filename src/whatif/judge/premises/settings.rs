@@ -187,7 +187,7 @@ fn flaw(name: &str, [old, new]: [Option<&str>; 2], readers: &[&Object]) -> Optio
         false => serde_json::from_str::<Value>(text).is_ok_and(|it| it.is_object() || it.is_array()),
     };
     let is_file =
-        is_yaml || name.ends_with(".json") || (name != "envFrom" && after.trim_start().starts_with(['{', '[']));
+        is_yaml || name.ends_with(".json") || (name != "envFrom" && before.trim_start().starts_with(['{', '[']));
     let is_used = |text: &String| {
         text.contains(&format!("$({name})")) || (name.contains('.') && text.contains(&format!("/{name}")))
     };

@@ -67,3 +67,48 @@ fn shared_claim(run: &ObservedRun, key: &Key, old: &Object, new: &Object) -> Opt
         "it is ReadWriteOnce, so they need the same node and write the same files",
     ))
 }
+
+/// Words in the names of classes whose volumes tie pods to one node, or need no attachment.
+const NOT_ATTACHED: [&str; 8] = ["local", "hostpath", "lvm", "zfs", "nfs", "smb", "cephfs", "efs"];
+
+/// The roll-outs that succeed only because the assumed cluster has one node in the zone of a disk.
+pub fn lucky_attachments(run: &ObservedRun) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for (key, old, new) in altered(run).filter(|(key, ..)| key.kind() == Kind::Deployment) {
+        let (Some(old), Some(spec)) = (old, new.pod_spec()) else { continue };
+        let overlaps = old.pods() > 0
+            && new.pods() > 0
+            && !state::same_template(old, new)
+            && state::max_unavailable(new, new.pods()) < new.pods();
+        let is_near_itself = spec.affinity.iter().flat_map(|it| &it.pod_affinity).any(|it| !it.required.is_empty());
+        let nodes = run.all(Kind::Node).filter(|(_, it)| spec.selects_node(&it.meta().name, &it.meta().labels));
+        if run.experiment.question.manifests.is_none()
+            || !overlaps
+            || run.goals.contains(key)
+            || is_near_itself
+            || nodes.count() < 2
+        {
+            continue;
+        }
+        let claims = spec.volumes.iter().filter_map(|volume| volume.persistent_volume_claim.as_ref());
+        let mut claims = claims.map(|used| Key::new(Kind::PersistentVolumeClaim, key.namespace(), &used.claim_name));
+        if let Some(claim) = claims.find(|claim| is_attached_once(run, claim)) {
+            let summary = format!("the roll-out of {} may not finish on a cluster with more nodes", path_name(key));
+            let cause = format!(
+                "a new pod on another node can't attach the ReadWriteOnce volume of {claim} while an old one runs"
+            );
+            found.push(doubt(Risk::SharedClaim, key, summary, cause).detailed("roll-out"));
+        }
+    }
+    found
+}
+
+fn is_attached_once(run: &ObservedRun, key: &Key) -> bool {
+    let Some(claim) = run.old(key).and_then(Object::as_persistent_volume_claim) else { return false };
+    let volume = run.old(&Key::new(Kind::PersistentVolume, "", &claim.spec.volume_name));
+    let spec = volume.map(|volume| volume.to_json()["spec"].take()).unwrap_or_default();
+    let names = format!("{} {}", claim.class(), spec["csi"]["driver"]);
+    spec["accessModes"] == serde_json::json!(["ReadWriteOnce"])
+        && spec["csi"].is_object()
+        && !NOT_ATTACHED.iter().any(|word| names.contains(word))
+}

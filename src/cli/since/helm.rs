@@ -1,0 +1,256 @@
+//! Runs Helm, without plugins, post-renderers and a cluster.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use clustersim_base::KubernetesVersion;
+use clustersim_base::digest::key_hash;
+use clustersim_objects::Kind;
+use clustersim_objects::print::look::Look;
+use clustersim_whatif::change::input::Input;
+use serde_json::Value;
+
+use super::addresses::public;
+use super::copies::Side;
+use super::files::{CHART, has_ending};
+use super::reach::Reach;
+use super::render::{OR_RENDER, Problem, Renderer, output};
+use super::{Failure, wrong};
+
+#[derive(Clone, PartialEq, Debug)]
+pub enum Chart {
+    Local(PathBuf),
+    /// The version may be a range, a digest, or empty.
+    Remote {
+        repository: String,
+        name: String,
+        version: String,
+    },
+}
+
+impl Chart {
+    pub fn remote(repository: &str, name: &str, version: &str) -> Chart {
+        Chart::Remote {
+            repository: repository.trim_end_matches('/').into(),
+            name: name.into(),
+            version: version.into(),
+        }
+    }
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub enum Values {
+    File(PathBuf),
+    Text(String),
+    /// `PATH=VALUE`, for `--set`.
+    Set(String),
+    SetString(String),
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct Release {
+    pub chart: Chart,
+    pub name: String,
+    pub namespace: String,
+    pub values: Vec<Values>,
+    pub has_crds: bool,
+}
+
+impl Renderer<'_> {
+    /// Renders a chart with the options of the command line.
+    pub fn run_helm(&self, path: &Path, input: &mut Input) -> Result<(), Problem> {
+        let is_named = path == self.copies().path;
+        if self.checkout.file(&path.join(CHART)).first().text("type") == "library" && !is_named {
+            return Ok(());
+        }
+        let mut release = self.default_release(path);
+        for file in self.options.values.iter().filter(|_| is_named) {
+            match self.values(file)? {
+                Some(file) => release.values.push(Values::File(file)),
+                None if self.checkout.side == Side::New => {
+                    return Err(Problem::Unavailable(format!(
+                        "{file} of --values is deleted, so the release may be retired"
+                    )));
+                }
+                None => input.assumptions.push(format!("{} is rendered without {file}", self.shown(path))),
+            }
+        }
+        input.append(self.template(path, &release, &[])?);
+        Ok(())
+    }
+
+    pub fn default_release(&self, path: &Path) -> Release {
+        let own_name =
+            clustersim_scenario::name_from(self.checkout.file(&path.join(CHART)).first().text("name"), "release");
+        Release {
+            chart: Chart::Local(path.to_owned()),
+            name: self.options.release.clone().unwrap_or(own_name),
+            namespace: self.namespace.unwrap_or("default").to_owned(),
+            values: Vec::new(),
+            has_crds: true,
+        }
+    }
+
+    fn hint(&self, path: &Path) -> String {
+        format!("{} has a Helm chart: install Helm, {OR_RENDER}", self.shown(path))
+    }
+
+    /// Messages name `path`. The cluster is said to serve `api_versions`, and the built-in ones.
+    pub fn template(&self, path: &Path, release: &Release, api_versions: &[String]) -> Result<Input, Problem> {
+        let mut helm = self.program("helm")?;
+        helm.args(["template", "--kube-version", KubernetesVersion::V1_34.kubelet()]);
+        helm.arg(format!("--namespace={}", release.namespace)).args(release.has_crds.then_some("--include-crds"));
+        // Without a cluster, Helm knows no kinds, and charts fall back to removed API versions.
+        helm.args(Kind::built_in().map(|kind| format!("--api-versions={}/{}", kind.api_version(), kind.name())));
+        helm.args(api_versions.iter().map(|version| format!("--api-versions={version}")));
+        let mut assumptions = Vec::new();
+        let chart = match &release.chart {
+            Chart::Local(folder) => {
+                let mut reach = Reach::default();
+                reach.add_chart(self.checkout, folder);
+                self.fetch_dependencies(folder, &reach)?;
+                if self.may_fetch_schema(&reach) {
+                    helm.arg("--skip-schema-validation");
+                    assumptions.push(format!(
+                        "the values of {} fit its changed schemas, which may name addresses",
+                        folder.display()
+                    ));
+                }
+                self.full(folder)
+            }
+            Chart::Remote { repository, name, version } => {
+                self.check_chart(repository, name)?;
+                self.pull(path, repository, name, version)?
+            }
+        };
+        for (number, values) in release.values.iter().enumerate() {
+            helm.arg(self.argument(number, values)?);
+        }
+        helm.arg("--").arg(&release.name).arg(chart);
+        let printed = self.printed("helm template", path, output(&mut helm, &self.hint(path))?)?;
+        let source = |name: &str| match &release.chart {
+            Chart::Local(folder) => folder.join(name.split_once('/').map_or(name, |it| it.1)),
+            Chart::Remote { .. } => path.to_owned(),
+        };
+        Ok(Input { assumptions, ..self.parse(path, &printed, &source)? })
+    }
+
+    fn argument(&self, number: usize, values: &Values) -> Result<String, Failure> {
+        let file = match values {
+            Values::Set(pair) => return Ok(format!("--set={pair}")),
+            Values::SetString(pair) => return Ok(format!("--set-string={pair}")),
+            Values::File(file) => self.full(file),
+            Values::Text(text) => self.write(format!("values-{number}.yaml").as_ref(), text)?,
+        };
+        // Helm reads this value as a row of CSV, whose second field could be an address.
+        Ok(format!("--values=\"{}\"", file.display().to_string().replace('"', "\"\"")))
+    }
+
+    /// Whether the change brings a schema of values for which Helm might download another.
+    fn may_fetch_schema(&self, reach: &Reach) -> bool {
+        let mut changed = self.checkout.files.changed.iter().filter(|file| reach.has(file));
+        self.checkout.side == Side::New
+            && changed.any(|file| {
+                let is_closed = || self.checkout.file(file).text.parse().is_ok_and(|it| !refers_outside(&it));
+                has_ending(file, &["tgz"]) || (file.ends_with("values.schema.json") && !is_closed())
+            })
+    }
+
+    /// Downloads a chart, once for both sides. The caller has checked the repository.
+    fn pull(&self, path: &Path, repository: &str, name: &str, version: &str) -> Result<PathBuf, Problem> {
+        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./".contains(letter);
+        if !name.chars().all(is_plain) || name.contains("..") || name.is_empty() {
+            return Err(wrong(&self.shown(path), "names no valid chart").into());
+        }
+        let folder =
+            self.copies().folder.join(format!("chart-{:x}", key_hash(&format!("{repository} {name} {version}"))));
+        let archive = || Some(fs::read_dir(&folder).ok()?.next()?.ok()?.path());
+        let wanted = format!("--version={version}");
+        let mut ways = Vec::new();
+        if !repository.starts_with("oci://") {
+            // The configured name has the user's credentials, and an index that may be old.
+            ways.push((vec![wanted.clone(), format!("--repo={repository}")], name.to_owned()));
+            ways.extend(self.configured_name(repository).map(|known| (vec![wanted], format!("{known}/{name}"))));
+        } else if version.starts_with("sha256:") {
+            ways.push((Vec::new(), format!("{repository}/{name}@{version}")));
+        } else {
+            ways.push((vec![wanted], format!("{repository}/{name}")));
+        }
+        _ = fs::create_dir(&folder);
+        for (flags, chart) in ways {
+            if archive().is_none() {
+                let mut helm = self.program("helm")?;
+                helm.args(["pull", "--destination"]).arg(&folder).args(flags).args(["--", &chart]);
+                output(&mut helm, &self.hint(path))?;
+            }
+        }
+        archive().ok_or_else(|| {
+            Problem::Unavailable(format!("helm pull gets no {name} {version} from {}", public(repository)))
+        })
+    }
+
+    fn fetch_dependencies(&self, path: &Path, reach: &Reach) -> Result<(), Problem> {
+        let [chart, lock] = [CHART, "Chart.lock"].map(|name| self.checkout.file(&self.checkout.real(path).join(name)));
+        let wanted = lock.documents().first().unwrap_or(chart.first()).list("dependencies");
+        let missing = Vec::from_iter(wanted.iter().filter(|it| !self.add_dependency(path, it)));
+        if missing.is_empty() {
+            return Ok(());
+        }
+        self.check_downloads(reach)?;
+        let output =
+            output(self.program("helm")?.args(["dependency", "build"]).arg(self.full(path)), &self.hint(path))?;
+        // With a lock, Helm insists on `helm repo add`.
+        if !String::from_utf8_lossy(&output.stderr).contains("no repository definition for http") {
+            return Ok(self.printed("helm dependency build", path, output).map(drop)?);
+        }
+        for wanted in missing {
+            let archive = self.pull(path, wanted.text("repository"), wanted.text("name"), &wanted.plain("version"))?;
+            copy_into(&archive, &self.full(path).join("charts"));
+        }
+        Ok(())
+    }
+
+    /// This side's version of a file of values. `None` if only the other side has it.
+    fn values(&self, file: &str) -> Result<Option<PathBuf>, Failure> {
+        let (own, other) = match self.copies().inner(file) {
+            Some(inner) if self.copies().broken_links(self.checkout.side, &inner).next().is_some() => {
+                return Err(wrong(file, "the link leads to no file of the repository").into());
+            }
+            Some(inner) => {
+                (self.full(&inner), [Side::Old, Side::New].map(|side| self.copies().root(side).join(&inner)))
+            }
+            None => (std::path::absolute(file).unwrap_or_default(), Default::default()),
+        };
+        match own.is_file() || other.iter().any(|file| file.is_file()) {
+            true => Ok(own.is_file().then_some(own)),
+            false => Err(wrong(file, "is no file, or is in a folder that Git ignores").into()),
+        }
+    }
+
+    /// Copies a downloaded chart of the working tree, if it has the version that this side wants.
+    /// Returns whether the chart then has this dependency.
+    fn add_dependency(&self, path: &Path, wanted: &Value) -> bool {
+        let (folder, name, top) = (self.full(path).join("charts"), wanted.text("name"), &self.copies().top);
+        let archive = format!("{name}-{}.tgz", wanted.plain("version"));
+        let downloaded = top.join(path).join("charts").join(&archive);
+        let is_real =
+            downloaded.canonicalize().is_ok_and(|real| top.canonicalize().is_ok_and(|top| real.starts_with(top)));
+        let is_remote = is_real && !archive.contains('/') && !wanted.text("repository").starts_with("file:");
+        let mut present = fs::read_dir(&folder).into_iter().flatten().flatten().map(|entry| entry.file_name());
+        present.any(|file| file == name || file.to_string_lossy().starts_with(&format!("{name}-")))
+            || (is_remote && copy_into(&downloaded, &folder))
+    }
+}
+
+fn copy_into(file: &Path, folder: &Path) -> bool {
+    fs::create_dir_all(folder).and_then(|()| fs::copy(file, folder.join(file.file_name().unwrap_or_default()))).is_ok()
+}
+
+fn refers_outside(schema: &Value) -> bool {
+    let is_outside = |(key, value): &(&str, &Value)| match (*key, value.as_str()) {
+        ("$ref" | "$dynamicRef" | "$recursiveRef", Some(target)) => !target.starts_with('#'),
+        ("$schema", Some(draft)) => draft.split('/').nth(2) != Some("json-schema.org"),
+        _ => refers_outside(value),
+    };
+    schema.pairs("").iter().any(is_outside) || schema.list("").iter().any(refers_outside)
+}

@@ -1,0 +1,252 @@
+//! Renders the units that the change touches, and says what stays unknown.
+
+use clustersim_base::SortedSet;
+use clustersim_base::words::some_of;
+use clustersim_whatif::change::input::{Document, Input};
+use clustersim_whatif::change::inputs;
+
+use super::context::Context;
+use super::roots::Trees;
+use super::substitution::Setting;
+use super::tree::ancestors;
+use super::unit::{Builder, Recipe, Unit};
+use super::{PointerKind, clusters, gaps, pointer_kind};
+use crate::since::copies::Side;
+use crate::since::random::keep_random_values;
+use crate::since::render::Problem;
+use crate::since::{Failure, Rendered, is_same};
+
+/// The units of one name. One side may lack it.
+#[derive(Clone, Copy)]
+pub struct Pair<'t> {
+    pub trees: &'t Trees,
+    pub old: Option<&'t Unit>,
+    pub new: Option<&'t Unit>,
+}
+
+/// The manifests of a pair.
+pub struct Part<'t> {
+    pub pair: Pair<'t>,
+    pub sides: [Input; 2],
+    pub is_changed: bool,
+}
+
+pub fn render(builder: &Builder, all: &[Trees], needs_all: bool) -> Result<Vec<Rendered>, Failure> {
+    let (mut parts, mut others, mut notes) = (Vec::new(), Vec::new(), Input::default());
+    for pair in all.iter().flat_map(pairs) {
+        let unit = pair.latest();
+        if unit.parent.is_none() && unit.release().is_some() && !unit.is_followed.get() {
+            let why = "no pointer gives this chart its values: name it as the path";
+            notes.skipped.extend(pair.is_touched(builder).then(|| (unit.name.clone(), why.to_owned())));
+        } else if pair.is_touched(builder) && !pair.is_below_failure() && !pair.is_idle_root(builder, all) {
+            parts.push(pair.render(builder, &mut notes)?);
+        } else if pair.old.is_some() {
+            others.extend(pair.new.map(|unit| (pair, unit)));
+        }
+    }
+    let mut context = Context::of(&parts, builder.kinds);
+    parts.retain(|part| {
+        let unit = part.pair.latest();
+        part.is_changed || needs_all || unit.order.recipe == Recipe::Given || context.has(unit)
+    });
+    let mut unrendered = Vec::new();
+    for (pair, unit) in others {
+        let is_wanted = needs_all || context.has(unit) || context.takes_as_witness(unit);
+        match is_wanted.then(|| builder.render(Side::New, unit)) {
+            Some(Ok(input)) => {
+                let mut input = Input { documents: pair.marked(unit, &input.documents), ..Input::default() };
+                input.documents.retain(|it| !is_node(it));
+                parts.push(Part { pair, sides: [input.clone(), input], is_changed: false });
+            }
+            Some(Err(problem)) => match context.removed_and_named_by(unit) {
+                Some(removed) => notes
+                    .skipped
+                    .push((unit.name.clone(), format!("it names {removed}, which is removed, and {problem}"))),
+                None if needs_all => notes.skipped.push((unit.name.clone(), problem.to_string())),
+                None => unrendered.push(unit.name.clone()),
+            },
+            None if builder.is_unavailable(unit) => unrendered.push(unit.name.clone()),
+            None => {}
+        }
+    }
+    notes.skipped.extend(gaps::new_lacks(builder, all));
+    notes.skipped.extend(gaps::unused_values(builder, all));
+    gaps::note_unread(builder, all, &mut notes);
+    if !unrendered.is_empty() {
+        notes
+            .assumptions
+            .push(format!("the change does not touch what can't be rendered: {}", some_of(unrendered.into_iter())));
+    }
+    Ok(clusters::separate(parts, &notes, builder.kinds))
+}
+
+fn pairs(trees: &Trees) -> Vec<Pair<'_>> {
+    let [old, new] = &trees.sides;
+    let names: SortedSet<&String> = old.keys().chain(new.keys()).collect();
+    let names = names.into_iter().filter(|name| !trees.deploys_itself || **name != trees.root);
+    names.map(|name| Pair { trees, old: old.get(name), new: new.get(name) }).collect()
+}
+
+impl<'t> Pair<'t> {
+    pub fn latest(self) -> &'t Unit {
+        self.new.or(self.old).expect("one side has the name")
+    }
+
+    fn is_touched(self, builder: &Builder) -> bool {
+        let Some((old, new)) = self.old.zip(self.new) else { return true };
+        old.order != new.order
+            || old.destination != new.destination
+            || new.order.recipe == Recipe::Given
+            || [old, new].iter().any(|unit| unit.reach.is_changed(builder.checkout(Side::New)))
+    }
+
+    /// Whether it only seems to be removed, because a unit above it can't be rendered any more.
+    fn is_below_failure(self) -> bool {
+        let [old, new] = &self.trees.sides;
+        let mut above = ancestors(old, &self.latest().name).filter_map(|unit| new.get(&unit.name));
+
+        self.new.is_none() && above.next().is_some_and(Unit::has_failed)
+    }
+
+    /// Whether it is a root that nobody could have applied, and pointers deploy its changed files.
+    fn is_idle_root(self, builder: &Builder, all: &[Trees]) -> bool {
+        let Some(old) = self.old.filter(|unit| unit.parent.is_none() && !unit.is_remote()) else { return false };
+        let is_deployed = |file| all.iter().flat_map(Trees::units).any(|it| it.parent.is_some() && it.reach.has(file));
+        let mut changed = builder.checkout(Side::New).files.changed.iter().filter(|file| old.reach.has(file));
+        changed.all(|file| is_deployed(file))
+            && matches!(builder.render(Side::Old, old), Err(Problem::Failed(Failure::Input(_))))
+    }
+
+    /// Whether an old object is deleted if the new manifests lack it.
+    fn prunes(self) -> Option<bool> {
+        let [old, new] = &self.trees.sides;
+        for unit in ancestors(old, &self.latest().name) {
+            match new.get(&unit.name) {
+                Some(staying) => return staying.prunes,
+                None if !unit.cascades => return Some(false),
+                None => {}
+            }
+        }
+        None
+    }
+
+    fn marked(self, unit: &Unit, documents: &[Document]) -> Vec<Document> {
+        let mut documents = documents.to_vec();
+        for document in &mut documents {
+            document.prunes = self.prunes();
+            document.has_unknown_values |= unit.has_unknown_values;
+        }
+        documents
+    }
+
+    fn side(self, builder: &Builder, side: Side) -> Result<Input, Problem> {
+        let Some(unit) = [self.old, self.new][side as usize] else { return Ok(Input::default()) };
+        let mut input = builder.render(side, unit).clone()?;
+        input.documents = self.marked(unit, &input.documents);
+        Ok(input)
+    }
+
+    fn render(self, builder: &Builder, notes: &mut Input) -> Result<Part<'t>, Failure> {
+        let unit = self.latest();
+        let mut doubt = |why: String| notes.skipped.push((unit.name.clone(), why));
+        let [mut old, mut new] = match Side::BOTH.map(|side| self.side(builder, side)) {
+            [Ok(old), Ok(new)] => [old, new],
+            [Err(Problem::Failed(failure @ Failure::Lacking(_))), _]
+            | [_, Err(Problem::Failed(failure @ Failure::Lacking(_)))] => {
+                return Err(failure);
+            }
+            [Ok(old), Err(Problem::Failed(failure))] if !old.documents.is_empty() || self.has_all_inputs() => {
+                return Err(failure);
+            }
+            [_, Err(problem)] => {
+                doubt(problem.to_string());
+                Default::default()
+            }
+            [Err(problem), Ok(new)] => {
+                doubt(format!("before the change, {problem}"));
+                [Input::default(), new]
+            }
+        };
+        if let Some(earlier) = self.old.filter(|_| self.new.is_some()) {
+            hidden_changes(earlier, unit)
+                .into_iter()
+                .for_each(|what| doubt(format!("{what} has changed, and the result can't be seen")));
+            if unit.runs_helm()
+                && !is_same(&old, &new)
+                && let Some(again) = builder.render_anew(Side::New, unit).ok().filter(|again| !is_same(&new, again))
+                && let Ok(old_again) = builder.render_anew(Side::Old, earlier)
+            {
+                keep_random_values(&mut new, [&again, &old, &old_again]);
+            }
+        }
+        // The simulation has machines of its own.
+        let [nodes_before, nodes] = [&mut old, &mut new]
+            .map(|input| Vec::from_iter(input.documents.extract_if(.., |it| is_node(it)).map(|it| it.node.to_json())));
+        if nodes_before != nodes {
+            doubt("its manifests of Nodes change".to_owned());
+        }
+        if unit.replaces_jobs {
+            mark_replaced_jobs(&mut old, &mut new);
+        }
+        if !unit.is_followed.get()
+            && pointers(&old) != pointers(&new)
+            && self.old.is_none_or(|it| !it.is_followed.get())
+        {
+            doubt("it has pointers from outside the repository, which are not followed".to_owned());
+        }
+        if unit.order.variables.is_some() {
+            // Variables that were undefined before the change are no news.
+            new.skipped.retain(|entry| !old.skipped.contains(entry));
+            old.skipped.clear();
+        }
+        notes.skipped.extend(old.skipped.drain(..).chain(new.skipped.drain(..)));
+        Ok(Part { pair: self, is_changed: !is_same(&old, &new), sides: [old, new] })
+    }
+
+    /// Whether it is rendered from all that the deploying tool has.
+    fn has_all_inputs(self) -> bool {
+        let unit = self.latest();
+        unit.parent.is_some() && unit.reach.addresses.is_empty() && !unit.runs_helm()
+    }
+}
+
+/// Gives the changed Jobs the annotation that has the effect of `spec.force`.
+fn mark_replaced_jobs(old: &mut Input, new: &mut Input) {
+    for job in new.documents.iter_mut().filter(|it| it.text("kind") == "Job") {
+        if let Some(earlier) = old.documents.iter_mut().find(|it| it.id() == job.id() && !inputs::is_same(it, job)) {
+            for document in [earlier, job] {
+                document.set("metadata.annotations[\"kustomize.toolkit.fluxcd.io/force\"]", "enabled");
+            }
+        }
+    }
+}
+
+fn is_node(document: &Document) -> bool {
+    document.id()[..2] == ["", "Node"]
+}
+
+fn pointers(input: &Input) -> Vec<serde_json::Value> {
+    let is_pointer = |it: &&Document| pointer_kind(it).is_some_and(|kind| kind != PointerKind::Source);
+    input.documents.iter().filter(is_pointer).map(|it| it.node.to_json()).collect()
+}
+
+/// The inputs of a unit that differ, and that can't be read.
+fn hidden_changes(old: &Unit, new: &Unit) -> SortedSet<String> {
+    let (before, after) = (&old.order.hidden, &new.order.hidden);
+    let mut all: SortedSet<String> =
+        before.keys().chain(after.keys()).filter(|it| before.get(*it) != after.get(*it)).cloned().collect();
+    if old.destination != new.destination {
+        all.insert("its cluster".to_owned());
+    }
+    if old.order.branch.as_ref().zip(new.order.branch.as_ref()).is_some_and(|(before, after)| before != after) {
+        all.insert("its repository or branch".to_owned());
+    }
+    if let Some((before, after)) = old.order.variables.as_ref().zip(new.order.variables.as_ref()) {
+        for (name, value) in after.values.iter().filter(|(_, value)| matches!(value, Setting::Encrypted(_))) {
+            if before.values.get(name).is_some_and(|earlier| earlier != value) {
+                all.insert(format!("the encrypted variable {name}"));
+            }
+        }
+    }
+    all
+}

@@ -1,0 +1,228 @@
+//! The table that says what custom kinds stand for. `table.yaml` has the shipped rows, and
+//! `docs/reference/custom-kinds.md` their format.
+//!
+//! A *stand-in* is a built-in object that a row gives. It is made before any run.
+
+mod row;
+
+use std::sync::{Arc, LazyLock};
+
+use clustersim_base::words::some_of;
+use clustersim_base::{SortedMap, SortedSet};
+use clustersim_manifest::{Concern, InputError, Node, Warning};
+use clustersim_objects::Kind;
+use clustersim_objects::print::look::Look;
+use serde_json::Value;
+
+use crate::Loaded;
+use crate::manifest_files::ManifestFile;
+pub use row::{Named, Row};
+
+/// The annotation of a stand-in. It has `KIND.GROUP/NAME` of the custom object.
+pub const STANDS_FOR: &str = "clustersim.io/stands-for";
+
+type Rows = SortedMap<String, Arc<Row>>;
+
+static SHIPPED: LazyLock<Rows> = LazyLock::new(|| {
+    row::read("table.yaml", include_bytes!("table.yaml"))
+        .unwrap_or_else(|error| panic!("a shipped row is wrong: {error}"))
+});
+
+/// The user's rows, which take precedence, and the shipped ones.
+#[derive(Clone, Default)]
+pub struct CustomKinds(Rows);
+
+impl std::fmt::Debug for CustomKinds {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_list().entries(self.0.keys()).finish()
+    }
+}
+
+/// `KIND.GROUP`
+pub fn qualified_kind(manifest: &Node) -> String {
+    let text = |field| manifest.get(field).and_then(Node::as_str).unwrap_or_default();
+    format!("{}.{}", text("kind"), text("apiVersion").rsplit_once('/').map_or("", |(group, _)| group))
+}
+
+/// The kind, namespace and name of a manifest.
+pub fn identity(manifest: &Node) -> [String; 3] {
+    let text = |path| manifest.at(path).and_then(Node::as_str).unwrap_or_default().to_owned();
+    [qualified_kind(manifest), text("metadata.namespace"), text("metadata.name")]
+}
+
+impl CustomKinds {
+    pub fn read(files: &[String]) -> Result<CustomKinds, Vec<InputError>> {
+        let mut rows = Rows::new();
+        for file in files {
+            let own = crate::read_file(file, file.as_ref()).and_then(|text| row::read(file, &text));
+            rows.extend(own.map_err(|error| vec![error])?);
+        }
+        Ok(CustomKinds(rows))
+    }
+
+    /// `kind` is `KIND.GROUP`.
+    pub fn row(&self, kind: &str) -> Option<&Row> {
+        self.0.get(kind).or_else(|| SHIPPED.get(kind)).map(|row| &**row)
+    }
+
+    /// The stand-ins of a manifest. The error says why its row does not fit it.
+    pub fn stand_ins(&self, manifest: &Node) -> Result<Vec<Node>, String> {
+        let kind = qualified_kind(manifest);
+        // Most manifests are of the core group or of `apps`, and need no table.
+        if kind.matches('.').count() < 2 {
+            return Ok(Vec::new());
+        }
+        let Some(row) = self.row(&kind) else { return Ok(Vec::new()) };
+        let object = manifest.to_json();
+        let mut all = Vec::new();
+        for mut stand_in in row.gives(&object)? {
+            let meta = &mut stand_in["metadata"];
+            for field in ["name", "namespace"] {
+                if meta[field].is_null() {
+                    meta[field] = object["metadata"][field].clone();
+                }
+            }
+            meta["annotations"][STANDS_FOR] = format!("{kind}/{}", object.text("metadata.name")).into();
+            all.push(Node { place: manifest.place, ..Node::from_json(&crate::without_nulls(stand_in)) });
+        }
+        Ok(all)
+    }
+
+    /// Adds the stand-ins that are not among the manifests already, and that `exists` denies.
+    pub fn add_stand_ins(&self, files: &mut [ManifestFile], exists: &dyn Fn(&Node) -> bool) {
+        let mut known: SortedSet<_> = files.iter().flat_map(ManifestFile::objects).map(identity).collect();
+        for file in files {
+            let made = Vec::from_iter(file.objects().map(|object| (object.place, self.stand_ins(object))));
+            for (place, result) in made {
+                match result {
+                    Ok(all) => {
+                        file.documents.extend(all.into_iter().filter(|it| !exists(it) && known.insert(identity(it))))
+                    }
+                    Err(why) => file.warnings.push(Warning {
+                        concern: Concern::Mistake,
+                        file: file.shown.clone(),
+                        place,
+                        path: String::new(),
+                        message: format!("the row of this kind does not fit it: {why}"),
+                    }),
+                }
+            }
+        }
+    }
+}
+
+/// Whether a cluster has the object of a stand-in, or the real pods of its custom object.
+pub fn is_in_cluster(plan: &clustersim_simulator::engine::plan::Plan, stand_in: &Node, namespace: &str) -> bool {
+    let json = stand_in.to_json();
+    let namespace = json["metadata"]["namespace"].as_str().unwrap_or(namespace);
+    let (kind, name) = json["metadata"]["annotations"][STANDS_FOR].text("").split_once('/').unwrap_or_default();
+    let mut owners = plan.imported.iter().flat_map(|it| &it.knowledge.custom_controllers).map(|it| &it.owner);
+    let has_pods = Kind::from_name(json.text("kind")).is_some_and(Kind::is_workload)
+        && owners.any(|it| kind.split('.').next() == Some(&it.kind) && it.namespace == namespace && it.name == name);
+    has_pods
+        || plan.manifests().any(|it| {
+            it.kind().name() == json.text("kind")
+                && it.meta().namespace == *namespace
+                && it.meta().name == *json.text("metadata.name")
+        })
+}
+
+/// Replaces the warnings that a kind has no behaviour, if all its objects have stand-ins.
+pub fn name_stand_ins(loaded: &mut Loaded) {
+    let sources: SortedSet<String> =
+        loaded.plan.manifests().filter_map(|it| Some(it.meta().annotation(STANDS_FOR)?.to_string())).collect();
+    for warning in std::mem::take(&mut loaded.warnings) {
+        let mut objects = Vec::new();
+        if let Concern::Workload(kind) | Concern::CustomKind(kind) = &warning.concern {
+            let of_kind =
+                loaded.plan.manifests().filter(|it| it.kind().is_custom() && it.kind().qualified_name() == *kind);
+            objects.extend(of_kind.map(|it| format!("{kind}/{}", it.meta().name)));
+        }
+        if objects.is_empty() || objects.iter().any(|object| !sources.contains(object)) {
+            loaded.warnings.push(warning);
+        } else {
+            let message = format!("built-in objects stand for {}", some_of(SortedSet::from_iter(objects).into_iter()));
+            loaded.assumptions.push(Warning { concern: Concern::Other, message, ..warning });
+        }
+    }
+}
+
+/// The paths of the values that differ, without the positions in lists.
+pub fn changed_paths(path: &str, old: &Value, new: &Value, found: &mut SortedSet<String>) {
+    if old == new {
+        return;
+    }
+    let are = |is_like: fn(&Value) -> bool| [old, new].iter().all(|it| is_like(it) || it.is_null());
+    let keys: SortedSet<&str> = [old, new].iter().flat_map(|it| it.pairs("")).map(|(key, _)| key).collect();
+    if are(Value::is_object) && !keys.is_empty() {
+        for key in keys {
+            changed_paths(format!("{path}.{key}").trim_start_matches('.'), &old[key], &new[key], found);
+        }
+    } else if are(Value::is_array) {
+        for index in 0..old.list("").len().max(new.list("").len()) {
+            changed_paths(path, &old[index], &new[index], found);
+        }
+    } else {
+        found.insert(path.to_owned());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// What a row gives, creates and needs for an object `a` with this spec.
+    fn summary(kind: &str, spec: &str) -> String {
+        let spec =
+            clustersim_manifest::parse("", spec.as_bytes(), clustersim_manifest::Syntax::Yaml).unwrap()[0].to_json();
+        let (row, object) = (&SHIPPED[kind], json!({ "metadata": { "name": "a" }, "spec": spec }));
+        let mut words = Vec::new();
+        for given in row.gives(&object).unwrap() {
+            words.extend(given.pairs("stringData").iter().map(|(key, _)| format!(".{key}")));
+        }
+        words.extend(row.creates(&object).unwrap().iter().map(|it| format!("+{}", it.name)));
+        words.extend(
+            row.needs(&object).unwrap().into_iter().map(|it| format!("{}:{}", it.name, it.entry.unwrap_or_default())),
+        );
+        words.join(" ")
+    }
+
+    #[test]
+    fn shipped_rows_fit_usual_objects() {
+        const EXTERNAL: &str = "ExternalSecret.external-secrets.io";
+        for (kind, spec, expected) in [
+            (EXTERNAL, "data: [{ secretKey: k, remoteRef: { key: r } }]", ".k +a"),
+            (EXTERNAL, "dataFrom: [{}]", "+a"),
+            (EXTERNAL, "{ dataFrom: [{}], target: { name: b, template: { data: { t: x } } } }", ".t +b"),
+            ("Certificate.cert-manager.io", "secretName: b", ".ca.crt .tls.crt .tls.key +b"),
+            ("SopsSecret.isindir.github.com", "secretTemplates: [{ name: b, stringData: { k: x } }]", ".k"),
+            ("VaultStaticSecret.secrets.hashicorp.com", "destination: { name: b }", "+b"),
+            ("DopplerSecret.secrets.doppler.com", "managedSecret: { name: b }", "+b"),
+            (
+                "Kafka.kafka.strimzi.io",
+                "a: b",
+                "+a-kafka-bootstrap +a-kafka-brokers +a-cluster-ca-cert +a-clients-ca-cert",
+            ),
+            ("Gateway.gateway.networking.k8s.io", "listeners: [{}, { tls: { certificateRefs: [{ name: b }] } }]", "b:"),
+            (
+                "IngressRoute.traefik.io",
+                "routes: [{ services: [{ name: b, port: 80 }, { kind: TraefikService }] }]",
+                "b:80",
+            ),
+            ("VirtualService.networking.istio.io", "http: [{ route: [{ destination: { host: b } }] }]", "b:"),
+        ] {
+            assert_eq!(summary(kind, spec), expected, "{kind}");
+        }
+    }
+
+    #[test]
+    fn a_change_of_a_field_that_a_row_does_not_list_is_found() {
+        let new = json!({ "spec": { "interval": "1m", "values": { "a": 1 }, "suspend": true } });
+        let unlisted =
+            |is_followed| SHIPPED["HelmRelease.helm.toolkit.fluxcd.io"].unlisted_changes(&json!({}), &new, is_followed);
+        assert_eq!(Vec::from_iter(unlisted(true)), ["spec.suspend"]);
+        assert_eq!(Vec::from_iter(unlisted(false)), ["spec.suspend", "spec.values.a"]);
+    }
+}

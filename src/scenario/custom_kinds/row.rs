@@ -1,0 +1,157 @@
+//! One row of the table, and the file of rows.
+
+use std::sync::Arc;
+
+use clustersim_base::SortedSet;
+use clustersim_manifest::{InputError, Node, Syntax, short};
+use clustersim_objects::Kind;
+use clustersim_objects::cel::template::Template;
+use clustersim_objects::print::look::Look;
+use serde_json::Value;
+
+use super::{Rows, changed_paths};
+
+const FIELDS: [&str; 9] =
+    ["kinds", "reads", "ignores", "follows", "gives", "creates", "needs", "restartsWith", "mayBeRemoved"];
+
+pub struct Row {
+    /// The fields that it reads or ignores.
+    known: Vec<String>,
+    /// The fields of a pointer, which are known only where it is followed.
+    follows: Vec<String>,
+    gives: Template,
+    creates: Template,
+    needs: Template,
+    restarts_with: Template,
+    /// Whether its removal takes no more away than its stand-ins.
+    pub may_be_removed: bool,
+}
+
+/// An object that a custom object creates or needs.
+pub struct Named {
+    pub kind: Kind,
+    pub namespace: String,
+    pub name: String,
+    /// A key or a port of it.
+    pub entry: Option<String>,
+}
+
+impl Row {
+    pub fn is_pointer(&self) -> bool {
+        !self.follows.is_empty()
+    }
+
+    pub fn gives(&self, object: &Value) -> Result<Vec<Value>, String> {
+        let all = self.gives.fill(&[&crate::without_nulls(object.clone())])?.list("").to_vec();
+        let is_manifest = |it: &Value| {
+            let is_map = |path| it.at(path).is_object() || it.at(path).is_null();
+            Kind::from_name(it.text("kind")).is_some() && is_map("metadata") && is_map("metadata.annotations")
+        };
+        if all.iter().all(is_manifest) { Ok(all) } else { Err("it gives no manifest of a built-in kind".to_owned()) }
+    }
+
+    /// The objects that come to exist, and whose content is not known.
+    pub fn creates(&self, object: &Value) -> Result<Vec<Named>, String> {
+        named(&self.creates, object)
+    }
+
+    pub fn needs(&self, object: &Value) -> Result<Vec<Named>, String> {
+        named(&self.needs, object)
+    }
+
+    /// Whether a controller restarts a workload when this ConfigMap or Secret of it changes.
+    pub fn restarts_with(&self, workload: &Value, changed: &Value) -> bool {
+        self.restarts_with.fill(&[workload, changed]) == Ok(Value::Bool(true))
+    }
+
+    /// The changed fields outside of the metadata that the row does not list.
+    pub fn unlisted_changes(&self, old: &Value, new: &Value, is_followed: bool) -> SortedSet<String> {
+        let mut listed = vec!["apiVersion", "kind", "metadata", "status"];
+        listed.extend(self.known.iter().map(String::as_str));
+        if is_followed {
+            listed.extend(self.follows.iter().map(String::as_str));
+        }
+        let mut paths = SortedSet::new();
+        changed_paths("", old, new, &mut paths);
+        paths.retain(|path| !listed.iter().any(|field| format!("{path}.").starts_with(&format!("{field}."))));
+        paths
+    }
+}
+
+fn named(template: &Template, object: &Value) -> Result<Vec<Named>, String> {
+    let mut all = Vec::new();
+    for item in template.fill(&[&crate::without_nulls(object.clone())])?.list("") {
+        let kind = Kind::from_name(item.text("kind")).ok_or("it names no built-in kind")?;
+        let namespace = item["namespace"].as_str().unwrap_or(object.text("metadata.namespace"));
+        let namespace = if kind.namespaced() { namespace.to_owned() } else { String::new() };
+        if !item.text("name").is_empty() {
+            all.push(Named {
+                kind,
+                namespace,
+                name: item.plain("name"),
+                entry: item.has("entry").then(|| item.plain("entry")),
+            });
+        }
+    }
+    Ok(all)
+}
+
+pub(super) fn read(file: &str, text: &[u8]) -> Result<Rows, InputError> {
+    let mut rows = Rows::new();
+    for root in clustersim_manifest::parse(file, text, Syntax::of(file, text))? {
+        check_fields(file, "", &root, &["version", "rows"])?;
+        if let Some(version) = root.get("version").filter(|version| version.to_json() != 1) {
+            return Err(InputError::new(file, version.place, "version", "is not known".to_owned()).expecting("1"));
+        }
+        let Some(clustersim_manifest::Value::List(written)) = root.get("rows").map(|it| &it.value) else {
+            return Err(InputError::new(file, root.place, "rows", "is no list".to_owned()));
+        };
+        for (index, node) in written.iter().enumerate() {
+            let (kinds, row) = read_row(file, &format!("rows[{index}]"), node)?;
+            let row = Arc::new(row);
+            rows.extend(kinds.into_iter().map(|kind| (kind, Arc::clone(&row))));
+        }
+    }
+    Ok(rows)
+}
+
+fn read_row(file: &str, path: &str, node: &Node) -> Result<(Vec<String>, Row), InputError> {
+    check_fields(file, path, node, &FIELDS)?;
+    let json = node.to_json();
+    let wrong = |field: &str, message: String| {
+        InputError::new(file, node.get(field).unwrap_or(node).place, &format!("{path}.{field}"), message)
+    };
+    let texts = |field: &str| {
+        let list = serde_json::from_value::<Option<Vec<String>>>(json[field].clone());
+        list.map(Option::unwrap_or_default).map_err(|_| wrong(field, "is no list of texts".to_owned()))
+    };
+    let template = |field: &str, given| Template::new(&json[field], given).map_err(|why| wrong(field, why));
+    let list = |field: &str| match json[field] {
+        Value::Array(_) | Value::Null => template(field, 1),
+        _ => Err(wrong(field, "is no list".to_owned())),
+    };
+    let kinds = texts("kinds")?;
+    if kinds.is_empty() || kinds.iter().any(|kind| !kind.contains('.') || !kind.starts_with(char::is_uppercase)) {
+        return Err(wrong("kinds", "names no kinds".to_owned()).expecting("KIND.GROUP, as in [Queue.example.com]"));
+    }
+    let row = Row {
+        known: [texts("reads")?, texts("ignores")?].concat(),
+        follows: texts("follows")?,
+        gives: list("gives")?,
+        creates: list("creates")?,
+        needs: list("needs")?,
+        restarts_with: template("restartsWith", 2)?,
+        may_be_removed: json.flag("mayBeRemoved"),
+    };
+    Ok((kinds, row))
+}
+
+fn check_fields(file: &str, path: &str, node: &Node, known: &[&str]) -> Result<(), InputError> {
+    let expected = format!("the fields {}", known.join(", "));
+    let clustersim_manifest::Value::Map(entries) = &node.value else {
+        return Err(InputError::new(file, node.place, path, format!("is {}", node.type_name())).expecting(expected));
+    };
+    let Some(entry) = entries.iter().find(|entry| !known.contains(&entry.key.as_str())) else { return Ok(()) };
+    let error = InputError::new(file, entry.key_place, path, format!("has no field \"{}\"", short(&entry.key)));
+    Err(error.suggesting(&entry.key, known.iter().copied()).expecting(expected))
+}

@@ -1,0 +1,103 @@
+//! Adds what the table of custom kinds says to the manifests of a question.
+
+use clustersim_base::SortedSet;
+use clustersim_manifest::Node;
+use clustersim_objects::{Kind, Object};
+use clustersim_scenario::custom_kinds::{self, CustomKinds, STANDS_FOR, identity, qualified_kind};
+use clustersim_simulator::engine::plan::Plan;
+
+use super::input::{Document, Input};
+
+const RESTARTED_AT: &str = "spec.template.metadata.annotations[\"kubectl.kubernetes.io/restartedAt\"]";
+
+impl Document {
+    /// `KIND.GROUP/NAME` of the custom object, if this is its stand-in.
+    pub(crate) fn stands_for(&self) -> Option<&str> {
+        self.node.at("metadata.annotations")?.get(STANDS_FOR)?.as_str()
+    }
+}
+
+impl Input {
+    /// A manifest wins over a stand-in. The judges report an object that its row does not fit.
+    pub fn add_stand_ins(&mut self, kinds: &CustomKinds) {
+        if std::mem::replace(&mut self.has_stand_ins, true) {
+            return;
+        }
+        let mut known: SortedSet<_> = self.documents.iter().map(|document| identity(&document.node)).collect();
+        for document in std::mem::take(&mut self.documents) {
+            for node in kinds.stand_ins(&document.node).unwrap_or_default() {
+                if known.insert(identity(&node)) {
+                    let mut stand_in = Document::new(&document.file, node);
+                    stand_in.origin = Some(document.place(document.node.place));
+                    stand_in.prunes = document.prunes;
+                    stand_in.has_unknown_values = document.has_unknown_values;
+                    self.documents.push(stand_in);
+                }
+            }
+            self.documents.push(document);
+        }
+    }
+
+    /// Takes out the objects that a custom object of the `new` manifests creates in their place,
+    /// with unknown content. The simulation would delete them.
+    pub fn leave_to_controllers(&mut self, new: &Input, kinds: &CustomKinds) {
+        for document in &new.documents {
+            let Some(row) = kinds.row(&qualified_kind(&document.node)) else { continue };
+            for created in row.creates(&document.node.to_json()).unwrap_or_default() {
+                let is_it = |it: &Document| {
+                    it.id() == [created.kind.group(), created.kind.name(), &created.namespace, &created.name]
+                };
+                if !new.documents.iter().any(is_it) {
+                    self.documents.retain(|old| !is_it(old));
+                }
+            }
+        }
+    }
+
+    /// Restarts the workloads that a controller would, since their ConfigMaps or Secrets change.
+    pub fn add_restarts(&mut self, old: &Input, kinds: &CustomKinds) {
+        let data =
+            |it: &Document| ["data", "stringData", "binaryData"].map(|field| it.node.get(field).map(Node::to_json));
+        let is_changed = |new: &&Document| {
+            ["ConfigMap", "Secret"].contains(&new.text("kind"))
+                && old.documents.iter().any(|old| old.id() == new.id() && data(old) != data(new))
+        };
+        for changed in Vec::from_iter(self.documents.iter().filter(is_changed).cloned()) {
+            let [_, kind, namespace, name] = changed.id();
+            for workload in self.documents.iter_mut().filter(|it| it.text("metadata.namespace") == namespace) {
+                let row = kinds.row(&qualified_kind(&workload.node));
+                if row.is_some_and(|row| row.restarts_with(&workload.node.to_json(), &changed.node.to_json()))
+                    && uses(workload, kind, name)
+                {
+                    workload.set(RESTARTED_AT, "reloaded");
+                    self.assumptions
+                        .push(format!("a controller restarts {} when {kind} {name} changes", workload.title()));
+                }
+            }
+        }
+    }
+}
+
+/// Whether the pods of a workload read a ConfigMap or Secret, or an annotation lists it.
+fn uses(workload: &Document, kind: &str, name: &str) -> bool {
+    let object =
+        Kind::from_name(workload.text("kind")).and_then(|it| Object::from_json_as(it, workload.node.to_json()).ok());
+    object.is_some_and(|object| {
+        let mut references = object.pod_spec().into_iter().flat_map(|spec| spec.all_references());
+        references.any(|it| it.kind.name() == kind && *it.name == *name)
+            || object
+                .meta()
+                .annotations
+                .iter()
+                .any(|(key, list)| key.ends_with("/reload") && list.split(',').any(|it| it.trim() == name))
+    })
+}
+
+/// Takes out the stand-ins for what the cluster really has.
+pub(super) fn yield_to<'i>(plan: &Plan, inputs: impl Iterator<Item = &'i mut Input>, namespace: &str) {
+    for input in inputs {
+        input
+            .documents
+            .retain(|it| it.stands_for().is_none() || !custom_kinds::is_in_cluster(plan, &it.node, namespace));
+    }
+}

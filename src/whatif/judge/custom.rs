@@ -1,0 +1,131 @@
+//! What the table of custom kinds says about the custom objects of a run.
+
+use clustersim_base::words::some_of;
+use clustersim_objects::print::look::Look;
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_scenario::custom_kinds::{Named, Row, STANDS_FOR};
+use serde_json::Value;
+
+use super::removals::may_be_pruned;
+use super::{Class, Finding, Risk, fields, references};
+use crate::change::removal::Fate;
+use crate::run::ObservedRun;
+
+/// The kinds that custom objects usually refer to.
+const NAMED: [&str; 5] = ["ConfigMap", "Secret", "Service", "ServiceAccount", "PersistentVolumeClaim"];
+
+pub fn row<'r>(run: &'r ObservedRun, kind: Kind) -> Option<&'r Row> {
+    if kind.is_custom() { run.experiment.question.kinds.row(&kind.qualified_name()) } else { None }
+}
+
+pub fn key_of(named: &Named) -> Key {
+    Key::new(named.kind, &named.namespace, &named.name)
+}
+
+fn staying<'r>(run: &'r ObservedRun) -> impl Iterator<Item = (&'r Key, &'r Object)> {
+    let all = run.observer().objects().iter().map(|(key, stored)| (key, &*stored.object));
+    all.filter(|(key, _)| key.kind().is_custom() && !may_be_pruned(run, key))
+}
+
+fn created_by(run: &ObservedRun, object: &Object) -> Vec<Key> {
+    let created = row(run, object.kind()).and_then(|row| row.creates(&object.to_json()).ok());
+    created.iter().flatten().map(key_of).collect()
+}
+
+/// Whether a custom object makes its controller create this one.
+pub fn is_created(run: &ObservedRun, key: &Key) -> bool {
+    staying(run).any(|(_, object)| created_by(run, object).contains(key))
+}
+
+/// The objects that controllers created before the changes, and no longer do.
+pub fn no_longer_created(run: &ObservedRun) -> Vec<Key> {
+    let removed = run.experiment.arrival.removals.iter().map(|it| &it.key);
+    let old = run.written.iter().chain(removed).filter_map(|key| run.old(key));
+    old.flat_map(|object| created_by(run, object)).filter(|key| !is_created(run, key)).collect()
+}
+
+/// Why the effect of a written custom object is not known. `None` if its row covers the change.
+pub fn unexplained(run: &ObservedRun, key: &Key) -> Option<String> {
+    let Some(row) = row(run, key.kind()) else {
+        return Some("custom controllers are not modelled, and no row of --kinds describes this kind".to_owned());
+    };
+    let Some(new) = run.get(key).map(Object::to_json) else {
+        return (!row.may_be_removed).then(|| "its controller may delete what it has made".to_owned());
+    };
+    let old = run.old(key).map(Object::to_json).unwrap_or_default();
+    let given = match row.needs(&new).and(row.creates(&new)).and(row.gives(&new)) {
+        Ok(given) => given,
+        Err(why) => return Some(format!("the row of its kind does not fit it: {why}")),
+    };
+    if row.gives(&old).as_ref() != Ok(&given) && !given.iter().all(|stand_in| is_simulated(run, key, stand_in)) {
+        return Some("the inputs have the real objects that it gives, and only its controller changes them".to_owned());
+    }
+    if fields::is_surely_new(run, key) && !row.is_pointer() {
+        return None;
+    }
+    let mut unlisted = row.unlisted_changes(&old, &new, run.experiment.question.follows_pointers);
+    // Controllers select monitors and the like by their labels.
+    let reads_metadata = !row.may_be_removed || given.is_empty();
+    if reads_metadata && !old.is_null() && !fields::has_only_described_metadata(run, key) {
+        unlisted.insert("metadata".to_owned());
+    }
+    if unlisted.is_empty() {
+        None
+    } else if row.is_pointer() && row.unlisted_changes(&old, &new, true).is_empty() {
+        Some("only --since renders what it points to".to_owned())
+    } else {
+        Some(format!("the row of its kind does not read {}", some_of(unlisted.into_iter())))
+    }
+}
+
+/// Whether a change of this pointer is one of manifests that were not rendered.
+pub fn hides_manifests(run: &ObservedRun, key: &Key) -> bool {
+    let [old, new] = [run.old(key), run.get(key)].map(|it| it.map(Object::to_json).unwrap_or_default());
+    !run.experiment.question.follows_pointers
+        && row(run, key.kind())
+            .is_some_and(|row| row.unlisted_changes(&old, &new, false) != row.unlisted_changes(&old, &new, true))
+}
+
+fn is_simulated(run: &ObservedRun, source: &Key, stand_in: &Value) -> bool {
+    let name = stand_in["metadata"]["name"].as_str().unwrap_or(source.name());
+    let is_it = |it: &&Object| it.kind().name() == stand_in.text("kind") && it.meta().name == *name;
+    run.applied().filter(is_it).any(|it| it.meta().annotation(STANDS_FOR).is_some())
+}
+
+/// The custom objects that have the name of a removed object in any field.
+pub fn naming_removed(run: &ObservedRun) -> Vec<Finding> {
+    let mut found = Vec::new();
+    let removals = run.experiment.arrival.removals.iter().filter(|it| it.fate != Fate::Stays).map(|it| &it.key);
+    for removed in removals.filter(|key| NAMED.contains(&key.kind().name()) && !is_created(run, key)) {
+        for (key, object) in staying(run).filter(|(key, _)| key.namespace() == removed.namespace()) {
+            let mut json = object.to_json();
+            let is_covered = |row: &Row| {
+                row.may_be_removed
+                    || row.gives(&json).is_ok_and(|all| !all.is_empty())
+                    || clustersim_clients::network::routes::has_routes(key.kind())
+            };
+            if row(run, key.kind()).is_some_and(is_covered) || references::is_needed_by(run, object, removed) {
+                continue;
+            }
+            json["metadata"].take();
+            if has_text(&json, removed.name()) {
+                let summary = format!("{key} has the name of {removed}, which is removed");
+                let finding = Finding::contradiction(
+                    Class::Unknown,
+                    Risk::StillNeeded,
+                    key,
+                    summary,
+                    "its controller may need it",
+                );
+                found.push(finding.about(removed));
+            }
+        }
+    }
+    found
+}
+
+fn has_text(value: &Value, text: &str) -> bool {
+    value == text
+        || value.list("").iter().any(|item| has_text(item, text))
+        || value.pairs("").iter().any(|(_, field)| has_text(field, text))
+}

@@ -1,0 +1,244 @@
+//! `--since` in a repository of Flux and Argo CD, with the files of `tests/whatif/gitops`.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::sync::mpsc::{Receiver, channel};
+
+use super::Repository;
+
+const ALL: [&str; 3] = ["--since=HEAD", ".", "--accept=program:*"];
+const PROD: &str = "clusters/prod/web.yaml";
+const TEAMS: &str = "argo/teams.yaml";
+
+fn fleet(renderers: &[&str]) -> Repository {
+    let repository = Repository::of("tests/whatif/gitops", renderers);
+    repository.shell("git remote add origin git@git.example:fork/fleet");
+    repository
+}
+
+impl Repository {
+    /// Asks about one edit, and takes it back.
+    #[track_caller]
+    fn try_edit(&self, [file, old, new]: [&str; 3], options: &[&str], status: i32, words: &[&str]) {
+        self.edit(file, old, new);
+        self.expect(&[&ALL, options].concat(), status, words);
+        self.shell("git checkout -q .");
+    }
+}
+
+#[test]
+fn a_kustomization_of_flux_is_followed_with_its_variables_and_neighbours() {
+    let repository = fleet(&[]);
+    for (edit, status, words) in [
+        (["clusters/prod/sync.yaml", "\"3\"", "\"4\""], 0, "shop/web: 1 pod added"),
+        (["clusters/prod/sync.yaml", "\"3\"", "many"], 1, "spec.replicas"),
+        (["apps/settings/login.yaml", "password", "pass"], 1, "needs the key password"),
+        (["apps/web/web.yaml", "{replicas}", "{replica}"], 4, "nothing defines it"),
+        ([PROD, "10m", "5m"], 0, "Application/argocd/vendor"),
+        ([PROD, "name: settings", "name: setings"], 4, "waits for the Kustomization flux-system/setings"),
+        (
+            ["clusters/prod/sync.yaml", "name: settings", "name: base"],
+            4,
+            "waits for the Kustomization flux-system/settings",
+        ),
+        ([PROD, "postBuild", "postbuild"], 1, "spec.replicas"),
+        ([PROD, "apps/web", "apps/wbe"], 2, "no folder apps/wbe"),
+        (["clusters/prod/sync.yaml", "branch: main", "branch: next"], 4, "its repository or branch has changed"),
+    ] {
+        repository.try_edit(edit, &[], status, &[words]);
+    }
+}
+
+#[test]
+fn each_cluster_has_its_answer_and_the_same_seed_gives_the_same_bytes() {
+    let repository = fleet(&[]);
+    repository.edit("apps/web/web.yaml", "web:1", "web:2");
+    let words = ["clusters/prod", "shop/web: 3 pods replaced", "clusters/staging", "shop/web: 2 pods replaced"];
+    assert_eq!(repository.expect(&ALL, 0, &words), repository.expect(&ALL, 0, &["otherClusters"]));
+    repository.expect(&["--since=HEAD", ".", "--each=node"], 2, &["several clusters"]);
+    let (answer, _) = repository.expect(&["--since=HEAD", "clusters/prod"], 0, &words[..2]);
+    assert!(answer["otherClusters"].is_null());
+}
+
+#[test]
+fn the_objects_of_a_removed_pointer_go_if_it_prunes() {
+    let repository = fleet(&[]);
+    for (prunes, status, words) in [("true ", 1, "shop/web is deleted"), ("false", 0, "nothing prunes")] {
+        repository.edit(PROD, "true", prunes);
+        repository.commit();
+        fs::remove_file(repository.file(PROD)).unwrap();
+        repository.expect(&ALL, status, &[words]);
+        repository.shell("git checkout -q .");
+    }
+}
+
+#[test]
+fn application_sets_of_folders_and_lists_are_followed() {
+    let repository = fleet(&[]);
+    let site = "teams/blog/site.yaml";
+    repository.try_edit([site, "site:1", "site:2"], &[], 0, &["blog/site: 2 pods replaced"]);
+    repository.try_edit([TEAMS, "teams/*", "team/*"], &[], 1, &["blog/site is deleted"]);
+    repository.try_edit(["argo/vendor.yaml", "v1.0", "v2.0"], &[], 4, &["it is in another repository"]);
+    repository.try_edit(["argo/vendor.yaml", "v1.0", "v2.0"], &["--accept=custom-resource:Application"], 0, &[]);
+    repository.try_edit([TEAMS, "in-cluster", "other"], &[], 4, &["its cluster has changed"]);
+    repository.try_edit([TEAMS, "source:", "project: tema\n      source:"], &[], 4, &["the AppProject tema"]);
+    repository.write("teams/wiki/site.yaml", &fs::read_to_string(repository.file(site)).unwrap());
+    repository.expect(&ALL, 0, &["wiki/site: 2 pods added"]);
+    repository.commit();
+
+    repository.edit(TEAMS, "{{path.basename}}", "{{ .path.basename | lower }}");
+    repository.edit(TEAMS, "{{path}}", "{{ .path.path }}");
+    let list =
+        "goTemplate: true\n  generators:\n    - list: { elements: [{ path: { path: teams/blog, basename: News } }] }";
+    repository.try_edit([TEAMS, "generators:", list], &[], 0, &["news/site: 2 pods added"]);
+
+    repository.edit(TEAMS, "generators:", "generators:\n    - clusters: {}");
+    repository.commit();
+    repository.try_edit([site, "site:1", "site:2"], &[], 4, &["its generator with clusters is not followed"]);
+}
+
+#[test]
+fn an_artifact_with_the_folders_of_this_repository_is_followed() {
+    let repository = fleet(&[]);
+    repository.edit(PROD, "GitRepository", "OCIRepository");
+    repository.commit();
+    let words = ["shop/web: 3 pods replaced", "is made from this repository"];
+    repository.try_edit(["apps/web/web.yaml", "web:1", "web:2"], &[], 0, &words);
+}
+
+#[test]
+#[ignore = "renderers: needs SIM_RENDERERS"]
+fn a_file_that_no_kustomization_lists_is_not_deployed() {
+    let repository = fleet(&["kustomize"]);
+    let (file, secret) =
+        ("teams/blog/kustomization.yaml", "apiVersion: v1\nkind: Secret\nmetadata: { name: a }\nsops: {}\n");
+    repository.write(file, "resources: [site.yaml]");
+    repository.commit();
+    repository.write("teams/blog/a.yaml", secret);
+    repository.expect(&ALL, 4, &["no kustomization that is deployed lists it"]);
+    repository.write("teams/blog/ksops.yaml", "apiVersion: viaduct.ai/v1\nkind: ksops\nfiles: [a.yaml]\n");
+    repository.try_edit([file, "]", "]\ngenerators: [ksops.yaml]"], &[], 0, &["Secret blog/a created"]);
+    repository.try_edit([file, "site.yaml", "a.yaml"], &[], 1, &["blog/site is deleted"]);
+}
+
+/// Serves two versions of the chart. Returns the address, and the paths that are asked for.
+fn serve_charts(repository: &Repository) -> (String, Receiver<String>) {
+    repository.shell(
+        "for v in 1.0.0 2.0.0; do helm package charts/api --version $v -d ~/served; done; helm repo index ~/served",
+    );
+    let (listener, folder) = (TcpListener::bind("127.0.0.1:0").unwrap(), repository.beside("served"));
+    let (address, (sender, asked)) = (format!("http://{}", listener.local_addr().unwrap()), channel());
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let head =
+                Vec::from_iter(BufReader::new(&stream).lines().map_while(Result::ok).take_while(|it| !it.is_empty()));
+            let path = head[0].split(' ').nth(1).unwrap();
+            sender.send(path.to_owned()).unwrap();
+            let body = fs::read(folder.join(&path[1..])).unwrap_or_default();
+            write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n", body.len()).unwrap();
+            stream.write_all(&body).unwrap();
+        }
+    });
+    (address, asked)
+}
+
+/// The ways to name a chart of a repository: a file and its text.
+fn releases(address: &str) -> [(&'static str, String); 3] {
+    let flux = format!(
+        "apiVersion: source.toolkit.fluxcd.io/v1\nkind: HelmRepository\nmetadata: {{ name: charts, namespace: shop }}\n\
+         spec: {{ url: '{address}' }}\n---\n\
+         apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{ name: api, namespace: shop }}\n\
+         spec: {{ values: {{ replicas: 3 }}, chart: {{ spec: \
+         {{ chart: api, version: 1.0.0, sourceRef: {{ kind: HelmRepository, name: charts }} }} }} }}\n"
+    );
+    let argo = format!(
+        "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{ name: api }}\n\
+         spec: {{ destination: {{ namespace: shop }}, source: \
+         {{ repoURL: '{address}', chart: api, targetRevision: 1.0.0, helm: {{ values: 'replicas: 3' }} }} }}\n"
+    );
+    let kustomize = format!(
+        "helmCharts: [{{ repo: '{address}', name: api, version: 1.0.0, releaseName: api, valuesInline: {{ replicas: 3 }} }}]"
+    );
+    [("clusters/prod/api.yaml", flux), ("argo/api.yaml", argo), ("teams/shop/kustomization.yaml", kustomize)]
+}
+
+#[test]
+#[ignore = "renderers: needs SIM_RENDERERS"]
+fn a_chart_is_fetched_only_if_the_change_reaches_it_and_its_repository_is_allowed() {
+    for way in 0..3 {
+        let repository = fleet(&["helm", "kustomize"]);
+        let ((address, asked), (other, asked_other)) = (serve_charts(&repository), serve_charts(&repository));
+        let (file, text) = &releases(&address)[way];
+        repository.write(file, text);
+        repository.commit();
+        let (known, upgrade, replaced) =
+            (["--allow-source=known"], [file, "1.0.0", "2.0.0"], ["shop/api: 3 pods replaced"]);
+
+        repository.try_edit(["apps/web/web.yaml", "web:1", "web:2"], &known, 0, &[]);
+        repository.try_edit(upgrade, &[], 4, &[&format!("--allow-source {address}")]);
+        assert_eq!(asked.try_iter().count(), 0, "{file}");
+        repository.try_edit([file, &address, &other], &known, 4, &[&format!("--allow-source {other}")]);
+        assert_eq!(asked_other.try_iter().count(), 0, "{file}");
+
+        repository.try_edit(upgrade, &known, 0, &replaced);
+        repository.try_edit(upgrade, &["--allow-source", &address], 0, &replaced);
+        repository.shell(&format!("helm repo add own {address}"));
+        repository.try_edit([file, "replicas: 3", "replicas: -3"], &[], 1, &["spec.replicas"]);
+        repository.try_edit([file, "1.0.0", "3.0.0"], &[], 4, &["gets no api 3.0.0"]);
+    }
+}
+
+#[test]
+#[ignore = "renderers: needs SIM_RENDERERS"]
+fn a_change_makes_no_renderer_contact_a_new_address() {
+    let repository = fleet(&["helm", "kustomize"]);
+    let (address, asked) = serve_charts(&repository);
+    let kustomization = "teams/blog/kustomization.yaml";
+    for (file, text, status) in [
+        (kustomization, "resources: [site.yaml, 'URL/a.yaml']", 4),
+        (kustomization, "Resources: ['URL/a.yaml']", 4),
+        (kustomization, "patches: [{ path: 'URL/a.yaml' }]", 4),
+        (kustomization, "configMapGenerator: [{ name: a, files: ['a=URL/a'] }]", 4),
+        (
+            kustomization,
+            "transformers: [\"apiVersion: builtin\\nkind: PatchTransformer\\nmetadata: {name: a}\\npath: URL/a\"]",
+            4,
+        ),
+        (
+            "charts/api/Chart.yaml",
+            "apiVersion: v2\nname: api\nversion: 1.0.0\ndependencies: [{ name: api, repository: 'URL' }]",
+            4,
+        ),
+        ("charts/api/values.schema.json", "{ \"$ref\": \"URL/a.json\" }", 0),
+    ] {
+        repository.write(file, &text.replace("URL", &address));
+        for (path, status) in [(".", 4), (file.rsplit_once('/').unwrap().0, status)] {
+            repository.expect(&["--since=HEAD", path, "--allow-source=known"], status, &[]);
+        }
+        assert_eq!(asked.try_iter().count(), 0, "{text}");
+        repository.shell("git checkout -q .; git clean -qfd");
+    }
+}
+
+#[test]
+#[ignore = "renderers: needs SIM_RENDERERS"]
+fn patches_values_and_post_renderers_of_pointers_apply() {
+    let repository = fleet(&["helm", "kustomize"]);
+    let images = "images: [{ name: web, newTag: '2' }]\n  prune";
+    repository.try_edit([PROD, "prune", images], &[], 0, &["shop/web: 3 pods replaced"]);
+    let file = "clusters/prod/api.yaml";
+    repository.write(
+        file,
+        "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: { name: api, namespace: flux-system }\n\
+         spec: { targetNamespace: shop, postRenderers: [], \
+         valuesFrom: [{ kind: ConfigMap, name: cluster, valuesKey: replicas, targetPath: replicas }], \
+         chart: { spec: { chart: ./charts/api, sourceRef: { kind: GitRepository, name: flux-system } } } }\n",
+    );
+    repository.commit();
+    let replaced = ["shop/shop-api: 3 pods replaced"];
+    repository.try_edit(["charts/api/Chart.yaml", "1.0.0", "1.1.0"], &[], 0, &replaced);
+    repository.try_edit([file, "[]", "[{ kustomize: { images: [{ name: api, newTag: b }] } }]"], &[], 0, &replaced);
+    repository.write("charts/api/values-prod.yaml", "replicas: 0");
+    repository.expect(&ALL, 4, &["no pointer passes charts/api/values-prod.yaml"]);
+}
