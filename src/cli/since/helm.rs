@@ -64,17 +64,16 @@ impl Renderer<'_> {
             return Ok(());
         }
         let mut release = self.default_release(path);
-        if is_named {
-            for file in self.options.values.iter() {
-                match self.values(file)? {
-                    Some(file) => release.values.push(Values::File(file)),
-                    None if self.checkout.side == Side::New => {
-                        return Err(Problem::Unavailable(format!(
-                            "{file} of --values is deleted, so the release may be retired"
-                        )));
-                    }
-                    None => input.assumptions.push(format!("{} is rendered without {file}", self.shown(path))),
+        let value_files = if is_named { self.options.values.as_slice() } else { &[] };
+        for file in value_files {
+            match self.values(file)? {
+                Some(file) => release.values.push(Values::File(file)),
+                None if self.checkout.side == Side::New => {
+                    return Err(Problem::Unavailable(format!(
+                        "{file} of --values is deleted, so the release may be retired"
+                    )));
                 }
+                None => input.assumptions.push(format!("{} is rendered without {file}", self.shown(path))),
             }
         }
         input.append(self.template(path, &release, &[])?);

@@ -101,20 +101,20 @@ impl Shell {
     pub(super) fn set_options(&mut self, words: &[String]) -> Result<(), Trouble> {
         let mut words = words.iter().peekable();
         while let Some(word) = words.next_if(|word| word.starts_with(['-', '+']) && *word != "--") {
-            if !word.starts_with("--") {
-                for letter in word.chars().skip(1) {
-                    let name =
-                        if letter == 'o' { words.next().cloned().unwrap_or_default() } else { letter.to_string() };
-                    let option = match name.as_str() {
-                        "e" | "errexit" => &mut self.variables.is_strict,
-                        "u" | "nounset" => &mut self.variables.refuses_unset,
-                        "a" | "allexport" => &mut self.variables.exports_all,
-                        "pipefail" => &mut self.variables.has_pipefail,
-                        "c" | "E" | "i" | "l" | "m" | "v" | "x" | "xtrace" => continue,
-                        _ => return Err(Trouble::NotSimulated(format!("the option {name} is not simulated"))),
-                    };
-                    *option = word.starts_with('-');
-                }
+            if word.starts_with("--") {
+                continue;
+            }
+            for letter in word.chars().skip(1) {
+                let name = if letter == 'o' { words.next().cloned().unwrap_or_default() } else { letter.to_string() };
+                let option = match name.as_str() {
+                    "e" | "errexit" => &mut self.variables.is_strict,
+                    "u" | "nounset" => &mut self.variables.refuses_unset,
+                    "a" | "allexport" => &mut self.variables.exports_all,
+                    "pipefail" => &mut self.variables.has_pipefail,
+                    "c" | "E" | "i" | "l" | "m" | "v" | "x" | "xtrace" => continue,
+                    _ => return Err(Trouble::NotSimulated(format!("the option {name} is not simulated"))),
+                };
+                *option = word.starts_with('-');
             }
         }
         if words.next_if(|word| *word == "--").is_some() || words.peek().is_some() {

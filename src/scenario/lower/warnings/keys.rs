@@ -20,6 +20,9 @@ impl Lowering<'_> {
             }
         }
         let mut doubtful = SortedSet::new();
+        if versions.is_empty() {
+            return doubtful;
+        }
         for step in &plan.steps {
             if let Action::Patch { key, .. } | Action::Delete { key, .. } = &step.action
                 && versions.contains_key(key)
@@ -27,21 +30,18 @@ impl Lowering<'_> {
                 doubtful.insert(key.clone());
             }
         }
-        if !versions.is_empty() {
-            for user in plan.manifests() {
-                for reference in user.pod_spec().map(|spec| spec.references()).unwrap_or_default() {
-                    let object = reference.key(&user.meta().namespace);
-                    let Some(all) = versions.get(&object) else { continue };
-                    let Some(key) = all.iter().find_map(|version| reference.missing_key(version)) else { continue };
-                    if doubtful.insert(object.clone()) && !all.iter().any(|version| version.has_key(key)) {
-                        let known = ["data", "stringData"].into_iter().flat_map(|field| all[0].field(field).pairs(""));
-                        let hint = suggestion(key, known.map(|(name, _)| name));
-                        let message = format!(
-                            "{} needs the key {key}, which {object} lacks{hint}: its pods can't start",
-                            user.key()
-                        );
-                        self.warn(Concern::Mistake, "workload", message);
-                    }
+
+        for user in plan.manifests() {
+            for reference in user.pod_spec().map(|spec| spec.references()).unwrap_or_default() {
+                let object = reference.key(&user.meta().namespace);
+                let Some(all) = versions.get(&object) else { continue };
+                let Some(key) = all.iter().find_map(|version| reference.missing_key(version)) else { continue };
+                if doubtful.insert(object.clone()) && !all.iter().any(|version| version.has_key(key)) {
+                    let known = ["data", "stringData"].into_iter().flat_map(|field| all[0].field(field).pairs(""));
+                    let hint = suggestion(key, known.map(|(name, _)| name));
+                    let message =
+                        format!("{} needs the key {key}, which {object} lacks{hint}: its pods can't start", user.key());
+                    self.warn(Concern::Mistake, "workload", message);
                 }
             }
         }
