@@ -6,13 +6,14 @@
 //! | a request or a probe waits too long | the trouble of its application (`waits`) |
 //! | an endpoint is lost | the loss of its pod |
 //! | a pod is no longer ready | its container, its node, a restart of its kubelet, a late write |
-//! | a pod is deleted | a request, or a change of its workload, its namespace or its node |
+//! | a pod is deleted | a request, or a change of its workload, namespace or node (`deletions`) |
 //! | a container ends by itself | the template that brought the trouble, or else nothing |
 //! | a node or a leader is silent | a webhook that refuses Leases, a fault on the way |
 //! | an autoscaler sets a size | the load, a loss of pods, a size that a client has set |
 //!
 //! The recorded cause stays if it leads to the same origin. Facts are named by their positions.
 
+mod deletions;
 mod requests;
 mod waits;
 mod way;
@@ -24,7 +25,7 @@ use clustersim_base::{Duration, FactId, Map, Name, SortedMap, Time};
 use clustersim_objects::{Change, Key, Kind, Object, Phase};
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_protocol::wire::reasons::{Decision, Detail, PullError, StepRole};
+use clustersim_protocol::wire::reasons::{Decision, Detail, PullError};
 use clustersim_protocol::wire::{Address, Hindrance};
 use clustersim_simulator::engine::record::{Entry, FaultKind, Record};
 
@@ -567,54 +568,6 @@ impl<'r> Tracer<'r> {
         let removed = node.and_then(|node| node.removed.filter(|it| node.is_gone || Some(*it) > pod.ready));
         let is_direct = self.is_fault(recorded) && recorded > pod.ready;
         if is_direct { recorded } else { self.settle(recorded, &[pod.trouble, lost, started, removed, pod.deleted]) }
-    }
-
-    fn of_deletion(&self, key: &Key, pod: &Pod, recorded: Link) -> Link {
-        let workload = pod.owner.and_then(|owner| self.workloads.get(owner));
-        let of_workload = workload.map_or([None; 3], |it| {
-            [it.gone, it.shrunk, it.template.filter(|template| *template > pod.created && it.counts.0 > 0)]
-        });
-        let (namespace, node) = (self.namespaces.get(key.namespace()), self.nodes.get(pod.node));
-        let of_node =
-            node.map_or([None; 2], |it| [it.evicts.last().copied(), it.removed.filter(|it| *it > pod.created)]);
-        let candidates = [&of_workload[..], &of_node, &[namespace.copied()]].concat();
-        let is_direct = recorded.map(|it| &self.entry(it).fact).is_some_and(|fact| {
-            matches!(fact.what, What::Nominated { .. } | What::Scaling(_)) || fact.step_role() == StepRole::Drain
-        });
-        let is_known = self.source(recorded) != Source::Unknown;
-        let is_own = is_known && !pod.serves && recorded >= pod.lost.max(pod.trouble).max(Some(pod.created));
-        if is_direct || is_own || self.is_requested(recorded, candidates.iter().max().copied().flatten()) {
-            return recorded;
-        }
-        if !is_known && candidates.iter().all(Option::is_none) {
-            let rollout = workload.and_then(|it| self.rollout_behind(it, recorded));
-            return rollout.or(self.removal_of_controller(key, pod)).or(recorded);
-        }
-        self.settle(recorded, &candidates)
-    }
-
-    /// The removal of the object that created a pod. A new garbage collector has not seen it.
-    fn removal_of_controller(&self, key: &Key, pod: &Pod) -> Link {
-        let mut controller = pod.owner?.clone();
-        if controller.kind() == Kind::Deployment {
-            let (replica_set, _) = key.name().rsplit_once('-')?;
-            controller = Key::new(Kind::ReplicaSet, key.namespace(), replica_set);
-        }
-        self.workloads.get(&controller)?.removed.filter(|it| *it > pod.created)
-    }
-
-    /// The change of the template, if the trigger of a deletion is the progress of a pod since
-    /// then. A roll-out also replaces the old pods that were created during it.
-    fn rollout_behind(&self, workload: &Workload, trigger: Link) -> Link {
-        let change = workload.template.filter(|it| *it > workload.created)?;
-        let chain = std::iter::successors(trigger, |it| self.links[*it].0.map(|cause| cause as usize));
-        let is_progress = |it: &usize| {
-            self.is_readiness(*it)
-                || matches!(self.entry(*it).fact.what, What::Replicas { .. } | What::ContainerStarted { .. })
-        };
-        // A Deployment scales a ReplicaSet in between.
-        let progress = chain.take(2).find(is_progress)?;
-        (progress > change && Some(progress) > self.takeover).then_some(change)
     }
 
     /// Why a container has ended, or has failed a probe.

@@ -1,6 +1,6 @@
 //! Follows a failed request to the state that made it fail.
 
-use clustersim_base::{Duration, SortedSet, Time};
+use clustersim_base::{Duration, Name, SortedSet, Time};
 use clustersim_objects::service::selects;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::calls::FailedCall;
@@ -147,32 +147,53 @@ impl<'r> Tracer<'r> {
             | Some(Setback::Call(_) | Setback::UnknownHost | Setback::TooManyCalls | Setback::ExpiredCertificate) => {
                 recorded
             }
+            Some(Setback::TimedOut { pod, from, is_busy: false }) if self.is_new_behaviour(recorded) => {
+                // The host names any new behaviour of the pod, even one that takes no time.
+                let delay = self.delay_on_way(at, until, pod, from);
+                delay.filter(|it| self.waits.has_kept_waiting(key, *it)).or(recorded)
+            }
             Some(_) if self.is_fault(recorded) => recorded,
             Some(Setback::NotListening { pod }) => {
-                let Some(pod) = self.pod_of_uid.get(pod).map(|pod| &self.pods[*pod]) else { return recorded };
+                let Some(&number) = self.pod_of_uid.get(pod) else { return recorded };
+                let pod = &self.pods[number];
                 // After a reboot, the containers start again without an exit.
                 let started = pod.starts.iter().map(|(_, start)| *start).max();
                 let boot = self.nodes.get(pod.node).and_then(|node| node.started);
                 let boot = boot.filter(|it| *it > pod.created && Some(*it) < started);
                 let created = Some(pod.created).filter(|it| self.source(Some(*it)) != Source::Unknown);
-                pod.exit.max(boot).or(pod.deleted).or(created)
+                // A starved node reports an exit late.
+                let need = || self.need_behind(number, self.entry(at), None);
+                pod.exit.max(boot).or(pod.deleted).or(created).or_else(need)
             }
-            // A step may have brought the release that is slow or fails.
-            Some(Setback::Errors { pod } | Setback::Slow { pod }) => recorded.or_else(|| {
-                let pod = &self.pods[*self.pod_of_uid.get(pod)?];
-                let template = pod.template.filter(|it| self.source(Some(*it)) != Source::Unknown)?;
-                let workload = pod.owner.and_then(|owner| self.workloads.get_mut(owner));
-                Some(workload.map_or(template, |workload| workload.first_failing(template)))
-            }),
+            Some(Setback::Errors { .. } | Setback::Slow { .. }) if self.source(recorded) != Source::Unknown => recorded,
+            Some(Setback::Errors { pod } | Setback::Slow { pod }) => self.of_release(pod).or(recorded),
             Some(Setback::QueueFull | Setback::TimedOut { is_busy: true, .. }) => self.of_overload(key, at, recorded),
             Some(Setback::TimedOut { pod, from, .. }) => {
-                let node = self.pod_of_uid.get(pod).map_or("", |pod| self.pods[*pod].node);
-                let time = until - Duration::from_secs(1)..=self.entry(at).at;
-                let kinds = [FaultKind::SlowLink, FaultKind::SlowMachine, FaultKind::Freeze];
-                let fault = faults::of_machines(self.record, time, &kinds, &[node, from]);
-                recorded.filter(|it| !self.is_of_slice(*it)).or(self.fault(fault))
+                recorded.filter(|it| !self.is_of_slice(*it)).or(self.delay_on_way(at, until, pod, from))
             }
         }
+    }
+
+    /// The change that has brought the release of a pod that is slow or fails.
+    fn of_release(&mut self, uid: &Name) -> Link {
+        let pod = &self.pods[*self.pod_of_uid.get(uid)?];
+        let template = pod.template.filter(|it| self.source(Some(*it)) != Source::Unknown)?;
+        let workload = pod.owner.and_then(|owner| self.workloads.get_mut(owner));
+        Some(workload.map_or(template, |workload| workload.first_failing(template)))
+    }
+
+    /// The fault that delays requests from the machine `from` to the pod with this `uid`.
+    fn delay_on_way(&self, at: usize, until: Time, uid: &Name, from: &str) -> Link {
+        let node = self.pod_of_uid.get(uid).map_or("", |pod| self.pods[*pod].node);
+        let time = until - Duration::from_secs(1)..=self.entry(at).at;
+        let kinds = [FaultKind::SlowLink, FaultKind::SlowMachine, FaultKind::Freeze];
+        self.fault(faults::of_machines(self.record, time, &kinds, &[node, from]))
+    }
+
+    fn is_new_behaviour(&self, fact: Link) -> bool {
+        let number = fact.and_then(|fact| self.faults.binary_search(&fact).ok());
+        let fault = number.and_then(|number| self.record.scenario.faults.get(number));
+        fault.is_some_and(|fault| fault.variant == FaultKind::NewBehaviour)
     }
 
     /// Why the client's proxy had no endpoint. It may not have seen the latest changes.

@@ -73,6 +73,13 @@ pub(super) struct Waits<'r> {
     by_itself: Map<Member<'r>, Time>,
 }
 
+impl Waits<'_> {
+    /// Whether this is the cause of the latest wait at a Service.
+    pub(super) fn has_kept_waiting(&self, service: &Key, cause: usize) -> bool {
+        self.latest.get(&member(service)).is_some_and(|(_, latest)| *latest == cause)
+    }
+}
+
 /// Whether a request has failed for lack of time or room.
 fn is_wait(setback: &Setback) -> bool {
     matches!(

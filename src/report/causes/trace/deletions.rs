@@ -1,0 +1,58 @@
+//! Follows the deletion of a pod to a request, or to a change of its workload, namespace or node.
+
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::StepRole;
+
+use super::{Link, Pod, Tracer, Workload};
+use crate::origin::Source;
+
+impl Tracer<'_> {
+    pub(super) fn of_deletion(&self, key: &Key, pod: &Pod, recorded: Link) -> Link {
+        let workload = pod.owner.and_then(|owner| self.workloads.get(owner));
+        let of_workload = workload.map_or([None; 3], |it| {
+            [it.gone, it.shrunk, it.template.filter(|template| *template > pod.created && it.counts.0 > 0)]
+        });
+        let (namespace, node) = (self.namespaces.get(key.namespace()), self.nodes.get(pod.node));
+        let of_node =
+            node.map_or([None; 2], |it| [it.evicts.last().copied(), it.removed.filter(|it| *it > pod.created)]);
+        let candidates = [&of_workload[..], &of_node, &[namespace.copied()]].concat();
+        let is_direct = recorded.map(|it| &self.entry(it).fact).is_some_and(|fact| {
+            matches!(fact.what, What::Nominated { .. } | What::Scaling(_)) || fact.step_role() == StepRole::Drain
+        });
+        let is_known = self.source(recorded) != Source::Unknown;
+        let is_own = is_known && !pod.serves && recorded >= pod.lost.max(pod.trouble).max(Some(pod.created));
+        if is_direct || is_own || self.is_requested(recorded, candidates.iter().max().copied().flatten()) {
+            return recorded;
+        }
+        if !is_known && candidates.iter().all(Option::is_none) {
+            let rollout = workload.and_then(|it| self.rollout_behind(it, recorded));
+            return rollout.or(self.removal_of_controller(key, pod)).or(recorded);
+        }
+        self.settle(recorded, &candidates)
+    }
+
+    /// The removal of the object that created a pod. A new garbage collector has not seen it.
+    fn removal_of_controller(&self, key: &Key, pod: &Pod) -> Link {
+        let mut controller = pod.owner?.clone();
+        if controller.kind() == Kind::Deployment {
+            let (replica_set, _) = key.name().rsplit_once('-')?;
+            controller = Key::new(Kind::ReplicaSet, key.namespace(), replica_set);
+        }
+        self.workloads.get(&controller)?.removed.filter(|it| *it > pod.created)
+    }
+
+    /// The change of the template, if the trigger of a deletion is the progress of a pod since
+    /// then. A roll-out also replaces the old pods that were created during it.
+    fn rollout_behind(&self, workload: &Workload, trigger: Link) -> Link {
+        let change = workload.template.filter(|it| *it > workload.created)?;
+        let chain = std::iter::successors(trigger, |it| self.links[*it].0.map(|cause| cause as usize));
+        let is_progress = |it: &usize| {
+            self.is_readiness(*it)
+                || matches!(self.entry(*it).fact.what, What::Replicas { .. } | What::ContainerStarted { .. })
+        };
+        // A Deployment scales a ReplicaSet in between.
+        let progress = chain.take(2).find(is_progress)?;
+        (progress > change && Some(progress) > self.takeover).then_some(change)
+    }
+}
