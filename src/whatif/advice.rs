@@ -24,7 +24,7 @@ use clustersim_objects::{Container, Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
-use serde_json::{Value, json};
+use serde_json::json;
 use site::Edit;
 use table::Named;
 pub use unforeseen::try_table;
@@ -173,7 +173,8 @@ fn follow(trial: &mut Experiment, remedy: &Remedy) -> bool {
         }
         Remedy::CreateStorageClass { class } => {
             let class = json!({ "metadata": { "name": class }, "provisioner": "disk.example.com", "volumeBindingMode": "WaitForFirstConsumer" });
-            return create_first(trial, Kind::StorageClass, class);
+            let Some(class) = made::created(Kind::StorageClass, class) else { return false };
+            create_first(trial, class);
         }
         Remedy::DeleteNode { node } => {
             let delete =
@@ -256,12 +257,17 @@ fn add_budget(trial: &mut Experiment, workload: &Key) -> bool {
         return true;
     }
     let budget = table::named(Named::AddBudget, object.to_json(), 0).pop();
-    budget.is_some_and(|budget| create_first(trial, Kind::PodDisruptionBudget, budget.value))
+    let Some(budget) = budget.and_then(|it| made::created(Kind::PodDisruptionBudget, it.value)) else { return false };
+    // A budget refuses evictions until it has a status. The user's will be as old as its workload.
+    if trial.plan.workload.iter().any(|object| object.key() == *workload) {
+        trial.plan.workload.push(Arc::new(budget));
+    } else {
+        create_first(trial, budget);
+    }
+    true
 }
 
-/// Creates an object before the changes. Returns false if its manifest is not valid.
-fn create_first(trial: &mut Experiment, kind: Kind, manifest: Value) -> bool {
-    let Some(object) = made::created(kind, manifest) else { return false };
+/// Creates an object before the changes.
+fn create_first(trial: &mut Experiment, object: Object) {
     trial.insert(0, "follow the advice", vec![Action::Apply(vec![Arc::new(object)])]);
-    true
 }

@@ -117,6 +117,7 @@ fn compare_applications(kept: u32, are_alike: fn(u64, u64) -> bool) {
         assert_eq!(counted.violations, exact.violations);
         assert_eq!(requests(&counted, 0, 29), requests(&exact, 0, 29), "seed {seed}");
         let ((sent, one), (same, other)) = (requests(&counted, 0, 85), requests(&exact, 0, 85));
+        println!("seed {seed}: {one} requests fail, and {other} with --exact");
         assert!(are_alike(one.min(other), one.max(other)), "seed {seed}: {one} and {other} failed");
         assert_eq!(sent, same, "seed {seed}");
         assert_eq!(sim::run(plan, Options::default(), &mut |_| {}), counted, "the same seed gives the same record");

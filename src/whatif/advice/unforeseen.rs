@@ -7,12 +7,12 @@ use clustersim_apiserver::policies::next_pod;
 use clustersim_base::random::Seed;
 use clustersim_objects::{Kind, Object};
 use clustersim_report::Model;
-use clustersim_simulator::engine::plan::{Action, Initial, Plan};
+use clustersim_simulator::engine::plan::{Initial, Plan};
 
 use super::search::{Outcome, cost, search};
 use super::site::{Change, Edit, Site, edited};
 use super::suspects::{Sign, Suspects};
-use super::{is_made_worse, objects_mut, remaining, table};
+use super::{create_first, is_made_worse, objects_mut, remaining, table};
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
@@ -97,12 +97,12 @@ fn changed(experiment: &Experiment, sites: &[Site], edits: &[Edit]) -> Option<Ex
     }
     for edit in edits.iter().filter(|edit| edit.site.is_none()) {
         let kind = Object::from_json(edit.value.clone()).ok()?.kind();
-        let object = Arc::new(made::created(kind, edit.value.clone())?);
+        let object = made::created(kind, edit.value.clone())?;
         // The first pods may already need the object.
         if trial.plan.imported.is_none() {
-            trial.plan.workload.insert(0, object);
+            trial.plan.workload.insert(0, Arc::new(object));
         } else {
-            trial.insert(0, "follow the advice", vec![Action::Apply(vec![object])]);
+            create_first(&mut trial, object);
         }
     }
     (trial.plan.initial != Initial::Running || is_admitted(&trial.plan)).then_some(trial)

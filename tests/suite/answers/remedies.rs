@@ -24,7 +24,10 @@ fn patched(scenario: &Value, yaml: &str) -> Value {
 fn patch_within(value: &mut Value, change: &Value) -> bool {
     if value["kind"] == change["kind"] && value["metadata"]["name"] == change["metadata"]["name"] {
         let schema = Schema::of_kind(change["apiVersion"].as_str().unwrap(), change["kind"].as_str().unwrap());
+        // Kustomize keeps the version of its target.
+        let version = value["apiVersion"].clone();
         patch::strategic(schema.unwrap(), value, change).unwrap();
+        value["apiVersion"] = version;
         return true;
     }
     let parts: Vec<&mut Value> = match value {
@@ -52,37 +55,44 @@ fn assert_agree(what_if: &Value, run: &Value, seed: u64) {
 
 #[test]
 fn a_what_if_finds_the_harm_of_a_run_and_its_advice_removes_that() {
-    let followed = for_seeds(effort(8, 40), |seed| {
-        let mut application = Application::new(seed);
-        let ([flag, value], with_change) = application.question();
-        let what_if =
-            |scenario, folder| ask(&["whatif", &save(scenario, folder), &flag, &value, "--seed", "1", "--until", "8m"]);
-        let before = what_if(&application.scenario, "what-if");
-        assert_agree(&before, &ask(&["run", &save(&with_change, "changed")])["answer"], seed);
-        let finding = &before["findings"][0];
-        let Some(yaml) = finding["patch"].as_str() else { return false };
-        let mut changed = application.scenario.clone();
-        if flag == "--apply" {
-            // The patch may be for the applied file.
-            changed["applied"] = with_change["steps"][0]["apply"][0]["manifest"].clone();
-        }
-        let mut changed = patched(&changed, yaml);
-        if let Some(applied) = changed.as_object_mut().unwrap().remove("applied") {
-            std::fs::write(&value, applied.to_string()).unwrap();
-        }
-        let after = what_if(&changed, "what-if-advised");
-        let remains = items(&after["findings"])
-            .iter()
-            .any(|other| other["name"] == finding["name"] && other["class"] == finding["class"]);
-        assert!(items(&after["unhealthyBefore"]).len() <= items(&before["unhealthyBefore"]).len(), "seed {seed}");
-        assert!(
-            !remains && after["verdict"] == finding["verdictWithAdvice"],
-            "seed {seed}, {flag} {value}: {finding}\n{}",
-            after["findings"]
-        );
-        true
-    });
-    assert!(followed.contains(&true));
+    assert!(for_seeds(effort(8, 40), follow_what_if).contains(&true));
+}
+
+#[test]
+fn the_advice_to_add_a_budget_or_to_change_an_old_autoscaler_gives_what_it_promises() {
+    assert!(follow_what_if(810007) && follow_what_if(810020));
+}
+
+/// Returns whether the answer has a patch.
+fn follow_what_if(seed: u64) -> bool {
+    let mut application = Application::new(seed);
+    let ([flag, value], with_change) = application.question();
+    let what_if =
+        |scenario, folder| ask(&["whatif", &save(scenario, folder), &flag, &value, "--seed", "1", "--until", "8m"]);
+    let before = what_if(&application.scenario, "what-if");
+    assert_agree(&before, &ask(&["run", &save(&with_change, "changed")])["answer"], seed);
+    let finding = &before["findings"][0];
+    let Some(yaml) = finding["patch"].as_str() else { return false };
+    let mut changed = application.scenario.clone();
+    if flag == "--apply" {
+        // The patch may be for the applied file.
+        changed["applied"] = with_change["steps"][0]["apply"][0]["manifest"].clone();
+    }
+    let mut changed = patched(&changed, yaml);
+    if let Some(applied) = changed.as_object_mut().unwrap().remove("applied") {
+        std::fs::write(&value, applied.to_string()).unwrap();
+    }
+    let after = what_if(&changed, "what-if-advised");
+    let remains = items(&after["findings"])
+        .iter()
+        .any(|other| other["name"] == finding["name"] && other["class"] == finding["class"]);
+    assert!(items(&after["unhealthyBefore"]).len() <= items(&before["unhealthyBefore"]).len(), "seed {seed}");
+    assert!(
+        !remains && after["verdict"] == finding["verdictWithAdvice"],
+        "seed {seed}, {flag} {value}: {finding}\n{}",
+        after["findings"]
+    );
+    true
 }
 
 #[test]
