@@ -46,9 +46,12 @@ fn amount(summary: &Value, harm: &Value) -> f64 {
 }
 
 /// The random draws of a what-if and of a run differ, so only a clear harm must show in both.
+/// A what-if lists a Service that fails anyway as unhealthy.
 fn assert_agree(what_if: &Value, run: &Value, seed: u64) {
     let is_clear = |harm: &Value| harm["kind"] == "failed_requests" && harm["value"].as_f64() > Some(30.0);
-    if items(&run["harms"]).iter().any(is_clear) {
+    let unhealthy = what_if["unhealthyBefore"].to_string();
+    let is_old = |harm: &Value| unhealthy.contains(harm["subject"].as_str().unwrap());
+    if items(&run["harms"]).iter().any(|harm| is_clear(harm) && !is_old(harm)) {
         assert_ne!(what_if["verdict"], "noHarmFound", "seed {seed}: {run}");
     }
 }
