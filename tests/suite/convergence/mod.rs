@@ -199,6 +199,8 @@ fn rare_races_converge_and_have_causes() {
         (2290, "a deleted workload releases its pods late"),
         (3662, "the older of two taints evicts a pod"),
         (4294, "two faults in a row hold up a status"),
+        (840249, "a roll-out scales both ReplicaSets before it deletes a pod"),
+        (841808, "an orphan with a bad image stays an endpoint"),
     ];
     for_each(&cases, |(seed, case)| {
         if let Err(fault) = simulate(&generate(*seed)) {

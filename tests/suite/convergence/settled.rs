@@ -190,6 +190,13 @@ impl Objects {
         let app = service["spec"]["selector"]["app"].as_str()?;
         let slices = self.all("EndpointSlice").filter(|slice| self.owner(slice) == Some(service));
         let endpoints = slices.flat_map(|slice| list(slice, "/endpoints"));
+        // An orphan with a bad image stays for ever, as an endpoint that is not ready.
+        let is_broken_orphan = |endpoint: &Value| {
+            let pod = self.with_uid(&endpoint["targetRef"]["uid"]);
+            endpoint["conditions"]["ready"] == false
+                && pod.is_some_and(|pod| has_bad_image(pod) && self.owner(pod).is_none())
+        };
+        let endpoints = endpoints.filter(|endpoint| !is_broken_orphan(endpoint));
         let mut listed: Vec<&str> = endpoints.map(|endpoint| text(endpoint, "/targetRef/name")).collect();
         listed.sort_unstable();
         let ready = self.ready_pods(namespace(service), app);

@@ -1,7 +1,7 @@
 //! Follows the deletion of a pod to a request, or to a change of its workload, namespace or node.
 
 use clustersim_objects::{Key, Kind};
-use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::StepRole;
 
 use super::{Link, Pod, Tracer, Workload};
@@ -51,8 +51,12 @@ impl Tracer<'_> {
             self.is_readiness(*it)
                 || matches!(self.entry(*it).fact.what, What::Replicas { .. } | What::ContainerStarted { .. })
         };
-        // A Deployment scales a ReplicaSet in between.
-        let progress = chain.take(2).find(is_progress)?;
+        // A Deployment scales its ReplicaSets in between.
+        let is_scaling = |it: &usize| match (&self.entry(*it).fact.subject, &self.entry(*it).fact.what) {
+            (Subject::Object(key), What::Changed { .. }) => key.kind() == Kind::ReplicaSet,
+            _ => false,
+        };
+        let progress = chain.skip_while(is_scaling).take(2).find(is_progress)?;
         (progress > change && Some(progress) > self.takeover).then_some(change)
     }
 }
