@@ -201,6 +201,7 @@ fn rare_races_converge_and_have_causes() {
         (4294, "two faults in a row hold up a status"),
         (840249, "a roll-out scales both ReplicaSets before it deletes a pod"),
         (841808, "an orphan with a bad image stays an endpoint"),
+        (850581, "a deletion with orphans overtakes one in the foreground"),
     ];
     for_each(&cases, |(seed, case)| {
         if let Err(fault) = simulate(&generate(*seed)) {

@@ -49,6 +49,9 @@ pub struct Controllers {
     /// When each pod was removed, for [`REMEMBERED`].
     removed: Map<Uid, Time>,
     removals: VecDeque<(Time, Uid)>,
+    /// The owners whose deletion in the foreground a later request has replaced. The garbage
+    /// collector may have chosen their dependents already.
+    no_longer_waiting: Set<Uid>,
     /// When each process last resumed after a pause.
     resumed: Map<Address, Time>,
     /// The end of the last fault that can hold up an etcd member without silencing it. Its API
@@ -99,6 +102,7 @@ impl Controllers {
         if self.is_restored {
             return;
         }
+        self.note_propagation(old, new);
         let (old_pod, new_pod) = (old.and_then(Object::as_pod), new.and_then(Object::as_pod));
         if old_pod.or(new_pod).is_some() {
             return self.pod_changed(now, old_pod, new_pod);
@@ -115,6 +119,17 @@ impl Controllers {
             (old.and_then(Object::as_pod_disruption_budget), new.and_then(Object::as_pod_disruption_budget))
         {
             violations.extend(overdrawn(old, new));
+        }
+    }
+
+    fn note_propagation(&mut self, old: Option<&Object>, new: Option<&Object>) {
+        let Some(old) = old.map(Object::meta).filter(|old| old.is_deleting()) else { return };
+        match new {
+            Some(new) if waits_for_dependents(old) && !waits_for_dependents(new.meta()) => {
+                self.no_longer_waiting.insert(old.uid.clone());
+            }
+            Some(_) => {}
+            None => _ = self.no_longer_waiting.remove(&old.uid),
         }
     }
 
@@ -225,7 +240,9 @@ impl Controllers {
                 }
             }
             Verb::Delete { key, options } => {
-                violations.extend(forced(sent, key, options).or_else(|| still_owned(sent, key, options)));
+                violations.extend(
+                    forced(sent, key, options).or_else(|| still_owned(sent, key, options, &self.no_longer_waiting)),
+                );
             }
             Verb::Patch { .. }
             | Verb::Bind { .. }
@@ -312,15 +329,17 @@ fn forced(sent: &Sent, key: &Key, options: &DeleteOptions) -> Option<Breach> {
 
 /// The garbage collector must not delete an object while one of its owners exists. Only this
 /// controller deletes with a revision as a precondition.
-fn still_owned(sent: &Sent, key: &Key, options: &DeleteOptions) -> Option<Breach> {
+fn still_owned(sent: &Sent, key: &Key, options: &DeleteOptions, no_longer_waiting: &Set<Uid>) -> Option<Breach> {
     let stored = sent.truth.get(key).filter(|stored| options.revision == Some(stored.revision))?;
     let meta = stored.object.meta();
-    let is_leaving = |owner: &Meta| {
-        owner.is_deleting() && owner.finalizers.iter().any(|finalizer| **finalizer == *"foregroundDeletion")
-    };
+    let is_leaving = |owner: &Meta| waits_for_dependents(owner) || no_longer_waiting.contains(&owner.uid);
     let mut owners = meta.owner_references.iter().filter_map(|owner| sent.owner(owner, &meta.namespace));
     let owner = owners.find(|owner| !is_leaving(owner.object.meta()))?;
     Some(breach!("{} deletes {key} as a dependent, although its owner {} exists", sent.from, owner.key))
+}
+
+fn waits_for_dependents(owner: &Meta) -> bool {
+    owner.is_deleting() && owner.finalizers.iter().any(|finalizer| **finalizer == *"foregroundDeletion")
 }
 
 /// `default/web`
