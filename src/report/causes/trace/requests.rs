@@ -163,11 +163,7 @@ impl<'r> Tracer<'r> {
                 let created = Some(pod.created).filter(|it| self.source(Some(*it)) != Source::Unknown);
                 // A starved node reports an exit late.
                 let need = || self.need_behind(number, self.entry(at), None);
-                // A node without its kubelet neither reports an exit nor restarts the container.
-                let unattended = || {
-                    self.fault(faults::of_machines(self.record, until..=until, &[FaultKind::KubeletDown], &[pod.node]))
-                };
-                pod.exit.max(boot).or(pod.deleted).or(created).or_else(need).or_else(unattended)
+                pod.exit.max(boot).or(pod.deleted).or(created).or_else(need)
             }
             Some(Setback::Errors { .. } | Setback::Slow { .. }) if self.source(recorded) != Source::Unknown => recorded,
             Some(Setback::Errors { pod } | Setback::Slow { pod }) => self.of_release(pod).or(recorded),
