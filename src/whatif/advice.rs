@@ -258,13 +258,27 @@ fn add_budget(trial: &mut Experiment, workload: &Key) -> bool {
     }
     let budget = table::named(Named::AddBudget, object.to_json(), 0).pop();
     let Some(budget) = budget.and_then(|it| made::created(Kind::PodDisruptionBudget, it.value)) else { return false };
-    // A budget refuses evictions until it has a status. The user's will be as old as its workload.
-    if trial.plan.workload.iter().any(|object| object.key() == *workload) {
-        trial.plan.workload.push(Arc::new(budget));
-    } else {
-        create_first(trial, budget);
-    }
+    add_to_cluster(trial, budget);
     true
+}
+
+/// Adds an object as early as possible, since the user's will be there long before the change. The
+/// first pods may need it, and a budget refuses evictions until it has a status.
+fn add_to_cluster(trial: &mut Experiment, object: Object) {
+    let namespace = &object.meta().namespace;
+    if namespace.is_empty() {
+        trial.plan.workload.insert(0, Arc::new(object));
+    } else if is_used_from_the_start(&trial.plan, namespace) {
+        trial.plan.workload.push(Arc::new(object));
+    } else {
+        create_first(trial, object);
+    }
+}
+
+/// Any other namespace may only come with a step.
+fn is_used_from_the_start(plan: &Plan, namespace: &str) -> bool {
+    let imported = plan.imported.iter().flat_map(|imported| &imported.objects);
+    namespace == "default" || imported.chain(&plan.workload).any(|object| *object.meta().namespace == *namespace)
 }
 
 /// Creates an object before the changes.

@@ -12,7 +12,7 @@ use clustersim_simulator::engine::plan::{Initial, Plan};
 use super::search::{Outcome, cost, search};
 use super::site::{Change, Edit, Site, edited};
 use super::suspects::{Sign, Suspects};
-use super::{create_first, is_made_worse, objects_mut, remaining, table};
+use super::{add_to_cluster, is_made_worse, objects_mut, remaining, table};
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
@@ -97,13 +97,7 @@ fn changed(experiment: &Experiment, sites: &[Site], edits: &[Edit]) -> Option<Ex
     }
     for edit in edits.iter().filter(|edit| edit.site.is_none()) {
         let kind = Object::from_json(edit.value.clone()).ok()?.kind();
-        let object = made::created(kind, edit.value.clone())?;
-        // The first pods may already need the object.
-        if trial.plan.imported.is_none() {
-            trial.plan.workload.insert(0, Arc::new(object));
-        } else {
-            create_first(&mut trial, object);
-        }
+        add_to_cluster(&mut trial, made::created(kind, edit.value.clone())?);
     }
     (trial.plan.initial != Initial::Running || is_admitted(&trial.plan)).then_some(trial)
 }

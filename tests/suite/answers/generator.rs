@@ -233,13 +233,14 @@ impl Application {
         fault
     }
 
-    /// The arguments of `sim whatif` for one change, and the scenario with that change.
-    pub fn question(&mut self) -> ([String; 2], Value) {
+    /// The arguments of `sim whatif` for one change, and the scenario with that change. A file to
+    /// apply is written to `folder`.
+    pub fn question(&mut self, folder: &str) -> ([String; 2], Value) {
         let name = self.dice.pick(self.names);
         let node = self.node();
         let image = self.dice.pick(&["app:2", "app:wrong", "app:crashing"]);
         let policy = self.policy(name);
-        let file = super::write(&policy["manifest"], "policies", &format!("{name}-{}", self.scenario["seed"]));
+        let file = super::write(&policy["manifest"], folder, &format!("{name}-{}", self.scenario["seed"]));
         let (flag, value, list, mut entry) = self.dice.pick(&[
             ("--drain", node.clone(), "steps", json!({ "drain": node })),
             ("--lose", format!("node/{node}"), "faults", json!({ "powerLoss": { "nodes": [node] } })),

@@ -5,7 +5,8 @@ use clustersim_manifest::Syntax;
 use serde_json::{Value, json};
 
 use super::generator::Application;
-use super::{ask, items, save};
+use super::{ask, items, save, write};
+use crate::program::{complaints, printed, sim, status};
 use crate::runs::{effort, for_seeds};
 
 /// Applies the YAML of a remedy to the manifests of a scenario, also to those of its steps.
@@ -22,6 +23,13 @@ fn patched(scenario: &Value, yaml: &str) -> Value {
 
 /// Returns whether the value contains the object of the patch.
 fn patch_within(value: &mut Value, change: &Value) -> bool {
+    // An imported object is a text.
+    if let Some(text) = value.as_str().filter(|text| text.starts_with("{\"apiVersion\"")) {
+        let mut object: Value = serde_json::from_str(text).unwrap();
+        let is_found = patch_within(&mut object, change);
+        *value = object.to_string().into();
+        return is_found;
+    }
     if value["kind"] == change["kind"] && value["metadata"]["name"] == change["metadata"]["name"] {
         let schema = Schema::of_kind(change["apiVersion"].as_str().unwrap(), change["kind"].as_str().unwrap());
         // Kustomize keeps the version of its target.
@@ -66,33 +74,75 @@ fn the_advice_to_add_a_budget_or_to_change_an_old_autoscaler_gives_what_it_promi
     assert!(follow_what_if(810007) && follow_what_if(810020));
 }
 
-/// Returns whether the answer has a patch.
+#[test]
+fn the_advice_for_an_imported_cluster_gives_what_it_promises() {
+    let follow = |seed| {
+        let mut application = Application::new(seed);
+        let (question, with_change) = application.question("policies-imported");
+        let scenario = imported(&application.scenario);
+        follow_advice(&scenario, &question, &with_change, &what_if(&scenario, &question, "what-if"))
+    };
+    assert!(follow(810007));
+    for_seeds(effort(2, 12), follow);
+}
+
+/// The scenario with a dump of its cluster in place of its nodes and manifests.
+fn imported(scenario: &Value) -> Value {
+    let json = |arguments: &[&str]| {
+        let output = sim(".", arguments);
+        assert_eq!(status(&output), 0, "{}", complaints(&output));
+        clustersim_manifest::parse("output", printed(&output).as_bytes(), Syntax::Yaml).unwrap()[0].to_json()
+    };
+    let kinds = "nodes,deploy,rs,sts,ds,pods,svc,pdb,hpa,pvc,pv,sc,netpol";
+    let dump = json(&["get", &save(scenario, "dumped"), kinds, "-A", "-o", "json", "--at", "10s"]);
+    let name = format!("imported-{}", scenario["seed"]);
+    let mut imported = json(&["import", &write(&dump, "dumped", &name), "--complete", "--out", "-"]);
+    for field in ["behaviours", "traffic", "external", "networking"] {
+        if let Some(value) = scenario.get(field) {
+            imported[field] = value.clone();
+        }
+    }
+    imported["name"] = name.into();
+    imported["workload"] = json!([]);
+    imported
+}
+
+fn what_if(scenario: &Value, [flag, value]: &[String; 2], folder: &str) -> Value {
+    ask(&["whatif", &save(scenario, folder), flag, value, "--seed", "1", "--until", "8m"])
+}
+
 fn follow_what_if(seed: u64) -> bool {
     let mut application = Application::new(seed);
-    let ([flag, value], with_change) = application.question();
-    let what_if =
-        |scenario, folder| ask(&["whatif", &save(scenario, folder), &flag, &value, "--seed", "1", "--until", "8m"]);
-    let before = what_if(&application.scenario, "what-if");
+    let (question, with_change) = application.question("policies");
+    let before = what_if(&application.scenario, &question, "what-if");
     assert_agree(&before, &ask(&["run", &save(&with_change, "changed")])["answer"], seed);
+    follow_advice(&application.scenario, &question, &with_change, &before)
+}
+
+/// Returns whether the answer has a patch.
+fn follow_advice(scenario: &Value, question: &[String; 2], with_change: &Value, before: &Value) -> bool {
+    let name = scenario["name"].as_str().unwrap();
+    let [flag, mut value] = question.clone();
     let finding = &before["findings"][0];
     let Some(yaml) = finding["patch"].as_str() else { return false };
-    let mut changed = application.scenario.clone();
+    let mut changed = scenario.clone();
     if flag == "--apply" {
         // The patch may be for the applied file.
         changed["applied"] = with_change["steps"][0]["apply"][0]["manifest"].clone();
     }
     let mut changed = patched(&changed, yaml);
     if let Some(applied) = changed.as_object_mut().unwrap().remove("applied") {
-        std::fs::write(&value, applied.to_string()).unwrap();
+        value = write(&applied, "policies-advised", name);
     }
-    let after = what_if(&changed, "what-if-advised");
+    let question = [flag, value];
+    let after = what_if(&changed, &question, "what-if-advised");
     let remains = items(&after["findings"])
         .iter()
         .any(|other| other["name"] == finding["name"] && other["class"] == finding["class"]);
-    assert!(items(&after["unhealthyBefore"]).len() <= items(&before["unhealthyBefore"]).len(), "seed {seed}");
+    assert!(items(&after["unhealthyBefore"]).len() <= items(&before["unhealthyBefore"]).len(), "{name}");
     assert!(
         !remains && after["verdict"] == finding["verdictWithAdvice"],
-        "seed {seed}, {flag} {value}: {finding}\n{}",
+        "{name}, {question:?}: {finding}\n{}",
         after["findings"]
     );
     true
