@@ -477,6 +477,13 @@ impl Workloads {
         fault.and_then(|(fault, _)| self.change_causes.get(fault)).copied().unwrap_or_default()
     }
 
+    /// How much longer a container takes for a request than the scenario has planned.
+    pub fn added_service_time(&self, pod: &PodIdentity, container: &str) -> Duration {
+        let planned = self.behaviour(&pod.namespace, &pod.workload).of_container(container).service_time.mean();
+        let current = self.of(pod).of_container(container).service_time.mean();
+        current.saturating_sub(planned)
+    }
+
     /// The calls of a container for each request, and the probability of an error of its own.
     pub fn work(&self, pod: &PodIdentity, container: &str) -> (Option<&Arc<[Arc<Call>]>>, f64) {
         let own = self.of(pod).of_container(container);

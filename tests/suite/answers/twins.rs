@@ -103,8 +103,8 @@ fn a_bad_image_is_named_although_a_restart_follows_at_once() {
 }
 
 #[test]
-fn a_late_exit_a_need_for_a_bad_release_and_a_slow_link_to_a_changed_pod_keep_their_origins() {
-    for seed in [70223, 70288, 70914] {
+fn unreported_exits_bad_releases_and_slow_links_to_changed_pods_keep_their_origins() {
+    for seed in [70223, 70288, 70914, 850148, 850315, 850468] {
         assert_eq!(wrong_origins(&disturbed(seed)), Some(Vec::new()), "{seed}");
     }
 }

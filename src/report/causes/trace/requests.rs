@@ -13,7 +13,7 @@ use crate::model::service_of;
 use crate::origin::Source;
 
 /// An overload that returns within this time is still the same one.
-const PAUSE: Duration = Duration::from_secs(10);
+pub(super) const PAUSE: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(super) struct Service<'r> {
@@ -147,11 +147,6 @@ impl<'r> Tracer<'r> {
             | Some(Setback::Call(_) | Setback::UnknownHost | Setback::TooManyCalls | Setback::ExpiredCertificate) => {
                 recorded
             }
-            Some(Setback::TimedOut { pod, from, is_busy: false }) if self.is_new_behaviour(recorded) => {
-                // The host names any new behaviour of the pod, even one that takes no time.
-                let delay = self.delay_on_way(at, until, pod, from);
-                delay.filter(|it| self.waits.has_kept_waiting(key, *it)).or(recorded)
-            }
             Some(_) if self.is_fault(recorded) => recorded,
             Some(Setback::NotListening { pod }) => {
                 let Some(&number) = self.pod_of_uid.get(pod) else { return recorded };
@@ -161,8 +156,8 @@ impl<'r> Tracer<'r> {
                 let boot = self.nodes.get(pod.node).and_then(|node| node.started);
                 let boot = boot.filter(|it| *it > pod.created && Some(*it) < started);
                 let created = Some(pod.created).filter(|it| self.source(Some(*it)) != Source::Unknown);
-                // A starved node reports an exit late.
-                let need = || self.need_behind(number, self.entry(at), None);
+                // A starved node reports an exit late, and one without its kubelet not at all.
+                let need = || self.need_behind(number, self.entry(at), recorded);
                 pod.exit.max(boot).or(pod.deleted).or(created).or_else(need)
             }
             Some(Setback::Errors { .. } | Setback::Slow { .. }) if self.source(recorded) != Source::Unknown => recorded,
@@ -188,12 +183,6 @@ impl<'r> Tracer<'r> {
         let time = until - Duration::from_secs(1)..=self.entry(at).at;
         let kinds = [FaultKind::SlowLink, FaultKind::SlowMachine, FaultKind::Freeze];
         self.fault(faults::of_machines(self.record, time, &kinds, &[node, from]))
-    }
-
-    fn is_new_behaviour(&self, fact: Link) -> bool {
-        let number = fact.and_then(|fact| self.faults.binary_search(&fact).ok());
-        let fault = number.and_then(|number| self.record.scenario.faults.get(number));
-        fault.is_some_and(|fault| fault.variant == FaultKind::NewBehaviour)
     }
 
     /// Why the client's proxy had no endpoint. It may not have seen the latest changes.

@@ -3,9 +3,10 @@
 //! which is all workloads and Services that calls connect. The first of these counts:
 //!
 //! 1. none, if the same workload has lately failed in this way by itself;
-//! 2. the cause of the application's latest wait;
+//! 2. the cause of the application's latest wait, or a release since it has recovered from that;
 //! 3. a fault that delays one of its pods or outside hosts;
-//! 4. the latest loss or release of its pods, removal of a Service, or rise of its load.
+//! 4. the latest loss or release of its pods, removal of a Service, or rise of its load. An old
+//!    release counts only if it still runs, and has caused the last wait at the same place.
 
 use std::cell::OnceCell;
 
@@ -18,7 +19,7 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_simulator::engine::record::Entry;
 
-use super::requests::is_rise;
+use super::requests::{PAUSE, is_rise};
 use super::{Link, Tracer, faults};
 use crate::model::service_of;
 use crate::origin::Source;
@@ -71,13 +72,6 @@ pub(super) struct Waits<'r> {
     latest: Map<Member<'r>, (Time, usize)>,
     /// When each member last had a wait without a cause.
     by_itself: Map<Member<'r>, Time>,
-}
-
-impl Waits<'_> {
-    /// Whether this is the cause of the latest wait at a Service.
-    pub(super) fn has_kept_waiting(&self, service: &Key, cause: usize) -> bool {
-        self.latest.get(&member(service)).is_some_and(|(_, latest)| *latest == cause)
-    }
 }
 
 /// Whether a request has failed for lack of time or room.
@@ -147,8 +141,14 @@ impl<'r> Tracer<'r> {
         let is_known = |fact: &usize| self.source(Some(*fact)) != Source::Unknown;
 
         let waits = self.waits.latest.iter().filter(|(other, (at, _))| now <= *at + AFTERMATH && belongs(**other));
-        if let Some((_, (_, cause))) = waits.max_by_key(|(_, latest)| **latest) {
-            return Some(*cause);
+        if let Some((last, cause)) = waits.map(|(_, latest)| *latest).max() {
+            let has_recovered = last + PAUSE < now && self.is_of_ended_fault(cause, now);
+            if !has_recovered {
+                return Some(cause);
+            }
+            let workloads = self.workloads.iter().filter(|(key, _)| belongs(member(key)));
+            let release = workloads.filter_map(|(_, workload)| workload.template).filter(is_known).max();
+            return release.filter(|release| self.entry(*release).at > last).or(Some(cause));
         }
 
         let mut places: SortedSet<&str> =
@@ -164,6 +164,7 @@ impl<'r> Tracer<'r> {
         for (_, workload) in self.workloads.iter().filter(|(key, _)| belongs(member(key))) {
             let is_recent = |fact: &usize| now <= self.entry(*fact).at + HABIT || workload.counts.1 < workload.counts.0;
             changes.extend(workload.lost.into_iter().chain(workload.template).filter(is_recent));
+            changes.extend(workload.template.filter(|release| self.has_kept_waiting(place, *release)));
         }
         for (_, service) in self.services.iter().filter(|(key, _)| belongs(member(key))) {
             changes.extend(service.load.filter(|load| is_rise(self.entry(*load))));
@@ -175,6 +176,16 @@ impl<'r> Tracer<'r> {
             changes.extend(self.loss_behind(service));
         }
         fault.or(changes.into_iter().filter(is_known).max())
+    }
+
+    fn is_of_ended_fault(&self, fact: usize, now: Time) -> bool {
+        let Ok(number) = self.faults.binary_search(&self.root(fact)) else { return false };
+        self.record.scenario.faults.get(number).is_some_and(|fault| fault.end(Time::NEVER) < now)
+    }
+
+    /// Whether the latest wait at a member, however long ago, has the same origin as this fact.
+    fn has_kept_waiting(&self, place: Member<'r>, fact: usize) -> bool {
+        self.waits.latest.get(&place).is_some_and(|(_, cause)| self.root(*cause) == self.root(fact))
     }
 
     fn applications(&self) -> Applications<'r> {

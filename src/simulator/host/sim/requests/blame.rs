@@ -81,8 +81,10 @@ impl SimHost {
             return deeper;
         }
         let answering = self.runtimes.get(&machine).and_then(|it| it.serving_once_resumed(pod, now, &self.workloads));
+        let added_time = answering.as_ref().map(|it| self.workloads.added_service_time(it.pod, it.container));
         let is_release = answering.is_some_and(|answering| answering.container.contains('@'));
-        let slowed = self.machines[machine.0 as usize].slowed_by().or(self.changed_by(machine, pod));
+        let slow_machine = self.machines[machine.0 as usize].slowed_by();
+        let slowed = slow_machine.or(self.changed_by(machine, pod));
         let is_slow_link = here.is_some_and(|here| !self.links.is_prompt(here, machine));
         match timed_out {
             Setback::TimedOut { is_busy: true, .. } => {
@@ -91,7 +93,12 @@ impl SimHost {
             Setback::TimedOut { pod, .. } if !is_slow_link => {
                 Blame { cause: slowed, setback: Setback::Slow { pod }, is_unusual: is_release || !slowed.is_none() }
             }
-            _ => Blame { cause: slowed, setback: timed_out, is_unusual: true },
+            _ => {
+                // On a slow link, a new behaviour counts only if it adds a tenth of the timeout.
+                let timeout = self.clients.get(client).map_or(patience, |client| client.timeout);
+                let is_slower = added_time.is_some_and(|added| added * 10 >= timeout);
+                Blame { cause: if is_slower { slowed } else { slow_machine }, setback: timed_out, is_unusual: true }
+            }
         }
     }
 
