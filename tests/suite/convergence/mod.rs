@@ -202,6 +202,7 @@ fn rare_races_converge_and_have_causes() {
         (840249, "a roll-out scales both ReplicaSets before it deletes a pod"),
         (841808, "an orphan with a bad image stays an endpoint"),
         (850581, "a deletion with orphans overtakes one in the foreground"),
+        (870116, "the second of two old ReplicaSets has an outdated status"),
     ];
     for_each(&cases, |(seed, case)| {
         if let Err(fault) = simulate(&generate(*seed)) {

@@ -136,7 +136,7 @@ fn shrink_old(view: &DeploymentView, new: usize) -> Vec<(usize, u64)> {
     for (at, size) in &mut sizes {
         let available = set(view, *at).status.available_replicas;
         outdated |= unhealthy > 0 && available > *size;
-        if outdated {
+        if outdated || unhealthy == 0 {
             break;
         }
         let gone = (*size - available).min(unhealthy);
