@@ -135,6 +135,8 @@ struct Container {
     is_victim: bool,
     /// The fault that has raised its use of memory.
     inflated_by: Cause,
+    /// The last fault that has changed its behaviour. That can end it only for lack of memory.
+    changed_by: Cause,
     /// Whether its image has a behaviour of its own.
     is_of_image: bool,
     /// Its CPU limit in thousandths of a core.
@@ -731,6 +733,7 @@ impl Container {
             oom_killed: false,
             is_victim: false,
             inflated_by: Cause::NONE,
+            changed_by: Cause::NONE,
             cpu_milli,
             cpu_request_milli,
             memory: from.memory,

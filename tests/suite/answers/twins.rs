@@ -108,3 +108,10 @@ fn unreported_exits_bad_releases_and_slow_links_to_changed_pods_keep_their_origi
         assert_eq!(wrong_origins(&disturbed(seed)), Some(Vec::new()), "{seed}");
     }
 }
+
+#[test]
+fn a_new_usage_of_cpu_is_not_the_origin_of_a_failed_probe_or_of_an_exit() {
+    for seed in [870386, 870622] {
+        assert_eq!(wrong_origins(&disturbed(seed)), Some(Vec::new()), "{seed}");
+    }
+}

@@ -36,11 +36,13 @@ impl ContainerEngine {
         self.count_memory(now, id, workloads);
         let has_grown = used(self) > before;
         if let Some(container) = self.containers.get_mut(id) {
-            container.cause = cause;
+            container.changed_by = cause;
             container.inflated_by = if has_grown { cause } else { Cause::NONE };
         }
         let at = self.frozen.unwrap_or(now);
-        self.push(now, at, Pending::ProbesChanged(id.clone(), cause));
+        // An earlier fault may still be why its probes fail.
+        let unready_by = self.sandboxes.get(&id.pod).and_then(|sandbox| workloads.unready_by(&sandbox.identity));
+        self.push(now, at, Pending::ProbesChanged(id.clone(), unready_by.unwrap_or(cause)));
     }
 
     fn count_memory(&mut self, now: Time, id: &ContainerId, workloads: &Workloads) {
