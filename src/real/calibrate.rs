@@ -13,7 +13,7 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration as Span;
@@ -36,7 +36,7 @@ use super::docker::image;
 use super::folder::Folder;
 use super::payload::PAYLOAD;
 use super::runtime::{Runtime, RuntimeKind, RuntimeNotice};
-use super::{frame, interrupt, supervisor, threads};
+use super::{children, frame, interrupt, supervisor, threads};
 
 /// The rounds to measure, as (pods at once, number of rounds). About 20 samples of a single pod put
 /// the median between the 7th and the 14th sample (95 % confidence). With more pods at once, a
@@ -263,19 +263,6 @@ impl Bench {
                 timeout: Duration::from_secs(10),
                 is_request: true,
             });
-            let mut left = 1000;
-            while self
-                .ask(probe.clone(), |event| matches!(event, ContainerEvent::Probed { .. }).then(|| ok(event)))
-                .is_err()
-            {
-                // The payload starts to listen shortly after its process has started.
-                left -= 1;
-                if left == 0 {
-                    return Err(io::Error::other("a payload did not become ready"));
-                }
-                threads::pause(Span::from_millis(5));
-                self.discard_late_answers();
-            }
             let probed = self.ask(probe, |event| matches!(event, ContainerEvent::Probed { .. }).then(|| ok(event)))?;
             add(&mut profile.probe, at_once, probed);
         }
@@ -290,11 +277,6 @@ impl Bench {
         let ended = self.ask(end, |event| matches!(event, ContainerEvent::SandboxStopped { .. }).then_some(true))?;
         add(&mut profile.stop_sandbox, at_once, ended);
         Ok(())
-    }
-
-    /// Discards late answers to earlier probes.
-    fn discard_late_answers(&mut self) {
-        while self.notices.recv_timeout(Span::from_millis(50)).is_ok() {}
     }
 }
 
@@ -323,8 +305,7 @@ fn measure_process_starts(program: &Path, scenario: &str, folder: &Folder) -> io
     let mut samples = Vec::new();
     for _ in 0..SAMPLES {
         let began = monotonic();
-        let mut child = Command::new(program)
-            .arg("role")
+        let mut child = children::command(program, "role")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())

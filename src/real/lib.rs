@@ -52,6 +52,7 @@ pub mod arrival;
 pub mod calibrate;
 pub mod capacity;
 pub mod cgroup;
+mod children;
 pub mod clock;
 pub mod control;
 pub mod disk;

@@ -80,6 +80,8 @@ pub fn run() -> io::Result<()> {
     let behaviour: PayloadBehaviour = serde_json::from_str(&line)?;
     exit_after_signal(behaviour.stops_after)?;
     threads::spawn(|| follow_orders());
+    // Without a delay, the payload must already listen when its first probe comes.
+    let listening = (behaviour.ready_after == Duration::ZERO).then(|| listen(&behaviour));
     io::stdout().write_all(RUNNING.as_bytes())?;
     io::stdout().flush()?;
     if let Some((after, code)) = behaviour.exits_after {
@@ -89,7 +91,9 @@ pub fn run() -> io::Result<()> {
         });
     }
     threads::pause(span(behaviour.ready_after));
-    serve(&behaviour)
+    let health = listening.unwrap_or_else(|| listen(&behaviour))?;
+    answer_all(&health, &[Span::ZERO]);
+    Ok(())
 }
 
 /// Ends the process this long after SIGTERM. Call it before any thread starts: threads inherit the
@@ -128,7 +132,8 @@ fn exhaust() {
     std::hint::black_box(&taken);
 }
 
-fn serve(behaviour: &PayloadBehaviour) -> io::Result<()> {
+/// Begins to serve requests, and returns the listener for probes.
+fn listen(behaviour: &PayloadBehaviour) -> io::Result<TcpListener> {
     let ip = Ipv4Addr::from(behaviour.ip);
     let times: Arc<[Span]> = behaviour.service_times.iter().copied().map(span).collect();
     let health = TcpListener::bind(SocketAddrV4::new(ip, HEALTH_PORT + behaviour.index))?;
@@ -138,8 +143,7 @@ fn serve(behaviour: &PayloadBehaviour) -> io::Result<()> {
         let times = Arc::clone(&times);
         threads::spawn(move || answer_all(&service, &times));
     }
-    answer_all(&health, &[Span::ZERO]);
-    Ok(())
+    Ok(health)
 }
 
 pub(crate) fn answer_all(listener: &TcpListener, times: &[Span]) {

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::process::{Child, ChildStdin, Stdio};
 use std::sync::Arc;
 use std::time::Duration as Span;
 
@@ -36,7 +36,7 @@ use super::cgroup::{self, CgroupLimits, ContainerCgroup, RunCgroups};
 use super::clock::MonotonicClock;
 use super::payload::{EXHAUST, RUNNING};
 use super::runtime::{self, Answer, ContainerStats, Notices, Runtime, RuntimeNotice, Specs};
-use super::{http, threads};
+use super::{children, http, threads};
 
 struct Container {
     node: NodeId,
@@ -189,8 +189,7 @@ impl ProcessRuntime {
             }
             made.ok()
         });
-        let mut child = Command::new(&self.program)
-            .arg("payload")
+        let mut child = children::command(&self.program, "payload")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration as Span;
@@ -34,7 +34,7 @@ use super::merge::merge_facts;
 use super::network::{self, KernelNetwork, LinkMeans};
 use super::process::ProcessRuntime;
 use super::runtime::{Answer, ContainerStats, Notices, Runtime, RuntimeKind, RuntimeNotice, Specs};
-use super::{capacity, frame, interrupt, role, threads};
+use super::{capacity, children, frame, interrupt, role, threads};
 use crate::effects::effect;
 
 #[derive(Clone, Debug)]
@@ -395,8 +395,8 @@ impl Supervisor {
         let folder = self.folder.join(process.address.to_string());
         fs::create_dir_all(&folder)?;
         let errors = File::options().create(true).append(true).open(folder.join("log"))?;
-        let mut command = Command::new(&self.program);
-        command.arg("role").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(errors);
+        let mut command = children::command(&self.program, "role");
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(errors);
         // In its own process group, the child does not receive Ctrl-C. Only the supervisor does,
         // and it then ends the processes.
         std::os::unix::process::CommandExt::process_group(&mut command, 0);

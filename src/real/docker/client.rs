@@ -142,10 +142,11 @@ impl DockerClient {
         Ok(())
     }
 
-    /// Returns a connection to the standard input of a container. Dropping it closes the input.
+    /// Returns a connection to the input and output of a container. Dropping it closes the input.
     pub fn attach(&self, container: &str) -> Result<Arc<UnixStream>, Error> {
         let path = format!("/containers/{container}/attach");
-        Ok(self.send("POST", &path, &[("stdin", "true"), ("stream", "true")], Body::Upgrade)?.into_inner().stream)
+        let query = [("stdin", "true"), ("stdout", "true"), ("stream", "true")];
+        Ok(self.send("POST", &path, &query, Body::Upgrade)?.into_inner().stream)
     }
 
     fn connections(&self) -> MutexGuard<'_, Connections> {
@@ -197,6 +198,16 @@ impl DockerClient {
             Err(error) => Err(error.into()),
         }
     }
+}
+
+/// Waits until an attached container prints something, and discards it. Fails if it exits first.
+pub fn await_output(mut attached: &UnixStream) -> io::Result<()> {
+    attached.set_read_timeout(Some(TIMEOUT))?;
+    // Each piece of output has a header of eight bytes, which ends with its length.
+    let mut header = [0; 8];
+    attached.read_exact(&mut header)?;
+    let [_, _, _, _, length @ ..] = header;
+    io::copy(&mut attached.take(u32::from_be_bytes(length).into()), &mut io::sink()).map(drop)
 }
 
 /// A socket whose reads and writes fail after a deadline.

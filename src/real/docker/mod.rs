@@ -481,7 +481,11 @@ impl Shared {
         };
         let orders = if payload {
             let line = serde_json::to_string(&behaviour).expect("a behaviour can be encoded");
-            Some(self.start_attached(&name, &format!("{line}\n"))?)
+            let attached = self.start_attached(&name, &format!("{line}\n"))?;
+            // The first probe follows at once, and must not overtake the payload. If that has
+            // exited instead, the thread below reports it.
+            let _ = client::await_output(&attached);
+            Some(attached)
         } else {
             self.act(&name, "start", &[])?;
             None

@@ -98,6 +98,15 @@ fn dropping_an_attached_connection_closes_the_input() {
     drop(input);
     let (line, stream) = requests.recv().unwrap();
     stream.set_read_timeout(Some(LONG)).unwrap();
-    assert_eq!(line, "POST /containers/web/attach?stdin=true&stream=true HTTP/1.0");
+    assert_eq!(line, "POST /containers/web/attach?stdin=true&stdout=true&stream=true HTTP/1.0");
     assert_eq!(io::read_to_string(stream).unwrap(), "exit 3\n");
+}
+
+#[test]
+fn a_wait_for_output_ends_with_the_first_piece_or_with_the_container() {
+    let (attached, mut engine) = UnixStream::pair().unwrap();
+    engine.write_all(b"\x01\0\0\0\0\0\0\x08running\n").unwrap();
+    await_output(&attached).unwrap();
+    drop(engine);
+    assert_eq!(await_output(&attached).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
 }
