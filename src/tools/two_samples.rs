@@ -7,7 +7,7 @@ use clustersim_base::ranks::median;
 
 /// The verdict on a milestone with tolerance d. It is *refuted* if the 99 % interval of the
 /// difference of medians lies completely outside [-d, d], *inconclusive* if the interval is wider
-/// than 4 d, and otherwise *confirmed*.
+/// than 4 d or the medians differ by more than d, and otherwise *confirmed*.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ruling {
     Confirmed,
@@ -66,6 +66,7 @@ pub fn compare(
         (0, _) | (_, 0) => Ruling::Inconclusive,
         _ if interval.0 > d || interval.1 < -d => Ruling::Refuted,
         _ if interval.1 - interval.0 > 4 * d => Ruling::Inconclusive,
+        _ if median(measured).abs_diff(median(predicted)) > tolerance => Ruling::Inconclusive,
         (some, others) if mostly(some, runs.0) && mostly(others, runs.1) => Ruling::Confirmed,
         _ => Ruling::Inconclusive,
     };
@@ -197,6 +198,13 @@ mod tests {
             Ruling::Inconclusive,
             "one run of nine got that far"
         );
+    }
+
+    #[test]
+    fn one_run_near_the_prediction_does_not_confirm_a_distant_median() {
+        let measured = [71_000, 140_000, 157_000, 160_000, 224_000];
+        assert_eq!(verdict(&[52_000; 20], &measured), Ruling::Inconclusive);
+        assert_eq!(verdict(&[130_000; 20], &measured), Ruling::Confirmed);
     }
 
     #[test]
