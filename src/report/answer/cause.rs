@@ -7,7 +7,7 @@ use clustersim_protocol::wire::reasons::Setback;
 use clustersim_simulator::engine::record::Entry;
 use clustersim_simulator::engine::record::advice::HarmKind;
 
-use super::{Answer, Harm};
+use super::{Answer, Harm, releases};
 use crate::causes::chain;
 use crate::deciding::{Effect, Setting};
 use crate::model::Model;
@@ -49,7 +49,7 @@ impl Answer {
     pub fn cause(&self, report: &Report, harm: &Harm) -> Option<String> {
         let outage = self.outage_behind(&report.model, harm);
         let means = self.means(report, harm).or_else(|| self.means(report, outage?));
-        let cause = match (harm.origin_words(report), means) {
+        let mut cause = match (harm.origin_words(report), means) {
             (Some(origin), Some(means)) if harm.origin != Origin::Behaviour => format!("{origin}: {means}"),
             (origin, means) => means.or(origin)?,
         };
@@ -59,12 +59,18 @@ impl Answer {
             .filter(|origin| *origin != harm.origin)
             .or(harm.measure.second_origin)
             .or_else(|| outage?.measure.second_origin);
-        let second = second.filter(|second| model.description(*second) != model.description(harm.origin));
-        Some(
-            second
-                .and_then(|origin| named(model, origin))
-                .map_or(cause.clone(), |second| format!("{cause}; also {second}")),
-        )
+        let name_if_other =
+            |origin| named(model, origin).filter(|_| model.description(origin) != model.description(harm.origin));
+        if let Some(second) = second.and_then(name_if_other) {
+            cause += &format!("; also {second}");
+        }
+        let suspect = harm.measure.fact.and_then(|fact| releases::other_suspect(model, fact));
+        if suspect != second
+            && let Some(suspect) = suspect.and_then(name_if_other)
+        {
+            cause += &format!("; or perhaps {suspect}, shortly before");
+        }
+        Some(cause)
     }
 }
 

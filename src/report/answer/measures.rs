@@ -4,6 +4,7 @@ use super::Scope;
 use super::control_plane::{CONTROLLER_MANAGER, beginning, fault_near};
 use super::hold_ups::HoldUp;
 use super::pods::{PodFacts, is_only_starting};
+use super::releases;
 use crate::Report;
 use crate::availability::SLOW;
 use crate::causes::of_machines;
@@ -11,7 +12,6 @@ use crate::jobs::{Job, JobResult};
 use crate::model::{Model, Pod, PodState, path_name};
 use crate::origin::Origin;
 use clustersim_base::{Duration, Map, Order, SortedMap, SortedSet, Time};
-use clustersim_objects::Change;
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, StepRole};
@@ -146,16 +146,8 @@ impl Measures {
                 self.starting = Some(key.clone());
             }
             let subject = Subject::Object(key.clone());
-            let template_before = |end: usize| {
-                record.facts[..end]
-                    .iter()
-                    .rposition(|it| *it.fact.change() == Change::Template && it.fact.subject == subject)
-            };
-            let began = template_before(record.facts.len());
-            // A template that was replaced at once may have passed its fault on.
-            let replaced = began.and_then(|last| {
-                template_before(last).filter(|former| record.facts[last].at.since(record.facts[*former].at) < SLOW)
-            });
+            let began = releases::last(&record.facts, &subject);
+            let replaced = began.and_then(|last| releases::replaced_at_once(&record.facts, &record.facts[last]));
             let measure = self.count_of(UnfinishedRollout, key, 1.0).shown_by(model, without_controller.or(began));
             measure.lasts = true;
             measure.is_dip = is_under_way;

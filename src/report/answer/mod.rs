@@ -15,6 +15,7 @@ mod gravity;
 mod hold_ups;
 mod measures;
 mod pods;
+mod releases;
 mod requests;
 pub(crate) mod words;
 

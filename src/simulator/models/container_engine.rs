@@ -135,8 +135,6 @@ struct Container {
     is_victim: bool,
     /// The fault that has raised its use of memory.
     inflated_by: Cause,
-    /// The last fault that has changed its behaviour. That can end it only for lack of memory.
-    changed_by: Cause,
     /// Whether its image has a behaviour of its own.
     is_of_image: bool,
     /// Its CPU limit in thousandths of a core.
@@ -336,10 +334,13 @@ impl ContainerEngine {
 
     /// Kills the containers that exceed a limit of the memory, and tells the kubelet when it has to
     /// evict pods.
-    fn resource_short(&mut self, now: Time, answers: &mut Vec<Answer>) {
+    fn resource_short(&mut self, now: Time, workloads: &Workloads, answers: &mut Vec<Answer>) {
         for shortage in self.usage.wake(now) {
             match shortage {
-                Shortage::Killed(_) | Shortage::Victim(_) => self.kill_for(now, &shortage, Cause::NONE),
+                Shortage::Killed(ref id) | Shortage::Victim(ref id) => {
+                    let cause = self.memory_changed_by(id, workloads);
+                    self.kill_for(now, &shortage, cause);
+                }
                 Shortage::Alarm => {
                     answers.push(Answer { asked: None, cause: Cause::NONE, event: ContainerEvent::UsageHigh });
                 }
@@ -351,7 +352,7 @@ impl ContainerEngine {
         self.version += 1;
         while self.deadline() <= now {
             if self.usage.deadline() < self.next_pending() {
-                self.resource_short(self.usage.deadline(), answers);
+                self.resource_short(self.usage.deadline(), workloads, answers);
                 continue;
             }
             let ((at, number), pending) =
@@ -733,7 +734,6 @@ impl Container {
             oom_killed: false,
             is_victim: false,
             inflated_by: Cause::NONE,
-            changed_by: Cause::NONE,
             cpu_milli,
             cpu_request_milli,
             memory: from.memory,

@@ -477,6 +477,12 @@ impl Workloads {
         fault.and_then(|(fault, _)| self.change_causes.get(fault)).copied().unwrap_or_default()
     }
 
+    /// The fault that makes a container use other memory than the scenario has planned.
+    pub fn memory_changed_by(&self, pod: &PodIdentity, container: &str) -> Cause {
+        let planned = &self.behaviour(&pod.namespace, &pod.workload).of_container(container).usage;
+        if self.usage(pod, container).memory == planned.memory { Cause::NONE } else { self.changed_by(pod) }
+    }
+
     /// How much longer a container takes for a request than the scenario has planned.
     pub fn added_service_time(&self, pod: &PodIdentity, container: &str) -> Duration {
         let planned = self.behaviour(&pod.namespace, &pod.workload).of_container(container).service_time.mean();

@@ -4,7 +4,7 @@ use clustersim_report::Report;
 use clustersim_report::answer::Harm;
 use clustersim_report::causes::chain;
 use clustersim_report::origin::Origin;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::generator::Application;
 use super::{items, save, simulate};
@@ -96,10 +96,12 @@ fn a_need_that_fails_in_two_ways_and_retries_to_a_deleted_service_keep_their_ori
 
 #[test]
 fn a_bad_image_is_named_although_a_restart_follows_at_once() {
-    let record = simulate(&disturbed(3791));
-    let report = Report::new(&record);
-    let cause = report.answer().cause(&report, &report.answer().harms[0]).unwrap();
-    assert!(cause.contains("app:crashing"), "{cause}");
+    for seed in [3791, 880080] {
+        let record = simulate(&disturbed(seed));
+        let report = Report::new(&record);
+        let cause = report.answer().cause(&report, &report.answer().harms[0]).unwrap();
+        assert_eq!(cause.matches("app:crashing").count(), 1, "{cause}");
+    }
 }
 
 #[test]
@@ -113,5 +115,26 @@ fn unreported_exits_bad_releases_and_slow_links_to_changed_pods_keep_their_origi
 fn a_new_usage_of_cpu_is_not_the_origin_of_a_failed_probe_or_of_an_exit() {
     for seed in [870386, 870622] {
         assert_eq!(wrong_origins(&disturbed(seed)), Some(Vec::new()), "{seed}");
+    }
+}
+
+#[test]
+fn an_oom_kill_belongs_only_to_a_fault_that_changes_the_memory() {
+    let leak = |per| json!({ "leak": { "from": "12Gi", "growth": "1Gi", "per": per } });
+    let behaviour = |becomes| json!({ "at": "2m", "behaviour": { "workload": "cache", "becomes": becomes } });
+    let unready = json!({ "at": "3m", "for": "5s", "unready": { "workload": "cache" } });
+    let busier = behaviour(json!({ "cpu": { "constant": "100m" }, "memory": leak("5m") }));
+    let hungrier = behaviour(json!({ "memory": leak("4m") }));
+    for (faults, expected) in
+        [(json!([unready]), None), (json!([busier]), None), (json!([hungrier, unready]), Some(120))]
+    {
+        let record = crate::runs::simulate("memory-leak", 1, &[&format!("faults={faults}")], Default::default());
+        let report = Report::new(&record);
+        let model = &report.model;
+        let mut harms = report.answer().all();
+        let outage = harms.find(|harm| harm.sentence(&report).contains("default/cache had no ready pod")).unwrap();
+        let is_fault = matches!(outage.origin, Origin::Fault(_));
+        let blamed = is_fault.then(|| model.began(outage.origin).since(model.start).as_secs());
+        assert_eq!(blamed, expected, "{faults}");
     }
 }

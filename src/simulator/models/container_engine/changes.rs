@@ -34,15 +34,23 @@ impl ContainerEngine {
             |engine: &Self| engine.usage.memory.amounts(now).find(|(other, _)| *other == id).map(|(_, bytes)| bytes);
         let before = used(self);
         self.count_memory(now, id, workloads);
-        let has_grown = used(self) > before;
-        if let Some(container) = self.containers.get_mut(id) {
-            container.changed_by = cause;
-            container.inflated_by = if has_grown { cause } else { Cause::NONE };
+        let after = used(self);
+        if after != before
+            && let Some(container) = self.containers.get_mut(id)
+        {
+            container.inflated_by = if after > before { cause } else { Cause::NONE };
         }
         let at = self.frozen.unwrap_or(now);
         // An earlier fault may still be why its probes fail.
         let unready_by = self.sandboxes.get(&id.pod).and_then(|sandbox| workloads.unready_by(&sandbox.identity));
         self.push(now, at, Pending::ProbesChanged(id.clone(), unready_by.unwrap_or(cause)));
+    }
+
+    pub(super) fn memory_changed_by(&self, id: &ContainerId, workloads: &Workloads) -> Cause {
+        let (Some(container), Some(sandbox)) = (self.containers.get(id), self.sandboxes.get(&id.pod)) else {
+            return Cause::NONE;
+        };
+        workloads.memory_changed_by(&sandbox.identity, &container.name)
     }
 
     fn count_memory(&mut self, now: Time, id: &ContainerId, workloads: &Workloads) {

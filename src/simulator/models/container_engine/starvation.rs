@@ -100,12 +100,12 @@ impl ContainerEngine {
     }
 
     /// Kills the container that a shortage of memory names. Without a `cause`, the end has the
-    /// cause of the container's behaviour, or of its start.
+    /// cause of the container's start.
     pub(super) fn kill_for(&mut self, now: Time, shortage: &Shortage, cause: Cause) {
         let (Shortage::Killed(id) | Shortage::Victim(id)) = shortage else { return };
         let Some(container) = self.containers.get_mut(id) else { return };
         container.is_victim = matches!(shortage, Shortage::Victim(_));
-        let cause = cause.or(container.changed_by).or(container.cause);
+        let cause = cause.or(container.cause);
         self.crash(now, cause, id, KILLED, true);
     }
 }
