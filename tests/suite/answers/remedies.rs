@@ -82,7 +82,7 @@ fn the_advice_for_an_imported_cluster_gives_what_it_promises() {
         let scenario = imported(&application.scenario);
         follow_advice(&scenario, &question, &with_change, &what_if(&scenario, &question, "what-if"))
     };
-    assert!(follow(810007));
+    assert!(follow(810007) && follow(890010));
     for_seeds(effort(2, 12), follow);
 }
 

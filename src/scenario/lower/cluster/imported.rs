@@ -114,6 +114,11 @@ impl Lowering<'_> {
             self.used_kinds.learn_versions(&object.to_json());
         }
         object.set_defaults();
+        // A template may have been edited since the import. Without its defaults, it would never
+        // equal the copy that its controller creates.
+        if let Some(template) = object.template_mut() {
+            template.spec.update(|spec| spec.set_defaults(false));
+        }
         if let Some(why) = defect(&object) {
             return Err(format!("{} cannot be simulated: {why}", object.key()));
         }
