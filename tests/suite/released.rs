@@ -22,7 +22,8 @@ const FIRST: Release = Release("0.1.0");
 const SECOND: Release = Release("0.2.0");
 const THIRD: Release = Release("0.3.0");
 const FOURTH: Release = Release("0.4.0");
-const RELEASES: [Release; 4] = [FIRST, SECOND, THIRD, FOURTH];
+const FIFTH: Release = Release("0.5.0");
+const RELEASES: [Release; 5] = [FIRST, SECOND, THIRD, FOURTH, FIFTH];
 
 impl Release {
     fn path(self, path: &str) -> PathBuf {
@@ -82,6 +83,7 @@ fn every_verb_and_flag_is_accepted() {
 /// before it wrote into `OUT`.
 #[test]
 fn exit_statuses_mean_the_same() {
+    let mut changes = changed_statuses();
     for release in RELEASES {
         let out = tempfile::tempdir().unwrap();
         let (baselines, run) = (out.path().join("baselines"), out.path().join("store"));
@@ -90,22 +92,44 @@ fn exit_statuses_mean_the_same() {
             release.expect(0, &["run", "store.json", "--no-plots", "--quiet", "--out", path(&run)]);
         }
         for line in release.listed("exit-statuses.txt") {
-            // A question without a change was refused. It is the check-up now.
-            if line == "2 whatif small.yaml --no-output" {
-                continue;
-            }
-            // A Deployment stands for its Rollout now. A kind without a row keeps this status.
-            let unknown = out.path().join("custom.yaml");
-            if line.contains(" custom.yaml") {
-                let text = std::fs::read_to_string("tests/released/0.2.0/scenarios/custom.yaml").unwrap();
-                std::fs::write(unknown, text.replace("argoproj.io", "example.com")).unwrap();
-            }
-            let line = line.replace(" custom.yaml", " OUT/custom.yaml");
             let (status, command) = line.split_once(' ').unwrap();
+            let status: i32 = status.parse().unwrap();
+            let change =
+                changes.iter().position(|it| it.release == release.0 && it.command == command && it.was == status);
+            let status = change.map_or(status, |position| changes.remove(position).is);
             let command = command.replace("OUT", path(out.path()));
             let command = command.replace("../baselines", path(&baselines)).replace("../runs/store", path(&run));
-            release.expect(status.parse().unwrap(), &command.split(' ').collect::<Vec<_>>());
+            release.expect(status, &command.split(' ').collect::<Vec<_>>());
         }
+    }
+    assert!(changes.is_empty(), "no release has these commands: {changes:?}");
+}
+
+/// A line of `tests/released/changed-statuses.json`.
+#[derive(Debug, serde::Deserialize)]
+struct ChangedStatus {
+    release: String,
+    command: String,
+    was: i32,
+    is: i32,
+    reason: String,
+}
+
+fn changed_statuses() -> Vec<ChangedStatus> {
+    let text = fs::read_to_string("tests/released/changed-statuses.json").unwrap();
+    let changes: Vec<ChangedStatus> = serde_json::from_str(&text).unwrap();
+    assert!(changes.iter().all(|change| change.was != change.is && !change.reason.is_empty()));
+    changes
+}
+
+#[test]
+fn a_custom_kind_without_a_row_keeps_the_statuses_that_a_rollout_had() {
+    let out = tempfile::tempdir().unwrap();
+    let unknown = out.path().join("custom.yaml");
+    let text = fs::read_to_string(SECOND.path("scenarios/custom.yaml")).unwrap();
+    fs::write(&unknown, text.replace("argoproj.io", "example.com")).unwrap();
+    for change in changed_statuses().iter().filter(|change| change.command.contains("custom.yaml")) {
+        SECOND.expect(change.was, &Vec::from_iter(change.command.replace("custom.yaml", path(&unknown)).split(' ')));
     }
 }
 
@@ -218,6 +242,11 @@ fn every_file_column_and_json_key_of_the_fourth_release_still_exists() {
     check_quick_commands(FOURTH);
 }
 
+#[test]
+fn every_file_column_and_json_key_of_the_fifth_release_still_exists() {
+    check_quick_commands(FIFTH);
+}
+
 fn check_quick_commands(release: Release) {
     let outputs = Outputs::of(release);
     let (quick, slow) = (release.listed("commands.txt"), release.listed("slow-commands.txt"));
@@ -230,7 +259,7 @@ fn check_quick_commands(release: Release) {
 #[cfg(target_os = "linux")]
 #[ignore = "manual: runs benchmarks and a real cluster, for half a minute"]
 fn every_output_of_the_slow_commands_still_exists() {
-    for release in [SECOND, THIRD, FOURTH] {
+    for release in [SECOND, THIRD, FOURTH, FIFTH] {
         Outputs::of(release).check(&release.listed("slow-commands.txt"));
     }
 }

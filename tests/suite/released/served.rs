@@ -3,13 +3,14 @@
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-use super::{FOURTH, Release, THIRD, missing_keys, text};
+use super::{FIFTH, FOURTH, Release, THIRD, missing_keys, text};
 use crate::serve::Server;
 
 #[test]
 fn every_route_answers_with_its_status_and_keys() {
     check_routes(THIRD);
     check_routes(FOURTH);
+    check_routes(FIFTH);
 }
 
 fn check_routes(release: Release) {
@@ -45,11 +46,17 @@ fn an_old_journal_repeats_its_requests_and_faults() {
 #[test]
 fn a_journal_of_format_2_repeats_the_writes_and_the_new_node_of_a_cluster() {
     let scenario = "../runs/served/scenario.json";
-    assert_eq!(text(&FOURTH.sim(["run", scenario, "--no-output"]).stderr), "", "the journal is complete and unchanged");
-    let get = |kind| FOURTH.expect(0, &["get", scenario, kind, "--at", "2m", "--no-headers"]);
-    assert!(get("deployments").contains("3/3"), "{}", get("deployments"));
-    assert_eq!(get("nodes").lines().count(), 4);
-    assert!(!get("configmaps").contains("bad"), "the refused write is refused again");
+    for release in [FOURTH, FIFTH] {
+        assert_eq!(
+            text(&release.sim(["run", scenario, "--no-output"]).stderr),
+            "",
+            "the journal is complete and unchanged"
+        );
+        let get = |kind| release.expect(0, &["get", scenario, kind, "--at", "2m", "--no-headers"]);
+        assert!(get("deployments").contains("3/3"), "{}", get("deployments"));
+        assert_eq!(get("nodes").lines().count(), 4);
+        assert!(!get("configmaps").contains("bad"), "the refused write is refused again");
+    }
 }
 
 /// The exit codes come from an uploaded script, a variable, typed input and a fault.

@@ -9,14 +9,15 @@ use clustersim::engine::record::{Entry, Record};
 use clustersim::report;
 use serde_json::Value;
 
-use super::{FIRST, FOURTH, Release, SECOND, THIRD, every_value, path, text};
+use super::{FIFTH, FIRST, FOURTH, Release, SECOND, THIRD, every_value, path, text};
 
 /// The runs that are stored with their tables.
-const RUNS: [(Release, &[&str]); 4] = [
+const RUNS: [(Release, &[&str]); 5] = [
     (FIRST, &["shop", "store", "gpus"]),
     (SECOND, &["shop", "store", "gpus", "host", "imported"]),
     (THIRD, &["pools", "groups", "webhooks", "hosts", "lenient", "served"]),
     (FOURTH, &["calls", "network", "starved", "certificate", "advised", "compose", "served", "served-docker"]),
+    (FIFTH, &["broken-nodes", "served"]),
 ];
 
 fn files(folder: &Path) -> impl Iterator<Item = PathBuf> {
@@ -261,8 +262,46 @@ fn an_old_graph_is_read_whole() {
 }
 
 #[test]
-fn a_baseline_of_the_fourth_release_holds() {
-    FOURTH.expect(0, &["regress", "recreate.yaml", "--baselines", "../baselines"]);
+fn the_baselines_of_the_fourth_and_fifth_releases_hold() {
+    for release in [FOURTH, FIFTH] {
+        release.expect(0, &["regress", "recreate.yaml", "--baselines", "../baselines"]);
+    }
+}
+
+/// A copy of a released folder, with its subfolders.
+fn copy_of(folder: &Path) -> tempfile::TempDir {
+    let copy = tempfile::tempdir().unwrap();
+    assert!(
+        std::process::Command::new("cp").arg("-R").arg(folder.join(".")).arg(copy.path()).status().unwrap().success()
+    );
+    copy
+}
+
+#[test]
+fn every_released_folder_can_be_written_again_but_keeps_a_foreign_file() {
+    let serve = "serve --docker --nodes 1 --paused --no-plots --out OUT -- true";
+    let mut cases = vec![
+        (SECOND.path("shards"), "sweep recreate.yaml --seeds 1..2 --no-plots --out OUT", "sweep.csv"),
+        (SECOND.path("shards"), "sweep recreate.yaml --seeds 1..3 --shard 0/2 --out OUT", "shard-0-of-2/shard.json"),
+        (FIFTH.path("check-up"), "whatif web.yaml --out OUT", "fixes/deployment.default.web.yaml"),
+        (FIFTH.path("shake"), "shake site --out OUT -- false", "1.yaml"),
+    ];
+    for (release, runs) in RUNS {
+        for run in runs {
+            let command =
+                if run.contains("served") { serve } else { "run recreate.yaml --until 1s --no-plots --out OUT" };
+            cases.push((release.path("runs").join(run), command, "scenario.json"));
+        }
+    }
+    for (folder, command, file) in cases {
+        let write = |out: &Path| FIFTH.sim(command.replace("OUT", path(out)).split(' '));
+        let output = write(copy_of(&folder).path());
+        assert!(matches!(output.status.code(), Some(0 | 1 | 4)), "{folder:?}: {}", text(&output.stderr));
+        let copy = copy_of(&folder);
+        fs::write(copy.path().join(file), "mine").unwrap();
+        assert_eq!(write(copy.path()).status.code(), Some(3), "{folder:?}");
+        assert_eq!(fs::read(copy.path().join(file)).unwrap(), b"mine");
+    }
 }
 
 #[test]
