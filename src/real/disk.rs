@@ -153,7 +153,7 @@ fn rewrite(path: &Path, records: Vec<DiskRecord>) -> io::Result<(File, u64)> {
 fn framed(record: &DiskRecord, checksum: &mut u64) -> Vec<u8> {
     let body = postcard::to_allocvec(record).expect("a record can be encoded");
     *checksum = stable_hash(&(*checksum, &body[..]));
-    frame::encode(&(*checksum, body))
+    frame::encode(&(*checksum, frame::Bytes(body)))
 }
 
 /// The contents of a log file.

@@ -38,10 +38,25 @@ pub fn read(from: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
 
 /// Encodes a value as a complete frame.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
-    let mut frame = postcard::to_extend(value, vec![0; 4]).expect("every message between processes can be encoded");
-    let length = u32::try_from(frame.len() - 4).expect("a frame is shorter than 4 GiB");
-    frame[..4].copy_from_slice(&length.to_le_bytes());
-    frame
+    let body = postcard::to_allocvec(value).expect("every message between processes can be encoded");
+    let length = u32::try_from(body.len()).expect("a frame is shorter than 4 GiB");
+    [&length.to_le_bytes()[..], &body].concat()
+}
+
+/// Bytes that are copied at once. A `Vec<u8>` has the same encoding, but serde visits each of its
+/// bytes, which is slow in this unoptimised crate.
+pub struct Bytes(pub Vec<u8>);
+
+impl Serialize for Bytes {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(&self.0)
+    }
+}
+
+impl<'de> serde::Deserialize<'de> for Bytes {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
+        <&[u8]>::deserialize(deserializer).map(|bytes| Bytes(bytes.to_vec()))
+    }
 }
 
 pub fn write(to: &mut impl Write, value: &impl Serialize) -> io::Result<()> {

@@ -85,10 +85,10 @@ pub fn bytes_of(cause: Cause, effect: &Effect) -> Vec<u8> {
             bytes.extend(codec::encode(message));
         }
         Effect::Disk(DiskOp::Write(record)) => {
-            bytes = postcard::to_extend(record, bytes).expect("a record can be encoded")
+            bytes.extend(postcard::to_allocvec(record).expect("a record can be encoded"))
         }
-        Effect::Container(op) => bytes = postcard::to_extend(op, bytes).expect("a request can be encoded"),
-        Effect::Endpoints(change) => bytes = postcard::to_extend(change, bytes).expect("a change can be encoded"),
+        Effect::Container(op) => bytes.extend(postcard::to_allocvec(op).expect("a request can be encoded")),
+        Effect::Endpoints(change) => bytes.extend(postcard::to_allocvec(change).expect("a change can be encoded")),
         // These operations contain only numbers and addresses, so their debug text is complete.
         Effect::Net(op) => bytes.extend(format!("{op:?}").bytes()),
         Effect::Disk(op) => bytes.extend(format!("{op:?}").bytes()),

@@ -74,7 +74,7 @@ struct Hello {
 
 #[derive(Serialize, Deserialize)]
 enum Frame {
-    Data(Cause, Vec<u8>),
+    Data(Cause, frame::Bytes),
     Ping,
     Pong,
     Fin,
@@ -502,7 +502,7 @@ impl Shared {
             self.delay_incoming(link);
             link.last_received.store(monotonic(), Ordering::SeqCst);
             match frame::value(&body) {
-                Ok(Frame::Data(cause, body)) => match codec::decode(&body) {
+                Ok(Frame::Data(cause, frame::Bytes(body))) => match codec::decode(&body) {
                     Ok(message) => self.report(cause, ActorInput::Data(link.conn, message)),
                     Err(_) => break,
                 },
@@ -568,7 +568,7 @@ impl Shared {
                 Order::Data(cause, body, due) => {
                     let length = body.len();
                     threads::pause(Span::from_nanos(due.saturating_sub(monotonic())));
-                    let sent = stream.write_all(&frame::encode(&Frame::Data(cause, body)));
+                    let sent = stream.write_all(&frame::encode(&Frame::Data(cause, frame::Bytes(body))));
                     let left = link.queued.fetch_sub(length, Ordering::SeqCst) - length;
                     if left < LOW_MARK
                         && link.blocked.swap(false, Ordering::SeqCst)

@@ -68,12 +68,22 @@ pub mod object {
     use super::*;
 
     pub fn serialize<S: serde::Serializer>(object: &Arc<Object>, serializer: S) -> Result<S::Ok, S::Error> {
-        as_json::serialize(&(object.kind(), object.to_json()), serializer)
+        serializer.serialize_str(&to_text(object))
     }
 
     pub fn deserialize<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Arc<Object>, D::Error> {
-        let (kind, value): (Kind, serde_json::Value) = as_json::deserialize(deserializer)?;
-        Object::from_json_as(kind, value).map(Arc::new).map_err(serde::de::Error::custom)
+        from_text(&String::deserialize(deserializer)?).map_err(serde::de::Error::custom)
+    }
+
+    // These two are not generic, so that unoptimised crates call optimised code.
+
+    fn to_text(object: &Object) -> String {
+        serde_json::to_string(&(object.kind(), object.to_json())).expect("JSON can be written as text")
+    }
+
+    fn from_text(text: &str) -> Result<Arc<Object>, String> {
+        let (kind, value): (Kind, serde_json::Value) = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        Object::from_json_as(kind, value).map(Arc::new)
     }
 }
 
