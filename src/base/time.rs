@@ -114,6 +114,10 @@ pub fn rfc3339(unix_nanos: i128, decimals: usize) -> String {
 /// 1970-01-01T00:00:00Z. Returns `None` if it is malformed.
 pub fn unix_nanos(text: &str) -> Option<i128> {
     let bytes = text.as_bytes();
+    // Go also reads an hour with one digit.
+    if let Some([b'T', b'0'..=b'9', b':']) = bytes.get(10..13) {
+        return unix_nanos(&format!("{}0{}", &text[..11], &text[11..]));
+    }
     let digits = |range: std::ops::Range<usize>| -> Option<i64> {
         let part = text.get(range)?;
         part.bytes().all(|byte| byte.is_ascii_digit()).then(|| part.parse().ok())?

@@ -76,6 +76,7 @@ def real_server(programs: Path, controllers: str = "") -> Iterator[Server]:
             f"--secure-port={server.port}",
             "--advertise-address=127.0.0.1",
             "--endpoint-reconciler-type=none",
+            "--allow-privileged",
             "--cert-dir=.",
             "--token-auth-file=tokens",
             "--authorization-mode=RBAC",

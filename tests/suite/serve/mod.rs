@@ -5,6 +5,7 @@ mod conformance;
 mod definitions;
 pub mod docker;
 mod docker_programs;
+mod examples;
 mod guards;
 mod manifests;
 mod page;

@@ -196,8 +196,18 @@ impl Resource for Job {
     };
     const STRATEGY: Strategy = Strategy {
         strict: status_rules::check,
-        defaults: &[("spec.podFailurePolicy.rules[].onPodConditions[].status", r#""True""#)],
-        check: validation::check_selector,
+        // The normal form has an empty string for this field, so `defaults` would miss it.
+        complete: |job| {
+            crate::intake::paths::each_mut(job, "spec.podFailurePolicy.rules[].onPodConditions[]", &mut |pattern| {
+                if pattern["status"].as_str().is_none_or(str::is_empty) {
+                    pattern["status"] = "True".into();
+                }
+            })
+        },
+        check: |job| {
+            validation::check_selector(job);
+            job.require("spec.podFailurePolicy.rules[].onPodConditions[].type");
+        },
         finish_create: |sent, created| {
             // A Job without labels shares those of its template, which have just been completed.
             if let (Some(sent), Object::Job(job)) = (sent.as_job(), created)

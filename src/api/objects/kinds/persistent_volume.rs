@@ -411,6 +411,8 @@ fn node_affinity(required: &Value, page: &mut Page) {
 }
 
 fn strict(volume: &mut Check) {
+    volume.require("spec.local.path");
+    volume.require("spec.nodeAffinity.required.nodeSelectorTerms[].matchExpressions[].key");
     volume.format("spec.csi.driver", |name| dns_subdomain(&name.to_lowercase()).filter(|_| !name.is_empty()));
     volume.longest("spec.csi.driver", 63);
 }

@@ -289,6 +289,12 @@ fn conditions(claim: &Value, page: &mut Page) {
 /// `dataSource` is the older form of `dataSourceRef`.
 fn complete(claim: &mut Value) {
     each_mut(claim, "spec", &mut |spec| {
+        // Alone, the older field can only name a claim or a snapshot (`DropDisabledFields`).
+        let source = [spec.text("dataSource.apiGroup"), spec.text("dataSource.kind")];
+        let is_known = matches!(source, ["", "PersistentVolumeClaim"] | ["snapshot.storage.k8s.io", "VolumeSnapshot"]);
+        if !is_known && !spec.has("dataSourceRef") {
+            crate::intake::paths::take(spec, "dataSource");
+        }
         if !spec.has("dataSourceRef.namespace") {
             fill(spec, "dataSourceRef", spec["dataSource"].clone());
             fill(spec, "dataSource", spec["dataSourceRef"].clone());
@@ -303,6 +309,14 @@ pub(crate) fn check_spec(spec: &mut Check) {
 }
 
 fn strict(claim: &mut Check) {
+    claim.each("spec.dataSource|dataSourceRef", |source| {
+        // A server without the feature CrossNamespaceVolumeDataSource drops such a source.
+        if !source.has("namespace") {
+            source.require("kind|name");
+            let is_unknown = source.text("apiGroup").is_empty() && source["kind"] != "PersistentVolumeClaim";
+            source.refuse_if(is_unknown, "", "must be 'PersistentVolumeClaim' when referencing the default apiGroup");
+        }
+    });
     claim.amounts("status.capacity|allocatedResources");
     let states = [
         "ControllerResizeInProgress",

@@ -36,6 +36,10 @@ pub const POLICY_BINDINGS: Strategy = Strategy {
         ("spec.matchConstraints|matchResources.resourceRules[]|excludeResourceRules[].scope", r#""*""#),
     ],
     check: |binding| binding.require("spec.policyName"),
+    strict: |object| {
+        object.label_selector("spec.matchConstraints|matchResources.namespaceSelector|objectSelector");
+        object.require("spec.auditAnnotations[].key");
+    },
     ..Strategy::PLAIN
 };
 

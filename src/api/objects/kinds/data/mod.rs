@@ -137,7 +137,7 @@ built_in! {
     "Ingress" "ingresses" "networking.k8s.io/v1" namespaced ["ing"] network::INGRESS, network::INGRESSES;
     "IngressClass" "ingressclasses" "networking.k8s.io/v1" cluster [] network::INGRESS_CLASS, network::INGRESS_CLASSES;
     "NetworkPolicy" "networkpolicies" "networking.k8s.io/v1" namespaced ["netpol"] network_policy::NETWORK_POLICY, network_policy::NETWORK_POLICIES;
-    "ServiceCIDR" "servicecidrs" "networking.k8s.io/v1" cluster [] columns::SERVICE_CIDR;
+    "ServiceCIDR" "servicecidrs" "networking.k8s.io/v1" cluster [] columns::SERVICE_CIDR, others::SERVICE_CIDRS;
     "RuntimeClass" "runtimeclasses" "node.k8s.io/v1" cluster [] columns::RUNTIME_CLASS, others::RUNTIME_CLASSES;
     "ClusterRole" "clusterroles" "rbac.authorization.k8s.io/v1" cluster [] rbac::ROLE, rbac::ROLES;
     "ClusterRoleBinding" "clusterrolebindings" "rbac.authorization.k8s.io/v1" cluster [] rbac::BINDING, rbac::BINDINGS;

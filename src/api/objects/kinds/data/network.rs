@@ -169,10 +169,28 @@ pub const ENDPOINT_LISTS: Strategy = Strategy {
     strict: check_endpoint_names,
     ..Strategy::PLAIN
 };
-pub const INGRESSES: Strategy =
-    Strategy { check: check_ingress, strict: |ingress| ingress.load_balancer(), ..Strategy::PLAIN };
-pub const INGRESS_CLASSES: Strategy =
-    Strategy { defaults: &[("spec.parameters.scope", r#""Cluster""#)], check: check_class, ..Strategy::PLAIN };
+pub const INGRESSES: Strategy = Strategy {
+    check: check_ingress,
+    strict: |ingress| {
+        ingress.load_balancer();
+        ingress.require("spec.defaultBackend.resource.kind|name");
+        ingress.require("spec.rules[].http.paths[].backend.resource.kind|name");
+    },
+    ..Strategy::PLAIN
+};
+pub const INGRESS_CLASSES: Strategy = Strategy {
+    defaults: &[("spec.parameters.scope", r#""Cluster""#)],
+    check: check_class,
+    strict: |class| class.each("spec.parameters", check_parameters),
+    ..Strategy::PLAIN
+};
+
+fn check_parameters(parameters: &mut Check) {
+    parameters.require("kind|name");
+    let why = format!("`parameters.scope` is set to '{}'", parameters.text("scope"));
+    parameters.require_if(parameters["scope"] == "Namespace" && !parameters.has("namespace"), "namespace", &why);
+    parameters.forbid_if(parameters["scope"] == "Cluster" && parameters.has("namespace"), "namespace", &why);
+}
 
 fn check_endpoints(endpoints: &mut Check) {
     endpoints.each("subsets[]", |subset| {

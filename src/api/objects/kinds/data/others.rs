@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::intake::Strategy;
 use crate::intake::paths::{each_mut, fill, part, put};
+use crate::intake::{Check, Strategy};
 use crate::print::look::Look;
 use crate::validation::{dns_label, path_segment};
 
@@ -27,8 +27,33 @@ pub const FLOW_SCHEMAS: Strategy = Strategy {
         }
     },
     check: |schema| schema.require("spec.priorityLevelConfiguration.name"),
+    strict: |schema| {
+        schema.require("spec.distinguisherMethod.type");
+        schema.each("spec.rules[]", check_flow_rule);
+    },
     ..Strategy::PLAIN
 };
+
+fn check_flow_rule(rule: &mut Check) {
+    rule.require("subjects");
+    let why = "at least one of resourceRules and nonResourceRules has to be non-empty";
+    rule.require_if(rule.count(&["resourceRules", "nonResourceRules"]) == 0, "", why);
+    rule.each("subjects[]", |subject| {
+        subject.one_of("kind", &["Group", "ServiceAccount", "User"]);
+        for (kind, field) in [("Group", "group"), ("ServiceAccount", "serviceAccount"), ("User", "user")] {
+            subject.require_if(subject["kind"] == kind && !subject.has(field), field, "");
+        }
+        subject.require("group|serviceAccount|user.name");
+        subject.require("serviceAccount.namespace");
+    });
+    rule.require("nonResourceRules[].verbs|nonResourceURLs");
+    rule.each("resourceRules[]", |resources| {
+        resources.require("verbs|apiGroups|resources");
+        resources.require_if(!resources.flag("clusterScope") && !resources.has("namespaces"), "namespaces", "");
+    });
+}
+
+pub const SERVICE_CIDRS: Strategy = Strategy { strict: |range| range.require("spec.cidrs"), ..Strategy::PLAIN };
 
 pub const PRIORITY_LEVELS: Strategy = Strategy {
     defaults: &[
@@ -56,7 +81,7 @@ pub const RESOURCE_CLAIM_TEMPLATES: Strategy =
     Strategy { complete: |template| each_mut(template, "spec", &mut complete_claim), ..Strategy::PLAIN };
 
 fn complete_claim(claim: &mut Value) {
-    each_mut(claim, "spec.devices.requests[].exactly", &mut |request| {
+    each_mut(claim, "spec.devices.requests[].exactly|firstAvailable[]", &mut |request| {
         fill(request, "allocationMode", "ExactCount".into());
         if request["allocationMode"] == "ExactCount" {
             fill(request, "count", 1.into());

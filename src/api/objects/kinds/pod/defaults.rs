@@ -52,10 +52,11 @@ fn container(container: &mut Container, host_network: bool, whole_pod: bool) {
 }
 
 /// Whether the default pull policy is `Always`: the image has the tag `latest`, or neither a tag
-/// nor a digest.
+/// nor a digest. An invalid name has no tag (`SetDefaults_Container`).
 fn pulls_always(image: &str) -> bool {
-    let name = image.rsplit('/').next().unwrap_or(image);
-    !image.contains('@') && name.split_once(':').is_none_or(|(_, tag)| tag == "latest")
+    let (name, has_digest) = image.split_once('@').map_or((image, false), |(name, _)| (name, true));
+    let tag = name.rsplit('/').next().and_then(|last| last.split_once(':')).map(|(_, tag)| tag);
+    tag.map_or(!has_digest, |tag| tag == "latest") && crate::image_reference::check(image).is_ok()
 }
 
 fn probe(probe: &mut Probe) {
@@ -103,6 +104,7 @@ mod tests {
             ("nginx", true),
             ("nginx:latest", true),
             ("nginx:1.27", false),
+            ("<your-image>", false),
             ("registry.local:5000/nginx", true),
             ("registry.local:5000/nginx:1", false),
             ("nginx@sha256:abc", false),

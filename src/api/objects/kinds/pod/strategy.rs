@@ -124,6 +124,11 @@ fn check_spec(spec: &mut Check) {
     let shares_twice = spec.flag("shareProcessNamespace") && spec.flag("hostPID");
     spec.refuse_if(shares_twice, "shareProcessNamespace", "ShareProcessNamespace and HostPID cannot both be enabled");
     spec.each("securityContext", check_security);
+    spec.each("resourceClaims[]", |claim| {
+        claim.require("name");
+        let why = "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`";
+        claim.refuse_if(claim.count(&["resourceClaimName", "resourceClaimTemplateName"]) != 1, "", why);
+    });
     check_dns(spec);
     check_placement(spec);
 }
@@ -191,6 +196,7 @@ fn check_security(context: &mut Check) {
         profile.require_if(is_local && !is_named, "localhostProfile", "must be set when the type is Localhost");
         profile.refuse_if(!is_local && is_named, "localhostProfile", "can only be set when the type is Localhost");
     });
+    context.format("windowsOptions.gmsaCredentialSpecName", dns_subdomain);
     context.format("sysctls[].name", |name| {
         let is_valid = dns_subdomain(&name.replace('_', "-").replace('/', ".")).is_none();
         (!is_valid).then(|| "must be lower case words that are joined by '.' or '/'".to_owned())
@@ -218,6 +224,7 @@ fn check_container(container: &mut Check, pod: &Value) {
         hook.port("httpGet|tcpSocket.port");
         check_handler(hook);
     });
+    container.require("resizePolicy[].restartPolicy");
     container.one_of("resizePolicy[].resourceName", &["cpu", "memory"]);
     container.each("resources.claims[]", |claim| {
         let is_known = pod.list("resourceClaims").iter().any(|known| known["name"] == claim["name"]);

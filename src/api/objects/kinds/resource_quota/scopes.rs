@@ -1,6 +1,7 @@
-//! The scopes of quotas, which select pods (k/k `pkg/quota/v1/evaluator/core/pods.go`).
+//! The scopes of quotas, which select pods and claims (k/k `pkg/quota/v1/evaluator/core`).
 
 use super::{ResourceQuotaSpec, ScopeRequirement};
+use crate::PersistentVolumeClaim;
 use crate::meta::Labels;
 use crate::pod::Pod;
 use crate::scheduling::{PodAffinity, PodAffinityTerm};
@@ -13,7 +14,9 @@ const BEST_EFFORT: &str = "BestEffort";
 const NOT_BEST_EFFORT: &str = "NotBestEffort";
 pub const PRIORITY_CLASS: &str = "PriorityClass";
 const CROSS_NAMESPACE: &str = "CrossNamespacePodAffinity";
-const SCOPES: [&str; 6] = [BEST_EFFORT, CROSS_NAMESPACE, NOT_BEST_EFFORT, NOT_TERMINATING, PRIORITY_CLASS, TERMINATING];
+const ATTRIBUTES_CLASS: &str = "VolumeAttributesClass";
+const SCOPES: [&str; 7] =
+    [ATTRIBUTES_CLASS, BEST_EFFORT, CROSS_NAMESPACE, NOT_BEST_EFFORT, NOT_TERMINATING, PRIORITY_CLASS, TERMINATING];
 
 /// Whether a pod matches a scope (`podMatchesScopeFunc`).
 pub fn matches(pod: &Pod, scope: &ScopeRequirement) -> bool {
@@ -23,12 +26,7 @@ pub fn matches(pod: &Pod, scope: &ScopeRequirement) -> bool {
         NOT_TERMINATING => pod.spec.active_deadline_seconds.is_none(),
         BEST_EFFORT => is_best_effort(),
         NOT_BEST_EFFORT => !is_best_effort(),
-        PRIORITY_CLASS => {
-            let class = &pod.spec.priority_class_name;
-            let labels = (!class.is_empty()).then(|| (PRIORITY_CLASS.into(), class.clone()));
-            let ScopeRequirement { scope_name, operator, values } = scope.clone();
-            Requirement { key: scope_name, operator, values }.matches(&Labels::from_iter(labels))
-        }
+        PRIORITY_CLASS => selects_class(scope, &pod.spec.priority_class_name),
         CROSS_NAMESPACE => {
             let affinity = pod.spec.affinity.as_ref();
             let kinds = affinity.map(|affinity| [&affinity.pod_affinity, &affinity.pod_anti_affinity]);
@@ -36,6 +34,27 @@ pub fn matches(pod: &Pod, scope: &ScopeRequirement) -> bool {
         }
         _ => false,
     }
+}
+
+/// Whether a PersistentVolumeClaim matches a scope (`pvcMatchesScopeFunc`).
+pub fn matches_claim(claim: &PersistentVolumeClaim, scope: &ScopeRequirement) -> bool {
+    if scope.scope_name != *ATTRIBUTES_CLASS {
+        return false;
+    }
+    let named = [
+        claim.spec.rest.get("volumeAttributesClassName"),
+        claim.status.rest.get("currentVolumeAttributesClassName"),
+        claim.status.rest.get("modifyVolumeStatus").map(|status| &status["targetVolumeAttributesClassName"]),
+    ];
+    let classes = Vec::from_iter(named.into_iter().filter_map(|it| it?.as_str()).filter(|it| !it.is_empty()));
+    if classes.is_empty() { selects_class(scope, "") } else { classes.iter().any(|class| selects_class(scope, class)) }
+}
+
+/// An empty `class` stands for none.
+fn selects_class(scope: &ScopeRequirement, class: &str) -> bool {
+    let ScopeRequirement { scope_name, operator, values } = scope.clone();
+    let labels = (!class.is_empty()).then(|| (scope_name.clone(), class.into()));
+    Requirement { key: scope_name, operator, values }.matches(&Labels::from_iter(labels))
 }
 
 fn terms(affinity: &PodAffinity) -> impl Iterator<Item = &PodAffinityTerm> {
@@ -63,7 +82,7 @@ pub fn validate(spec: &ResourceQuotaSpec, found: &mut Vec<Violation>) {
             (&*expression.scope_name, matches!(expression.operator, Operator::In | Operator::NotIn));
         if !SCOPES.contains(&name) {
             found.invalid(format!("{at}.scopeName"), name, "unsupported scope");
-        } else if name != PRIORITY_CLASS && expression.operator != Operator::Exists {
+        } else if name != PRIORITY_CLASS && name != ATTRIBUTES_CLASS && expression.operator != Operator::Exists {
             let why = "must be 'Exist' when scope is any of ResourceQuotaScopeTerminating, \
                        ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, \
                        ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity";

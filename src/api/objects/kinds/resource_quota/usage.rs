@@ -142,9 +142,12 @@ fn missing<'a>(pod: &'a Pod, limits: &[&'a Name]) -> SortedMap<&'a str, SortedSe
 }
 
 impl ResourceQuota {
-    /// Whether the object counts for this quota. Quotas with scopes count only pods.
+    /// Whether the object counts for this quota. Quotas with scopes count only pods and claims.
     pub fn matches(&self, object: &Object) -> bool {
-        self.requirements().all(|scope| object.as_pod().is_some_and(|pod| scopes::matches(pod, &scope)))
+        self.requirements().all(|scope| {
+            object.as_pod().is_some_and(|pod| scopes::matches(pod, &scope))
+                || object.as_persistent_volume_claim().is_some_and(|claim| scopes::matches_claim(claim, &scope))
+        })
     }
 
     /// What these objects of the quota's namespace use of its limits.
