@@ -73,6 +73,7 @@ mod released;
 mod running;
 mod scenarios;
 mod scheduling;
+mod script_memory;
 mod secrets;
 mod serve;
 mod shortages;

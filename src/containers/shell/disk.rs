@@ -15,6 +15,7 @@ use crate::docker::spec::{DATA, FOLDERS};
 pub(super) const MISSING: &str = "No such file or directory";
 pub(super) const FOLDER: &str = "Is a directory";
 pub(super) const DENIED: &str = "Permission denied";
+const FULL: &str = "No space left on device";
 pub(super) const READ: u32 = 4;
 pub(super) const WRITE: u32 = 2;
 pub(super) const EXECUTE: u32 = 1;
@@ -232,16 +233,22 @@ impl Disk<'_> {
         Ok(self.files.entry(path.to_owned()).or_insert(new))
     }
 
+    /// Counts the bytes that a command is about to write.
+    pub(super) fn charge(&self, bytes: u64) -> Outcome {
+        self.inside.meter.copy(bytes).map_err(|_| FULL)
+    }
+
     pub(super) fn write(&mut self, path: &str, text: &str, appends: bool) -> Outcome {
         if path == "/dev/null" {
             return Ok(());
         }
+        self.charge(text.len() as u64)?;
         let content = &mut self.open(path)?.text;
         if !appends {
             content.clear();
         }
         if content.len() + text.len() > LONGEST {
-            return Err("No space left on device");
+            return Err(FULL);
         }
         content.push_str(text);
         Ok(())

@@ -29,6 +29,8 @@ pub enum Trouble {
     Fatal(String),
     /// The command fails with the code 1.
     Failed(String),
+    /// The sandbox ends the script because of its [memory](super::memory).
+    TooLarge,
 }
 
 /// What a shell knows when it expands a word.
@@ -70,12 +72,28 @@ impl Variables {
         Disk { inside: &self.inside, workdir: self.workdir(), files }
     }
 
+    /// The bytes of the variables and arguments.
+    pub(super) fn size(&self) -> u64 {
+        self.named.values().chain(&self.arguments).map(|text| text.len() as u64).sum()
+    }
+
+    /// The bytes of all texts, also of those that a real shell would not keep.
+    pub(super) fn held(&self) -> u64 {
+        self.size() + self.outputs.values().chain(self.named.keys()).map(|text| text.len() as u64).sum::<u64>()
+    }
+
+    /// Charges a copy of all variables. The sandbox ends a script that makes too many.
+    pub(super) fn charge_copy(&self) {
+        _ = self.inside.meter.copy(self.held());
+    }
+
     pub(super) fn workdir(&self) -> &str {
         self.named.get("PWD").unwrap_or(&self.inside.interior.workdir)
     }
 
     /// The variables that a program gets.
     pub(super) fn exported(&self) -> SortedMap<String, String> {
+        self.charge_copy();
         let mut all = self.named.clone();
         all.retain(|name, _| !self.unexported.contains(name));
         all
@@ -149,11 +167,17 @@ impl Variables {
                 field.push((text, false));
                 continue;
             }
+            self.inside.meter.scan(&text)?;
             let is_separator = |letter| self.separators().contains(letter);
             for piece in text.split_inclusive(is_separator) {
                 let own = piece.strip_suffix(is_separator);
                 field.extend(Some((own.unwrap_or(piece).to_owned(), true)).filter(|(text, _)| !text.is_empty()));
                 if own.is_some() && !(field.is_empty() && piece.ends_with(char::is_whitespace)) {
+                    // Each field costs some bytes of its own.
+                    *length += BYTES_PER_COMMAND as usize;
+                    if *length > LONGEST {
+                        return Err(self.inside.meter.refuse(text.len()));
+                    }
                     fields.push(std::mem::take(&mut field));
                 }
             }
@@ -165,7 +189,7 @@ impl Variables {
     fn count(&self, bytes: usize, length: &mut usize) -> Result<(), Trouble> {
         *length += bytes;
         self.work.set(self.work.get() + bytes as u64 / BYTES_PER_COMMAND);
-        if *length > LONGEST { Err(Trouble::NotSimulated("out of memory".to_owned())) } else { Ok(()) }
+        if *length > LONGEST { Err(self.inside.meter.refuse(*length)) } else { Ok(()) }
     }
 
     /// Expands a word without splitting it, as in an assignment.
@@ -174,7 +198,7 @@ impl Variables {
         for part in word {
             text.push_str(&self.part(part)?.0);
             if text.len() > LONGEST {
-                return Err(Trouble::NotSimulated("out of memory".to_owned()));
+                return Err(self.inside.meter.refuse(text.len()));
             }
         }
         Ok(text)
@@ -182,12 +206,13 @@ impl Variables {
 
     pub(super) fn pattern(&mut self, word: &Word) -> Result<Pattern, Trouble> {
         let field = word.iter().map(|part| self.part(part)).collect::<Result<Field, _>>()?;
+        field.iter().try_for_each(|(text, _)| self.inside.meter.scan(text))?;
         Ok(Pattern::new(&pattern_of(&field)))
     }
 
     /// The value of a part, and whether it is split and its wildcards count.
     fn part(&mut self, part: &Part) -> Result<(String, bool), Trouble> {
-        Ok(match part {
+        let (text, is_open) = match part {
             Part::Text(text) => (text.clone(), false),
             Part::Wildcard(letter) => (letter.to_string(), true),
             Part::Parameter { name, change: Some((operator, word)), quoted } => {
@@ -211,7 +236,9 @@ impl Variables {
                 }
                 (sum(&text, &self.named).map_err(Trouble::NotSimulated)?.to_string(), false)
             }
-        })
+        };
+        self.inside.meter.copy(text.len() as u64)?;
+        Ok((text, is_open))
     }
 
     /// The value of a variable that `set -u` requires.
@@ -227,6 +254,7 @@ impl Variables {
         let value = self.value(name);
         let is_missing = |or_empty: bool| value.as_ref().is_none_or(|value| or_empty && value.is_empty());
         let text = value.as_deref().unwrap_or_default();
+        self.inside.meter.copy(text.len() as u64)?;
         Ok(match operator {
             _ if is_unknown(text) => UNKNOWN.to_owned(),
             Operator::Default { or_empty } if is_missing(or_empty) => self.text(word)?,

@@ -12,6 +12,7 @@ use clustersim_objects::images::{Contents, Files};
 use clustersim_objects::pod::surroundings::UNKNOWN;
 
 use super::expand::LONGEST;
+use super::memory::Meter;
 use super::streams::Streams;
 use crate::docker::launch::Mounts;
 
@@ -70,6 +71,7 @@ pub struct Inside {
     pub software: RefCell<Option<Software>>,
     /// Whether it has used a writable volume, or much memory, before any gap.
     pub needs_host: Cell<bool>,
+    pub meter: Meter,
     /// Set if a client has started the command.
     pub streams: Option<Rc<Streams>>,
 }

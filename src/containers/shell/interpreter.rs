@@ -154,6 +154,10 @@ pub struct Shell {
     prints: u32,
     descriptors: Descriptors,
     functions: SortedMap<String, Rc<Vec<Step>>>,
+    /// The estimated bytes of the steps that `eval` or `.` has last read, and of all such steps
+    /// that have defined new functions.
+    included: u64,
+    defined: u64,
     /// The output and the exit code of the producer that has just ended.
     piped: (String, i32),
     /// The exit code of the last `$(...)` of the current command.
@@ -188,6 +192,8 @@ impl Shell {
             changes: 0,
             prints: 0,
             functions: SortedMap::new(),
+            included: 0,
+            defined: 0,
             piped: Default::default(),
             substituted: 0,
             answer: None,
@@ -245,7 +251,28 @@ impl Shell {
 
     /// The size of all variables, in bytes.
     pub fn memory(&self) -> u64 {
-        self.variables.named.values().map(|value| value.len() as u64).sum()
+        self.variables.size()
+    }
+
+    /// The bytes that the simulator keeps for this shell.
+    pub(super) fn held(&self) -> u64 {
+        let mut bytes = self.variables.held() + self.defined + self.piped.0.len() as u64;
+        for frame in &self.frames {
+            let mut texts = Vec::from_iter(frame.loops.iter().flat_map(|(items, _)| items));
+            match &frame.after {
+                After::Rejoins(outer) => {
+                    bytes += outer.variables.held() + outer.output.borrow().len() as u64;
+                    bytes += outer.descriptors.input.size();
+                }
+                After::Returns(caller) => {
+                    texts.extend(&caller.arguments);
+                    texts.extend(caller.hidden.iter().flat_map(|(_, value)| value));
+                }
+                After::Nothing | After::Restores(_) | After::Ends(_) => {}
+            }
+            bytes += texts.iter().map(|text| (size_of::<String>() + text.len()) as u64).sum::<u64>();
+        }
+        bytes
     }
 
     /// Notes that another process may have changed what a loop waits for.

@@ -6,7 +6,7 @@
 //! [`expand`] expands words, and [`tools`] has the commands that are no part of the shell. These
 //! see a [`disk`], and ask the owner of the sandbox about the [`network`].
 //! [`survey`] finds out what a script can do, without running it. A [`rehearsal`] runs a command
-//! without a host. [`server`] says what a container answers.
+//! without a host. [`server`] says what a container answers, and [`memory`] limits its texts.
 
 mod arithmetic;
 pub mod code;
@@ -14,6 +14,7 @@ pub mod disk;
 pub mod expand;
 pub mod interior;
 pub mod interpreter;
+pub mod memory;
 pub mod network;
 mod pattern;
 pub mod rehearsal;

@@ -96,6 +96,11 @@ impl Rehearsal {
         self.asks_others || self.sandbox.first().is_some_and(|inside| inside.needs_host.get())
     }
 
+    /// Whether the command has used so much memory that the limit of its container matters.
+    pub fn is_large(&self) -> bool {
+        self.sandbox.first().is_some_and(|inside| inside.meter.was_large.get())
+    }
+
     /// Runs a command line up to its first program that is not simulated.
     pub fn software(words: &[String], context: &Context, files: Files) -> Software {
         let mut rehearsal = Rehearsal::start(words, context, files, false);

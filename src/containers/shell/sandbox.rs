@@ -6,6 +6,7 @@
 //! (`pid_namespaces(7)`): only KILL and STOP from outside reach it if it has no handler.
 
 mod clients;
+mod limits;
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -17,6 +18,7 @@ use super::disk::Program;
 use super::expand::Variables;
 use super::interior::Inside;
 use super::interpreter::{Shell, Turn};
+use super::memory::MOST_LINES;
 use super::network::{Answer, Question};
 use super::streams::Streams;
 use super::survey::Survey;
@@ -119,6 +121,8 @@ pub struct Sandbox {
     held: Vec<(u32, Signal)>,
     /// The limit in bytes.
     pub memory: u64,
+    /// The bytes that the simulator kept for the processes and their files, when last measured.
+    pub footprint: u64,
     pub context: Context,
     /// The beginning of a line, by the process that the engine started.
     unfinished: SortedMap<u32, String>,
@@ -144,6 +148,7 @@ impl Sandbox {
             frozen: false,
             held: Vec::new(),
             memory,
+            footprint: 0,
             context: Context::default(),
             unfinished: SortedMap::new(),
             insides: SortedMap::new(),
@@ -534,6 +539,10 @@ impl Sandbox {
             self.print_lines(root, &std::mem::replace(&mut printed, rest));
             self.notices.push(Notice::Gap { process: root, why });
         }
+        if let Some(excess) = self.excess(now, memory, &inside) {
+            self.print(number, &printed);
+            return self.end_for(excess, number, &inside);
+        }
         let Some(process) = self.processes.get_mut(&number) else { return };
         let (child, background) = match turn {
             Turn::Tool(effect) => (self.tool(effect), false),
@@ -563,12 +572,7 @@ impl Sandbox {
             }
             Turn::Busy => {
                 process.due = now + BUSY;
-                self.print(number, &printed);
-                if memory > self.memory {
-                    self.notices.push(Notice::OutOfMemory { process: number });
-                    self.end(number, Signal::KILL.exit_code());
-                }
-                return;
+                return self.print(number, &printed);
             }
             Turn::Waits | Turn::Reads | Turn::Spins => return self.print(number, &printed),
             Turn::Ends(code) => {
@@ -640,9 +644,9 @@ impl Sandbox {
     /// Reports complete lines.
     fn print_lines(&mut self, process: u32, text: &str) {
         let line = self.unfinished.entry(process).or_default();
-        let mut pieces = text.split('\n').peekable();
+        let mut pieces = text.split('\n').take(MOST_LINES).peekable();
         while let Some(piece) = pieces.next() {
-            line.push_str(piece.get(..LONGEST_LINE).unwrap_or(piece));
+            line.push_str(&piece[..piece.floor_char_boundary(LONGEST_LINE.saturating_sub(line.len()))]);
             if pieces.peek().is_some() {
                 self.notices.push(Notice::Printed { process, line: std::mem::take(line) });
             }

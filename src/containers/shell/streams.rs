@@ -4,7 +4,8 @@
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 
-use super::expand::LONGEST;
+use super::expand::{LONGEST, Trouble};
+use super::memory::{Meter, has_too_many_lines};
 
 #[derive(Debug, Default)]
 pub struct Streams {
@@ -23,11 +24,20 @@ impl Streams {
     }
 
     /// An input that has all of its text.
-    pub(super) fn of(text: &str) -> std::rc::Rc<Streams> {
+    pub(super) fn of(text: &str, meter: &Meter) -> Result<std::rc::Rc<Streams>, Trouble> {
+        meter.scan(text)?;
+        if has_too_many_lines(text) {
+            return Err(meter.refuse(0));
+        }
         let streams = Streams::new(false, true);
         streams.write(text);
         streams.close();
-        streams.into()
+        Ok(streams.into())
+    }
+
+    /// The unread bytes.
+    pub(super) fn size(&self) -> u64 {
+        self.bytes.get() as u64
     }
 
     /// Adds input. It is dropped while too much is unread.

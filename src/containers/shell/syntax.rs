@@ -89,6 +89,9 @@ pub enum Operator {
 
 /// Reads a script. The error says what the interpreter doesn't know.
 pub fn parse(text: &str) -> Result<Node, String> {
+    if text.len() > LONGEST_SCRIPT {
+        return Err("the script is too long to simulate".to_owned());
+    }
     Reader::new(text).script()
 }
 
@@ -165,6 +168,8 @@ pub fn words(line: &str) -> Result<Vec<String>, String> {
 const DEEPEST: u32 = 50;
 /// The most `&&` and `||` in a script. Each can make its tree deeper.
 const MOST_LINKS: u32 = 200;
+/// In bytes. A ConfigMap holds no more.
+const LONGEST_SCRIPT: usize = 1 << 20;
 
 struct Reader {
     letters: Vec<char>,

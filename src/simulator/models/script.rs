@@ -311,7 +311,10 @@ impl Script {
     }
 
     pub fn read(commands: &Commands) -> Script {
-        let main = PlainCommand::find(commands);
+        Script::with_main(commands, PlainCommand::find(commands))
+    }
+
+    fn with_main(commands: &Commands, main: Option<PlainCommand>) -> Script {
         let mut context = context(commands);
         Arc::make_mut(&mut context.interior).has_software = main.is_none();
         // A script may install what its probes call.
@@ -357,7 +360,9 @@ impl Script {
             rehearsal.budget = budget;
             let mut seen = None;
             while seen.is_none() || rehearsal.step(Duration::MAX) {
-                if seen.as_ref() == Some(rehearsal.files()) {
+                if rehearsal.is_large() {
+                    return Script { is_live: true, ..Script::with_main(commands, None) };
+                } else if seen.as_ref() == Some(rehearsal.files()) {
                     continue;
                 }
                 let files = seen.insert(rehearsal.files().clone());

@@ -135,6 +135,10 @@ impl Shell {
     }
 
     fn include(&mut self, script: &str, command: &Command) -> Result<(), Trouble> {
+        /// The steps of a script take up to this many bytes for each byte of its text.
+        const GROWTH: u64 = 128;
+        self.included = script.len() as u64 * GROWTH;
+        self.variables.inside.meter.copy(self.included)?;
         self.variables.inside.rely_on(script);
         self.enter(&compile(&parse(script).map_err(Trouble::NotSimulated)?), self.caller())?;
         self.descriptors = command.descriptors.clone();

@@ -102,6 +102,7 @@ impl Shell {
     }
 
     pub(super) fn caller(&self) -> After {
+        _ = self.variables.inside.meter.copy(self.variables.arguments.iter().map(|it| it.len() as u64).sum());
         After::Returns(Box::new(Caller {
             arguments: self.variables.arguments.clone(),
             descriptors: self.descriptors.clone(),
@@ -259,6 +260,9 @@ impl Shell {
     /// Writes what a tool prints. The outputs of the process get it only when the tool ends.
     fn apply(&mut self, command: &Command, mut effect: Effect, is_instant: bool, files: &mut Files) -> Option<Turn> {
         let inside = self.variables.inside.clone();
+        if inside.meter.scan(&effect.output).is_err() {
+            return Some(Turn::Busy);
+        }
         let mut is_captured = false;
         for outer in self.outers().filter(|outer| outer.purpose != Purpose::Consumer) {
             is_captured = true;

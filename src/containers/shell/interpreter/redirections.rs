@@ -46,7 +46,7 @@ impl Shell {
             let mut disk = self.variables.disk(files);
             let sink = match (access, text.as_str()) {
                 (Access::Document, _) => {
-                    new.input = Streams::of(&text);
+                    new.input = Streams::of(&text, &disk.inside.meter)?;
                     continue;
                 }
                 (_, path) if path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/") => {
@@ -57,8 +57,10 @@ impl Shell {
                     if content == Err(FOLDER) {
                         return Err(Trouble::NotSimulated(format!("the folder {path} as input is not simulated")));
                     }
-                    new.input =
-                        Streams::of(content.map_err(|why| Trouble::Failed(format!("can't open {path}: {why}")))?);
+                    new.input = Streams::of(
+                        content.map_err(|why| Trouble::Failed(format!("can't open {path}: {why}")))?,
+                        &disk.inside.meter,
+                    )?;
                     continue;
                 }
                 (Access::Duplicate, "1") | (_, "/dev/stdout") => new.output.clone(),
@@ -105,7 +107,7 @@ impl Shell {
         if content.len() + text.len() <= LONGEST {
             content.push_str(text);
         } else {
-            self.variables.inside.leave_gap("the output is too long to simulate");
+            self.variables.inside.meter.refuse(0);
         }
     }
 }

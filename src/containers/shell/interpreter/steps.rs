@@ -25,7 +25,10 @@ impl Shell {
             if self.waits != Waits::No {
                 self.steps = 0;
                 return Turn::Waits;
-            } else if self.printed.len() > MUCH || std::mem::take(&mut self.is_large) {
+            } else if self.printed.len() > MUCH
+                || std::mem::take(&mut self.is_large)
+                || self.variables.inside.meter.ends_turn()
+            {
                 break;
             } else if self.has_errors_to_send() {
                 return Turn::Signals(Vec::new());
@@ -114,7 +117,9 @@ impl Shell {
                 self.variables.status = 0;
             }
             Step::Define(name, steps) => {
-                self.functions.insert(name.clone(), Rc::clone(steps));
+                if self.functions.insert(name.clone(), Rc::clone(steps)).is_none() {
+                    self.defined += std::mem::take(&mut self.included);
+                }
                 self.variables.status = 0;
             }
             Step::Items(words) => {
@@ -146,7 +151,10 @@ impl Shell {
 
     /// Reports an error of the shell itself.
     pub(super) fn report(&mut self, trouble: Trouble, files: &mut Files) -> Option<Turn> {
-        let (Trouble::NotSimulated(why) | Trouble::Fatal(why) | Trouble::Failed(why)) = &trouble;
+        let why = match &trouble {
+            Trouble::NotSimulated(why) | Trouble::Fatal(why) | Trouble::Failed(why) => why,
+            Trouble::TooLarge => return Some(Turn::Busy),
+        };
         let line = format!("{}: {why}\n", self.variables.arguments.first().map_or("sh", String::as_str));
         self.variables.status = if let Trouble::Failed(_) = trouble { 1 } else { 2 };
         if let Trouble::NotSimulated(why) = trouble {
@@ -177,6 +185,7 @@ impl Shell {
     /// the other.
     fn part(&mut self, steps: &Rc<Vec<Step>>, purpose: Purpose) -> Result<(), Trouble> {
         let (input, piped) = std::mem::take(&mut self.piped);
+        self.variables.charge_copy();
         let output = Rc::default();
         let outer = Outer {
             purpose,
@@ -191,7 +200,7 @@ impl Shell {
         self.variables.is_strict &= !matches!(purpose, Purpose::Value(_));
         match purpose {
             Purpose::Value(_) | Purpose::Producer => self.descriptors.output = Sink::Text(output),
-            Purpose::Consumer => self.descriptors.input = Streams::of(&input),
+            Purpose::Consumer => self.descriptors.input = Streams::of(&input, &self.variables.inside.meter)?,
         }
         Ok(())
     }
@@ -251,6 +260,7 @@ impl Shell {
     /// A copy of the shell that runs these steps. It has no traps, except for ignored signals.
     fn fork(&mut self, steps: &Rc<Vec<Step>>, background: bool) -> Turn {
         self.changes += 1;
+        self.variables.charge_copy();
         let mut shell = Shell::with_steps(Rc::clone(steps), self.variables.clone());
         shell.descriptors = self.descriptors.clone();
         shell.functions = self.functions.clone();

@@ -136,6 +136,7 @@ fn copy_one(disk: &mut Disk, source: &str, target: &str) -> Outcome {
     let owner = disk.user();
     if !disk.is_folder(source) {
         let file = disk.file(source).cloned().unwrap_or_else(|| File::new(""));
+        disk.charge(file.text.len() as u64)?;
         *disk.open(target)? = File { owner, ..file };
         return Ok(());
     } else if !disk.is_folder(target) {
@@ -145,6 +146,7 @@ fn copy_one(disk: &mut Disk, source: &str, target: &str) -> Outcome {
     for (rest, file) in
         copy_below(disk.files, source).into_iter().chain(copy_below(&disk.inside.interior.files, source))
     {
+        disk.charge((target.len() + rest.len() + file.text.len()) as u64)?;
         disk.files.insert(format!("{target}{rest}"), File { owner, ..file });
     }
     Ok(())

@@ -167,6 +167,11 @@ impl Call<'_> {
             }
             text += &content;
         }
+        let meter = &self.variables.inside.meter;
+        if meter.scan(&text).is_err() || super::memory::has_too_many_lines(&text) {
+            meter.refuse(0);
+            text.clear();
+        }
         Some(text)
     }
 

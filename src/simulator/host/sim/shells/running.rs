@@ -3,6 +3,7 @@
 use clustersim_base::{Cause, Duration, Time};
 use clustersim_containers::docker::signal::Signal;
 use clustersim_containers::shell::interior::{INVENTED, Software};
+use clustersim_containers::shell::memory;
 use clustersim_containers::shell::network::Answer;
 use clustersim_containers::shell::sandbox::{FIRST, Notice};
 use clustersim_objects::Key;
@@ -23,6 +24,8 @@ const MOST_LINES: usize = 10_000;
 /// The turns of all scripts of a run, or in a served run of each, after which they are given up. A
 /// loop of `wget` and `sleep` takes two for each request.
 const MOST_TURNS: u64 = 500_000;
+/// The most bytes that all large scripts of a run may hold.
+const MOST_HELD_BY_ALL: u64 = 3 * memory::MOST_HELD;
 /// The commands without a wait that count as a turn.
 const COMMANDS_PER_TURN: u64 = 20;
 /// How often the shell of a frozen machine looks whether it may go on.
@@ -70,6 +73,10 @@ impl SimHost {
         let end = self.read_notices(now, id, &mut shell);
         if self.count_turn(&mut shell) > MOST_TURNS && shell.software.is_none() {
             self.leave_script(now, id, &mut shell, "the command is too long to simulate");
+        } else if end.is_none() && self.exceeds_shared_memory(&shell) {
+            memory::forget_large_files(&mut shell.sandbox.files);
+            self.leave_script(now, id, &mut shell, memory::TOO_LARGE);
+            shell.sandbox.footprint = 0;
         }
         if has_log {
             self.keep_lines(id, &mut shell);
@@ -150,6 +157,12 @@ impl SimHost {
             }
         }
         end
+    }
+
+    /// Whether this shell is large, and all shells together hold too much.
+    fn exceeds_shared_memory(&self, shell: &Shell) -> bool {
+        let of_others = || self.shells.all.values().map(|other| other.sandbox.footprint).sum::<u64>();
+        shell.sandbox.footprint > memory::LARGE && shell.sandbox.footprint + of_others() > MOST_HELD_BY_ALL
     }
 
     /// Returns the turns that count against the limit of this shell.
