@@ -427,6 +427,7 @@ fn the_same_needs_let_the_same_services_start_in_compose_and_in_a_cluster() {
             (NAMES[at], 1, json!({ "needs": needs, "readyAfter": ready_after[at] }))
         };
         let record = run(&[0, 1, 2, 3, 4].map(of_pod), json!({ "initial": "empty", "traffic": [] }));
+        crate::runs::write_some_reports(&record);
         let ready = record.facts.iter().filter(|it| matches!(it.fact.what, What::PodReady { ready: true, .. }));
         let in_cluster = NAMES.map(|name| ready.clone().any(|it| object_name(it).starts_with(name)));
 

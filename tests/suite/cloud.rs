@@ -111,6 +111,7 @@ fn random_faults_of_the_cloud_keep_all_invariants_and_follow_the_seed() {
         });
         let full = Options { check_full: true, ..Options::default() };
         let (record, checked) = (with_settings(sets.clone()), sim::run(load(sets).unwrap(), full, &mut |_| {}));
+        crate::runs::write_some_reports(&record);
         assert_eq!((checked.violations, checked.digest), (Vec::new(), record.digest), "seed {seed}");
         record.digest
     });

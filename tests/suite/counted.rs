@@ -114,6 +114,7 @@ fn compare_applications(kept: u32, are_alike: fn(u64, u64) -> bool) {
     let saved = for_seeds(effort(8, 16), |seed| {
         let plan = load(&random_application(seed, kept)).unwrap_or_else(|error| panic!("{error}")).plan;
         let [counted, exact] = both(&plan);
+        crate::runs::write_some_reports(&counted);
         assert_eq!(counted.violations, exact.violations);
         assert_eq!(requests(&counted, 0, 29), requests(&exact, 0, 29), "seed {seed}");
         let ((sent, one), (same, other)) = (requests(&counted, 0, 85), requests(&exact, 0, 85));

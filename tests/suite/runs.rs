@@ -7,6 +7,8 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use clustersim_base::{Duration, FactId, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_report::Report;
+use clustersim_report::page::{Interest, Page};
 use clustersim_scenario::{Loaded, Source};
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::Plan;
@@ -42,6 +44,23 @@ fn simulate_with(plan: Plan, options: Options) -> Record {
     let record = sim::run(plan, options, &mut |_| {});
     assert!(record.violations.is_empty(), "{run}: {:?}", record.violations);
     record
+}
+
+/// For a share of a generator's runs, writes every report and the live page, which must not panic.
+pub fn write_some_reports(record: &Record) {
+    /// The pictures take longer than most runs.
+    const ONE_IN: u128 = 24;
+    if record.digest.0.is_multiple_of(ONE_IN) {
+        let folder = tempfile::tempdir().unwrap();
+        let written = clustersim_report::write_all(record, "{}", folder.path(), true);
+        written.unwrap_or_else(|error| panic!("{}, seed {}: {error}", record.scenario.name, record.scenario.seed));
+        let report = Report::new(record);
+        assert!(clustersim_report::text::summary(&report, false).contains(&record.digest.to_string()));
+        let live = Page::new(&report, Interest { live: Some(""), ..Interest::default() });
+        if let Some(item) = live.items.last() {
+            Page::new(&report, Interest { live: Some(&item.id), ..Interest::default() });
+        }
+    }
 }
 
 /// Scenarios that several tests look at with many seeds.

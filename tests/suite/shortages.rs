@@ -142,6 +142,7 @@ fn whatif_agrees_with_the_reports_of_its_run() {
     let classes = for_seeds(30, |seed| {
         let experiment = case(seed);
         let record = clustersim_whatif::record(&experiment, seed).unwrap();
+        crate::runs::write_some_reports(&record);
         let lacked = lacked(&record, &Key::new(Kind::Deployment, "default", "web"));
         // Only whatif knows that the pods of a lost node are down before the control plane does.
         let unnoticed = assert_reports_agree(&record, &lacked, "default/web");

@@ -77,6 +77,7 @@ fn run_with_all_checks(seed: u64, scenario: &Value) -> Result<Record, String> {
     if let Some(violation) = record.violations.first() {
         return Err(told(format!("a broken invariant: {violation}")));
     }
+    crate::runs::write_some_reports(&record);
     match record.expectations.iter().find(|verdict| !verdict.held) {
         Some(verdict) => Err(told(format!("{}: {}", verdict.description, verdict.seen))),
         None => Ok(record),

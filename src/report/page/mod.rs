@@ -73,7 +73,9 @@ impl Page {
         let answer = own.as_ref().unwrap_or_else(|| report.answer());
         let opening = opening::find(report, answer, interest);
         if report.has_cluster() {
-            add_cluster(report, interest, opening.map(|(fact, _)| fact), &mut page);
+            // The notes of Docker hosts are numbered after the facts of the cluster.
+            let of_cluster = opening.map(|(fact, _)| fact).filter(|fact| fact.0 < model.record.facts.len());
+            add_cluster(report, interest, of_cluster, &mut page);
         }
         if let Some(results) = report.docker() {
             docker::add(report, results, &mut page);

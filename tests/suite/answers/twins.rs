@@ -25,6 +25,7 @@ fn twin(scenario: &Value, keeps: impl Fn(u64) -> bool) -> Value {
 
 fn amount_in(scenario: &Value, harm: &Harm) -> f64 {
     let record = simulate(scenario);
+    crate::runs::write_some_reports(&record);
     let report = Report::new(&record);
     let same = report.answer().all().find(|other| other.kind == harm.kind && other.subject == harm.subject);
     same.map_or(0.0, |same| same.measure.amount.value)

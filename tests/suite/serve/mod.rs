@@ -8,6 +8,7 @@ mod docker_programs;
 mod examples;
 mod guards;
 mod manifests;
+mod mixed;
 mod page;
 mod pods;
 mod policies;
