@@ -177,6 +177,8 @@ pub struct Unexplained {
     pub object: Key,
     /// How many requests failed, or how many pods were lost.
     pub count: u64,
+    /// The time of the first of them.
+    pub at: Time,
     /// The first of them and its nearest causes, in words and with their times.
     pub facts: Vec<String>,
 }
@@ -196,7 +198,7 @@ pub fn unexplained(record: &Record) -> Vec<Unexplained> {
     for (object, fact, count) in requests.chain(losses.filter(|(_, fact, _)| model.origin(*fact) == Origin::Unknown)) {
         let (entry, words) = (&record.facts[fact], |entry: &Entry| story::reason(record, entry));
         let facts = || [entry].into_iter().chain(chain(record, entry)).take(12).map(words).collect();
-        let new = || Unexplained { object: object.clone(), count: 0, facts: facts() };
+        let new = || Unexplained { object: object.clone(), count: 0, at: entry.at, facts: facts() };
         found.entry(object).or_insert_with(new).count += count;
     }
     found.into_values().collect()

@@ -102,6 +102,9 @@ pub(super) trait ErasedController: Any {
     /// The writes that `successor`, a new controller of the same type, would send, and for which
     /// this one has queued nothing. See [`rehearsal`].
     fn missed_writes(&self, successor: Box<dyn ErasedController>, now: Time, cache: &Cache) -> Vec<Verb>;
+
+    /// Whether an item is queued or being synced. The missed writes are unknown until none is.
+    fn is_busy(&self) -> bool;
 }
 
 /// The sync that a busy worker is waiting to continue.
@@ -403,5 +406,9 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
         let successor = successor.downcast::<Adapter<C>>().expect("the registry has a fixed order").controller;
         let is_settled = |item: &C::Item| self.queue.contains(item) || self.controller.may_leave(now, item, cache);
         rehearsal::writes(successor, &is_settled, now, cache)
+    }
+
+    fn is_busy(&self) -> bool {
+        self.queue.is_busy()
     }
 }

@@ -176,6 +176,12 @@ impl Manager {
         lost.collect()
     }
 
+    /// The controllers whose lost wake-ups can't be known at this instant.
+    pub fn busy_controllers(&self) -> Vec<&'static str> {
+        let Some(leading) = self.process.as_ref().and_then(|it| it.leading.as_ref()) else { return Vec::new() };
+        leading.controllers.iter().filter(|it| it.controller.is_busy()).map(|it| it.controller.name()).collect()
+    }
+
     /// The informer caches while this manager leads, for invariant checks.
     pub fn informers(&self) -> Option<Informers<'_>> {
         self.process.as_ref()?.leading.as_ref().map(|leading| leading.session.informers())

@@ -374,7 +374,8 @@ impl<'r> Tracer<'r> {
                 }
                 let has_shrunk = key.kind() == Kind::DaemonSet && wanted < before.0 && available < before.2;
                 if has_shrunk && self.source(recorded) == Source::Unknown {
-                    return self.removal_below(key, resized).or(recorded);
+                    // The status may also have counted a pod that was lost earlier.
+                    return self.removal_below(key, resized).or(lost.filter(|_| ready >= before.1)).or(recorded);
                 }
             }
             (What::Created { .. }, _) if key.kind().is_workload() => {

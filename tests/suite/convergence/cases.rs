@@ -43,7 +43,7 @@ fn every_case_meets_its_expectations_and_leaves_nothing_stalled() {
 
 #[test]
 fn a_volume_whose_claim_goes_before_the_binding_is_deleted() {
-    assert_eq!(Objects::of(run("volume-left-pending", &[]).engine.actors.observer()).complaints(), [""; 0]);
+    assert_eq!(Objects::of(run("volume-left-pending", &[]).engine.actors.observer()).complaints(), []);
 }
 
 #[test]

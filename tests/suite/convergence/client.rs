@@ -12,19 +12,18 @@ use serde_json::json;
 
 use super::generator::Dice;
 
-/// Sends random requests between these times, in milliseconds. Returns them in words.
-pub fn disturb(run: &mut Run, (begin, end): (u64, u64), seed: u64) -> Vec<String> {
-    let (mut dice, mut now, mut sent) = (Dice::new(seed, "client"), begin, Vec::new());
+/// Sends random requests between these times, in milliseconds.
+pub fn disturb(run: &mut Run, (begin, end): (u64, u64), seed: u64) {
+    let mut dice = Dice::new(seed, "client");
+    let mut now = begin;
     while now < end {
         now += dice.pause() + dice.pause();
         let at = run.plan.start + Duration::from_millis(now);
         run.run_until(at);
         if let Some(submission) = request(run, &mut dice) {
-            sent.push(format!("{now} ms: {} {:?}", submission.key, submission.change));
             run.feed(at, OutsideInput::Request(Verb::Submit(Box::new(submission))));
         }
     }
-    sent
 }
 
 fn request(run: &Run, dice: &mut Dice) -> Option<Submission> {

@@ -47,6 +47,7 @@ impl Dice {
 }
 
 /// A scenario, and when its steps happen.
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
 pub struct Generated {
     pub scenario: Value,
     /// The beginning and the end of the random steps, in milliseconds.

@@ -76,7 +76,10 @@ fn faults_at_the_instants_of_timers_break_nothing() {
             }
             let mut run = Run::new(plan_of(&scenario)?, Options::default());
             let end = run.end();
-            advance(&mut run, end)
+            advance(&mut run, end)?;
+            assert!(!super::is_crowded(&run), "a controller creates objects in a loop");
+            crate::runs::write_some_reports(&run.finish());
+            Ok(())
         };
         let failure = catch_unwind(AssertUnwindSafe(simulate)).unwrap_or_else(|_| Err("a panic".to_owned())).err();
         if keeps_scenarios() {

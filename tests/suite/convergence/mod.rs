@@ -1,17 +1,21 @@
 //! Random scenarios converge: after a quiet time, every workload has exactly its ready pods,
 //! nothing is left over, and no component has work that nothing wakes it for.
-//! Every harm has a cause.
+//! Every harm has a cause. A run may only stay stuck where [Kubernetes does too](excuses).
 //!
 //! `SIM_SEEDS=100..400` simulates other seeds. A failure names a file with its scenario, for
 //! `sim run` and `sim minimize`. With `SIM_KEEP_SCENARIOS=1`, those of all seeds are kept.
+//! With `SIM_REDUCE=1`, a failure is also [reduced](races) for `tests/races`.
 
 mod cases;
 mod client;
+mod excuses;
 pub mod generator;
 mod instants;
+mod races;
 mod settled;
 mod workloads;
 
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
@@ -24,17 +28,15 @@ use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim::Run;
+use excuses::Excuse;
 use generator::{Dice, Generated};
 use serde_json::{Value, json};
-use settled::Objects;
+use settled::{Complaint, Objects};
 
-use crate::runs::{effort, for_each, seeds};
+use crate::runs::{effort, for_each, seeds, write_some_reports};
 
 /// The planted bugs that this module must find.
 pub const BUGS: [&str; 2] = ["change-during-sync-lost", "pull-queue-stops"];
-/// At most one in so many runs may lack a cause, or stay stuck without a broken invariant, as
-/// Kubernetes can (docs/internals/fidelity.md, "Where Kubernetes stays stuck").
-const STUCK_ONE_IN: usize = 500;
 /// One in so many seeds also has a client of `sim serve`. Such a run takes several times as long.
 const SERVED_ONE_IN: u64 = 8;
 /// A seed that is a multiple of this number gets a fault at a timer, unless its run is served.
@@ -59,11 +61,10 @@ fn generate(seed: u64) -> Generated {
 
 /// What is wrong with a run.
 #[derive(Debug)]
-#[expect(dead_code, reason = "the texts are printed")]
 enum Fault {
     /// An invariant has broken, or the scenario is not valid.
     Broken(String),
-    /// The objects that are not as they should be, and then the requests of the client.
+    /// The objects that are not as they should be.
     Stuck(Vec<String>),
     /// Shortages and failed requests without a cause.
     Unexplained(Vec<Unexplained>),
@@ -74,66 +75,122 @@ fn plan_of(scenario: &Value) -> Result<Plan, String> {
     Ok(clustersim_scenario::load(&source, &[]).map_err(|errors| errors[0].to_string())?.plan)
 }
 
-/// Simulates a scenario until it has converged.
-fn simulate(generated: &Generated) -> Result<Record, Fault> {
-    let plan = plan_of(&generated.scenario).map_err(Fault::Broken)?;
-    let mut run = Run::new(plan.clone(), Options::default());
-    let mut requests = Vec::new();
-    match plan.served {
-        Some(_) => requests = client::disturb(&mut run, generated.busy, plan.seed),
-        None => run.count_heartbeats(0),
-    }
-    let mut complaints = converge(&mut run, generated);
-    if run.engine.counting.is_void() {
-        run = Run::new(plan, Options::default());
-        complaints = converge(&mut run, generated);
-    }
-    let complaints = complaints.map_err(|breach| Fault::Broken(format!("{breach} ({})", run.engine.whereabouts())))?;
-    if !complaints.is_empty() {
-        return Err(Fault::Stuck([complaints, requests].concat()));
-    }
-    let record = run.finish();
-    let harms = unexplained(&record);
-    if harms.is_empty() { Ok(record) } else { Err(Fault::Unexplained(harms)) }
+/// A run that has converged, apart from what its excuses name.
+struct Converged {
+    record: Record,
+    excuses: BTreeSet<Excuse>,
 }
 
-/// What is still wrong at the last look. The error is a broken invariant.
-fn converge(run: &mut Run, generated: &Generated) -> Result<Vec<String>, String> {
+/// Simulates a scenario until it has converged.
+fn simulate(generated: &Generated) -> Result<Converged, Fault> {
+    let (run, result) = run(generated)?;
+    let mut excuses = result?;
+    let record = run.finish();
+    let mut harms = Vec::new();
+    for harm in unexplained(&record) {
+        match Excuse::of_harm(&harm, &record.facts) {
+            Some(excuse) => _ = excuses.insert(excuse),
+            None => harms.push(harm),
+        }
+    }
+    if harms.is_empty() { Ok(Converged { record, excuses }) } else { Err(Fault::Unexplained(harms)) }
+}
+
+/// The run at its last look, and what that look has shown.
+fn run(generated: &Generated) -> Result<(Run, Result<BTreeSet<Excuse>, Fault>), Fault> {
+    let plan = plan_of(&generated.scenario).map_err(Fault::Broken)?;
+    let mut run = Run::new(plan.clone(), Options::default());
+    match plan.served {
+        Some(_) => client::disturb(&mut run, generated.busy, plan.seed),
+        None => run.count_heartbeats(0),
+    }
+    let mut result = converge(&mut run, generated);
+    if run.engine.counting.is_void() {
+        run = Run::new(plan, Options::default());
+        result = converge(&mut run, generated);
+    }
+    Ok((run, result))
+}
+
+/// Returns the excuses for what is still wrong at the last look.
+fn converge(run: &mut Run, generated: &Generated) -> Result<BTreeSet<Excuse>, Fault> {
+    let broken = |breach: String, run: &Run| Fault::Broken(format!("{breach} ({})", run.engine.whereabouts()));
     let mut complaints = Vec::new();
     for look in generated.looks {
-        advance(run, run.plan.start + Duration::from_secs(look))?;
+        advance(run, run.plan.start + Duration::from_secs(look)).map_err(|breach| broken(breach, run))?;
         let objects = Objects::of(run.engine.actors.observer());
+        if is_crowded(run) {
+            let excuse = Excuse::of_crowd(&objects).map(|excuse| BTreeSet::from([excuse]));
+            return excuse.ok_or_else(|| broken(format!("there are over {MOST_OBJECTS} objects"), run));
+        }
         complaints = objects.complaints();
         complaints.extend(last_failure(run, &objects));
         if complaints.is_empty() {
             break;
         }
     }
-    Ok(complaints)
+    let objects = Objects::of(run.engine.actors.observer());
+    let mut excuses = BTreeSet::new();
+    let mut unexcused = Vec::new();
+    for complaint in complaints {
+        match Excuse::of(&complaint.object, &objects, run.engine.recorder.facts()) {
+            Some(excuse) => _ = excuses.insert(excuse),
+            None => unexcused.push(complaint.to_string()),
+        }
+    }
+    if !unexcused.is_empty() {
+        return Err(Fault::Stuck(unexcused));
+    }
+    // Controllers repeat for ever what such a webhook refuses.
+    if !excuses.contains(&Excuse::WebhookWithoutRoom) {
+        check_busy_controllers(run).map_err(|breach| broken(breach, run))?;
+    }
+    Ok(excuses)
 }
 
-/// A user's run can end at any instant, so nothing may look stalled on the way either.
+/// The search for stalls leaves out a controller whose queue has items. This repeats the search
+/// until each controller has been idle once.
+fn check_busy_controllers(run: &mut Run) -> Result<(), String> {
+    let limit = run.engine.now() + Duration::from_secs(60);
+    let mut unchecked = run.engine.actors.busy_controllers();
+    while !unchecked.is_empty() && !run.engine.counting.is_void() {
+        if run.engine.now() > limit {
+            return Err(format!("the queues of {unchecked:?} never become empty"));
+        }
+        advance(run, run.engine.now() + Duration::from_millis(321))?;
+        let busy = run.engine.actors.busy_controllers();
+        unchecked.retain(|controller| busy.contains(controller));
+    }
+    Ok(())
+}
+
+fn is_crowded(run: &Run) -> bool {
+    run.engine.actors.observer().truth().slots().len() > MOST_OBJECTS
+}
+
+/// A user's run can end at any instant, so nothing may look stalled on the way either. A crowded
+/// run stops early.
 fn advance(run: &mut Run, end: Time) -> Result<(), String> {
     while run.engine.now() < end && !run.engine.counting.is_void() {
         run.run_until(end.min(run.engine.now() + BETWEEN_CHECKS));
         if let Some(breach) = run.engine.recorder.violations.first().cloned().or_else(|| run.engine.stall()) {
             return Err(breach.message);
-        } else if run.engine.actors.observer().truth().slots().len() > MOST_OBJECTS {
-            return Err(format!("there are over {MOST_OBJECTS} objects"));
+        } else if is_crowded(run) {
+            break;
         }
     }
     Ok(())
 }
 
 /// A Service with ready pods answers the latest requests.
-fn last_failure(run: &Run, objects: &Objects) -> Option<String> {
+fn last_failure(run: &Run, objects: &Objects) -> Option<Complaint> {
     let (facts, services) = (run.engine.recorder.facts().iter().rev(), run.engine.actors.traffic_services());
     facts.take_while(|entry| entry.at + Duration::from_secs(15) > run.engine.now()).find_map(|entry| {
         let What::Traffic { sent, ok, .. } = &entry.fact.what else { return None };
         let Subject::Actor(Address::Traffic(client)) = entry.fact.subject else { return None };
         let service = &services[client as usize];
-        (objects.could_answer(service.namespace(), service.name()) && ok < sent)
-            .then(|| format!("{service} fails requests"))
+        let service = objects.service_that_could_answer(service.namespace(), service.name())?;
+        (ok < sent).then(|| Complaint { object: service.clone(), what: "fails requests".to_owned() })
     })
 }
 
@@ -156,19 +213,26 @@ fn random_scenarios_converge() {
     let faults = for_each(&seeds, |seed| {
         let generated = generate(*seed);
         let file = save(&generated.scenario);
-        let fault = catch_unwind(AssertUnwindSafe(|| simulate(&generated).err()));
-        let fault = fault.unwrap_or_else(|_| Some(Fault::Broken("a panic".to_owned())));
-        match &fault {
-            Some(fault) => println!("{}: {fault:#?}", file.display()),
-            None if keeps_scenarios() => {}
-            None => std::fs::remove_file(&file).unwrap(),
+        let check = || simulate(&generated).inspect(|converged| write_some_reports(&converged.record));
+        match catch_unwind(AssertUnwindSafe(check)) {
+            Ok(Ok(Converged { excuses, .. })) => {
+                if !excuses.is_empty() {
+                    println!("seed {seed}: {excuses:?}");
+                    races::reduce_if_wanted(&generated, &file);
+                } else if !keeps_scenarios() {
+                    std::fs::remove_file(&file).unwrap();
+                }
+                return None;
+            }
+            Ok(Err(fault)) => {
+                println!("{}: {fault:#?}", file.display());
+                races::reduce_if_wanted(&generated, &file);
+            }
+            Err(_) => println!("{}: a panic", file.display()),
         }
-        fault
+        Some(*seed)
     });
-    let faults: Vec<Fault> = faults.into_iter().flatten().collect();
-    let is_tolerable =
-        faults.len() <= seeds.len() / STUCK_ONE_IN && !faults.iter().any(|it| matches!(it, Fault::Broken(_)));
-    assert!(is_tolerable, "{} of {} seeds failed", faults.len(), seeds.len());
+    assert_eq!(Vec::from_iter(faults.into_iter().flatten()), [0; 0], "these seeds have failed");
 }
 
 #[test]
@@ -185,36 +249,9 @@ fn lost_wake_ups_that_are_planted_are_found() {
 }
 
 #[test]
-fn rare_races_converge_and_have_causes() {
-    let cases = [
-        (1775, "all workers of the taint eviction are busy"),
-        (3313, "an owner waits in the queue of the garbage collector"),
-        (14573, "a delayed write creates an old revision again"),
-        (16477, "a Job loses its pods before it goes"),
-        (754, "the pod garbage collector ends a running pod"),
-        (7639, "a Job waits for the end of a deleted pod that has no node"),
-        (1628, "a roll-out replaces a pod that is newer than its template"),
-        (13520, "a ReplicaSet is deleted while no manager leads"),
-        (12605, "a pod that never served fails with its node"),
-        (2290, "a deleted workload releases its pods late"),
-        (3662, "the older of two taints evicts a pod"),
-        (4294, "two faults in a row hold up a status"),
-        (840249, "a roll-out scales both ReplicaSets before it deletes a pod"),
-        (841808, "an orphan with a bad image stays an endpoint"),
-        (850581, "a deletion with orphans overtakes one in the foreground"),
-        (870116, "the second of two old ReplicaSets has an outdated status"),
-    ];
-    for_each(&cases, |(seed, case)| {
-        if let Err(fault) = simulate(&generate(*seed)) {
-            panic!("{case}: {fault:#?}");
-        }
-    });
-}
-
-#[test]
 fn a_seed_gives_the_same_scenario_and_the_same_run() {
     for seed in [1, SERVED_ONE_IN] {
-        let digest = || simulate(&generate(seed)).unwrap().digest;
+        let digest = || simulate(&generate(seed)).unwrap().record.digest;
         assert_eq!(digest(), digest());
     }
 }

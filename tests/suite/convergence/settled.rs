@@ -9,7 +9,21 @@ use serde_json::Value;
 /// The objects of a cluster.
 pub struct Objects(Vec<Value>);
 
-fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
+/// An object that is not as it should be.
+#[derive(Debug, PartialEq)]
+pub struct Complaint {
+    pub object: Value,
+    pub what: String,
+}
+
+impl std::fmt::Display for Complaint {
+    fn fmt(&self, f: &mut std::fmt::Formatter) -> std::fmt::Result {
+        let Complaint { object, what } = self;
+        write!(f, "{} {}/{}: {what}", text(object, "/kind"), namespace(object), name(object))
+    }
+}
+
+pub fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
     object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
@@ -17,15 +31,15 @@ fn number(object: &Value, pointer: &str) -> u64 {
     object.pointer(pointer).and_then(Value::as_u64).unwrap_or_default()
 }
 
-fn list<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
+pub fn list<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
     object.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-fn name(object: &Value) -> &str {
+pub fn name(object: &Value) -> &str {
     text(object, "/metadata/name")
 }
 
-fn namespace(object: &Value) -> &str {
+pub fn namespace(object: &Value) -> &str {
     text(object, "/metadata/namespace")
 }
 
@@ -33,7 +47,7 @@ fn holds(object: &Value, condition: &str) -> bool {
     list(object, "/status/conditions").iter().any(|it| it["type"] == condition && it["status"] == "True")
 }
 
-fn has_ended(pod: &Value) -> bool {
+pub fn has_ended(pod: &Value) -> bool {
     matches!(text(pod, "/status/phase"), "Succeeded" | "Failed")
 }
 
@@ -42,7 +56,7 @@ fn has_bad_image(pod: &Value) -> bool {
     !text(pod, "/spec/containers/0/image").ends_with(|last: char| last.is_ascii_digit())
 }
 
-fn is_finished(job: &Value) -> bool {
+pub fn is_finished(job: &Value) -> bool {
     holds(job, "Complete") || holds(job, "Failed")
 }
 
@@ -51,11 +65,11 @@ impl Objects {
         Objects(observer.objects().values().map(|stored| stored.object.to_json()).collect())
     }
 
-    fn all<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Value> {
+    pub fn all<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Value> {
         self.0.iter().filter(move |object| object["kind"] == kind)
     }
 
-    fn find<'a>(&'a self, kind: &'a str, within: &str, named: &str) -> Option<&'a Value> {
+    pub fn find<'a>(&'a self, kind: &'a str, within: &str, named: &str) -> Option<&'a Value> {
         self.all(kind).find(|object| namespace(object) == within && name(object) == named)
     }
 
@@ -63,12 +77,12 @@ impl Objects {
         self.0.iter().find(|object| object["metadata"]["uid"] == *uid)
     }
 
-    fn owner(&self, object: &Value) -> Option<&Value> {
+    pub fn owner(&self, object: &Value) -> Option<&Value> {
         self.with_uid(&list(object, "/metadata/ownerReferences").first()?["uid"])
     }
 
     /// The pods of a workload that have not ended, also through its ReplicaSets.
-    fn pods_of(&self, workload: &Value) -> Vec<&Value> {
+    pub fn pods_of(&self, workload: &Value) -> Vec<&Value> {
         let is_own =
             |pod: &&Value| std::iter::successors(self.owner(pod), |it| self.owner(it)).any(|it| it == workload);
         self.all("Pod").filter(|pod| !has_ended(pod)).filter(is_own).collect()
@@ -80,16 +94,14 @@ impl Objects {
         pods.filter(|pod| holds(pod, "Ready") && !has_ended(pod)).map(name).collect()
     }
 
-    /// Whether the Service exists and has ready pods.
-    pub fn could_answer(&self, within: &str, named: &str) -> bool {
-        self.find("Service", within, named).is_some() && !self.ready_pods(within, named).is_empty()
+    /// The Service, if it exists and has ready pods.
+    pub fn service_that_could_answer(&self, within: &str, named: &str) -> Option<&Value> {
+        if self.ready_pods(within, named).is_empty() { None } else { self.find("Service", within, named) }
     }
 
     /// Everything that is not as it should be.
-    pub fn complaints(&self) -> Vec<String> {
-        let about =
-            |object: &Value, what| format!("{} {}/{}: {what}", text(object, "/kind"), namespace(object), name(object));
-        self.0.iter().filter_map(|object| Some(about(object, self.complaint(object)?))).collect()
+    pub fn complaints(&self) -> Vec<Complaint> {
+        self.0.iter().filter_map(|it| Some(Complaint { what: self.complaint(it)?, object: it.clone() })).collect()
     }
 
     fn complaint(&self, object: &Value) -> Option<String> {

@@ -76,10 +76,13 @@ fn compare(cases: &[&Case]) -> Vec<Result<u64, String>> {
     results
 }
 
+/// The reason for each case that may differ, by its name.
+fn accepted() -> BTreeMap<String, String> {
+    clustersim_test_support::upstream_cases::exceptions(format!("{FOLDER}/accepted.txt").as_ref())
+}
+
 fn check(file: &str, one_in: usize) {
-    let text = fs::read_to_string(format!("{FOLDER}/accepted.txt")).unwrap();
-    let accepted: BTreeMap<&str, &str> =
-        text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(": ")).collect();
+    let accepted = accepted();
     let all = read(&format!("{FOLDER}/{file}"));
     let cases = sample(&all, one_in);
     let mut wrong = String::new();

@@ -91,7 +91,7 @@ fn record(kubectl: &Kubectl, cases: &mut [Case]) {
 
 #[test]
 #[ignore = "real-pods: needs .ci/cluster"]
-fn nine_in_ten_drawn_cases_agree_with_a_real_cluster() {
+fn drawn_cases_agree_with_a_real_cluster_or_have_a_named_difference() {
     let folder = std::fs::read_to_string("/run/real-cluster").expect("the test runs inside `.ci/cluster run`");
     let folder = Path::new(folder.trim());
     let mut cases = Vec::from_iter(crate::runs::seeds(200).into_iter().map(generator::draw));
@@ -101,7 +101,8 @@ fn nine_in_ten_drawn_cases_agree_with_a_real_cluster() {
         String::from_iter(cases.iter().map(|case| format!("{}\n", json!(case)))),
     )
     .unwrap();
-    let wrong = Vec::from_iter(compare(&Vec::from_iter(&cases)).into_iter().filter_map(Result::err));
-    println!("{}", wrong.concat());
-    assert!(wrong.len() * 10 <= cases.len(), "{} of {} cases differ", wrong.len(), cases.len());
+    let accepted = super::accepted();
+    cases.retain(|case| !accepted.contains_key(&case.name));
+    let wrong = String::from_iter(compare(&Vec::from_iter(&cases)).into_iter().filter_map(Result::err));
+    assert!(wrong.is_empty(), "{wrong}");
 }

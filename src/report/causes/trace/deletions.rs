@@ -11,7 +11,10 @@ impl Tracer<'_> {
     pub(super) fn of_deletion(&self, key: &Key, pod: &Pod, recorded: Link) -> Link {
         let workload = pod.owner.and_then(|owner| self.workloads.get(owner));
         let of_workload = workload.map_or([None; 3], |it| {
-            [it.gone, it.shrunk, it.template.filter(|template| *template > pod.created && it.counts.0 > 0)]
+            // The size of a DaemonSet only follows its nodes, so by itself it explains nothing.
+            let follows_nodes = pod.owner.is_some_and(|owner| owner.kind() == Kind::DaemonSet);
+            let shrunk = it.shrunk.filter(|_| !follows_nodes || self.source(it.shrunk) != Source::Unknown);
+            [it.gone, shrunk, it.template.filter(|template| *template > pod.created && it.counts.0 > 0)]
         });
         let (namespace, node) = (self.namespaces.get(key.namespace()), self.nodes.get(pod.node));
         let of_node =

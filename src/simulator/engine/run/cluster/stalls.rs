@@ -49,6 +49,11 @@ impl<H: Host> Engine<Cluster, H> {
 }
 
 impl Cluster {
+    /// The controllers that a search for stalls leaves out, because their queues have items.
+    pub fn busy_controllers(&self) -> Vec<&'static str> {
+        self.managers.iter().flatten().flat_map(|manager| manager.busy_controllers()).collect()
+    }
+
     /// Whether an object is not yet as it should be.
     fn waits(&self, stored: &Stored) -> bool {
         let object = &stored.object;

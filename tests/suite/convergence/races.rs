@@ -1,0 +1,89 @@
+//! The rare races in `tests/races`, and the reduction that makes such a file of a failed seed.
+//! Seeds would not do: any change of the generator gives them another meaning.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::excuses::Excuse;
+use super::generator::Generated;
+use super::{Converged, Fault, run, simulate};
+use crate::runs::for_each;
+
+#[derive(Serialize, Deserialize)]
+struct Race {
+    /// Empty if the run must converge.
+    excuses: BTreeSet<Excuse>,
+    #[serde(flatten)]
+    generated: Generated,
+}
+
+/// What a smaller scenario must still show.
+fn symptom(result: &Result<Converged, Fault>) -> String {
+    match result {
+        Ok(converged) => format!("{:?}", converged.excuses),
+        Err(Fault::Broken(breach)) => breach.chars().take(20).collect(),
+        Err(Fault::Stuck(complaints)) => complaints[0].split(['-', ':']).take(1).collect(),
+        Err(Fault::Unexplained(harms)) => format!("no cause for {}", harms[0].object),
+    }
+}
+
+/// Removes as many items of a list as possible, in ever smaller pieces.
+fn reduce_list(generated: &mut Generated, list: &str, wanted: &str) {
+    // The steps after the busy time repair the cluster. Without them it would rightly stay broken.
+    let busy_until = generated.busy.1;
+    let may_go = |item: &Value| {
+        let at = item["at"].as_str().and_then(|at| at.strip_suffix("ms")?.parse::<u64>().ok());
+        list != "steps" || at.is_some_and(|at| at <= busy_until)
+    };
+    let removable =
+        |generated: &Generated| generated.scenario[list].as_array().unwrap().iter().take_while(|it| may_go(it)).count();
+    let mut piece = removable(generated).div_ceil(2);
+    while piece > 0 {
+        let mut end = removable(generated);
+        while end > 0 {
+            let start = end.saturating_sub(piece);
+            let mut smaller = generated.clone();
+            smaller.scenario[list].as_array_mut().unwrap().drain(start..end);
+            if symptom(&simulate(&smaller)) == wanted {
+                *generated = smaller;
+            }
+            end = start;
+        }
+        piece /= 2;
+    }
+}
+
+/// With `SIM_REDUCE`, writes the reduced race and its run into a folder beside the scenario's file.
+#[expect(clippy::disallowed_methods, reason = "the reduction takes minutes, so a variable asks for it")]
+pub fn reduce_if_wanted(generated: &Generated, file: &Path) {
+    if std::env::var_os("SIM_REDUCE").is_none() {
+        return;
+    }
+    let result = simulate(generated);
+    let mut generated = generated.clone();
+    for list in ["faults", "steps", "traffic"] {
+        reduce_list(&mut generated, list, &symptom(&result));
+    }
+    let folder = file.with_extension("");
+    let record = run(&generated).unwrap().0.finish();
+    clustersim_report::write_all(&record, &generated.scenario.to_string(), &folder, false).unwrap();
+    let race = Race { excuses: result.map(|converged| converged.excuses).unwrap_or_default(), generated };
+    fs::write(folder.join("race.json"), serde_json::to_string(&race).unwrap() + "\n").unwrap();
+}
+
+#[test]
+fn rare_races_have_causes_and_converge_or_have_their_excuse() {
+    let files = Vec::from_iter(fs::read_dir("tests/races").unwrap().map(|entry| entry.unwrap().path()));
+    let failures = for_each(&files, |file| {
+        let Race { excuses, generated } = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+        match simulate(&generated).map(|converged| converged.excuses) {
+            Ok(found) if found == excuses => String::new(),
+            other => format!("{}: {other:#?}\n", file.display()),
+        }
+    });
+    assert!(!files.is_empty() && failures.concat().is_empty(), "{}", failures.concat());
+}
