@@ -84,6 +84,7 @@ pub struct Scheduler {
     /// Assumed pods whose volumes are being bound.
     volumes: SortedMap<Key, binding::VolumesBinding>,
     outputs: Vec<SessionOutput<Token>>,
+    registration: registration::Registration,
     booted: bool,
 }
 
@@ -123,6 +124,7 @@ impl Scheduler {
             evicting: Map::default(),
             volumes: SortedMap::new(),
             outputs: Vec::new(),
+            registration: Default::default(),
             booted: false,
             config,
         }
@@ -207,6 +209,9 @@ impl Actor for Scheduler {
         let cause = out.cause();
         if let Input::Boot(boot) = input {
             self.incarnation = boot.incarnation;
+            if boot.incarnation == Incarnation::default().next() {
+                self.registration = registration::Registration::of(self.config.awaited_nodes);
+            }
             self.start(now, out);
         } else {
             match self.session.handle(now, input, out, &mut self.outputs) {
@@ -233,6 +238,7 @@ impl Actor for Scheduler {
             let timeout = self.config.leader.request_timeout();
             self.session.send_within(now, ELECTION_CLIENT, verb, timeout, Token::Elect, out);
         }
+        self.registration.expire(now);
         self.begin_cycle(out);
     }
 
@@ -240,7 +246,9 @@ impl Actor for Scheduler {
         if !self.booted {
             return Time::NEVER;
         }
-        self.session.deadline().min(self.elector.deadline()).min(self.queue.deadline()).min(self.volumes_deadline())
+        let of_requests = self.session.deadline().min(self.elector.deadline());
+        let of_registration = self.registration.holds_until().unwrap_or(Time::NEVER);
+        of_requests.min(self.queue.deadline()).min(self.volumes_deadline()).min(of_registration)
     }
 }
 
@@ -297,7 +305,7 @@ impl Scheduler {
 
     /// Starts the next scheduling cycle if none is running and a pod is waiting.
     fn begin_cycle(&mut self, out: &mut Outbox) {
-        let is_busy = self.cycle.is_some() || self.is_reporting_failure;
+        let is_busy = self.cycle.is_some() || self.is_reporting_failure || self.registration.holds_until().is_some();
         if is_busy || !self.booted || !self.session.is_synced() || !self.elector.is_leading() {
             return;
         }
@@ -473,6 +481,9 @@ impl Scheduler {
                     stored.as_ref().map(|stored| stored.object.clone())
                 };
                 let (old, new) = (node(&change.old), node(&change.new));
+                if let Some(node) = new.as_ref().and_then(|new| new.as_node()) {
+                    self.registration.node_changed(now, node);
+                }
                 let event =
                     match (old.as_ref().and_then(|old| old.as_node()), new.as_ref().and_then(|new| new.as_node())) {
                         (None, Some(new)) => ClusterEvent::NodeAdded(new),
@@ -644,5 +655,6 @@ fn may_help_pods(old: &Node, new: &Node) -> bool {
 mod binding;
 mod events;
 mod evicting;
+mod registration;
 #[cfg(test)]
 mod tests;

@@ -87,6 +87,10 @@ pub struct Config {
     /// The kinds that the API server serves. The scheduler watches those of them that it needs.
     /// kube-scheduler has no such setting.
     pub kinds: ServedKinds,
+    /// The number of nodes that must join a new cluster before its pods are placed. Default 0.
+    /// kube-scheduler has no such setting.
+    #[doc(hidden)]
+    pub awaited_nodes: usize,
 }
 
 /// Selects pods by namespace and a prefix of their names.
@@ -109,6 +113,7 @@ impl Default for Config {
             policy: None,
             explained: None,
             kinds: ServedKinds::default(),
+            awaited_nodes: 0,
         }
     }
 }

@@ -128,7 +128,7 @@ impl Measures {
                 self.standstills(model, workload, &facts);
             }
         }
-        self.requests(model, base);
+        self.requests(model, &facts, base);
         self.operations(report);
         self.bare_pods(model, &facts);
         self.containers(model, &facts);

@@ -13,6 +13,7 @@ mod control_plane;
 mod docker;
 mod gravity;
 mod hold_ups;
+mod installation;
 mod measures;
 mod pods;
 mod releases;
@@ -64,6 +65,8 @@ pub enum Doubt {
     HeldAtBoot(usize),
     /// The run ended while the pods of this workload were starting.
     Starting(Key),
+    /// The run ended while this many requests to a Service were overdue.
+    Unanswered(Key, usize),
     /// The run ended soon after this step began.
     UnderWay(UnfinishedStep),
     /// The run ended before the control plane could notice the fault with this position.
@@ -137,6 +140,7 @@ fn doubts(report: &Report, starting: Option<Key>) -> Vec<Doubt> {
         .position(|fault| hinders_new_pods.contains(&fault.variant) && model.end < fault.end(Time::NEVER));
     doubts.extend(dormant.map(Doubt::Dormant));
     doubts.extend(starting.map(Doubt::Starting));
+    doubts.extend(record.ending.unanswered.iter().map(|(service, open)| Doubt::Unanswered(service.clone(), *open)));
     doubts
 }
 

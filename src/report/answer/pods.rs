@@ -140,6 +140,32 @@ impl<'m> PodFacts<'m> {
         self.obstacles.get(owner).map_or(&[], Vec::as_slice)
     }
 
+    /// When the first installation of a workload was complete, unless it was held up.
+    pub fn installed_at(&self, workload: usize) -> Option<Time> {
+        let complete = super::installation::undisturbed_until(self.model, workload)?;
+        let mut obstacles =
+            self.obstacles(self.model.workloads[workload].key).iter().map(|it| &self.model.record.facts[*it]);
+        let was_hindered = obstacles.any(|it| it.at < complete && !matches!(it.fact.what, What::Unschedulable { .. }));
+        (!was_hindered).then_some(complete)
+    }
+
+    /// When the last workload behind a Service was installed, unless one was held up.
+    pub fn backends_installed_at(&self, service: &Key) -> Option<Time> {
+        let selector = &self.objects().get(service)?.as_service()?.spec.selector;
+        let mut last = None;
+        for (number, workload) in self.model.workloads.iter().enumerate() {
+            let labels = self.objects().get(workload.key).and_then(|object| object.pod_labels());
+            if workload.key.namespace() == service.namespace() && labels.is_some_and(|it| selects(selector, it)) {
+                // A workload that a later step brings was missing until then.
+                if self.model.pods_of(number).next()?.created > self.model.pods.first()?.created + SLOW {
+                    continue;
+                }
+                last = last.max(Some(self.installed_at(number)?));
+            }
+        }
+        last
+    }
+
     fn objects(&self) -> &SortedMap<Key, &'m Object> {
         self.objects
             .get_or_init(|| self.model.record.objects.iter().map(|object| (object.0.key(), &*object.0)).collect())
@@ -293,7 +319,9 @@ impl Measures {
             let wait = length(&shortage.spans[..shortage.spans.len() - shortage.loss().len()]);
             wait > if shortage.until.is_some() || is_starting { SLOW } else { BRIEF }
         };
-        let is_late = all.iter().any(starts_late);
+        let is_installation =
+            |shortage: &Shortage| shortage.until.is_some() && shortage.until <= facts.installed_at(workload);
+        let is_late = all.iter().any(|shortage| starts_late(shortage) && !is_installation(shortage));
         let counts_starts = is_late || base.is_some_and(|(_, was_late)| *was_late);
         let losses = Vec::from_iter(all.iter().flat_map(Shortage::loss).copied());
         let spans = if counts_starts { all.iter().flat_map(|it| &it.spans).copied().collect() } else { losses.clone() };

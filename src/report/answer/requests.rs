@@ -14,6 +14,7 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::record::advice::HarmKind;
 
 use super::measures::{BRIEF, Measure, Measures};
+use super::pods::PodFacts;
 use crate::origin::Origin;
 use HarmKind::*;
 
@@ -21,7 +22,7 @@ use HarmKind::*;
 const PAUSE: Duration = Duration::from_secs(10);
 
 impl Measures {
-    pub(super) fn requests(&mut self, model: &Model, base: Option<&Measures>) {
+    pub(super) fn requests(&mut self, model: &Model, pods: &PodFacts, base: Option<&Measures>) {
         let mut failures: Map<&Key, Vec<&Failed>> = Map::default();
         for failed in &model.failed_requests {
             failures.entry(failed.service).or_default().push(failed);
@@ -29,7 +30,7 @@ impl Measures {
         for Traffic { service, buckets } in &model.traffic {
             let (since, slow) = base
                 .and_then(|base| base.services.get(*service).copied())
-                .unwrap_or_else(|| yardsticks(model, buckets));
+                .unwrap_or_else(|| yardsticks(model, buckets, &|| pods.backends_installed_at(service)));
             let since = since.max(self.scope.since);
             let counted = &buckets[buckets.partition_point(|bucket| bucket.at <= since)..];
             let measure = self.count_of(FailedRequests, service, counted.iter().map(|it| f64::from(it.failed())).sum());
@@ -62,10 +63,16 @@ impl Measures {
 }
 
 /// The time from which the failures of a Service count, and from which an answer is slow.
-fn yardsticks(model: &Model, buckets: &[Bucket]) -> (Time, Duration) {
+fn yardsticks(model: &Model, buckets: &[Bucket], installed: &dyn Fn() -> Option<Time>) -> (Time, Duration) {
     // Requests before the first pods have started are no harm.
     let started = model.pods.first().map_or(model.start, |pod| pod.created) + SLOW;
-    let first = buckets.iter().find(|it| it.ok > 0).map(|it| it.at).filter(|at| *at <= started);
+    // A first answer may come much later, if requests are rare or slow.
+    let last_failure = buckets.iter().take_while(|it| it.ok == 0).filter(|it| it.failed() > 0).last();
+    let is_in_time = |at: &Time| {
+        let failed_until = last_failure.map_or(*at, |bucket| bucket.at);
+        *at <= started || installed().is_some_and(|installed| failed_until <= installed + PAUSE)
+    };
+    let first = buckets.iter().find(|it| it.ok > 0).map(|it| it.at).filter(is_in_time);
     let is_early = first.is_some_and(|first| buckets.iter().any(|it| it.at <= first && it.failed() > 0));
     let mut times = Vec::from_iter(buckets.iter().filter(|it| it.ok > 0).map(|it| it.p99));
     times.order();

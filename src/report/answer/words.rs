@@ -68,8 +68,9 @@ impl Answer {
             lines.extend(self.dips.first().map(|dip| format!("Smaller dip: {}", dip.sentence(report))));
         }
         let doubts = self.doubts.iter().skip(usize::from(self.verdict == Verdict::Unsure));
-        let telling =
-            doubts.filter(|doubt| !matches!(doubt, Doubt::Starting(_) | Doubt::Unnoticed(_) | Doubt::Dormant(_)));
+        let telling = doubts.filter(|doubt| {
+            !matches!(doubt, Doubt::Starting(_) | Doubt::Unnoticed(_) | Doubt::Dormant(_) | Doubt::Unanswered(..))
+        });
         lines.extend(telling.take(FEW).map(|doubt| format!("Unsure: {}", doubt.sentence(report))));
         lines
     }
@@ -164,6 +165,9 @@ impl Doubt {
             Doubt::UnderWay(step) => format!("the step \"{}\" is still under way: {}", step.description, step.reason),
             Doubt::Dormant(fault) => {
                 format!("a fault lasts that may hit the next pod: {}", record.scenario.faults[*fault].description)
+            }
+            Doubt::Unanswered(service, open) => {
+                format!("the run ended with {} to {} still waiting", count(*open, "request"), path_name(service))
             }
             Doubt::Starting(workload) => format!("pods of {} are still starting", path_name(workload)),
             Doubt::Unnoticed(fault) => {

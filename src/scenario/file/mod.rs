@@ -112,7 +112,7 @@ pub struct Scenario {
     #[serde(default)]
     pub workload: Vec<Workload>,
     /// When the workload is applied, counted from the start. Only with `"initial": "empty"`.
-    /// Default 0s.
+    /// Default: at once, but its pods are placed only when all nodes have joined.
     #[serde(default)]
     pub workload_at: Option<Span>,
     /// The state of the cluster at the start. Default empty.

@@ -355,6 +355,9 @@ impl Lowering<'_> {
         } else if plan.cloud.is_some() && plan.scheduler_alone.is_some() {
             self.error("cloud", "the scheduler alone has no cloud".to_owned(), |error| error);
         }
+        if scenario.workload_at.is_none() && plan.initial == plan::Initial::Empty && plan.imported.is_none() {
+            plan.timings.scheduler.awaited_nodes = plan.first_nodes().count();
+        }
         self.node_needs(cluster, &mut plan);
         plan.timings.kubelet.has_image_disk = images::can_fill_a_disk(&plan);
         plan.images.credentials = self.credentials(&plan, scenario.strict_references);

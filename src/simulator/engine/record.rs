@@ -149,6 +149,10 @@ pub struct Ending {
     /// The positions of the expectations with `eventually` that held only during the boot.
     #[doc(hidden)]
     pub held_at_boot: Vec<usize>,
+    /// The Services with open requests that were overdue, and the number of these.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<(Key, usize)>,
 }
 
 /// An object that was deleted, and still existed because of its finalizers.

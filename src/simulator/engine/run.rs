@@ -480,8 +480,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     /// Ends the requests that clients still wait for, because the run ends.
     pub fn end_requests(&mut self) {
         for client in self.actors.late_clients(self.now) {
-            let conn = self.actors.gives_up(Time::NEVER, client);
-            self.out.begin(conn.map_or(Cause::NONE, |conn| self.host.left_unanswered_by(self.now, client, conn)));
+            self.out.begin(Cause::NONE);
             self.actors.finish_client(self.now, client, &mut self.out);
             self.perform(client);
         }

@@ -145,6 +145,8 @@ pub struct ServiceClient {
     /// Whether new requests are left to [`ServiceClient::count`].
     is_counted: bool,
     last_failure: Option<Time>,
+    /// The longest time that an answer has taken.
+    slowest: Duration,
 }
 
 impl ServiceClient {
@@ -158,6 +160,7 @@ impl ServiceClient {
             buckets: SortedMap::new(),
             is_counted: false,
             last_failure: None,
+            slowest: Duration::ZERO,
         }
     }
 
@@ -187,6 +190,7 @@ impl ServiceClient {
         let bucket = self.bucket(began);
         bucket.ok += 1;
         bucket.latencies.push(ended.since(began));
+        self.slowest = self.slowest.max(ended.since(began));
         self.schedule.ended(ended);
     }
 
@@ -223,13 +227,19 @@ impl ServiceClient {
         self.requester.open().any(|request| request.began + BUCKET <= now)
     }
 
-    /// The run ends. Requests that have waited for more than a second count as timed out.
+    /// The open requests that are being repeated, or have waited much longer than any answer took.
+    pub fn overdue_requests(&self, now: Time) -> usize {
+        let patience =
+            |request: &requester::Request| if request.has_failed() { BUCKET } else { BUCKET + self.slowest * 2 };
+        self.requester.open().filter(|request| request.began + patience(request) <= now).count()
+    }
+
+    /// The run ends. Open requests have neither failed nor succeeded, so they are not counted.
     pub fn finish(&mut self, now: Time, out: &mut Outbox) {
-        let (open, trouble) = self.requester.abandon();
-        let cause = out.cause().or(trouble);
-        for request in open.into_iter().filter(|request| request.began + BUCKET <= now) {
-            self.bucket(request.began).failed(cause, Failure::Timeout);
+        for request in self.requester.abandon().into_iter().filter(|request| request.began + BUCKET <= now) {
+            self.bucket(request.began).sent -= 1;
         }
+        self.buckets.retain(|_, bucket| bucket.sent > 0);
         self.flush(now, out);
     }
 

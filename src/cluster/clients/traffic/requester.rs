@@ -39,6 +39,13 @@ pub struct Request {
     pub tag: u64,
 }
 
+impl Request {
+    /// Whether an earlier attempt has failed.
+    pub fn has_failed(&self) -> bool {
+        self.attempts > 1
+    }
+}
+
 /// How the last attempt of a request has failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
@@ -222,12 +229,12 @@ impl Requester {
         self.troubled > 0
     }
 
-    /// Forgets all open requests. Returns them, and why the repeated ones had failed.
-    pub fn abandon(&mut self) -> (Vec<Request>, Cause) {
+    /// Forgets all open requests. Returns them.
+    pub fn abandon(&mut self) -> Vec<Request> {
         let open = self.open().copied().collect();
         self.in_flight.clear();
         self.repeated.clear();
-        (open, self.trouble)
+        open
     }
 
     fn attempt(&mut self, now: Time, mut request: Request, sockets: &mut dyn Sockets) {

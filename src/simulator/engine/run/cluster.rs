@@ -268,6 +268,17 @@ impl Cluster {
         sources.flat_map(|source| source.from.iter().map(|_| source.service.clone())).collect()
     }
 
+    /// The Services whose clients have overdue requests, and the number of these.
+    pub fn overdue_requests(&self, now: Time) -> Vec<(Key, usize)> {
+        let mut found = Vec::new();
+        for (service, client) in self.traffic_services().iter().zip(&self.clients) {
+            if let Some(overdue @ 1..) = client.as_ref().map(|client| client.overdue_requests(now)) {
+                found.push((service.clone(), overdue));
+            }
+        }
+        found
+    }
+
     /// Runs the final consistency check and decides the remaining expectations.
     pub fn finish(&mut self, end: Time, recorder: &mut Recorder) -> Vec<Verdict> {
         if recorder.violations.is_empty() {

@@ -109,6 +109,9 @@ impl Run {
     ///
     /// All copies share the usage that such commands cause later. So only one may go on at a time,
     /// and no further copy is made once one has caused any.
+    // The caller's crate compiles an inline function. Optimising the clones of all actors here
+    // would take a fifth of this crate's build.
+    #[inline]
     pub fn fork(&self) -> Option<Run> {
         let host = &self.engine.host;
         let is_plain = self.plan.served.is_none() && self.beside.is_none() && self.plan.faults.is_empty();
@@ -187,6 +190,7 @@ impl Run {
     pub(super) fn finish_at(self, now: Time) -> Record {
         let Run { plan, mut engine, adapter, beside, .. } = self;
         engine.check_stalls();
+        let unanswered = engine.actors.overdue_requests(now);
         engine.end_requests();
         let held_at_boot = engine.actors.expectations.held_at_boot();
         let expectations = engine.actors.finish(now, &mut engine.recorder);
@@ -197,6 +201,7 @@ impl Run {
         failed_steps.extend(failed_pushes(&images));
         let events = engine.recorder.event_objects.all();
         let mut ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events);
+        ending.unanswered = unanswered;
         ending.overloads = engine.host.overloads.values().cloned().collect();
         (ending.throttles, ending.held_at_boot) = (engine.actors.throttles(), held_at_boot);
         let whereabouts = engine.whereabouts();
