@@ -3,21 +3,24 @@
 use std::sync::OnceLock;
 
 use clap::Args;
+use clustersim_manifest::{Concern, Warning};
 use clustersim_objects::imported::REDACTED;
 use clustersim_scenario::loss::Loss;
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source};
+use clustersim_whatif::change::assumed::nodes_beyond_default;
 use serde_json::{Value, json};
 
 /// The cluster on which manifests run, and what happens to it.
 #[derive(Args, Clone, Default)]
 #[command(next_help_heading = "Kubernetes manifests")]
 pub struct PlainOptions {
-    /// The number of nodes, which are spread over the zones a, b and c. Default 3.
+    /// The number of nodes, which are spread over the zones a, b and c. Default 3, or as many as
+    /// the manifests need.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     nodes: Option<u64>,
     /// The resources of each node: cpu=8,memory=32Gi,nvidia.com/gpu=1. Default
-    /// cpu=4,memory=16Gi,pods=110.
+    /// cpu=4,memory=16Gi,pods=110. Without this and --nodes, the nodes grow with the manifests.
     #[arg(long, value_name = "RESOURCES", value_parser = node_size)]
     node_size: Option<Value>,
     /// Apply the manifests to this cluster instead: a dump or a scenario.
@@ -110,10 +113,42 @@ impl PlainOptions {
             target,
             losses: &self.lose,
         };
-        if self.has_controllers && !self.kinds.is_given() {
-            return Ok(Box::new(move |sets| plain.load(&self.graph.before(sets))));
+        let load = move |plain: &Plain, sets: &[String]| {
+            if self.has_controllers && !self.kinds.is_given() {
+                plain.load(&self.graph.before(sets))
+            } else {
+                super::input::custom_kinds::load(plain, &kinds, &self.graph.before(sets))
+            }
+        };
+        let mut of_labels = Vec::new();
+        let Some(nodes) = self.fitting_cluster(&plain, &load, &mut of_labels) else {
+            return Ok(Box::new(move |sets| load(&plain, sets)));
+        };
+        let plain = Plain { target: Target::Groups(nodes), ..plain };
+        Ok(Box::new(move |sets| {
+            let mut loaded = load(&plain, sets)?;
+            let of_room = super::input::cluster::assumed_nodes(&loaded.plan);
+            for message in std::iter::once(of_room).chain(of_labels.iter().cloned()) {
+                let (file, path) = (named.to_owned(), String::new());
+                loaded.assumptions.push(Warning { concern: Concern::Other, file, place: None, path, message });
+            }
+            Ok(loaded)
+        }))
+    }
+
+    /// The nodes that the manifests need, if the user has stated none and the default won't do.
+    fn fitting_cluster(
+        &self,
+        plain: &Plain,
+        load: &impl Fn(&Plain, &[String]) -> Result<Loaded, Vec<InputError>>,
+        assumptions: &mut Vec<String>,
+    ) -> Option<Value> {
+        if self.nodes.is_some() || self.node_size.is_some() || self.cluster.is_some() {
+            return None;
         }
-        Ok(Box::new(move |sets| super::input::custom_kinds::load(&plain, &kinds, &self.graph.before(sets))))
+        let trial = Plain { target: Target::Nodes { count: 3, size: json!({}) }, losses: &[], ..*plain };
+        let objects = Vec::from_iter(load(&trial, &[]).ok()?.plan.manifests().cloned().map(std::sync::Arc::new));
+        nodes_beyond_default(&objects, !self.lose.is_empty(), assumptions)
     }
 
     /// Like [`PlainOptions::load`], but also reads a dump. Without a name, the cluster is empty.

@@ -30,7 +30,7 @@ Then searches between the last two numbers for the smallest one. A number counts
 seeds.
 
 The nodes of a dump form pools, by the provider's labels or else by size, labels and taints. New nodes are copies, \
-spread over the zones of their pool. Plain manifests start with three nodes, as with sim run.
+spread over the zones of their pool. Plain manifests start with three nodes.
 
 If an expectation fails although everything fits, the search goes on, up to four times the nodes. If more nodes don't \
 help, it tries other changes: servers that sleep before they end (preStop), and one more replica where a \

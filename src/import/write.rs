@@ -27,7 +27,7 @@ pub fn scenario(state: &ImportState, settings: ScenarioSettings, syntax: Syntax)
     // A dump doesn't show where the control plane runs, so no lost zone may hit it.
     let cluster = json!({
         "kubernetesVersion": release(state),
-        "controlPlane": { "zones": ["control-plane"] },
+        "controlPlane": { "zones": [clustersim_scenario::plain::CONTROL_PLANE_ZONE] },
         "images": { "list": settings.images },
     });
     let head = [

@@ -25,6 +25,9 @@ const PATIENCE: Duration = Duration::from_secs(600);
 /// The time of a loss without `@TIME`.
 const LOSE_AT: Duration = Duration::from_secs(180);
 
+/// The zone of a control plane that the input does not describe.
+pub const CONTROL_PLANE_ZONE: &str = "control-plane";
+
 /// The cluster on which manifests run.
 pub enum Target {
     /// Empty nodes in three zones. `size` has the fields of a node group's `capacity`.
@@ -173,6 +176,8 @@ impl Plain<'_> {
         };
         if let Some(nodes) = nodes {
             scenario["cluster"] = nodes;
+            // Manifests say nothing about a control plane, so the loss of a zone must not hit ours.
+            scenario["cluster"]["controlPlane"] = json!({ "zones": [CONTROL_PLANE_ZONE] });
             scenario["workloadAt"] = format_duration(APPLY_AT).into();
             scenario["workload"] = entries.into();
         } else if let Some(cluster) = cluster {
@@ -268,9 +273,21 @@ fn set_namespace(files: &mut [ManifestFile], namespace: &str) {
 /// An error if a file has Nodes. Applying them would give them no machines.
 fn refuse_dump(file: &ManifestFile) -> Result<(), InputError> {
     let is_node = |item: &&Node| text(item, "apiVersion") == "v1" && ["Node", "NodeList"].contains(&text(item, "kind"));
-    let Some(node) = file.documents.iter().chain(file.objects()).find(is_node) else { return Ok(()) };
+    let Some(node) = file.documents.iter().chain(file.objects()).find(is_node) else {
+        return refuse_running_pods(file);
+    };
     let message = "this is the dump of a cluster, since it has nodes: sim import and sim whatif read it".to_owned();
     Err(InputError::new(&file.shown, node.place, "", message))
+}
+
+/// An error if a file has pods that their controllers have created on the nodes of a real cluster.
+fn refuse_running_pods(file: &ManifestFile) -> Result<(), InputError> {
+    let fields = ["metadata.uid", "metadata.ownerReferences", "spec.nodeName", "status"];
+    let is_running = |item: &&Node| text(item, "kind") == "Pod" && fields.iter().all(|field| item.at(field).is_some());
+    let Some(pod) = file.objects().find(is_running) else { return Ok(()) };
+    let message = "this is the dump of a cluster, since it has running pods, but it has no nodes".to_owned();
+    let expected = "the output of `kubectl get nodes -o yaml` in the same file or folder, or manifests without pods";
+    Err(InputError::new(&file.shown, pod.place, "", message).expecting(expected))
 }
 
 /// A time after all steps of a cluster's own scenario, and after the start of its workload.
@@ -428,7 +445,7 @@ fn has_flaw(object: &Object) -> bool {
     duties(spec).any(|(container, duty)| Script::of_template(spec, container).flaw(duty).is_some())
 }
 
-/// How long the plain commands of a workload take until it is available, complete or failed.
+/// How long the commands and probes of a workload take until it is available, complete or failed.
 fn known_work(object: &Object) -> Option<Duration> {
     const LONGEST: Duration = Duration::from_secs(6 * 3600);
     let spec = object.pod_spec().filter(|_| object.kind() != Kind::CronJob)?;
@@ -437,11 +454,31 @@ fn known_work(object: &Object) -> Option<Duration> {
     let last = spec.containers.iter().filter(|_| must_end).filter_map(takes).max();
     let initial = spec.init_containers.iter().filter(|it| !it.is_sidecar()).filter_map(takes);
     let one = initial.fold(last.unwrap_or_default(), |sum, takes| sum + takes);
-    let Some(job) = object.as_job().map(|job| &job.spec) else { return Some(one.min(LONGEST)) };
+    let Some(job) = object.as_job().map(|job| &job.spec) else {
+        let is_ordered =
+            object.as_stateful_set().is_some_and(|set| set.spec.pod_management_policy == Default::default());
+        let rounds = if is_ordered { object.pods().min(LONGEST.as_secs()) } else { 1 };
+        // The usual patience covers the probes of most workloads.
+        let waits = (declared_wait(object).min(LONGEST) * rounds).saturating_sub(PATIENCE.scale(1, 2));
+        return Some((one.min(LONGEST) * rounds + waits).min(LONGEST));
+    };
     let rounds = job.completions.unwrap_or(1).div_ceil(job.parallelism.unwrap_or(1).max(1));
     // The Job controller waits at most ten minutes before a retry.
     let retries = if has_flaw(object) { job.backoff_limit.unwrap_or(6) } else { 0 };
     Some((one * rounds + (one + Duration::from_secs(600)) * retries).min(LONGEST))
+}
+
+/// How long a pod may take to become available, if it passes its first probes.
+fn declared_wait(object: &Object) -> Duration {
+    /// For the volumes, the sandbox and the image.
+    const START_SECONDS: u64 = 10;
+    let containers = object.pod_spec().into_iter().flat_map(|spec| spec.init_containers.iter().chain(&spec.containers));
+    let mut seconds = START_SECONDS + object.workload().map_or(0, |workload| workload.min_ready_seconds);
+    for probe in containers.flat_map(|it| it.startup_probe.iter().chain(&it.readiness_probe)) {
+        let checks = probe.period_seconds.unwrap_or(10).saturating_mul(probe.success_threshold.unwrap_or(1));
+        seconds = seconds.saturating_add(checks).saturating_add(probe.initial_delay_seconds.unwrap_or(0));
+    }
+    Duration::from_secs(seconds.min(u32::MAX.into()))
 }
 
 /// Whether the first of several documents is a manifest. The rest of a long file needs no parsing

@@ -258,7 +258,8 @@ fn the_request_of_a_client_is_a_cause() {
 #[test]
 fn whatif_names_the_healthy_nodes_that_the_control_plane_did_not_hear() {
     let answer = |seed: u64| {
-        let line = format!("whatif three-zones.yaml --nodes 6 --lose zone/a --no-output --seed {seed}");
+        let zones = r#"cluster.controlPlane.zones=["a","b","c"]"#;
+        let line = format!("whatif three-zones.yaml --nodes 6 --set {zones} --lose zone/a --no-output --seed {seed}");
         printed(&sim("tests/whatif", &Vec::from_iter(line.split(' ')))).to_owned()
     };
     // Two zones are left, so only nodes that go unheard can leave the Service without endpoints.

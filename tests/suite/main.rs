@@ -79,6 +79,7 @@ mod serve;
 mod shortages;
 mod since;
 mod sizing;
+mod sound;
 mod speed;
 mod stand_ins;
 mod start_ups;

@@ -34,7 +34,9 @@ fn expect(line: &str, verdict: &str, words: &[&str]) -> Value {
 
 #[test]
 fn plain_manifests_get_the_cluster_of_sim_run() {
-    expect("plain.yaml --until 1m --drain worker-1", "harm", &["stays at 4 of 6 pods", "3 nodes with 4 CPUs and 16Gi"]);
+    expect("plain.yaml --drain worker-1", "noHarmFound", &["3 nodes with 8 CPUs and 16Gi"]);
+    let stated = "plain.yaml --nodes 3 --until 1m --drain worker-1";
+    expect(stated, "harm", &["stays at 4 of 6 pods", "3 nodes with 4 CPUs and 16Gi"]);
     expect("plain.yaml --node-size cpu=8 -n shop --drain worker-1", "noHarmFound", &["shop/web", "8 CPUs"]);
     let piped = Command::new(SIM)
         .args(["whatif", "-", "--nodes=4", "--drain=worker-1", "--seed=1", "--no-output"])
@@ -60,17 +62,17 @@ fn unread_manifests_and_dumps_without_nodes_do_not_pass() {
 
 #[test]
 fn added_nodes_join_after_the_delay_and_in_their_turn() {
-    let line = "plain.yaml --add-nodes 1 --provisioning-delay 6m --drain worker-1";
+    let line = "plain.yaml --nodes 3 --add-nodes 1 --provisioning-delay 6m --drain worker-1";
     let answer = expect(line, "noHarmFound", &["1 node added: worker-new-1"]);
     assert!((360..420).contains(&answer["seeds"][0]["tookSeconds"].as_u64().unwrap()), "{answer:#}");
-    let moved = "plain.yaml --add-nodes worker=2 --node-size cpu=6 --drain worker";
+    let moved = "plain.yaml --nodes 3 --add-nodes worker=2 --node-size cpu=6 --drain worker";
     assert_eq!(expect(moved, "noHarmFound", &["6 CPUs", "zones a and b"]), ask(moved));
-    expect("plain.yaml --lose zone/b@0s --add-nodes 2 --until 2m", "harm", &["in the zones a and c"]);
+    expect("plain.yaml --nodes 3 --lose zone/b@0s --add-nodes 2 --until 2m", "harm", &["in the zones a and c"]);
 }
 
 #[test]
 fn smaller_successors_leave_pods_without_a_node() {
-    let replace = "plain.yaml --replace-nodes worker --provisioning-delay 1s --until 2m --node-size";
+    let replace = "plain.yaml --nodes 3 --replace-nodes worker --provisioning-delay 1s --until 2m --node-size";
     expect(&format!("{replace} cpu=2"), "harm", &["stays at 3 of 6 pods", "2 CPUs"]);
     expect(&format!("{replace} cpu=3"), "noHarmFound", &["3 nodes replaced"]);
 }
@@ -78,13 +80,13 @@ fn smaller_successors_leave_pods_without_a_node() {
 #[test]
 fn a_cordon_or_taint_that_leaves_later_pods_without_a_node_is_harm() {
     expect("small.yaml --cordon worker-1", "noHarmFound", &["1 node cordoned"]);
-    expect("plain.yaml --cordon worker-1", "harm", &["will have no node for 2 of its 6 pods"]);
+    expect("plain.yaml --nodes 3 --cordon worker-1", "harm", &["will have no node for 2 of its 6 pods"]);
     let answer = expect("plain.yaml --nodes 5 --taint worker-3=team=a:NoSchedule", "harm", &["the next pod of"]);
     assert_eq!(answer["harmed"], json!(["default/report"]));
     let all = "small.yaml --taint pool=general=team:NoSchedule";
     expect(all, "harm", &["taint pool=general with team:NoSchedule", "3 of its 3 pods"]);
     expect(&format!("{all} --taint worker-1=team-"), "noHarmFound", &["a taint removed: worker-1"]);
-    expect("plain.yaml --cordon worker-1 --uncordon worker-1", "noHarmFound", &[]);
+    expect("plain.yaml --nodes 3 --cordon worker-1 --uncordon worker-1", "noHarmFound", &[]);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use clustersim_scenario::custom_kinds::{CustomKinds, name_stand_ins};
 use clustersim_scenario::manifest_files::{self, ManifestFile, Skip, Skipped};
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source, warnings};
-use clustersim_simulator::engine::plan::Action;
+use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_whatif::change::assumed::{self, Assumed, Demands};
 use clustersim_whatif::change::experiment::{Gap, Manifests};
 use clustersim_whatif::change::input::{Input, warning_without_value};
@@ -130,12 +130,7 @@ impl Wanted<'_> {
             )?,
         };
         name_stand_ins(&mut loaded);
-        let nodes: Vec<_> = loaded.plan.first_nodes().collect();
-        let mut assumptions = vec![format!(
-            "the manifests start on an empty cluster of {} with {} (--nodes, --node-size)",
-            count(nodes.len(), "node"),
-            sizes_and_zones(&loaded.plan, &nodes)
-        )];
+        let mut assumptions = vec![assumed_nodes(&loaded.plan)];
         assumptions.extend(loaded.assumptions.drain(..).map(|assumption| assumption.message));
         assumptions.extend(assumed);
         let grows = self.demands.is_some_and(|it| it.grows) && self.nodes.is_none() && self.node_size.is_none();
@@ -177,4 +172,14 @@ impl Wanted<'_> {
         }
         gaps
     }
+}
+
+/// The assumption about the nodes that manifests get.
+pub fn assumed_nodes(plan: &Plan) -> String {
+    let nodes: Vec<_> = plan.first_nodes().collect();
+    format!(
+        "the manifests start on an empty cluster of {} with {} (--nodes, --node-size)",
+        count(nodes.len(), "node"),
+        sizes_and_zones(plan, &nodes)
+    )
 }

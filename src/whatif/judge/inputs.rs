@@ -12,9 +12,6 @@ use crate::run::ObservedRun;
 
 pub const NO_DUMP: &str = "without a dump, it is not known whether the cluster has what the change adds";
 
-/// A request of this size is a mistaken unit on nearly all clusters: 100 cores, or 500Gi.
-const ABSURD: [(&str, i64); 2] = [("cpu", 100), ("memory", 500 << 30)];
-
 /// Gives each finding the place of a manifest. Those of changed objects come first.
 pub fn locate(run: &ObservedRun, found: &mut [Finding]) {
     let inputs = &run.experiment.inputs;
@@ -48,8 +45,7 @@ pub fn lacks_dump(run: &ObservedRun) -> bool {
 /// Whether the real cluster may have what a Pending pod lacks in the assumed one.
 pub fn may_exist(run: &ObservedRun, pod: &Pod, obstacle: &Obstacle) -> bool {
     let Some(manifests) = run.experiment.question.manifests.as_ref().filter(|_| lacks_dump(run)) else { return false };
-    let requests = pod.spec.requests();
-    let is_absurd = ABSURD.iter().any(|(name, most)| requests.get(*name).is_some_and(|it| it.value() >= *most));
+    let is_absurd = crate::change::assumed::has_absurd_request(&pod.spec);
     let may_have_room = manifests.grows && !is_absurd;
     let is_unknown = |kind: Kind, namespace: &str, name: &str| run.old(&Key::new(kind, namespace, name)).is_none();
     let may_differ = |reason: &Unfit| match reason {

@@ -17,6 +17,7 @@ use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_scenario::plain::missing_classes;
 use serde_json::{Value, json};
 
+pub use self::nodes::{has_absurd_request, nodes_beyond_default};
 use super::arrival::set_in_metadata;
 use super::input::{Document, Faults, Input};
 
@@ -29,7 +30,8 @@ pub struct Demands<'a> {
     /// The number of nodes and their `capacity`, as far as the user has stated them.
     pub nodes: Option<u64>,
     pub node_size: Option<&'a Value>,
-    /// Whether the nodes grow with the manifests. A question about nodes is one about room.
+    /// Whether the nodes grow with the manifests even if the user has stated their number or size.
+    /// A question about such nodes is one about their room.
     pub grows: bool,
 }
 

@@ -32,6 +32,15 @@ struct Group {
 }
 
 impl Group {
+    fn is_default_host(&self) -> bool {
+        self.labels.get(HOSTNAME).is_some_and(|host| host.starts_with("worker-"))
+    }
+
+    /// Whether its specs name a host or a zone of the default cluster, and so need no more nodes.
+    fn is_part_of_default(&self) -> bool {
+        self.is_default_host() || self.labels.get(ZONE).is_some_and(|zone| ["a", "b", "c"].contains(&zone.as_str()))
+    }
+
     /// Adds the labels for a spec, unless that would exclude it or an earlier one.
     fn admit(&mut self, spec: &PodSpec, wanted: &Labels) -> bool {
         let is_place = |key: &str| key == ZONE || key == HOSTNAME;
@@ -117,6 +126,14 @@ fn pods(object: &Object, all: &[Arc<Object>]) -> u64 {
 
 /// How many hosts or zones the pods need that exclude each other, with one more for a roll-out.
 fn domains(all: &[Arc<Object>], key: &str) -> u64 {
+    domains_with_spares(all, key, 1).max(3)
+}
+
+fn excluding_each_other(all: &[Arc<Object>], key: &str) -> u64 {
+    domains_with_spares(all, key, 0)
+}
+
+fn domains_with_spares(all: &[Arc<Object>], key: &str, spares: u64) -> u64 {
     let workloads = || all.iter().filter(|it| it.pod_spec().is_some() && it.kind() != Kind::DaemonSet);
     let has_host_port = |object: &Object| {
         let mut ports = object.pod_spec().into_iter().flat_map(|spec| &spec.containers).flat_map(|it| &it.ports);
@@ -130,11 +147,11 @@ fn domains(all: &[Arc<Object>], key: &str) -> u64 {
             (key == HOSTNAME && has_host_port(object) && has_host_port(other))
                 || selectors.into_iter().any(|it| other.pod_labels().is_some_and(|labels| it.matches(labels)))
         };
-        let apart = workloads().filter(excludes).map(|it| pods(it, all)).fold(1, u64::saturating_add);
+        let apart = workloads().filter(excludes).map(|it| pods(it, all)).fold(spares, u64::saturating_add);
         let spread = spec.topology_spread_constraints.iter().filter(|it| it.topology_key == *key);
         Some(spread.filter_map(|it| u64::try_from(it.min_domains?).ok()).fold(apart, u64::max))
     };
-    workloads().filter_map(needed).fold(3, u64::max).min(MOST_NODES)
+    workloads().filter_map(needed).fold(0, u64::max).min(MOST_NODES)
 }
 
 /// The default size, doubled until `nodes` nodes hold all pods twice, and each the largest one.
@@ -171,13 +188,71 @@ fn capacity(all: &[Arc<Object>], nodes: u64, grows: bool) -> Value {
     capacity
 }
 
-/// The field `cluster.nodes` of a scenario. The first group has the name and zones of `sim run`.
-pub fn groups(all: &[Arc<Object>], demands: Demands, assumptions: &mut Vec<String>) -> Value {
-    let (mut groups, mut topologies) = (vec![Group::default()], SortedSet::new());
+fn nodes_for_pods(all: &[Arc<Object>]) -> u64 {
+    let all_pods = all.iter().filter(|it| it.pod_spec().is_some()).map(|it| pods(it, all)).fold(0, u64::saturating_add);
+    all_pods.div_ceil(PODS_PER_NODE).min(MOST_NODES)
+}
+
+fn zone(number: u64) -> String {
+    if number < 26 { char::from(b'a' + number as u8).to_string() } else { format!("z{number}") }
+}
+
+/// Equal nodes, which are spread over zones in turn.
+struct Room {
+    count: u64,
+    zones: u64,
+    /// The field `capacity` of a node group.
+    size: Value,
+}
+
+impl Room {
+    /// The nodes for manifests whose user has stated none. A lack of room would be our choice, and
+    /// no flaw of the manifests. With `loses_nodes`, each pod has a place to move to.
+    fn for_manifests(all: &[Arc<Object>], loses_nodes: bool) -> Room {
+        // No cluster has room for a request with a mistaken unit.
+        let is_plausible = |object: &&Arc<Object>| object.pod_spec().is_none_or(|spec| !has_absurd_request(spec));
+        let all = &Vec::from_iter(all.iter().filter(is_plausible).cloned());
+        let [in_own_zones, on_own_hosts] = [ZONE, HOSTNAME].map(|key| excluding_each_other(all, key));
+        let zones = in_own_zones.max(3);
+        let mut per_zone = on_own_hosts.max(nodes_for_pods(all)).div_ceil(zones).max(1);
+        if loses_nodes {
+            per_zone = per_zone.max(on_own_hosts.div_ceil(zones - 1));
+            // A pod with a zonal volume can only move within its zone.
+            if in_own_zones >= zones || all.iter().any(|object| has_claims(object)) {
+                per_zone = per_zone.max(on_own_hosts.div_ceil(zones).max(1) + 1);
+            }
+        }
+        let count = (zones * per_zone).min(MOST_NODES);
+        Room { count, zones, size: capacity(all, count, true) }
+    }
+
+    fn is_default(&self) -> bool {
+        let is_larger = |(_, field, usual): &(&str, &str, i64)| {
+            self.size[field].as_str().and_then(Quantity::parse).is_some_and(|size| size.milli_value() > *usual)
+        };
+        self.count == 3 && !SIZE.iter().any(is_larger) && self.size["extended"].is_null()
+    }
+}
+
+/// Whether a request is a mistaken unit on nearly all clusters: 100 cores, or 500Gi.
+pub fn has_absurd_request(spec: &PodSpec) -> bool {
+    let mut spec = spec.clone();
+    spec.set_defaults(true);
+    let requests = spec.requests();
+    [("cpu", 100), ("memory", 500 << 30)]
+        .iter()
+        .any(|(name, most)| requests.get(*name).is_some_and(|it| it.value() >= *most))
+}
+
+fn has_claims(object: &Object) -> bool {
+    object.kind() == Kind::PersistentVolumeClaim
+        || object.as_stateful_set().is_some_and(|set| !set.spec.volume_claim_templates.is_empty())
+}
+
+/// The groups that satisfy all selectors. The first one has no fixed zone or host.
+fn selected_groups(all: &[Arc<Object>]) -> Vec<Group> {
+    let mut groups = vec![Group::default()];
     for spec in all.iter().filter_map(|object| placement(object)) {
-        topologies.extend(spec.topology_spread_constraints.iter().map(|it| it.topology_key.clone()));
-        let near = spec.affinity.iter().flat_map(|it| &it.pod_affinity).flat_map(|it| &it.required);
-        topologies.extend(near.map(|term| term.topology_key.clone()));
         for wanted in wanted_labels(&spec).into_iter().filter(is_possible) {
             // There is only one node of a name.
             let is_taken =
@@ -187,27 +262,62 @@ pub fn groups(all: &[Arc<Object>], demands: Demands, assumptions: &mut Vec<Strin
             }
         }
     }
-    // Further nodes would be further room.
-    groups.truncate(if demands.grows { usize::MAX } else { 1 });
-    let is_host = |group: &Group| group.labels.get(HOSTNAME).is_some_and(|host| host.starts_with("worker-"));
-    let first = if groups.iter().any(is_host) { "pool0" } else { "worker" };
+    groups
+}
+
+/// The field `cluster.nodes` for manifests whose user has stated no nodes. `None` if three nodes of
+/// the default size and without labels will do.
+pub fn nodes_beyond_default(all: &[Arc<Object>], loses_nodes: bool, assumptions: &mut Vec<String>) -> Option<Value> {
+    let mut groups = selected_groups(all);
+    groups.retain(|group| !group.is_part_of_default());
+    let room = Room::for_manifests(all, loses_nodes);
+    let is_default = room.is_default() && own_labels(&groups).is_empty();
+    (!is_default).then(|| describe(all, groups, room, assumptions))
+}
+
+/// The field `cluster.nodes` of a scenario. The first group has the name and zones of `sim run`.
+pub fn groups(all: &[Arc<Object>], demands: Demands, assumptions: &mut Vec<String>) -> Value {
+    let mut groups = selected_groups(all);
+    let mut room = if demands.grows {
+        let has_single = groups.iter().any(|group| group.labels.contains_key(HOSTNAME));
+        let zones = domains(all, ZONE);
+        let count = demands.nodes.unwrap_or(domains(all, HOSTNAME).max(zones).max(nodes_for_pods(all)));
+        Room { count, zones, size: capacity(all, if has_single { 1 } else { count }, true) }
+    } else if demands.nodes.is_some() || demands.node_size.is_some() {
+        // Further nodes would be further room.
+        groups.truncate(1);
+        let count = demands.nodes.unwrap_or(3);
+        Room { count, zones: 3, size: capacity(all, count, false) }
+    } else {
+        groups.retain(|group| !group.is_part_of_default());
+        Room::for_manifests(all, true)
+    };
+    for (field, value) in demands.node_size.and_then(Value::as_object).into_iter().flatten() {
+        room.size[field] = value.clone();
+    }
+    describe(all, groups, room, assumptions)
+}
+
+/// The labels that not every node has anyway, as `key=value`.
+fn own_labels(groups: &[Group]) -> SortedSet<String> {
     let labels = groups.iter().flat_map(|group| &group.labels);
     let labels = labels.filter(|(key, value)| !PLATFORM.contains(&(key.as_str(), value.as_str())));
-    let labels: SortedSet<String> = labels.map(|(key, value)| format!("{key}={value}")).collect();
+    labels.map(|(key, value)| format!("{key}={value}")).collect()
+}
+
+fn describe(all: &[Arc<Object>], groups: Vec<Group>, room: Room, assumptions: &mut Vec<String>) -> Value {
+    let Room { count, zones, size } = room;
+    let mut topologies = SortedSet::new();
+    for spec in all.iter().filter_map(|object| placement(object)) {
+        topologies.extend(spec.topology_spread_constraints.iter().map(|it| it.topology_key.clone()));
+        let near = spec.affinity.iter().flat_map(|it| &it.pod_affinity).flat_map(|it| &it.required);
+        topologies.extend(near.map(|term| term.topology_key.clone()));
+    }
+    let first = if groups.iter().any(Group::is_default_host) { "pool0" } else { "worker" };
+    let labels = own_labels(&groups);
     if !labels.is_empty() {
         assumptions.push(format!("nodes have the labels that the manifests select: {}", some_of(labels.into_iter())));
     }
-    let zones = if demands.grows { domains(all, ZONE) } else { 3 };
-    let all_pods = all.iter().filter(|it| it.pod_spec().is_some()).map(|it| pods(it, all)).fold(0, u64::saturating_add);
-    let grown = domains(all, HOSTNAME).max(zones).max(all_pods.div_ceil(PODS_PER_NODE).min(MOST_NODES));
-    let count = demands.nodes.unwrap_or(if demands.grows { grown } else { 3 });
-    let has_single = groups.iter().any(|group| group.labels.contains_key(HOSTNAME));
-    let mut size = capacity(all, if has_single { 1 } else { count }, demands.grows);
-    for (field, value) in demands.node_size.and_then(Value::as_object).into_iter().flatten() {
-        size[field] = value.clone();
-    }
-    let zone =
-        |number: u64| if number < 26 { char::from(b'a' + number as u8).to_string() } else { format!("z{number}") };
     let group = |(number, Group { mut labels, .. }): (usize, Group)| {
         let zones: Vec<String> =
             labels.remove(ZONE).map_or_else(|| (0..zones).map(zone).collect(), |it| vec![it.to_string()]);
