@@ -66,7 +66,9 @@ fn list(context: &str, request: &Request) -> Result<Option<Vec<u8>>, Failure> {
         return Ok(Some(output.stdout));
     }
     let why = complaint(&output);
-    if why.starts_with("Error from server") || why.contains("doesn't have a resource type") {
+    // Without pods there is no import, so the user must learn of a broken server.
+    let tolerated = if request.resource == "pods" { "Error from server (Forbidden)" } else { "Error from server" };
+    if why.starts_with(tolerated) || why.contains("doesn't have a resource type") {
         return Ok(None);
     }
     Err(Failure::Lacking(format!("--context: kubectl get {} has failed: {why}", request.resource)))
