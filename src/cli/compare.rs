@@ -61,6 +61,13 @@ impl Compare {
             Ok(figure) => figure,
             Err(error) => return print_errors(&[error]),
         };
+        let mut files = RunComparison::files(!self.no_plots);
+        files.extend(slide::file(figure.is_some()));
+        let check = |folder: &Path| clustersim_report::folder::check(folder, &files);
+        // The name of the default folder depends on the runs.
+        if let Some(Err(error)) = self.out.as_deref().map(check) {
+            return super::lacking(error);
+        }
         let (a, b) = match (self.read(&self.run_a), self.read(&self.run_b)) {
             (Ok(a), Ok(b)) => (a, b),
             (a, b) => return a.err().into_iter().chain(b.err()).next_back().unwrap_or(Outcome::BadInput),
@@ -70,8 +77,10 @@ impl Compare {
         if !self.no_output {
             let name = format!("compare-{}-{}", short(&a.label), short(&b.label));
             let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(name));
-            let drawn = figure.map(|figure| comparison.slide(&figure));
-            let written = comparison.write(&folder, !self.no_plots).and_then(|()| slide::write(drawn, &folder));
+            let written = check(&folder).and_then(|()| {
+                let reports = comparison.write(&folder, !self.no_plots);
+                reports.and(slide::write(figure.map(|figure| comparison.slide(&figure)), &folder))
+            });
             if let Err(outcome) = saved(written) {
                 return outcome;
             }
@@ -100,6 +109,7 @@ impl Compare {
         }
         let sets: Vec<String> = self.seed.map(|seed| format!("seed={seed}")).into_iter().collect();
         let loaded = input::load(name, &sets).map_err(|errors| print_errors(&errors))?;
+        super::run::check_memory(&loaded.plan, false)?;
         let (seed, scenario) =
             (loaded.plan.seed, clustersim_scenario::secrets::without_values(&loaded.resolved).into_owned());
         match sweep::simulate(loaded.plan) {

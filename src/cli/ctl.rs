@@ -179,6 +179,7 @@ impl Ctl {
 
     fn send(&self) -> Result<Outcome, Outcome> {
         let path = self.find_kubeconfig()?;
+        clustersim_manifest::inputs::note(&path);
         let failed = |error| lacking(format!("{}: {error} (does sim serve still run?)", path.display()));
         let client = std::fs::read_to_string(&path).and_then(|text| Client::from_kubeconfig(&text)).map_err(failed)?;
         let (method, route, body) = self.action.request();
@@ -197,6 +198,7 @@ impl Ctl {
         }
         if let (Action::Kubeconfig { out: Some(file), .. }, Some(text)) = (&self.action, status["kubeconfig"].as_str())
         {
+            super::files::refuse_input("--out", Some(file))?;
             write_private(file, text).map_err(|error| lacking(format!("cannot write {}: {error}", file.display())))?;
             return Ok(Outcome::Held);
         }

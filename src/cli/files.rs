@@ -23,6 +23,11 @@ pub struct FileOptions {
 }
 
 impl FileOptions {
+    /// The names of all files that a run may write.
+    pub fn files(&self) -> Vec<String> {
+        Selection { plots: !self.no_plots, large_tables: true, parquet: self.parquet }.files()
+    }
+
     /// Prints an error if this build can't write the files.
     pub fn check(&self) -> Result<(), super::Outcome> {
         if self.parquet && !cfg!(feature = "parquet") {
@@ -57,4 +62,18 @@ pub fn warn_of_credentials(place: &str, names: clustersim_base::SortedSet<String
     if !names.is_empty() {
         eprintln!("warning: {place} has these values, which may be secret: {}", Vec::from_iter(names).join(", "));
     }
+}
+
+/// Refuses the file that an option names as an output, if the command has read it.
+pub fn refuse_input(option: &str, output: Option<&Path>) -> Result<(), super::Outcome> {
+    let Some(path) = output.filter(|path| clustersim_manifest::inputs::contains(path)) else { return Ok(()) };
+    let message = "the output would overwrite this input".to_owned();
+    let error = clustersim_scenario::InputError::new(&path.to_string_lossy(), None, "", message);
+    Err(super::print_errors(&[error.expecting(format!("another file after {option}"))]))
+}
+
+/// Writes the file that `--out` names, unless it is an input.
+pub fn write_named(path: &Path, bytes: &[u8]) -> Result<(), super::Outcome> {
+    refuse_input("--out", Some(path))?;
+    clustersim_report::files::write_to(path, |file| file.write_all(bytes)).map_err(super::unwritten)
 }

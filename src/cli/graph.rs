@@ -1,6 +1,6 @@
 //! `sim graph`: the calls and entries of an application.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use clustersim_base::text::printable;
@@ -8,7 +8,7 @@ use clustersim_scenario::graph::{Application, short_name};
 use clustersim_scenario::{InputError, Loaded};
 
 use super::input::cluster::Wanted;
-use super::{Outcome, print_data, print_errors, print_out, saved};
+use super::{Outcome, print_data, print_errors, print_out};
 
 /// Show which workload calls which Service, and where users enter.
 ///
@@ -60,19 +60,11 @@ pub struct GraphFiles {
 }
 
 impl GraphFiles {
-    pub fn has(&self, path: &Path) -> bool {
-        self.graph.iter().any(|file| is_same_file(Path::new(file), path))
-    }
-
     /// The values of `--set` with which a scenario reads these files, and then these others.
     pub fn before(&self, sets: &[String]) -> Vec<String> {
         let set = |file: &String| format!("graph.files[+]={}", serde_json::Value::from(file.as_str()));
         self.graph.iter().map(set).chain(sets.iter().cloned()).collect()
     }
-}
-
-fn is_same_file(one: &Path, other: &Path) -> bool {
-    one.canonicalize().is_ok_and(|one| other.canonicalize().is_ok_and(|other| one == other))
 }
 
 impl Graph {
@@ -86,7 +78,7 @@ impl Graph {
             if path.as_os_str() == "-" {
                 print_data(&graph.to_file());
                 return Outcome::Held;
-            } else if let Err(outcome) = saved(super::import::write(path, graph.to_file().as_bytes()).map(|()| None)) {
+            } else if let Err(outcome) = super::files::write_named(path, graph.to_file().as_bytes()) {
                 return outcome;
             }
         }
@@ -120,12 +112,6 @@ impl Graph {
     }
 
     fn load(&self) -> Result<Loaded, Vec<InputError>> {
-        let is_input = |out: &&PathBuf| is_same_file(out, Path::new(&self.cluster));
-        if let Some(out) = self.out.as_ref().filter(is_input) {
-            let error =
-                InputError::new(&out.display().to_string(), None, "", "the graph would overwrite its input".to_owned());
-            return Err(vec![error.expecting("another file after -o")]);
-        }
         let namespace = self.namespace.as_deref();
         let demands = clustersim_whatif::change::assumed::Demands {
             applied: &[],

@@ -1,14 +1,11 @@
 //! `sim import`: turns a dump of a real cluster into a scenario.
 
-use std::fs;
 use std::path::Path;
 
 use clap::Args;
 use clustersim_base::text::printable;
 use clustersim_import::Cluster;
 use clustersim_import::Options;
-use clustersim_report::ReportError;
-use clustersim_report::files::write_whole;
 use clustersim_scenario::{InputError, Source};
 use clustersim_whatif::change::experiment::{Experiment, Question};
 use clustersim_whatif::judge::autoscaled;
@@ -17,7 +14,7 @@ use serde_json::json;
 use super::input::kinds::{InputKind, misfit};
 use super::input::live;
 use super::since::Failure;
-use super::{Outcome, print_data, print_errors, print_out, saved};
+use super::{Outcome, print_data, print_errors, print_out};
 
 /// Turn a dump of a real cluster into a scenario.
 ///
@@ -81,13 +78,6 @@ impl Import {
 
     pub fn run(self) -> Outcome {
         let file = self.out.as_deref().filter(|out| *out != "-");
-        if let Some(file) = file
-            && let Ok(target) = fs::canonicalize(file)
-            && self.dumps.iter().any(|dump| fs::canonicalize(dump).is_ok_and(|dump| dump == target))
-        {
-            let error = InputError::new(file, None, "", "the scenario would overwrite the dump".to_owned());
-            return print_errors(&[error.expecting("another file after -o")]);
-        }
         let options = Options {
             complete: self.complete,
             keep_values: false,
@@ -105,7 +95,7 @@ impl Import {
             Err(Failure::Lacking(error)) => return super::lacking(error),
         };
         if let Some(file) = file
-            && let Err(outcome) = saved(write(Path::new(file), &cluster.source.text).map(|()| None))
+            && let Err(outcome) = super::files::write_named(Path::new(file), &cluster.source.text)
         {
             return outcome;
         }
@@ -149,13 +139,4 @@ fn about_autoscalers(source: &Source) -> Vec<String> {
     let assumed =
         autoscaled::assumptions(&experiment).into_iter().chain(assumed).map(|line| format!("Assumed: {line}"));
     (!alone.is_empty()).then(|| format!("Left alone: {}", alone.join("; "))).into_iter().chain(assumed).collect()
-}
-
-pub fn write(path: &Path, text: &[u8]) -> Result<(), ReportError> {
-    // A device, a pipe or a link must not be replaced by a file.
-    let is_special = path.symlink_metadata().is_ok_and(|found| !found.is_file());
-    match path.parent().zip(path.file_name()).filter(|_| !is_special) {
-        Some((folder, name)) => write_whole(folder, &name.to_string_lossy(), |part| fs::write(part, text)),
-        None => fs::write(path, text).map_err(|source| ReportError::Write { path: path.to_owned(), source }),
-    }
 }

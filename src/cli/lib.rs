@@ -70,6 +70,8 @@ pub enum Outcome {
     Lacking,
     /// The answer depends on something that is not known.
     Unsure,
+    /// A report has panicked. The other results were written.
+    Bug,
     /// The command of `sim serve` has failed with this status.
     OfCommand(u8),
 }
@@ -82,6 +84,7 @@ impl From<Outcome> for ExitCode {
             Outcome::BadInput => 2,
             Outcome::Lacking => 3,
             Outcome::Unsure => 4,
+            Outcome::Bug => 101,
             Outcome::OfCommand(status) => status,
         })
     }
@@ -206,7 +209,11 @@ fn with_headings(command: Command) -> Command {
 pub fn main() -> ExitCode {
     let words: Vec<OsString> = std::env::args_os().collect();
     crash::explain_panics(words.get(1..).unwrap_or_default());
-    let outcome = run(&words);
+    clustersim_manifest::inputs::track();
+    let outcome = match run(&words) {
+        Outcome::BadInput if memory::has_refused_trace() => Outcome::Lacking,
+        outcome => outcome,
+    };
     // The words after `--` belong to another program.
     if words.iter().take_while(|word| *word != "--").any(|word| word == "--json") {
         errors::conclude_json();
@@ -239,6 +246,10 @@ fn run(words: &[OsString]) -> Outcome {
             return Outcome::BadInput;
         }
     };
+    let is_forced = matches.subcommand().is_some_and(|(_, verb)| matches!(verb.try_get_one("force"), Ok(Some(true))));
+    if !is_forced {
+        clustersim_scenario::memory::guard_with(memory::guard_trace);
+    }
     match arguments.verb {
         Verb::Run(verb) => verb.run(),
         Verb::Serve(verb) => verb.run(),
@@ -304,8 +315,14 @@ fn saved(
     match written {
         Ok(None) => Ok(()),
         Ok(Some(error)) => Err(print_errors(&[error])),
-        Err(error) => Err(lacking(error)),
+        Err(error) => Err(unwritten(error)),
     }
+}
+
+/// Prints why a file was not written.
+fn unwritten(error: clustersim_report::ReportError) -> Outcome {
+    fail!("{error}");
+    if error.is_bug() { Outcome::Bug } else { Outcome::Lacking }
 }
 
 /// Prints an error of the environment.

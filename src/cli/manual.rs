@@ -1,11 +1,12 @@
 //! `sim manual`: writes the manual pages for the archives of a release.
 
-use std::io;
 use std::path::PathBuf;
 
 use clap::{Args, Command};
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, roman};
+use clustersim_report::files::{ReportError, make_folder, write_whole};
+use clustersim_report::folder::Clash;
 
 use super::{Outcome, lacking};
 
@@ -22,36 +23,40 @@ pub struct Manual {
 impl Manual {
     /// Writes the pages of `program` and of its verbs, except hidden ones.
     pub fn run(self, program: Command) -> Outcome {
-        match self.write_all(program) {
-            Ok(()) => Outcome::Held,
-            Err(error) => lacking(format_args!("{}: {error}", self.folder.display())),
-        }
+        self.write_all(program).map_or_else(lacking, |()| Outcome::Held)
     }
 
-    fn write_all(&self, program: Command) -> io::Result<()> {
+    fn write_all(&self, program: Command) -> Result<(), ReportError> {
         let mut program = program.disable_help_subcommand(true).subcommand_help_heading("VERBS");
         // This gives the verbs their full names, such as `sim run` and `sim-run`.
         program.build();
-        std::fs::create_dir_all(&self.folder)?;
-        self.write(&program, "")?;
+        let mut pages = vec![self.page(&program, "")];
         for verb in program.get_subcommands().filter(|verb| !verb.is_hide_set()) {
-            self.write(verb, ".SH \"SEE ALSO\"\n.BR sim (1)\n")?;
+            pages.push(self.page(verb, ".SH \"SEE ALSO\"\n.BR sim (1)\n"));
         }
-        Ok(())
+        // These pages go into archives, so their folder has no ledger.
+        let is_ours = |text: String| text.lines().any(|line| line.starts_with(".TH") && line.contains("clustersim"));
+        for path in pages.iter().map(|(name, _)| self.folder.join(name)) {
+            if path.symlink_metadata().is_ok() && !std::fs::read_to_string(&path).is_ok_and(is_ours) {
+                return Err(Clash::Foreign.error(&path));
+            }
+        }
+        make_folder(&self.folder)?;
+        pages.iter().try_for_each(|(name, text)| write_whole(&self.folder, name, |path| std::fs::write(path, text)))
     }
 
-    /// Writes the page of one command, followed by `ending`, which is in roff.
-    fn write(&self, command: &Command, ending: &str) -> io::Result<()> {
+    /// The file name and the text of one command's page, followed by `ending`, which is in roff.
+    fn page(&self, command: &Command, ending: &str) -> (String, String) {
         let page = Man::new(command.clone().after_help(None).after_long_help(None))
             .title(command.get_display_name().unwrap_or(command.get_name()).to_uppercase())
             .date(&self.date)
             .source(concat!("clustersim ", env!("CARGO_PKG_VERSION")))
             .manual("User Commands");
         let mut roff = Vec::new();
-        page.render(&mut roff)?;
+        page.render(&mut roff).expect("writing to memory does not fail");
         // Hyphenation and justification would change flags and examples.
         let roff = String::from_utf8_lossy(&roff).replacen(".SH NAME\n", ".nh\n.ad l\n.SH NAME\n", 1);
-        std::fs::write(self.folder.join(page.get_filename()), roff + &notes(command) + ending)
+        (page.get_filename(), roff + &notes(command) + ending)
     }
 }
 

@@ -4,6 +4,30 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use crate::run::mebibytes;
+
+static HAS_REFUSED: AtomicBool = AtomicBool::new(false);
+
+/// The [guard](clustersim_scenario::memory::Guard) of traces.
+pub fn guard_trace(needed: u64) -> Result<(), String> {
+    // The allocator keeps the pages of one load for the next, so only the first reading counts.
+    static AVAILABLE: LazyLock<Option<u64>> = LazyLock::new(available);
+    let Some(available) = AVAILABLE.filter(|available| needed > *available) else { return Ok(()) };
+    HAS_REFUSED.store(true, Ordering::Relaxed);
+    Err(format!(
+        "reading this trace needs about {} of memory, but only {} are available (use fewer rows, or a larger machine)",
+        mebibytes(needed),
+        mebibytes(available)
+    ))
+}
+
+/// Whether a trace was refused. Its error then is one of the environment, not of the input.
+pub fn has_refused_trace() -> bool {
+    HAS_REFUSED.load(Ordering::Relaxed)
+}
 
 /// Available memory in bytes; `None` if the system doesn't report it.
 pub fn available() -> Option<u64> {

@@ -42,7 +42,7 @@ impl Merge {
         let figure = self.reporting.figure()?;
         let shard::Merged { sweep, build, outcomes } = shard::merge(&self.folders).map_err(|it| print_errors(&it))?;
         let folder = self.out.as_ref().unwrap_or(&self.folders[0]);
-        let reserved = Reserved::new(folder).map_err(lacking)?;
+        let reserved = Reserved::new(folder, &self.reporting.files()).map_err(lacking)?;
         self.reporting.write(&SweepResults { sweep: &sweep, build, outcomes }, figure, folder, reserved)
     }
 }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clustersim_tools::regress::baseline::Baseline;
 use clustersim_tools::regress::{self, Bless, Check};
 
 use super::input::kinds::{InputKind, misfit};
@@ -87,6 +88,15 @@ impl Regress {
                 return print_errors(&misfit.map_or(errors, |error| vec![error]));
             }
         };
+        if let Err(outcome) = super::files::refuse_input("--junit", self.junit.as_deref()) {
+            return outcome;
+        }
+        if self.bless
+            && let Err(error) =
+                cases.iter().try_for_each(|case| Baseline::check_facts_file(&self.baselines, &case.name))
+        {
+            return lacking(error);
+        }
         let bless = self.bless.then_some(Bless { with_digest: self.digest });
         let runs = || cases.iter().filter(|case| case.needs_run(bless));
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);

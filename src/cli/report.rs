@@ -46,14 +46,14 @@ impl Report {
         if let Some(window) = self.window {
             return self.write_window(report, window);
         }
-        let written = Reserved::new(&self.run).and_then(|reserved| {
-            clustersim_report::write_selected(&report, &self.run, self.output.select(&report))?;
+        let selection = self.output.select(&report);
+        let written = Reserved::new(&self.run, &selection.files_of(&report)).and_then(|reserved| {
+            clustersim_report::write_selected(&report, &self.run, selection)?;
             // After an interrupted run the scenario may not belong to the record.
             if reserved.was_incomplete() { Ok(()) } else { reserved.complete() }
         });
         if let Err(error) = written {
-            fail!("{error}");
-            return Outcome::Lacking;
+            return super::unwritten(error);
         }
         if self.json {
             print_out(&clustersim_report::summary::json::json(&report));
@@ -79,8 +79,10 @@ impl Report {
             format_duration(from),
             format_duration(until)
         ));
-        if let Err(error) = clustersim_report::write_selected(&report, &folder, self.output.select(&report)) {
-            return super::lacking(error);
+        let selection = self.output.select(&report);
+        let checked = folder::check(&folder, &selection.files_of(&report));
+        if let Err(error) = checked.and_then(|()| clustersim_report::write_selected(&report, &folder, selection)) {
+            return super::unwritten(error);
         }
         print_out(&format!("reports in {}\n", folder.display()));
         Outcome::Held

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clustersim_base::Name;
 use clustersim_report::folder::Reserved;
-use clustersim_report::{Report, ReportError, summary};
+use clustersim_report::{Report, ReportError, SCENARIO_FILE, summary};
 use clustersim_scenario::compose::ComposeFiles;
 use clustersim_scenario::{InputError, Loaded, secrets};
 use clustersim_simulator::engine::plan::Plan;
@@ -20,10 +20,10 @@ use clustersim_tools::sweep::slide::{self, WantedFigure};
 
 use super::advise::AdviseOptions;
 use super::compose::{ComposeOptions, shell_variable};
-use super::files::{FileOptions, warn_of_credentials};
+use super::files::{FileOptions, refuse_input, warn_of_credentials};
 use super::plain::{Loader, PlainOptions};
 use super::run_progress::{ProgressDetail, RunProgress};
-use super::{Outcome, lacking, print_coloured, print_errors, print_out, saved};
+use super::{Outcome, lacking, print_coloured, print_errors, print_out, saved, unwritten};
 
 /// Simulate a scenario, and write its reports to a folder.
 ///
@@ -112,6 +112,20 @@ struct Input<'a> {
     unsimulated: Vec<Name>,
 }
 
+/// The reserved folder of a run.
+struct Output<'a> {
+    folder: &'a Path,
+    reserved: Reserved,
+    /// The text of `scenario.json`.
+    scenario: String,
+}
+
+impl Output<'_> {
+    fn save(&self, record: &Record) -> Result<(), Outcome> {
+        clustersim_report::save_run(record, &self.scenario, self.folder).map_err(unwritten)
+    }
+}
+
 impl Run {
     pub fn run(self) -> Outcome {
         self.try_run().unwrap_or_else(|outcome| outcome)
@@ -124,7 +138,8 @@ impl Run {
         let figure = figure.map_err(|error| print_errors(&[error]))?;
         let Input { plan, resolved, advised, unsimulated } = self.load()?;
         let folder = self.folder(&plan.name, plan.seed);
-        let reserved = folder.as_deref().map(|folder| self.reserve(folder, &resolved)).transpose()?;
+        refuse_input("--audit-log", self.audit_log.as_deref())?;
+        let output = folder.as_deref().map(|folder| self.reserve(folder, &resolved)).transpose()?;
         if let Some(folder) = self.audit_log.as_deref().and_then(Path::parent) {
             clustersim_report::files::make_folder(folder).map_err(lacking)?;
             warn_of_credentials("the audit log", secrets::plain_credentials(&resolved));
@@ -133,6 +148,8 @@ impl Run {
         let stop_after = plan.stop_after;
         let (mut record, logged) = self.simulate(plan)?;
         record.inventory.unsimulated = unsimulated;
+        let save = |record: &Record| output.as_ref().map_or(Ok(()), |output| output.save(record));
+        save(&record)?;
         // A run that has broken an invariant is no measure for others.
         if let Some((loaded, loader)) = advised
             && record.violations.is_empty()
@@ -143,13 +160,15 @@ impl Run {
                 Some(loaded)
             };
             record.advice = Some(self.advice.search(&loaded, &record, &load, !self.quiet));
+            save(&record)?;
         }
 
         // The process ends next. Freeing the record of a million pods would take seconds.
         let record = std::mem::ManuallyDrop::new(record);
         let report = LazyCell::new(|| Report::new(&record));
-        if let (Some(folder), Some(reserved)) = (&folder, reserved) {
-            saved(self.write(&report, &resolved, figure, folder, reserved))?;
+        let written = output.map_or(Ok(()), |output| saved(self.write(&report, figure, output)));
+        if written != Err(Outcome::Bug) {
+            written?;
         }
         logged.map_err(lacking)?;
         if self.quiet && !self.json {
@@ -157,7 +176,7 @@ impl Run {
         } else {
             self.print(&report, folder.as_deref());
         }
-        Ok(self.verdict(&record))
+        written.map(|()| self.verdict(&record))
     }
 
     /// Reads the input, checks it against the options, and prints its warnings.
@@ -228,14 +247,22 @@ impl Run {
     }
 
     /// Takes the folder before the run, and warns of what it will lose and hold.
-    fn reserve(&self, folder: &Path, resolved: &str) -> Result<Reserved, Outcome> {
+    fn reserve<'a>(&self, folder: &'a Path, resolved: &str) -> Result<Output<'a>, Outcome> {
+        let mut files = self.output.files();
+        files.extend(slide::file(self.figure.is_some()));
+        let repeated = repeated_scenario(folder, resolved);
+        if repeated.is_some() {
+            files.retain(|file| file != SCENARIO_FILE);
+        }
+        let reserved = Reserved::new(folder, &files).map_err(lacking)?;
         if !self.quiet
             && let Some(warning) = clustersim_report::folder::replaces_another(folder, resolved)
         {
             eprintln!("warning: {warning}");
         }
         warn_of_credentials("the run folder", secrets::plain_credentials(resolved));
-        Reserved::new(folder).map_err(lacking)
+        let scenario = repeated.unwrap_or_else(|| secrets::without_values(resolved).into_owned());
+        Ok(Output { folder, reserved, scenario })
     }
 
     /// Also returns whether the audit log was written. The run is saved even if it was not.
@@ -273,19 +300,17 @@ impl Run {
     fn write(
         &self,
         report: &Report,
-        resolved: &str,
         figure: Option<WantedFigure>,
-        folder: &Path,
-        reserved: Reserved,
+        Output { folder, reserved, .. }: Output,
     ) -> Result<Option<InputError>, ReportError> {
+        let reports = clustersim_report::write_selected(report, folder, self.output.select(report));
         let record = report.model.record;
         let drawn = figure.map(|figure| {
             let outcomes = [sweep::Outcome::from_record(record)];
             let run = slide::LaneGroup { label: String::new(), outcomes: &outcomes };
             slide::draw(&figure, &format!("{}, seed {}", record.scenario.name, record.scenario.seed), &[run])
         });
-        clustersim_report::write_run(report, &secrets::without_values(resolved), folder, self.output.select(report))?;
-        let wrong_figure = slide::write(drawn, folder)?;
+        let wrong_figure = reports.and(slide::write(drawn, folder))?;
         reserved.complete()?;
         if self.quiet || self.json {
             eprint!("{}", self.output.note(report));
@@ -323,12 +348,24 @@ impl Run {
     }
 }
 
+/// The text of the folder's `scenario.json`, if this run repeats that file without a change. The
+/// file is then an input, and stays as it is.
+fn repeated_scenario(folder: &Path, resolved: &str) -> Option<String> {
+    let is_input = clustersim_manifest::inputs::contains(&folder.join(SCENARIO_FILE));
+    if !is_input || !clustersim_report::folder::written(folder).iter().any(|file| file == SCENARIO_FILE) {
+        return None;
+    }
+    let source = super::input::scenario_of_run(&folder.to_string_lossy()).ok()?;
+    let is_unchanged = clustersim_scenario::load(&source, &[]).ok()?.resolved == resolved;
+    if is_unchanged { String::from_utf8(source.text).ok() } else { None }
+}
+
 /// Prints an error if the plan needs more memory than the machine has, unless `is_forced`.
 pub(super) fn check_memory(plan: &Plan, is_forced: bool) -> Result<(), Outcome> {
     let needed = engine::plan::memory::estimate(plan);
     match super::memory::available().filter(|available| needed > *available && !is_forced) {
         Some(available) => Err(lacking(format!(
-            "this run needs about {} of memory, but only {} are available (--force runs it anyway)",
+            "this run needs about {} of memory, but only {} are available (sim run --force runs it anyway)",
             mebibytes(needed),
             mebibytes(available)
         ))),

@@ -108,16 +108,17 @@ impl Serve {
         super::run::check_memory(&loaded.plan, self.force)?;
         let default = || Path::new("output").join(format!("{}-serve", loaded.plan.name));
         let folder = self.out.clone().unwrap_or_else(default);
+        if loaded.plan.docker.is_some() {
+            clustersim_serve::check_socket_folder(&folder).map_err(lacking)?;
+        }
+        let files = [self.output.files(), clustersim_serve::files(&loaded.plan, &folder, self.open)].concat();
+        let reserved = Reserved::new(&folder, &files).map_err(lacking)?;
         if !self.quiet
             && let Some(warning) = clustersim_report::folder::replaces_another(&folder, &loaded.resolved)
         {
             eprintln!("warning: {warning}");
         }
         warn_of_credentials("the run folder", plain_credentials(&loaded.resolved));
-        if loaded.plan.docker.is_some() {
-            clustersim_serve::check_socket_folder(&folder).map_err(lacking)?;
-        }
-        let reserved = Reserved::new(&folder).map_err(lacking)?;
         super::crash::note_journal(&folder);
         let options = Options {
             port: self.port.unwrap_or(0),
@@ -130,10 +131,11 @@ impl Serve {
         };
         let Ended { record, earlier_failures, scenario, status, unsaved, credentials } =
             clustersim_serve::serve(loaded, &options, &mut |notice| self.show(notice)).map_err(lacking)?;
+        let saved = clustersim_report::save_run(&record, &scenario, &folder);
         let report = clustersim_report::Report::new(&record);
-        clustersim_report::write_run(&report, &scenario, &folder, self.output.select(&report))
-            .and_then(|()| if unsaved.is_none() { reserved.complete() } else { Ok(()) })
-            .map_err(lacking)?;
+        let written = saved
+            .and(clustersim_report::write_selected(&report, &folder, self.output.select(&report)))
+            .and_then(|()| if unsaved.is_none() { reserved.complete() } else { Ok(()) });
         // Standard output belongs to the line with the variables, or to the command.
         if !self.quiet || !record.held() {
             eprint!("{}", clustersim_report::text::summary(&report, false));
@@ -143,6 +145,7 @@ impl Serve {
         for failure in &earlier_failures {
             fail!("before a rewind, {failure}");
         }
+        written.map_err(super::unwritten)?;
         Ok(match status {
             Some(status @ 1..) => Outcome::OfCommand(status),
             _ if !record.held() || !earlier_failures.is_empty() => Outcome::Failed,

@@ -102,7 +102,8 @@ impl Shake {
     fn shake(&self) -> Result<Outcome, Outcome> {
         let script = self.load().map_err(|errors| print_errors(&explained(&self.scenario, CLUSTERS, errors)))?;
         let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{}-shake", script.name())));
-        let reserved = Reserved::new(&folder).map_err(lacking)?;
+        super::files::refuse_input("--junit", self.junit.as_deref())?;
+        let reserved = Reserved::new(&folder, &shake::output_files(&folder)).map_err(lacking)?;
         let pool = Pool::new(self.settings()).map_err(lacking)?;
         let bar =
             if self.quiet { None } else { super::run_progress::bar(1, "{pos} of {len} runs so far · {elapsed}") };
@@ -120,13 +121,14 @@ impl Shake {
                 Outcome::BadInput
             }
         })?;
+        let saved = report.save(&folder).and_then(|()| reserved.complete());
         let repeat = |file: &str| self.command_line(file);
         if self.json {
             print_json(&report.json());
         } else {
             print_out(&report.text(&folder, &repeat));
         }
-        report.save(&folder).and_then(|()| reserved.complete()).map_err(lacking)?;
+        saved.map_err(super::unwritten)?;
         if let Some(file) = &self.junit {
             let xml = report.junit(&folder, &repeat);
             clustersim_report::files::write_to(file, |out| out.write_all(xml.as_bytes())).map_err(lacking)?;

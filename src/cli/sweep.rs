@@ -79,6 +79,11 @@ pub struct Reporting {
 }
 
 impl Reporting {
+    /// The names of all files that [`Reporting::write`] may change.
+    pub fn files(&self) -> Vec<String> {
+        sweep::files(!self.no_plots).into_iter().chain(slide::file(self.figure.is_some())).collect()
+    }
+
     pub fn figure(&self) -> Result<Option<WantedFigure>, Outcome> {
         self.figure.as_deref().map(WantedFigure::parse).transpose().map_err(|error| print_errors(&[error]))
     }
@@ -91,10 +96,9 @@ impl Reporting {
         reserved: Reserved,
     ) -> Result<Outcome, Outcome> {
         let summary = SweepSummary::new(results);
+        let reports = sweep::write_all(results, &summary, folder, !self.no_plots);
         let drawn = figure.map(|figure| slide::of_sweep(&figure, results, &summary));
-        let written = sweep::write_all(results, &summary, folder, !self.no_plots)
-            .and_then(|()| slide::write(drawn, folder))
-            .and_then(|wrong| reserved.complete().map(|()| wrong));
+        let written = reports.and(slide::write(drawn, folder)).and_then(|wrong| reserved.complete().map(|()| wrong));
         saved(written)?;
         self.tell(&summary, folder);
         Ok(if summary.failing.is_empty() { Outcome::Held } else { Outcome::Failed })
@@ -149,7 +153,8 @@ impl Sweep {
         }
         let mut folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{}-sweep", plan.name)));
         folder.extend(self.shard.map(Shard::folder));
-        let reserved = Reserved::new(&folder).map_err(lacking)?;
+        let files = if self.shard.is_some() { shard::output_files() } else { self.reporting.files() };
+        let reserved = Reserved::new(&folder, &files).map_err(lacking)?;
         let build = build(&self.check);
         if let Ok(count @ 1..) = sweep::resume::of_other_builds(&folder, &build) {
             let file = folder.join(sweep::resume::FILE);

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use clap::Args;
 use clustersim_containers::docker::host::What;
-use clustersim_report::files::{write_to, write_whole};
+use clustersim_report::files::write_to;
 use clustersim_report::page::{FILE, Interest, Page};
 use clustersim_report::{Report, folder, saved};
 use clustersim_scenario::secrets::plain_credentials;
@@ -56,9 +56,12 @@ impl View {
             Ok(html) => html,
             Err(outcome) => return outcome,
         };
+        if let Err(outcome) = super::files::refuse_input("--out", self.out.as_deref()) {
+            return outcome;
+        }
         let written = match &self.out {
             Some(path) => write_to(path, |file| file.write_all(&html)),
-            None => write_whole(&self.run, FILE, |path| std::fs::write(path, &html)),
+            None => folder::write_bytes(&self.run, FILE, &html),
         };
         if let Err(error) = written {
             return lacking(format!("{error} (--out chooses another file)"));

@@ -2,19 +2,17 @@
 
 mod changes;
 mod check_up;
+mod files;
 mod manifests;
 mod savings;
 
 use std::ffi::OsString;
-use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use changes::{By, Changes, Each};
 use clap::{ArgMatches, Args};
 use clustersim_base::text::{printable, quoted};
 use clustersim_base::{Duration, Order};
-use clustersim_report::files::{make_folder, remove, write_whole};
-use clustersim_report::page::{self, Page};
 use clustersim_scenario::InputError;
 use clustersim_scenario::custom_kinds::CustomKinds;
 use clustersim_scenario::units::{parse_duration, parse_probability};
@@ -27,15 +25,16 @@ use clustersim_whatif::change::assumed::Demands;
 use clustersim_whatif::change::experiment::{Experiment, Question};
 use clustersim_whatif::change::input::{Input, without_value};
 use clustersim_whatif::each::{self, Survey};
-use clustersim_whatif::output::{markdown, picture, table, text};
+use clustersim_whatif::output::{markdown, table, text};
 use clustersim_whatif::{NoAnswer, advice};
 use manifests::Manifests;
 
+use super::files::refuse_input;
 use super::input::cluster::{Cluster, Wanted};
 use super::interrupt::{self, watched};
 use super::plain::node_size;
 use super::since::{Failure, RenderOptions};
-use super::{Outcome, memory, print_errors, print_out, saved, whole};
+use super::{Outcome, memory, print_errors, print_out, whole};
 
 pub const JSON_FILE: &str = "whatif.json";
 
@@ -137,7 +136,8 @@ pub struct Whatif {
     /// those of the nodes for plain manifests.
     #[arg(long, value_name = "RESOURCES", value_parser = node_size)]
     node_size: Option<serde_json::Value>,
-    /// The number of nodes for plain manifests, in the zones a, b and c. Default: 3.
+    /// The number of nodes for plain manifests, in the zones a, b and c. Default: 3, or as many
+    /// as the manifests need.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     nodes: Option<u64>,
     /// The most virtual time from the first change on. Runs end earlier once they are steady.
@@ -254,6 +254,14 @@ impl Whatif {
                 }
             };
             self.append_report(&|| markdown::errors(&errors, &command(words))).err().unwrap_or(outcome)
+        });
+        let prepared = prepared.and_then(|all| {
+            refuse_input("--markdown", self.markdown.as_deref())?;
+            for (_, (experiment, _)) in &all {
+                let cluster = &experiment.plan.name;
+                if is_check_up { self.check_check_up_folder(cluster)? } else { self.check_folder(cluster)? }
+            }
+            Ok(all)
         });
         let verdict = prepared.and_then(|mut all| match self.changes.each {
             Some(each) => self.ask_each(each, all.remove(0).1, words),
@@ -456,66 +464,6 @@ impl Whatif {
     fn accepted(&self) -> Result<Vec<Acceptance>, Vec<InputError>> {
         let files = self.accept_file.iter().map(|file| Acceptance::read_file(file));
         Ok([files.collect::<Result<Vec<_>, _>>()?.concat(), self.accept.clone()].concat())
-    }
-
-    fn append_report(&self, report: &dyn Fn() -> String) -> Result<(), Outcome> {
-        let Some(path) = &self.markdown else { return Ok(()) };
-        let file = std::fs::OpenOptions::new().append(true).create(true).open(path);
-        file.and_then(|mut file| file.write_all(report().as_bytes())).map_err(|error| {
-            fail!("{}: cannot be written: {error}", path.display());
-            Outcome::Lacking
-        })
-    }
-
-    /// `title` introduces the path of the picture.
-    fn write_folder(
-        &self,
-        answer: &Answer,
-        json: &str,
-        title: &str,
-        page: &dyn Fn() -> Result<Page, NoAnswer>,
-    ) -> Result<(), Outcome> {
-        self.write_files((&answer.cluster, answer.graph.file()), json, title, page, &|path| {
-            picture::draw(answer).save(path)
-        })
-    }
-
-    fn write_files(
-        &self,
-        (cluster, graph): (&str, Option<&str>),
-        json: &str,
-        title: &str,
-        page: &dyn Fn() -> Result<Page, NoAnswer>,
-        draw: &dyn Fn(&Path) -> std::io::Result<()>,
-    ) -> Result<(), Outcome> {
-        if self.no_output {
-            return Ok(());
-        }
-        let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{cluster}-whatif")));
-        let written = make_folder(&folder)
-            .and_then(|()| write_whole(&folder, JSON_FILE, |path| std::fs::write(path, json)))
-            .and_then(|()| [PICTURE, page::FILE].iter().try_for_each(|earlier| remove(&folder, earlier)));
-        // The file that the user has corrected stays as it is.
-        let graph = graph.filter(|_| !self.graph.has(&folder.join(GRAPH_FILE)));
-        let write_graph = |text| write_whole(&folder, GRAPH_FILE, |path| std::fs::write(path, text));
-        saved(written.and_then(|()| graph.map_or(Ok(()), write_graph)).map(|()| None))?;
-        if self.no_plots {
-            return Ok(());
-        }
-        let page = page().map_err(no_answer)?;
-        let html = Page {
-            title: clustersim_scenario::name_from(self.cluster.as_deref().unwrap_or_default(), &page.title),
-            ..page
-        }
-        .html();
-        let written = write_whole(&folder, page::FILE, |path| std::fs::write(path, html))
-            .and_then(|()| write_whole(&folder, PICTURE, draw));
-        saved(written.map(|()| None))?;
-        if !self.json {
-            print_out(&super::view::line(&folder.join(page::FILE)));
-            print_out(&format!("{title}: {}\n", folder.join(PICTURE).display()));
-        }
-        Ok(())
     }
 }
 

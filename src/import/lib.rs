@@ -41,6 +41,7 @@ mod write;
 use std::path::Path;
 
 use clustersim_base::words::line_of;
+use clustersim_manifest::inputs;
 use clustersim_manifest::{InputError, MAX_ERRORS, Syntax};
 use clustersim_objects::Kind;
 use clustersim_scenario::Source;
@@ -99,8 +100,9 @@ pub fn cluster(path: &str, options: &Options) -> Result<Cluster, Vec<InputError>
         Ok(text) if member.is_named && is_scenario(&text) => {
             source = Some(Source { file: member.name, text, folder: Path::new(path).parent().map(Path::to_owned) });
         }
-        _ => dump.add(&member),
+        _ => add_input(&mut dump, &member),
     };
+    inputs::note(path.as_ref());
     files::each(path, &mut visit).map_err(|error| vec![error])?;
     source.map_or_else(|| convert(dump, path, options), |source| Ok(plain(source)))
 }
@@ -135,11 +137,21 @@ pub fn looks_like_dump(path: &str) -> bool {
 pub fn dumps(paths: &[String], options: &Options) -> Result<Cluster, Vec<InputError>> {
     let mut dump = Dump::new(options.keep_values);
     for path in paths {
-        if let Err(error) = files::each(path, &mut |member| dump.add(&member)) {
+        inputs::note(path.as_ref());
+        if let Err(error) = files::each(path, &mut |member| add_input(&mut dump, &member)) {
             dump.errors.push(error);
         }
     }
     convert(dump, &line_of(paths, false), options)
+}
+
+/// Adds a file to the dump. The unused files of a folder, such as earlier results, are not inputs.
+fn add_input(dump: &mut Dump, member: &files::DumpFile) {
+    dump.add(member);
+    if !dump.unused.contains_key(&member.name) {
+        // The name of an archive's member begins with the path of the archive.
+        Path::new(&member.name).ancestors().for_each(inputs::note);
+    }
 }
 
 /// Imports the bytes of one file or archive, and reads nothing else. No input causes a panic.

@@ -3,10 +3,11 @@
 use std::hash::{Hash, Hasher};
 
 use clustersim_base::{Name, Order, Set, SortedMap, StableHasher, Time, stable_hash};
-use clustersim_manifest::{InputError, Place, lenient};
+use clustersim_manifest::{InputError, Place};
 use clustersim_objects::imported::INVENTED_UID;
 use clustersim_objects::imported::defect;
 use clustersim_objects::{Key, Kind, Node, Object, Pod, Uid, validation};
+use clustersim_scenario::lenient;
 use clustersim_simulator::engine::plan::imported::{Knowledge, ObjectName};
 use rayon::prelude::*;
 use serde_json::Value;

@@ -41,9 +41,8 @@ use crate::effects::effect;
 pub struct Options {
     /// The `sim` program that each actor's process runs.
     pub program: PathBuf,
-    /// The folder to which the journals and logs of all processes are copied at the end of the run.
-    /// If it is `None`, they are deleted.
-    pub journals: Option<PathBuf>,
+    /// Gets the journals and logs of all processes at the end of the run, before they are deleted.
+    pub journals: Option<Archive>,
     /// The runtime that runs the containers.
     pub runtime: RuntimeKind,
     /// The mechanism that cuts and delays the links between machines.
@@ -173,16 +172,23 @@ pub fn run(
     Ok(run.outcome())
 }
 
+/// The place to which the files of all processes are copied.
+#[derive(Clone, Debug)]
+pub struct Archive {
+    pub folder: PathBuf,
+    /// Copies one file. Its `name` is `PROCESS/FILE`.
+    pub copy: fn(source: &Path, folder: &Path, name: &str) -> io::Result<()>,
+}
+
 /// Copies the journals and logs of all processes.
-fn keep(from: &Path, to: &Path) -> io::Result<()> {
+fn keep(from: &Path, archive: &Archive) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
-            let target = to.join(entry.file_name());
-            fs::create_dir_all(&target)?;
             for file in fs::read_dir(entry.path())? {
                 let file = file?;
-                fs::copy(file.path(), target.join(file.file_name()))?;
+                let name = format!("{}/{}", entry.file_name().display(), file.file_name().display());
+                (archive.copy)(&file.path(), &archive.folder, &name)?;
             }
         }
     }

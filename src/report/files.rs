@@ -1,10 +1,12 @@
 //! Files that are written completely or not at all: each is written under a temporary name, then
-//! renamed.
+//! renamed. These functions replace any file. The files of an output folder go through
+//! [`crate::folder`], which replaces only those of `sim`.
 
 use std::fmt;
 use std::fs;
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
 /// Why a report could not be written, or a record could not be read.
@@ -20,6 +22,33 @@ pub enum ReportError {
     Read { path: PathBuf, source: io::Error },
     /// The file is not a saved record, or has a format that this version doesn't know.
     Malformed { path: PathBuf, why: String },
+}
+
+/// The source of a [`ReportError::Write`] whose writer has panicked.
+#[derive(Debug)]
+struct Panicked;
+
+impl fmt::Display for Panicked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("this report has a bug")
+    }
+}
+
+impl std::error::Error for Panicked {}
+
+impl ReportError {
+    /// Whether the code that writes the file has panicked.
+    pub fn is_bug(&self) -> bool {
+        matches!(self, ReportError::Write { source, .. } if source.get_ref().is_some_and(|it| it.is::<Panicked>()))
+    }
+
+    pub(crate) fn of_write(path: &Path, source: io::Error) -> ReportError {
+        let path = path.to_owned();
+        match source.kind() {
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => ReportError::Full { path },
+            _ => ReportError::Write { path, source },
+        }
+    }
 }
 
 impl fmt::Display for ReportError {
@@ -66,17 +95,44 @@ pub fn remove(dir: &Path, name: &str) -> Result<(), ReportError> {
 /// Lets `write` create a file under a temporary name in `dir`, then renames it to `name`. Readers
 /// see the old file or the complete new one. A file that was not completed is removed.
 pub fn write_whole(dir: &Path, name: &str, write: impl FnOnce(&Path) -> io::Result<()>) -> Result<(), ReportError> {
-    let path = dir.join(name);
-    // The extension stays last, because it decides a picture's format.
-    let part = dir.join(format!(".part-{name}"));
-    write(&part).and_then(|()| fs::rename(&part, &path)).map_err(|source| {
-        // Ignore this error, so that the first one is reported.
-        let _ = fs::remove_file(&part);
-        match source.kind() {
-            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => ReportError::Full { path },
-            _ => ReportError::Write { path, source },
+    Draft::write(dir.join(name), Box::new(write))?.publish()
+}
+
+/// Creates a file at a path.
+pub(crate) type Writer<'a> = Box<dyn FnOnce(&Path) -> io::Result<()> + 'a>;
+
+/// A file under its temporary name. Dropping this value removes it.
+pub(crate) struct Draft {
+    pub temporary: PathBuf,
+    target: PathBuf,
+}
+
+impl Draft {
+    /// A panic of `write` becomes an error, so that the caller can go on with its other files.
+    pub fn write(target: PathBuf, write: Writer) -> Result<Draft, ReportError> {
+        let name = target.file_name().unwrap_or_default().to_string_lossy();
+        // The extension stays last, because it decides a picture's format.
+        let mut candidates =
+            (std::process::id()..).map(|number| target.with_file_name(format!(".part-{number}-{name}")));
+        let temporary = candidates.find(|path| path.symlink_metadata().is_err()).expect("some number is free");
+        let draft = Draft { temporary, target };
+        let written = catch_unwind(AssertUnwindSafe(|| write(&draft.temporary)));
+        match written.unwrap_or_else(|_| Err(io::Error::other(Panicked))) {
+            Ok(()) => Ok(draft),
+            Err(source) => Err(ReportError::of_write(&draft.target, source)),
         }
-    })
+    }
+
+    /// Gives the file its name.
+    pub fn publish(self) -> Result<(), ReportError> {
+        fs::rename(&self.temporary, &self.target).map_err(|source| ReportError::of_write(&self.target, source))
+    }
+}
+
+impl Drop for Draft {
+    fn drop(&mut self) {
+        _ = fs::remove_file(&self.temporary);
+    }
 }
 
 /// Writes a file that only its owner can read, as [`write_whole`] does.
@@ -94,11 +150,15 @@ pub fn create_private(path: &Path, text: &str) -> io::Result<()> {
 
 /// Writes a resolved scenario. If it has the lines of a journal, it is as private as the journal.
 pub fn write_scenario(dir: &Path, name: &str, text: &str) -> Result<(), ReportError> {
+    write_whole(dir, name, |path| create_scenario(path, text))
+}
+
+pub(crate) fn create_scenario(path: &Path, text: &str) -> io::Result<()> {
     let has_lines = |scenario: serde_json::Value| scenario["served"]["lines"].get(0).is_some();
     if text.contains("\"served\"") && text.parse().is_ok_and(has_lines) {
-        write_private(dir, name, text)
+        create_private(path, text)
     } else {
-        write_whole(dir, name, |path| fs::write(path, text))
+        fs::write(path, text)
     }
 }
 

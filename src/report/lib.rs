@@ -65,6 +65,7 @@ pub mod page;
 pub mod picture;
 #[doc(hidden)]
 pub mod recovery;
+mod run_folder;
 #[doc(hidden)]
 pub mod saved;
 #[doc(hidden)]
@@ -104,21 +105,11 @@ pub use failures::{Unexplained, unexplained};
 pub use files::ReportError;
 pub use model::Model;
 pub use recovery::Recovery;
+pub use run_folder::{LARGE_TABLES, Selection, write_all, write_run, write_selected};
+#[doc(hidden)]
+pub use run_folder::{SCENARIO_FILE, save_run};
 pub use saved::{read, save};
 pub use window::Window;
-
-/// The tables that grow fastest with the number of pods.
-pub const LARGE_TABLES: [&str; 2] = ["pods.csv", "events.csv"];
-
-/// Which files of a run are written.
-#[derive(Clone, Copy)]
-pub struct Selection {
-    pub plots: bool,
-    /// Whether to write the [`LARGE_TABLES`].
-    pub large_tables: bool,
-    /// Whether each table gets a Parquet file. No effect without the feature `parquet`.
-    pub parquet: bool,
-}
 
 /// The data that all exporters read.
 pub struct Report<'r> {
@@ -246,73 +237,6 @@ pub fn exporters(plots: bool) -> Vec<Box<dyn Exporter>> {
         all.push(Box::new(page::PageFile));
     }
     all
-}
-
-/// Writes all files of a run into `dir`, and creates the folder if necessary. `scenario_json` is
-/// the scenario with all defaults and changes; it is saved unchanged.
-pub fn write_all(record: &Record, scenario_json: &str, dir: &Path, plots: bool) -> Result<(), ReportError> {
-    write_run(&Report::new(record), scenario_json, dir, Selection { plots, large_tables: true, parquet: false })
-}
-
-/// Like [`write_all`], for the selected files.
-pub fn write_run(report: &Report, scenario_json: &str, dir: &Path, selection: Selection) -> Result<(), ReportError> {
-    files::make_folder(dir)?;
-    files::write_scenario(dir, "scenario.json", scenario_json)?;
-    save(report.model.record, &dir.join(saved::FILE))?;
-    for table in exporters(false).iter().filter_map(|exporter| exporter.file().strip_suffix(".csv")) {
-        files::remove(dir, &format!("{table}.parquet"))?;
-    }
-    remove_windows(dir)?;
-    if !selection.large_tables {
-        LARGE_TABLES.iter().try_for_each(|table| files::remove(dir, table))?;
-    }
-    if !selection.plots {
-        // Removes pictures of an earlier run, which would not match the new tables.
-        files::remove(dir, page::FILE)?;
-        for exporter in picture::exporters() {
-            files::remove(dir, exporter.file())?;
-        }
-    }
-    write_selected(report, dir, selection)
-}
-
-/// Writes the selected files that can be made from a saved record, for the window of the report:
-/// tables, summary and pictures (`sim report`).
-pub fn write_selected(report: &Report, dir: &Path, selection: Selection) -> Result<(), ReportError> {
-    files::make_folder(dir)?;
-    let mut selected = exporters(selection.plots);
-    selected.retain(|exporter| selection.large_tables || !LARGE_TABLES.contains(&exporter.file()));
-    selected.retain(|exporter| !report.is_part() || exporter.follows_window());
-    for exporter in selected {
-        if exporter.applies(report) {
-            files::write_whole(dir, exporter.file(), |path| exporter.export(report, path))?;
-            #[cfg(feature = "parquet")]
-            if let Some(table) = exporter.file().strip_suffix(".csv").filter(|_| selection.parquet) {
-                let csv = dir.join(exporter.file());
-                files::write_whole(dir, &format!("{table}.parquet"), |path| tables::parquet::convert(&csv, path))?;
-            }
-        } else {
-            // Removes the file of an earlier run.
-            files::remove(dir, exporter.file())?;
-        }
-    }
-    Ok(())
-}
-
-/// Removes the reports of windows that belong to an earlier run. Other files stay.
-fn remove_windows(dir: &Path) -> Result<(), ReportError> {
-    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
-    let windows = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(Window::FOLDER));
-    // A folder with a record is a run of its own.
-    for folder in windows.map(|it| it.path()).filter(|it| it.is_dir() && !it.join(saved::FILE).exists()) {
-        for exporter in exporters(true).iter().filter(|exporter| exporter.follows_window()) {
-            files::remove(&folder, exporter.file())?;
-            files::remove(&folder, &exporter.file().replace(".csv", ".parquet"))?;
-        }
-        // This fails if the folder has other files.
-        let _ = std::fs::remove_dir(folder);
-    }
-    Ok(())
 }
 
 #[cfg(test)]

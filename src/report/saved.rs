@@ -34,7 +34,11 @@ const LEVEL: i32 = 1;
 pub fn save(record: &Record, path: &Path) -> Result<(), ReportError> {
     let dir = path.parent().unwrap_or(Path::new("."));
     let name = path.file_name().map_or_else(|| FILE.to_string(), |name| name.to_string_lossy().into_owned());
-    write_whole(dir, &name, |path| pack(VERSION, record, fs::File::create(path)?))
+    write_whole(dir, &name, |path| export(record, path))
+}
+
+pub(crate) fn export(record: &Record, path: &Path) -> io::Result<()> {
+    pack(VERSION, record, fs::File::create(path)?)
 }
 
 /// Writes a zstd frame with a checksum. It holds `version` and `value`, in MessagePack with names.
@@ -54,6 +58,7 @@ pub fn pack(version: u8, value: &impl Serialize, output: impl Write) -> io::Resu
 /// Reads a record of any released version.
 pub fn read(path: &Path) -> Result<Record, ReportError> {
     let malformed = |why: String| ReportError::Malformed { path: path.to_path_buf(), why };
+    clustersim_manifest::inputs::note(path);
     let file = fs::read(path).map_err(|source| ReportError::Read { path: path.to_path_buf(), source })?;
     let bytes = zstd::decode_all(file.as_slice()).map_err(|error| malformed(error.to_string()))?;
     let mut record: Record = match bytes.split_first() {

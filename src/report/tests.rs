@@ -272,6 +272,7 @@ fn the_same_record_gives_the_same_bytes_and_leaves_nothing_half_written() {
     assert_eq!(
         names(first.path()),
         [
+            ".sim-files",
             "disruptions.csv",
             "etcd.csv",
             "etcd.png",
@@ -367,7 +368,7 @@ fn clients_of_one_service_are_one_row_a_second() {
 fn a_run_without_anything_still_has_all_its_files() {
     let dir = tempfile::tempdir().unwrap();
     write_all(&Record::default(), "{}\n", dir.path(), true).unwrap();
-    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 16);
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 17);
 }
 
 #[test]

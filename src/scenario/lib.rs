@@ -24,12 +24,16 @@ mod hindsight;
 #[doc(hidden)]
 pub mod journal;
 #[doc(hidden)]
+pub mod lenient;
+#[doc(hidden)]
 pub mod loss;
 mod lower;
 #[doc(hidden)]
 pub mod manifest_files;
 #[doc(hidden)]
 pub mod manifests;
+#[doc(hidden)]
+pub mod memory;
 #[doc(hidden)]
 pub mod node_selection;
 #[doc(hidden)]
@@ -165,8 +169,14 @@ pub fn name_from(path: &str, otherwise: &str) -> String {
     Some(label.trim_matches('-')).filter(|label| !label.is_empty()).unwrap_or(otherwise).to_owned()
 }
 
-/// Reads a file up to the size limit. `shown` is its name in errors.
+/// Reads an input up to the size limit. `shown` is its name in errors.
 fn read_file(shown: &str, path: &FilePath) -> Result<Vec<u8>, InputError> {
+    clustersim_manifest::inputs::note(path);
+    peek_file(shown, path)
+}
+
+/// Like [`read_file`], for a file in a folder that may turn out not to be an input.
+fn peek_file(shown: &str, path: &FilePath) -> Result<Vec<u8>, InputError> {
     use std::io::{ErrorKind, Read};
     let fail = |error: std::io::Error| {
         let near = if error.kind() == ErrorKind::NotFound { similar_file(shown, path) } else { None };
@@ -282,7 +292,7 @@ pub fn load_with(source: &Source, sets: &[String], given: &[ManifestFile]) -> Re
 pub fn may_be_scenario(path: &FilePath) -> bool {
     const FIELDS: [&str; 7] = ["duration", "cluster", "trace", "workload", "traffic", "faults", "expectations"];
     let name = path.display().to_string();
-    let Ok(text) = read_file(&name, path) else { return true };
+    let Ok(text) = peek_file(&name, path) else { return true };
     let Ok(documents) = clustersim_manifest::parse(&name, &text, Syntax::of(&name, &text)) else { return true };
     documents.iter().any(|root| {
         let is_baseline = root.get("format").and(root.get("digest")).is_some();

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use clustersim_base::{Order, SortedSet};
 use clustersim_manifest::{Concern, InputError, Node, Stream, Value, Warning};
 
-use super::read_file;
+use super::peek_file;
 pub use crate::file::timeline::Refused;
 
 /// The name of standard input in messages.
@@ -106,7 +106,11 @@ pub fn read(named: &str, recursive: bool) -> Result<Vec<ManifestFile>, Vec<Input
     };
     let from_disk = |path: &PathBuf| {
         let shown = path.display().to_string();
-        parse(&shown, &read_file(&shown, path)?)
+        let file = parse(&shown, &peek_file(&shown, path)?)?;
+        if path == Path::new(named) || file.documents.iter().any(super::is_manifest) {
+            clustersim_manifest::inputs::note(path);
+        }
+        Ok(file)
     };
     let is_folder = Path::new(named).is_dir();
     let results = match named {
@@ -223,7 +227,7 @@ fn skip(folder: &Path, recursive: bool, read: &SortedSet<&str>, skipped: &mut Sk
         } else if is_manifest(&path) {
             Skip::Empty
         } else {
-            of_other_file(&shown, &read_file(&shown, &path).unwrap_or_default())
+            of_other_file(&shown, &peek_file(&shown, &path).unwrap_or_default())
         };
         skipped.push((shown, why));
     }

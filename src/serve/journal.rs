@@ -35,13 +35,11 @@ pub(crate) struct Journal {
 
 impl Journal {
     pub fn create(folder: &Path, masks: Masks) -> io::Result<Journal> {
-        let create = |path: &Path| {
-            _ = fs::remove_file(path);
-            OpenOptions::new().read(true).append(true).create_new(true).mode(0o600).open(path).map(BufWriter::new)
-        };
-        let hidden = folder.join(".originals");
-        let mut files = [create(&folder.join(journal::FILE))?, create(&hidden)?];
-        fs::remove_file(hidden)?;
+        let path = folder.join(journal::FILE);
+        _ = fs::remove_file(&path);
+        let shared = OpenOptions::new().read(true).append(true).create_new(true).mode(0o600).open(path)?;
+        let originals = tempfile::Builder::new().append(true).tempfile_in(folder)?.into_file();
+        let mut files = [shared, originals].map(BufWriter::new);
         writeln!(files[0], "{HEADER}")?;
         files[0].flush()?;
         Ok(Journal {

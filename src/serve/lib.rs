@@ -73,4 +73,4 @@ pub use clock::{Pace, Speed, time_of_day};
 pub use docker::{CONTROL_FILE, check_socket_folder};
 pub use link::Versions;
 pub(crate) use link::{Link, Watch};
-pub use server::{Ended, Notice, Options, serve, wait_until_saved};
+pub use server::{Ended, Notice, Options, files, serve, wait_until_saved};

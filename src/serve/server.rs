@@ -15,7 +15,7 @@ use clustersim_report::folder;
 use clustersim_scenario::secrets::Masks;
 use clustersim_scenario::{Loaded, served};
 use clustersim_simulator::docker::HostsRun;
-use clustersim_simulator::engine::plan::PlanKind;
+use clustersim_simulator::engine::plan::{Plan, PlanKind};
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim::Run;
 use nix::sys::signal::Signal;
@@ -77,6 +77,26 @@ pub struct Ended {
     pub credentials: SortedSet<String>,
 }
 
+pub(crate) const KUBECONFIG_FILE: &str = "kubeconfig";
+/// Leads the browser to the live page.
+const OPENER_FILE: &str = "open.html";
+
+/// The names of the working files that [`serve`] may replace in a folder.
+pub fn files(plan: &Plan, dir: &Path, opens_page: bool) -> Vec<String> {
+    let mut files = vec![clustersim_scenario::journal::FILE.to_owned()];
+    if !matches!(plan.kind(), PlanKind::Docker(_)) {
+        files.push(KUBECONFIG_FILE.to_owned());
+    }
+    if plan.docker.is_some() {
+        files.push(crate::CONTROL_FILE.to_owned());
+        files.extend(folder::entries(dir).into_iter().filter(|it| it.starts_with("docker") && it.ends_with(".sock")));
+    }
+    if opens_page {
+        files.push(OPENER_FILE.to_owned());
+    }
+    files
+}
+
 /// Serves a scenario from [`served::open`] until a signal, a request or the end of the command
 /// stops it.
 pub fn serve(loaded: Loaded, options: &Options, notify: &mut dyn FnMut(Notice)) -> io::Result<Ended> {
@@ -109,9 +129,9 @@ pub(crate) fn serve_as<R: Simulation>(
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let cannot_write = |error| about(&format!("cannot write to {}", folder.display()), error);
     let (masks, scenario) = Masks::of_scenario(&served::with_journal(&loaded.resolved));
-    let journal = Journal::create(folder, masks).map_err(cannot_write)?;
     // With this file, even the run of a killed server can be repeated.
-    fs::write(folder.join("scenario.json"), &scenario).map_err(cannot_write)?;
+    folder::write_bytes(folder, clustersim_report::SCENARIO_FILE, scenario.as_bytes()).map_err(io::Error::other)?;
+    let journal = Journal::create(folder, masks).map_err(cannot_write)?;
     for warning in loaded.plan.manifests().flat_map(|object| Registered::default().warnings(object)) {
         notify(Notice::Warning(&warning));
     }
@@ -126,7 +146,7 @@ pub(crate) fn serve_as<R: Simulation>(
         let Entrance { address, variables, files } = R::open(&link, listener, folder)?;
         notify(Notice::Ready { variables: &variables, url: &address, page: &page });
         let redirect = format!(r#"<!doctype html><meta http-equiv="refresh" content="0;url={page}">"#);
-        let opener = options.opens_page.then(|| PrivateFile::write(folder.join("open.html"), &redirect)).transpose()?;
+        let opener = options.opens_page.then(|| PrivateFile::write(folder.join(OPENER_FILE), &redirect)).transpose()?;
         opener.iter().for_each(|file| notify(Notice::Open(&file.0)));
         link.change(|session| session.clock.command.follow(remote.clone()));
         link.change(|session| crate::doors::update(&link, session, notify));

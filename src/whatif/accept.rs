@@ -64,6 +64,7 @@ impl Acceptance {
     /// Reads a file of accepted findings, and reports all its errors.
     pub fn read_file(file: &str) -> Result<Vec<Acceptance>, Vec<InputError>> {
         let unreadable = |error| vec![InputError::new(file, None, "", format!("cannot be read: {error}"))];
+        clustersim_manifest::inputs::note(file.as_ref());
         let text = std::fs::read(file).map_err(unreadable)?;
         let documents = clustersim_manifest::parse(file, &text, Syntax::of(file, &text)).map_err(|it| vec![it])?;
         let (mut all, mut errors) = (Vec::new(), Vec::new());

@@ -60,7 +60,7 @@ fn no_output_has_a_planted_value_and_the_run_folder_replays() {
         for file in files {
             let bytes = std::fs::read(&file).unwrap();
             // Two bytes can occur by chance in compressed data.
-            let plain = match file.extension().unwrap().to_str() {
+            let plain = match file.extension().unwrap_or_default().to_str() {
                 Some("zst") => zstd::decode_all(&bytes[..]).unwrap(),
                 Some("html") => crate::page::unpacked(&file).into_bytes(),
                 Some("png") => continue,

@@ -30,6 +30,7 @@ mod exact;
 mod explain;
 mod faults;
 mod fidelity;
+mod foreign_files;
 mod heartbeats;
 mod images;
 mod import;

@@ -193,7 +193,7 @@ fn run(folder: &Path) -> Output {
 fn a_folder_takes_the_files_of_one_run_at_a_time() {
     let parent = tempfile::tempdir().unwrap();
     let folder = parent.path().join("out");
-    let other = Reserved::new(&folder).unwrap();
+    let other = Reserved::new(&folder, &[]).unwrap();
     let refused = run(&folder);
     assert_eq!(refused.status.code(), Some(3));
     assert_has(std::str::from_utf8(&refused.stderr).unwrap(), "another command is writing to it");

@@ -35,7 +35,7 @@ fn whole(plan: &Sweep, folder: &Path, jobs: usize) -> Vec<Vec<u8>> {
     let mut names: Vec<String> =
         fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     names.sort();
-    assert_eq!(names, FILES);
+    assert_eq!(names, [&[".sim-files"][..], &FILES].concat());
     FILES.iter().map(|name| fs::read(folder.join(name)).unwrap()).collect()
 }
 

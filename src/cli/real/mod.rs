@@ -12,6 +12,8 @@ mod host;
 #[cfg(not(all(feature = "real", target_os = "linux")))]
 mod no_host;
 
+const DEFAULT_PROFILE: &str = "output/profiles/this-host.json";
+
 /// The values of `--runtime`.
 const RUNTIMES: [&str; 3] = ["auto", "docker", "process"];
 
@@ -152,9 +154,8 @@ pub struct Calibrate {
     /// Print the profile instead of the table.
     #[arg(long)]
     json: bool,
-    /// The file to write.
-    #[arg(long, value_name = "FILE", default_value = "output/profiles/this-host.json")]
-    out: PathBuf,
+    #[arg(long, value_name = "FILE", help = format!("The file to write. Default: {DEFAULT_PROFILE}"))]
+    out: Option<PathBuf>,
 }
 
 /// Check that a recorded process of a real run behaves the same again.

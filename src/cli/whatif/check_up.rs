@@ -1,11 +1,11 @@
 //! `sim whatif` without a change.
 
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clustersim_base::text::{printable, quoted};
 use clustersim_report::ReportError;
-use clustersim_report::files::{make_folder, remove, write_whole};
+use clustersim_report::folder;
 use clustersim_scenario::{InputError, name_from};
 use clustersim_tools::sweep::plan::Seeds;
 use clustersim_whatif::answer::Verdict;
@@ -16,7 +16,7 @@ use clustersim_whatif::output::picture;
 
 use super::{JSON_FILE, PICTURE, Whatif, command, fitting, no_answer};
 use crate::interrupt::{self, watched};
-use crate::{Outcome, lacking, print_errors, print_out};
+use crate::{Outcome, lacking, print_errors, print_out, unwritten};
 
 const FIXES: &str = "fixes";
 /// With more nodes, each count is printed as soon as it is known.
@@ -60,9 +60,35 @@ impl Whatif {
         self.context.as_ref().or(self.cluster.as_ref()).or(self.base.as_ref()).map_or("", String::as_str)
     }
 
+    fn check_up_name(&self, cluster: &str) -> String {
+        name_from(self.named().trim_end_matches(".gz"), cluster)
+    }
+
+    fn check_up_folder(&self, cluster: &str) -> PathBuf {
+        let default = || Path::new("output").join(format!("{}-check-up", self.check_up_name(cluster)));
+        self.out.clone().unwrap_or_else(default)
+    }
+
+    /// Fails if the results could replace a file that is not ours.
+    pub(super) fn check_check_up_folder(&self, cluster: &str) -> Result<(), Outcome> {
+        if self.no_output {
+            return Ok(());
+        }
+        let dir = self.check_up_folder(cluster);
+        let mut fixes = folder::entries(&dir.join(FIXES));
+        fixes.retain(|name| patches::may_be_written(name));
+        fixes.push(patches::SCRIPT.to_owned());
+        let mut files = vec![JSON_FILE.to_owned()];
+        files.extend(fixes.iter().map(|name| format!("{FIXES}/{name}")));
+        if !self.no_plots {
+            files.extend(pages_and_picture());
+        }
+        folder::check(&dir, &files).map_err(lacking)
+    }
+
     fn write_check_up(&self, check_up: &CheckUp, json: &str, command: &str, jobs: usize) -> Result<(), Outcome> {
-        let name = name_from(self.named().trim_end_matches(".gz"), &check_up.cluster);
-        let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{name}-check-up")));
+        let name = self.check_up_name(&check_up.cluster);
+        let folder = self.check_up_folder(&check_up.cluster);
         write_results(&folder, check_up, json).map_err(lacking)?;
         let mut places = String::new();
         if !check_up.patches.is_empty() {
@@ -71,15 +97,17 @@ impl Whatif {
             places += &format!("patches: read them, then run: sh {script} --context {context}\n");
         }
         if !self.no_plots {
+            let mut written = Ok(());
             for (number, (mut page, answer)) in
                 check_up.pages(command, jobs).map_err(no_answer)?.into_iter().enumerate()
             {
                 page.title.clone_from(&name);
-                write_whole(&folder, &page_file(number), |path| std::fs::write(path, page.html())).map_err(lacking)?;
+                written = written.and(folder::write_bytes(&folder, &page_file(number), page.html().as_bytes()));
                 if number == 0 {
-                    write_whole(&folder, PICTURE, |path| picture::draw(&answer).save(path)).map_err(lacking)?;
+                    written = written.and(folder::write(&folder, PICTURE, |path| picture::draw(&answer).save(path)));
                 }
             }
+            written.map_err(unwritten)?;
             places += &crate::view::line(&folder.join(page_file(0)));
         }
         if !self.json {
@@ -90,19 +118,18 @@ impl Whatif {
 }
 
 /// Writes the JSON and the patches, and removes the files of an earlier check-up.
-fn write_results(folder: &Path, check_up: &CheckUp, json: &str) -> Result<(), ReportError> {
-    let fixes = folder.join(FIXES);
-    make_folder(folder)?;
-    for file in patches::files_in(&std::fs::read(folder.join(JSON_FILE)).unwrap_or_default()) {
-        remove(&fixes, &file)?;
+fn write_results(dir: &Path, check_up: &CheckUp, json: &str) -> Result<(), ReportError> {
+    let earlier_fixes = folder::written(dir).into_iter().filter(|name| Path::new(name).starts_with(FIXES));
+    for file in earlier_fixes.chain(pages_and_picture()) {
+        folder::remove(dir, &file)?;
     }
-    for file in (0..MOST_PAGES).map(page_file).chain([PICTURE.to_owned()]) {
-        remove(folder, &file)?;
-    }
-    write_whole(folder, JSON_FILE, |path| std::fs::write(path, json))?;
+    folder::write_bytes(dir, JSON_FILE, json.as_bytes())?;
     for (file, text) in patches::files(&check_up.patches) {
-        make_folder(&fixes)?;
-        write_whole(&fixes, &file, |path| std::fs::write(path, text))?;
+        folder::write_bytes(dir, &format!("{FIXES}/{file}"), text.as_bytes())?;
     }
     Ok(())
+}
+
+fn pages_and_picture() -> impl Iterator<Item = String> {
+    (0..MOST_PAGES).map(page_file).chain([PICTURE.to_owned()])
 }

@@ -16,6 +16,7 @@ pub type ReadFile<'a> = dyn Fn(&str) -> io::Result<Vec<u8>> + 'a;
 
 /// Reads a file up to the first byte beyond the limit of its size.
 pub fn read_disk(path: &str) -> io::Result<Vec<u8>> {
+    clustersim_manifest::inputs::note(path.as_ref());
     read_up_to(path.as_ref(), MAX_FILE_BYTES)
 }
 

@@ -70,6 +70,7 @@ impl Lowering<'_> {
             self.error("served", message, |error| error.expecting("one of them"));
         }
         let Some((shown, path)) = self.path_beside(name, "served.journal") else { return Served::default() };
+        clustersim_manifest::inputs::note(&path);
         // A journal may be larger than other input files.
         let is_file = std::fs::metadata(&path).map(|found| found.is_file());
         let bytes =

@@ -237,11 +237,18 @@ impl Lowering<'_> {
         }
     }
 
+    /// Reports an error if the machine lacks the memory for a file, and for this many of its pods.
+    pub fn fit_into_memory(&mut self, shown: &str, text: &str, arrivals: usize) -> Option<()> {
+        let checked = crate::memory::check_trace(text, arrivals);
+        checked.map_err(|why| self.errors.push(InputError::new(shown, None, "", why))).ok()
+    }
+
     /// The text of one of the trace's files. Files that are not shipped are copied into the
     /// resolved scenario.
     pub fn trace_text(&mut self, trace: &Trace, name: &str, field: &str) -> Option<Text> {
         let path = at("trace", field);
         if let Some(text) = trace.files.get(name) {
+            self.fit_into_memory(name, text, 0)?;
             return Some(Text { shown: name.to_owned(), stem: stem(name), text: text.clone() });
         }
         let (shown, bytes): (String, Cow<'static, [u8]>) = match shipped::data(name) {
@@ -258,6 +265,7 @@ impl Lowering<'_> {
                 return None;
             }
         };
+        self.fit_into_memory(&shown, &text, 0)?;
         if shipped::data(name).is_none() {
             let plain = name.rsplit(['/', '\\']).next().unwrap_or(name).trim_end_matches(".gz");
             let mut kept = plain.to_owned();

@@ -275,6 +275,9 @@ impl Lowering<'_> {
             self.error("trace.pods", message, |error| error.expecting(format!("{} or less", super::MAX_PODS)));
             return replay;
         }
+        if self.fit_into_memory(&text.shown, &text.text, arrivals.len()).is_none() {
+            return replay;
+        }
         // Pods that differ only in their names are checked once and share their spec.
         let mut checked: SortedMap<_, Option<Arc<Object>>> = SortedMap::new();
         for arriving in arrivals {

@@ -102,7 +102,8 @@ impl Simulation for Run {
     }
 
     fn open(link: &Link, listener: Listener, folder: &Path) -> io::Result<Entrance> {
-        let kubeconfig = PrivateFile::write(folder.canonicalize()?.join("kubeconfig"), &listener.kubeconfig())?;
+        let kubeconfig =
+            PrivateFile::write(folder.canonicalize()?.join(crate::server::KUBECONFIG_FILE), &listener.kubeconfig())?;
         let (address, variables) = (listener.url(), vec![("KUBECONFIG".to_owned(), kubeconfig.0.clone().into())]);
         let mut entrance = Entrance { address, variables, files: vec![kubeconfig] };
         if link.inspect(|run| run.hosts().is_some()) {

@@ -24,7 +24,7 @@ mod trial;
 mod worker;
 
 pub use pool::{Pool, Settings};
-pub use report::{Report, Verdict};
+pub use report::{Report, Verdict, output_files};
 pub use script::Script;
 pub use search::shake;
 pub use skipped::Skipped;

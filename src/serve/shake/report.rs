@@ -9,7 +9,7 @@ use clustersim_base::SortedSet;
 use clustersim_base::text::printable;
 use clustersim_base::words::{count, some_of};
 use clustersim_report::ReportError;
-use clustersim_report::files::{make_folder, remove, write_private};
+use clustersim_report::{files, folder};
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -22,6 +22,7 @@ use super::worker::Order;
 
 /// The files of a run that are kept for a finding.
 const EVIDENCE: [&str; 3] = [LOG, "scenario.json", clustersim_scenario::journal::FILE];
+const JSON_FILE: &str = "shake.json";
 /// The most differences that the text shows for one finding, and the most lines of a log.
 const SHOWN: usize = 4;
 
@@ -330,28 +331,32 @@ impl Report {
     }
 
     /// Replaces the files of an earlier result.
-    pub fn save(&self, folder: &Path) -> Result<(), ReportError> {
-        for number in (1..).map(|number: usize| number.to_string()).take_while(|it| folder.join(it).join(LOG).exists())
-        {
-            EVIDENCE.iter().try_for_each(|name| remove(&folder.join(&number), name))?;
-            remove(folder, &format!("{number}.yaml"))?;
-            _ = fs::remove_dir(folder.join(number));
+    pub fn save(&self, dir: &Path) -> Result<(), ReportError> {
+        for earlier in output_files(dir) {
+            folder::remove(dir, &earlier)?;
         }
         for (number, finding) in (1..).zip(&self.findings) {
-            let own = folder.join(format!("{number}"));
-            make_folder(&own)?;
             for name in EVIDENCE {
-                let copy = |path: &Path| clustersim_report::files::create_private(path, &finding.evidence(name)?);
-                clustersim_report::files::write_whole(&own, name, copy)?;
+                let copy = |path: &Path| files::create_private(path, &finding.evidence(name)?);
+                folder::write(dir, &format!("{number}/{name}"), copy)?;
             }
-            write_private(
-                folder,
-                &format!("{number}.yaml"),
-                &finding.script.to_yaml(&format!("{:.50}-{number}", self.name)),
-            )?;
+            let scenario = finding.script.to_yaml(&format!("{:.50}-{number}", self.name));
+            folder::write_private(dir, &format!("{number}.yaml"), &scenario)?;
         }
-        write_private(folder, "shake.json", &format!("{:#}\n", self.json()))
+        folder::write_private(dir, JSON_FILE, &format!("{:#}\n", self.json()))
     }
+}
+
+/// The names of the files that a result could replace in this folder.
+pub fn output_files(dir: &Path) -> Vec<String> {
+    let mut names = vec![JSON_FILE.to_owned()];
+    for entry in folder::entries(dir) {
+        if let Ok(number @ 1..) = entry.trim_end_matches(".yaml").parse::<u16>() {
+            names.push(format!("{number}.yaml"));
+            names.extend(EVIDENCE.map(|name| format!("{number}/{name}")));
+        }
+    }
+    names
 }
 
 fn stem(folder: &Path, number: usize) -> String {

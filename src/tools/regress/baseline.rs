@@ -13,6 +13,7 @@ use clustersim_base::{Duration, SortedMap};
 use clustersim_manifest::InputError;
 use clustersim_report::ReportError;
 use clustersim_report::files::{make_folder, write_whole};
+use clustersim_report::folder::Clash;
 use clustersim_simulator::engine::record::Record;
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
@@ -157,6 +158,8 @@ impl Baseline {
     pub fn read(folder: &Path, name: &str) -> Result<Option<Baseline>, InputError> {
         let path = Baseline::file(folder, name);
         let wrong = |why: String| InputError::new(&path.to_string_lossy(), None, "", why);
+        clustersim_manifest::inputs::note(&path);
+        clustersim_manifest::inputs::note(&folder.join(facts_file(name)));
         let bytes = match std::fs::read(&path) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -182,6 +185,14 @@ impl Baseline {
             }
         }
         Ok(Some(baseline))
+    }
+
+    /// Fails if another file has the name of a baseline's facts. Users edit and commit baselines,
+    /// so their folder has no ledger. [`Baseline::read`] refuses a foreign `NAME.json`.
+    pub fn check_facts_file(folder: &Path, name: &str) -> Result<(), ReportError> {
+        let path = folder.join(facts_file(name));
+        let is_ours = || path.is_file() && std::fs::read(&path).is_ok_and(|file| Facts::unpack(&file).is_ok());
+        if path.symlink_metadata().is_err() || is_ours() { Ok(()) } else { Err(Clash::Foreign.error(&path)) }
     }
 
     /// Writes both files, each completely or not at all.

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use clustersim_report::ReportError;
-use clustersim_report::files::write_whole;
+use clustersim_report::files::write_to;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::{Case, Check, text};
@@ -31,7 +31,5 @@ pub fn xml(cases: &[Case], checks: &[Check]) -> String {
 
 /// Writes the XML to `file`, completely or not at all.
 pub fn write(cases: &[Case], checks: &[Check], file: &Path) -> Result<(), ReportError> {
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let name = file.file_name().map_or_else(|| "junit.xml".to_owned(), |name| name.to_string_lossy().into_owned());
-    write_whole(folder, &name, |path| std::fs::write(path, xml(cases, checks)))
+    write_to(file, |out| out.write_all(xml(cases, checks).as_bytes()))
 }

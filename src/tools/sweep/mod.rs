@@ -29,7 +29,7 @@ pub mod text;
 use std::path::Path;
 
 use clustersim_report::ReportError;
-use clustersim_report::files::write_whole;
+use clustersim_report::folder;
 use clustersim_report::tables::study::{allocation, fragmentation};
 
 pub use outcome::Outcome;
@@ -54,19 +54,34 @@ impl SweepResults<'_> {
     }
 }
 
+const TABLE: &str = "sweep.csv";
+const ALLOCATION: &str = "allocation.csv";
+const FRAGMENTATION: &str = "fragmentation.csv";
+const SUMMARY: &str = "summary.json";
+const PICTURE: &str = "sweep.png";
+
+/// The names of all files that [`write_all`] may change.
+pub fn files(plots: bool) -> Vec<String> {
+    let names = [TABLE, ALLOCATION, FRAGMENTATION, SUMMARY, resume::FILE];
+    names.into_iter().chain(plots.then_some(PICTURE)).map(str::to_owned).collect()
+}
+
 /// Writes `sweep.csv`, `sweep.png` and `summary.json`, and for studies of the scheduler also
 /// `allocation.csv` and `fragmentation.csv`. Last, it removes the sweep from the resume file.
 pub fn write_all(results: &SweepResults, summary: &SweepSummary, dir: &Path, plots: bool) -> Result<(), ReportError> {
-    write_whole(dir, "sweep.csv", |path| std::fs::write(path, table::csv(results)))?;
+    let mut written = vec![
+        folder::write(dir, TABLE, |path| std::fs::write(path, table::csv(results))),
+        folder::write(dir, SUMMARY, |path| std::fs::write(path, summary.json())),
+    ];
     let studies = study::rows(results);
     if !studies.is_empty() {
-        write_whole(dir, "allocation.csv", |path| std::fs::write(path, allocation(&studies)))?;
-        write_whole(dir, "fragmentation.csv", |path| std::fs::write(path, fragmentation(&studies)))?;
+        written.push(folder::write(dir, ALLOCATION, |path| std::fs::write(path, allocation(&studies))));
+        written.push(folder::write(dir, FRAGMENTATION, |path| std::fs::write(path, fragmentation(&studies))));
     }
     if plots {
-        let canvas = study::picture(results).unwrap_or_else(|| picture::draw(summary));
-        write_whole(dir, "sweep.png", |path| canvas.save(path))?;
+        let draw = || study::picture(results).unwrap_or_else(|| picture::draw(summary));
+        written.push(folder::write(dir, PICTURE, |path| draw().save(path)));
     }
-    write_whole(dir, "summary.json", |path| std::fs::write(path, summary.json()))?;
+    written.into_iter().collect::<Result<(), _>>()?;
     resume::finish(dir, results.sweep, &results.build)
 }

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use clustersim_base::{Order, SortedMap};
 use clustersim_manifest::InputError;
 use clustersim_report::ReportError;
-use clustersim_report::files::write_whole;
+use clustersim_report::folder;
 use serde::{Deserialize, Serialize};
 
 use super::{Outcome, Sweep};
@@ -90,6 +90,11 @@ struct Contents {
     outcomes: Option<Vec<Outcome>>,
 }
 
+/// The names of the files in the folder of a shard.
+pub fn output_files() -> Vec<String> {
+    vec![FILE.to_owned(), super::resume::FILE.to_owned()]
+}
+
 /// Writes the file of a shard into its folder.
 pub fn save(
     dir: &Path,
@@ -100,7 +105,7 @@ pub fn save(
 ) -> Result<(), ReportError> {
     let header = Header { format: FORMAT, build: build.to_owned(), shard };
     let contents = Contents { header, sweep: sweep.clone(), outcomes };
-    write_whole(dir, FILE, |path| fs::write(path, serde_json::to_vec(&contents)?))
+    folder::write(dir, FILE, |path| fs::write(path, serde_json::to_vec(&contents)?))
 }
 
 /// A sweep with the outcomes of all its shards.

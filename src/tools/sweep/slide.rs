@@ -12,7 +12,7 @@ use clustersim_base::{Order, SortedSet};
 use clustersim_canvas::{Canvas, Colour, palette};
 use clustersim_manifest::{InputError, nearest};
 use clustersim_report::ReportError;
-use clustersim_report::files::{remove, write_whole};
+use clustersim_report::folder::{self, remove};
 use clustersim_report::picture::axis::round_up;
 
 use super::figure::{Figure, Source, What, figures};
@@ -119,11 +119,16 @@ pub fn of_sweep(wanted: &WantedFigure, results: &SweepResults, summary: &SweepSu
     draw(wanted, &seeds, &groups)
 }
 
+/// The name of the file that [`write`] writes, if a figure is wanted.
+pub fn file(is_wanted: bool) -> Option<String> {
+    is_wanted.then(|| FILE.to_owned())
+}
+
 /// Writes the picture, or removes that of an earlier run. Returns the error of a picture that could
 /// not be drawn.
 pub fn write(drawn: Option<Result<Canvas, InputError>>, folder: &Path) -> Result<Option<InputError>, ReportError> {
     match drawn {
-        Some(Ok(canvas)) => write_whole(folder, FILE, |path| canvas.save(path)).map(|()| None),
+        Some(Ok(canvas)) => folder::write(folder, FILE, |path| canvas.save(path)).map(|()| None),
         Some(Err(error)) => remove(folder, FILE).map(|()| Some(error)),
         None => remove(folder, FILE).map(|()| None),
     }

@@ -8,6 +8,7 @@ use std::path::Path;
 use clustersim_base::ranks::{median, percentile};
 use clustersim_base::{Duration, text};
 use clustersim_real::control::Lag;
+use clustersim_report::{ReportError, folder};
 
 use super::milestones::MilestoneUnit;
 use super::{MilestoneResults, Profile, Validation, picture};
@@ -137,10 +138,25 @@ pub fn profile(profile: &Profile) -> String {
     text
 }
 
-/// Writes all files. The number of a run is its seed, so the predicted and the measured run of the
-/// same number had the same random choices.
-pub fn write(validation: &Validation, folder: &Path) -> io::Result<()> {
-    let mut csv = csv::Writer::from_path(folder.join("validation.csv"))?;
+const TABLE: &str = "validation.csv";
+const JSON_FILE: &str = "validation.json";
+const PICTURE: &str = "validation.png";
+
+/// The names of the files that [`write`] writes.
+pub fn files() -> Vec<String> {
+    [TABLE, JSON_FILE, PICTURE].map(str::to_owned).into()
+}
+
+pub fn write(validation: &Validation, dir: &Path) -> Result<(), ReportError> {
+    folder::write(dir, TABLE, |path| write_table(validation, path))
+        .and(folder::write(dir, JSON_FILE, |path| std::fs::write(path, json(validation))))
+        .and(folder::write(dir, PICTURE, |path| picture::draw(validation).save(path)))
+}
+
+/// The number of a run is its seed, so the predicted and the measured run of the same number had
+/// the same random choices.
+fn write_table(validation: &Validation, path: &Path) -> io::Result<()> {
+    let mut csv = csv::Writer::from_path(path)?;
     csv.write_record(["milestone", "unit", "kind", "run", "value", "phase"])?;
     for row in &validation.rows {
         let unit = row.milestone.unit;
@@ -157,9 +173,7 @@ pub fn write(validation: &Validation, folder: &Path) -> io::Result<()> {
             }
         }
     }
-    csv.flush()?;
-    std::fs::write(folder.join("validation.json"), json(validation))?;
-    picture::draw(validation).save(&folder.join("validation.png"))
+    csv.flush()
 }
 
 pub fn json(validation: &Validation) -> String {

@@ -57,15 +57,10 @@ pub fn files(patches: &[Patch]) -> Vec<(String, String)> {
     files
 }
 
-/// The names of the [`files`] of the check-up with this JSON.
-pub fn files_in(json: &[u8]) -> Vec<String> {
-    let json: serde_json::Value = serde_json::from_slice(json).unwrap_or_default();
-    let named = json["patches"].as_array().into_iter().flatten().filter_map(|patch| patch["file"].as_str());
-    let mut files = Vec::from_iter(named.filter(|file| !file.contains('/')).map(str::to_owned));
-    if !files.is_empty() {
-        files.extend([SCRIPT, COMPONENT].map(str::to_owned));
-    }
-    files
+/// Whether one of the [`files`] could have this name.
+pub fn may_be_written(name: &str) -> bool {
+    let is_patch = name.strip_suffix(".yaml").is_some_and(|stem| stem.split('.').count() >= 3);
+    is_patch || name == SCRIPT || name == COMPONENT
 }
 
 fn script(patches: &[Patch]) -> String {

@@ -3,6 +3,7 @@
 mod cluster;
 mod once;
 mod options;
+mod output;
 mod replay;
 mod role;
 mod validate;

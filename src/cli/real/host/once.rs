@@ -18,6 +18,10 @@ impl Real {
             Ok(loaded) => loaded,
             Err(errors) => return print_errors(&errors),
         };
+        let files = clustersim_report::Selection { plots: false, large_tables: true, parquet: false }.files();
+        if let Err(outcome) = super::output::check(self.out.as_deref(), files) {
+            return outcome;
+        }
         interrupt::watch();
         let options = match options::for_plan(&loaded.plan, &self.runtime, self.links, self.out.as_deref()) {
             Ok(options) => options,

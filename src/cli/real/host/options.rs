@@ -88,7 +88,7 @@ pub fn for_plan(plan: &Plan, runtime: &str, links: Links, out: Option<&Path>) ->
                 fail!("--links: cannot create a network namespace: {error} (--links transport needs none)");
                 return Err(Outcome::Lacking);
             }
-            Ok(Options { journals: out.map(|out| out.join("processes")), runtime, links, ..Options::default() })
+            Ok(Options { journals: out.map(super::output::archive), runtime, links, ..Options::default() })
         }
         Err(error) => {
             fail!("{error}");

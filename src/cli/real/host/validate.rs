@@ -11,7 +11,7 @@ use clustersim_tools::validate::{self, Profile, ValidationError, ValidationOptio
 
 use super::options;
 use crate::input::kinds::{InputKind, explained};
-use crate::real::{Calibrate, Validate};
+use crate::real::{Calibrate, DEFAULT_PROFILE, Validate};
 use crate::{Outcome, print_errors, print_out};
 
 impl Validate {
@@ -24,6 +24,9 @@ impl Validate {
             Ok(read) => read,
             Err(outcome) => return outcome,
         };
+        if let Err(outcome) = super::output::check(self.out.as_deref(), table::files()) {
+            return outcome;
+        }
         interrupt::watch();
         let options = match options::for_plan(&loaded.plan, &self.runtime, self.links, self.out.as_deref()) {
             Ok(options) => options,
@@ -128,8 +131,7 @@ pub(super) fn conclude(
     if let Some(out) = out
         && let Err(error) = table::write(&validation, out)
     {
-        fail!("{}: {error}", out.display());
-        return Outcome::Lacking;
+        return crate::unwritten(error);
     }
     print_out(&if json { table::json(&validation) } else { table::text(&validation) });
     if validation.confirmed() { Outcome::Held } else { Outcome::Failed }
@@ -179,6 +181,10 @@ fn measure(options: &Options, quick: bool) -> Result<Profile, String> {
 
 impl Calibrate {
     pub fn run(self) -> Outcome {
+        let out = self.out.as_deref().unwrap_or(Path::new(DEFAULT_PROFILE));
+        if self.out.is_none() && out.symlink_metadata().is_ok() && read(out).is_err() {
+            return crate::lacking(clustersim_report::folder::Clash::Foreign.error(out));
+        }
         interrupt::watch();
         let measured = options::fresh(&self.runtime)
             .and_then(|runtime| measure(&Options { runtime, ..Options::default() }, self.quick));
@@ -190,18 +196,16 @@ impl Calibrate {
             }
         };
         let text = serde_json::to_string(&profile).expect("a profile can be written") + "\n";
-        let folder = self.out.parent().filter(|folder| !folder.as_os_str().is_empty());
-        let made = folder.map_or(Ok(()), std::fs::create_dir_all);
-        if let Err(error) = made.and_then(|()| std::fs::write(&self.out, &text)) {
-            fail!("{}: {error}", self.out.display());
-            return Outcome::Lacking;
+        let made = out.parent().map_or(Ok(()), clustersim_report::files::make_folder).map_err(crate::lacking);
+        if let Err(outcome) = made.and_then(|()| crate::files::write_named(out, text.as_bytes())) {
+            return outcome;
         }
         if self.json {
             print_out(&text);
             return Outcome::Held;
         }
         print_out(&table::profile(&profile));
-        print_out(&format!("written to {}\n", self.out.display()));
+        print_out(&format!("written to {}\n", out.display()));
         Outcome::Held
     }
 }

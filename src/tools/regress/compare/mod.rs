@@ -9,7 +9,7 @@ use std::path::Path;
 use clustersim_base::text::printable;
 use clustersim_canvas::Canvas;
 use clustersim_manifest::InputError;
-use clustersim_report::files::{make_folder, remove, write_whole};
+use clustersim_report::folder;
 use clustersim_report::{Report, ReportError};
 use clustersim_simulator::engine::record::Record;
 pub use rows::ComparedFigure;
@@ -126,16 +126,23 @@ impl<'r> RunComparison<'r> {
         slide::draw(wanted, &self.a.record.scenario.name, &groups)
     }
 
+    const TABLE: &'static str = "compare.csv";
+    const PICTURE: &'static str = "compare.png";
+
+    /// The names of the files that [`RunComparison::write`] writes.
+    pub fn files(plots: bool) -> Vec<String> {
+        [Self::TABLE].into_iter().chain(plots.then_some(Self::PICTURE)).map(str::to_owned).collect()
+    }
+
     /// Writes `compare.csv` and `compare.png`.
-    pub fn write(&self, folder: &Path, plots: bool) -> Result<(), ReportError> {
-        make_folder(folder)?;
-        write_whole(folder, "compare.csv", |path| std::fs::write(path, self.csv()?))?;
-        if plots {
-            let (a, b) = (Report::new(&self.a.record), Report::new(&self.b.record));
-            write_whole(folder, "compare.png", |path| picture::draw(self, &a, &b).save(path))
+    pub fn write(&self, dir: &Path, plots: bool) -> Result<(), ReportError> {
+        let table = folder::write(dir, Self::TABLE, |path| std::fs::write(path, self.csv()?));
+        table.and(if plots {
+            let draw = || picture::draw(self, &Report::new(&self.a.record), &Report::new(&self.b.record));
+            folder::write(dir, Self::PICTURE, |path| draw().save(path))
         } else {
-            remove(folder, "compare.png")
-        }
+            folder::remove(dir, Self::PICTURE)
+        })
     }
 
     /// The contents of `compare.csv`, with the labels and digests. Lists have A first, then B.

@@ -83,6 +83,9 @@ pub fn validate(
     tell: &dyn Fn(&str),
 ) -> Result<Validation, ValidationError> {
     let mut play = Play::read(loaded, options).map_err(ValidationError::Unsupported)?;
+    let mut files = super::table::files();
+    files.extend((1..=wanted.repeat).flat_map(Prediction::files));
+    clustersim_report::folder::check(&options.out, &files).map_err(std::io::Error::other)?;
     let client_node = nodes::assign(&mut play, &options.kubectl, tell)?;
     let version = options.kubectl.json(&["version"])?["serverVersion"]["gitVersion"].take();
     std::fs::create_dir_all(&options.out)?;
@@ -96,8 +99,8 @@ pub fn validate(
             tell(&format!("deploying to the namespace {}", log.namespace));
             let stage = Stage::deploy(&play, options, &image, &client_node, &mut log)?;
             // The placement of the pods decides the counts, so each run has its own prediction.
-            let folder = options.out.join(format!("prediction-{number}"));
-            let prediction = Prediction::make(&stage, wanted.seeds, &folder)?;
+            let folder = options.out.join(Prediction::folder(number));
+            let prediction = Prediction::make(&stage, wanted.seeds, number)?;
             tell(&format!(
                 "the prediction is in {}; the run takes about {} s",
                 folder.display(),

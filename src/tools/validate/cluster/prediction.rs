@@ -1,12 +1,11 @@
 //! Imports the cluster with the deployed workloads, and simulates the acts on it.
 
 use std::io;
-use std::path::Path;
 
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_report::Report;
-use clustersim_report::files::{make_folder, write_private};
+use clustersim_report::folder::write_private;
 use clustersim_scenario::Source;
 use clustersim_scenario::units::format_duration;
 use clustersim_simulator::engine::plan::Plan;
@@ -34,15 +33,24 @@ pub struct Prediction {
 }
 
 impl Prediction {
-    /// Saves the scenario and its results in `folder`.
-    pub fn make(stage: &Stage, seeds: usize, folder: &Path) -> Result<Prediction, ValidationError> {
+    /// The subfolder for the run with this number.
+    pub fn folder(number: usize) -> String {
+        format!("prediction-{number}")
+    }
+
+    /// The files with the scenario and with its results.
+    pub fn files(number: usize) -> [String; 2] {
+        [clustersim_report::SCENARIO_FILE, "prediction.json"].map(|name| format!("{}/{name}", Self::folder(number)))
+    }
+
+    /// Predicts the run with this number, and saves its [files](Prediction::files).
+    pub fn make(stage: &Stage, seeds: usize, number: usize) -> Result<Prediction, ValidationError> {
+        let out = &stage.options.out;
+        let [scenario_file, results_file] = Prediction::files(number);
         let text = format!("{:#}\n", scenario(stage)?);
-        let source = Source {
-            file: folder.join("scenario.json").display().to_string(),
-            text: text.clone().into(),
-            folder: None,
-        };
-        make_folder(folder).and_then(|()| write_private(folder, "scenario.json", &text)).map_err(io::Error::other)?;
+        let source =
+            Source { file: out.join(&scenario_file).display().to_string(), text: text.clone().into(), folder: None };
+        write_private(out, &scenario_file, &text).map_err(io::Error::other)?;
         let plan = clustersim_scenario::load(&source, &[]).map_err(ValidationError::Input)?.plan;
         let mut histories = Vec::new();
         let mut rows = Vec::new();
@@ -55,7 +63,7 @@ impl Prediction {
             }
             histories.push(history);
         }
-        write_private(folder, "prediction.json", &format!("{:#}\n", json!(rows))).map_err(io::Error::other)?;
+        write_private(out, &results_file, &format!("{:#}\n", json!(rows))).map_err(io::Error::other)?;
         let last =
             histories.iter().flat_map(|it| it.acts.iter().copied().chain([it.last_change])).max().unwrap_or_default();
         Ok(Prediction { histories, length: (last.since(Time::ZERO) + QUIET).min(stage.play.length) })

@@ -1,5 +1,15 @@
-//! Reserves an output folder for one command at a time, and marks it as incomplete until that
+//! Output folders, which may also have the user's own files.
+//!
+//! A command [`check`]s the names that it may use before it runs. It then calls [`write`] and
+//! [`remove`], which touch only the files that `sim` wrote, and never an input. The `ledger` of the
+//! folder lists those files. In the folder of an older version, their `signatures` identify them.
+//!
+//! A [`Reserved`] folder belongs to one command at a time, and is marked as incomplete until that
 //! command has written all its files.
+
+mod ledger;
+mod owned;
+mod signatures;
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
@@ -8,6 +18,8 @@ use std::path::{Path, PathBuf};
 
 use clustersim_base::text::printable;
 
+pub use self::owned::{Clash, check, entries, remove, write, write_bytes, write_private, written};
+pub use self::signatures::{PROCESSES, files_of_process};
 use super::files::{ReportError, make_folder};
 
 /// The file that marks a folder as incomplete. Its lock shows that a command still writes there.
@@ -26,8 +38,10 @@ pub struct Reserved {
 }
 
 impl Reserved {
-    /// Makes the folder if necessary, and reserves it. Fails if another command is writing there.
-    pub fn new(dir: &Path) -> Result<Reserved, ReportError> {
+    /// Makes the folder if necessary, and reserves it. Fails if another command is writing there,
+    /// or if one of the `files` may not be replaced.
+    pub fn new(dir: &Path, files: &[String]) -> Result<Reserved, ReportError> {
+        check(dir, &[files, &[MARKER.to_owned()]].concat())?;
         make_folder(dir)?;
         let marker = dir.join(MARKER);
         let failed = |source| ReportError::Folder { path: dir.to_owned(), source };
@@ -79,7 +93,7 @@ pub fn replaces_another(dir: &Path, scenario: &str) -> Option<String> {
         let scenario: serde_json::Value = serde_json::from_str(text).ok()?;
         Some([scenario["name"].as_str()?.to_owned(), scenario["description"].as_str().unwrap_or("").to_owned()])
     };
-    let [old, old_description] = about(&fs::read_to_string(dir.join("scenario.json")).ok()?)?;
+    let [old, old_description] = about(&fs::read_to_string(dir.join(crate::SCENARIO_FILE)).ok()?)?;
     let [new, new_description] = about(scenario)?;
     (old != new || old_description != new_description)
         .then(|| format!("{}: this run replaces that of another scenario, {}", dir.display(), printable(&old)))
@@ -104,12 +118,12 @@ mod tests {
     fn a_folder_is_reserved_once_and_incomplete_until_all_is_written() {
         let parent = tempfile::tempdir().unwrap();
         let dir = parent.path().join("run");
-        let first = Reserved::new(&dir).unwrap();
+        let first = Reserved::new(&dir, &[]).unwrap();
         assert!(!first.was_incomplete() && warning(&dir).is_some());
-        let refused = Reserved::new(&dir).map(|_| ()).unwrap_err().to_string();
+        let refused = Reserved::new(&dir, &[]).map(|_| ()).unwrap_err().to_string();
         assert!(refused.contains("another command is writing to it"), "{refused}");
         drop(first);
-        let second = Reserved::new(&dir).unwrap();
+        let second = Reserved::new(&dir, &[]).unwrap();
         assert!(second.was_incomplete(), "the first command did not finish");
         second.complete().unwrap();
         assert_eq!(warning(&dir), None);

@@ -5,8 +5,8 @@ use clustersim_objects::resource::ManifestChecker;
 use clustersim_objects::{Kind, Meta};
 use serde::de::DeserializeOwned;
 
-use super::upstream::Type;
-use super::{InputError, Node, Path, Pruned, check};
+use clustersim_manifest::upstream::Type;
+use clustersim_manifest::{InputError, Node, Path, Pruned, check};
 
 /// The paths of the fields that Kubernetes' type of the kind doesn't have.
 pub fn unknown_fields(kind: Kind, object: &serde_json::Value) -> Vec<Path> {
