@@ -79,6 +79,7 @@ fn kubectl(server: &Server, dice: &mut Dice) {
 }
 
 /// Asks again like a browser, because the server rests between two pages.
+#[expect(clippy::disallowed_methods, reason = "the server rests in real time")]
 fn page(server: &Server, selected: &str) -> Value {
     let selected = String::from_iter(selected.bytes().map(|byte| format!("%{byte:02X}")));
     for _ in 0..3_000 {
