@@ -28,6 +28,8 @@ pub enum Excuse {
     WebhookWithoutRoom,
     /// The scheduler sees room on a full node that lacks the mirror of its static pod.
     MissingMirrorPod,
+    /// A DaemonSet with `maxSurge` has created failed pods in a loop. Its status counts the oldest.
+    SurgeOnNodeWithPressure,
     /// A change of labels is no fact of a run. A manager that takes over can't name it as a cause.
     LabelsChangedWithoutLeader,
 }
@@ -46,6 +48,8 @@ impl Excuse {
             Some(Excuse::UnmetExpectation)
         } else if object["kind"] == "Service" && has_lost_its_slice_during_a_write(object, facts) {
             Some(Excuse::SliceDeletedDuringWrite)
+        } else if object["kind"] == "DaemonSet" && has_surged_in_a_loop(object, objects) {
+            Some(Excuse::SurgeOnNodeWithPressure)
         } else {
             None
         }
@@ -91,6 +95,12 @@ fn is_newer_than_end_of_its_job(pod: &Value, objects: &Objects) -> bool {
     let end = list(job, "/status/conditions").iter().map(|it| text(it, "/lastTransitionTime")).max();
     // The API server sets the time of creation before the write waits, so the start tells more.
     Some(text(pod, "/status/startTime")) > end
+}
+
+fn has_surged_in_a_loop(set: &Value, objects: &Objects) -> bool {
+    let evicted = objects.all("Pod").filter(|pod| text(pod, "/status/reason") == "Evicted");
+    set["spec"]["updateStrategy"]["rollingUpdate"]["maxSurge"] != 0
+        && evicted.filter(|pod| objects.owner(pod) == Some(set)).count() > 20
 }
 
 fn lacks_room(pod: &Value) -> bool {
