@@ -98,6 +98,11 @@ pub fn write_whole(dir: &Path, name: &str, write: impl FnOnce(&Path) -> io::Resu
     Draft::write(dir.join(name), Box::new(write))?.publish()
 }
 
+/// Runs code of a report. A panic becomes an error for which [`ReportError::is_bug`] holds.
+pub(crate) fn without_panic<T>(code: impl FnOnce() -> T) -> io::Result<T> {
+    catch_unwind(AssertUnwindSafe(code)).map_err(|_| io::Error::other(Panicked))
+}
+
 /// Creates a file at a path.
 pub(crate) type Writer<'a> = Box<dyn FnOnce(&Path) -> io::Result<()> + 'a>;
 
@@ -116,8 +121,7 @@ impl Draft {
             (std::process::id()..).map(|number| target.with_file_name(format!(".part-{number}-{name}")));
         let temporary = candidates.find(|path| path.symlink_metadata().is_err()).expect("some number is free");
         let draft = Draft { temporary, target };
-        let written = catch_unwind(AssertUnwindSafe(|| write(&draft.temporary)));
-        match written.unwrap_or_else(|_| Err(io::Error::other(Panicked))) {
+        match without_panic(|| write(&draft.temporary)).flatten() {
             Ok(()) => Ok(draft),
             Err(source) => Err(ReportError::of_write(&draft.target, source)),
         }

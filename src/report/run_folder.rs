@@ -36,7 +36,7 @@ impl Selection {
     #[doc(hidden)]
     pub fn files_of(self, report: &Report) -> Vec<String> {
         let mut selected = self.exporters_of(report);
-        selected.retain(|exporter| exporter.applies(report));
+        selected.retain(|exporter| files::without_panic(|| exporter.applies(report)).unwrap_or(true));
         self.names(&selected)
     }
 
@@ -119,10 +119,10 @@ pub fn write_selected(report: &Report, dir: &Path, selection: Selection) -> Resu
 fn export_all(report: &Report, dir: &Path, exporters: &[Box<dyn Exporter>]) -> Result<(), ReportError> {
     let mut result = Ok(());
     for exporter in exporters {
-        result = result.and(if exporter.applies(report) {
-            folder::write(dir, exporter.file(), |path| exporter.export(report, path))
-        } else {
-            folder::remove(dir, exporter.file())
+        result = result.and(match files::without_panic(|| exporter.applies(report)) {
+            Ok(true) => folder::write(dir, exporter.file(), |path| exporter.export(report, path)),
+            Ok(false) => folder::remove(dir, exporter.file()),
+            Err(bug) => Err(ReportError::of_write(&dir.join(exporter.file()), bug)),
         });
     }
     result
@@ -132,11 +132,18 @@ fn export_all(report: &Report, dir: &Path, exporters: &[Box<dyn Exporter>]) -> R
 mod tests {
     use super::*;
 
-    struct Broken;
+    struct Broken {
+        panics_in_applies: bool,
+    }
 
     impl Exporter for Broken {
         fn file(&self) -> &'static str {
             "broken.csv"
+        }
+
+        fn applies(&self, _: &Report) -> bool {
+            assert!(!self.panics_in_applies, "a planted bug");
+            true
         }
 
         fn export(&self, _: &Report, path: &Path) -> std::io::Result<()> {
@@ -148,12 +155,15 @@ mod tests {
     #[test]
     fn a_report_that_panics_loses_no_other_file() {
         let record = Record::default();
-        let [sound, damaged] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        let mut all = exporters(false);
-        export_all(&Report::new(&record), sound.path(), &all).unwrap();
-        all.insert(0, Box::new(Broken));
-        let error = export_all(&Report::new(&record), damaged.path(), &all).unwrap_err();
-        assert!(error.is_bug() && error.to_string().contains("broken.csv"), "{error}");
-        assert_eq!(folder::entries(damaged.path()), folder::entries(sound.path()));
+        let sound = tempfile::tempdir().unwrap();
+        export_all(&Report::new(&record), sound.path(), &exporters(false)).unwrap();
+        for panics_in_applies in [false, true] {
+            let damaged = tempfile::tempdir().unwrap();
+            let mut all = exporters(false);
+            all.insert(0, Box::new(Broken { panics_in_applies }));
+            let error = export_all(&Report::new(&record), damaged.path(), &all).unwrap_err();
+            assert!(error.is_bug() && error.to_string().contains("broken.csv"), "{error}");
+            assert_eq!(folder::entries(damaged.path()), folder::entries(sound.path()));
+        }
     }
 }
