@@ -8,7 +8,7 @@ use clustersim_objects::imported::REDACTED;
 use clustersim_scenario::loss::Loss;
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source};
-use clustersim_whatif::change::assumed::nodes_beyond_default;
+use clustersim_whatif::change::assumed::{Demands, nodes_beyond_default};
 use serde_json::{Value, json};
 
 /// The cluster on which manifests run, and what happens to it.
@@ -136,19 +136,21 @@ impl PlainOptions {
         }))
     }
 
-    /// The nodes that the manifests need, if the user has stated none and the default won't do.
+    /// The nodes that the manifests need, if the stated or the default ones won't do as they are.
     fn fitting_cluster(
         &self,
         plain: &Plain,
         load: &impl Fn(&Plain, &[String]) -> Result<Loaded, Vec<InputError>>,
         assumptions: &mut Vec<String>,
     ) -> Option<Value> {
-        if self.nodes.is_some() || self.node_size.is_some() || self.cluster.is_some() {
+        if self.cluster.is_some() {
             return None;
         }
         let trial = Plain { target: Target::Nodes { count: 3, size: json!({}) }, losses: &[], ..*plain };
         let objects = Vec::from_iter(load(&trial, &[]).ok()?.plan.manifests().cloned().map(std::sync::Arc::new));
-        nodes_beyond_default(&objects, !self.lose.is_empty(), assumptions)
+        let node_size = self.node_size.as_ref();
+        let demands = Demands { applied: &[], namespace: plain.namespace, nodes: self.nodes, node_size, grows: false };
+        nodes_beyond_default(&objects, demands, !self.lose.is_empty(), assumptions)
     }
 
     /// Like [`PlainOptions::load`], but also reads a dump. Without a name, the cluster is empty.

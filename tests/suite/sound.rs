@@ -210,6 +210,16 @@ fn all_verbs_assume_the_labels_that_manifests_select_and_say_so() {
 }
 
 #[test]
+fn a_stated_number_of_nodes_says_nothing_about_their_labels() {
+    let mut manifests = WEB.manifests("web");
+    manifests[0]["spec"]["template"]["spec"]["nodeSelector"] = json!({ "disk": "ssd" });
+    for line in ["run all.json --nodes 4", "whatif all.json --nodes 4 --drain worker-1 --seed 1"] {
+        let (status, text) = ask(&manifests, line);
+        assert!(status == 0 && text.contains("disk=ssd") && text.contains("4 nodes"), "{text}");
+    }
+}
+
+#[test]
 fn an_export_without_nodes_gets_no_invented_ones() {
     let owner = json!({ "apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web", "uid": "2", "controller": true });
     let pod = json!({

@@ -35,6 +35,12 @@ pub struct Demands<'a> {
     pub grows: bool,
 }
 
+impl Demands<'_> {
+    fn states_nodes(&self) -> bool {
+        self.nodes.is_some() || self.node_size.is_some()
+    }
+}
+
 #[derive(Default)]
 pub struct Assumed {
     /// The old manifests, and the objects that they need.

@@ -226,6 +226,15 @@ impl Room {
         Room { count, zones, size: capacity(all, count, true) }
     }
 
+    /// The nodes on which the old manifests of a change can surge. They run somewhere, so even the
+    /// largest request is no mistake.
+    fn for_rollouts(all: &[Arc<Object>], groups: &[Group], stated: Option<u64>) -> Room {
+        let has_single = groups.iter().any(|group| group.labels.contains_key(HOSTNAME));
+        let zones = domains(all, ZONE);
+        let count = stated.unwrap_or(domains(all, HOSTNAME).max(zones).max(nodes_for_pods(all)));
+        Room { count, zones, size: capacity(all, if has_single { 1 } else { count }, true) }
+    }
+
     fn is_default(&self) -> bool {
         let is_larger = |(_, field, usual): &(&str, &str, i64)| {
             self.size[field].as_str().and_then(Quantity::parse).is_some_and(|size| size.milli_value() > *usual)
@@ -265,37 +274,45 @@ fn selected_groups(all: &[Arc<Object>]) -> Vec<Group> {
     groups
 }
 
-/// The field `cluster.nodes` for manifests whose user has stated no nodes. `None` if three nodes of
-/// the default size and without labels will do.
-pub fn nodes_beyond_default(all: &[Arc<Object>], loses_nodes: bool, assumptions: &mut Vec<String>) -> Option<Value> {
-    let mut groups = selected_groups(all);
-    groups.retain(|group| !group.is_part_of_default());
-    let room = Room::for_manifests(all, loses_nodes);
-    let is_default = room.is_default() && own_labels(&groups).is_empty();
-    (!is_default).then(|| describe(all, groups, room, assumptions))
-}
-
 /// The field `cluster.nodes` of a scenario. The first group has the name and zones of `sim run`.
 pub fn groups(all: &[Arc<Object>], demands: Demands, assumptions: &mut Vec<String>) -> Value {
+    let (groups, room) = choose(all, demands, true);
+    describe(all, groups, room, assumptions)
+}
+
+/// The same for `sim run`. `None` if the stated or the default nodes will do as they are.
+pub fn nodes_beyond_default(
+    all: &[Arc<Object>],
+    demands: Demands,
+    loses_nodes: bool,
+    assumptions: &mut Vec<String>,
+) -> Option<Value> {
+    let (groups, room) = choose(all, demands, loses_nodes);
+    let has_more_room = if demands.states_nodes() {
+        room.size["extended"] != demands.node_size.unwrap_or(&Value::Null)["extended"]
+    } else {
+        !room.is_default()
+    };
+    (has_more_room || !own_labels(&groups).is_empty()).then(|| describe(all, groups, room, assumptions))
+}
+
+fn choose(all: &[Arc<Object>], demands: Demands, loses_nodes: bool) -> (Vec<Group>, Room) {
     let mut groups = selected_groups(all);
     let mut room = if demands.grows {
-        let has_single = groups.iter().any(|group| group.labels.contains_key(HOSTNAME));
-        let zones = domains(all, ZONE);
-        let count = demands.nodes.unwrap_or(domains(all, HOSTNAME).max(zones).max(nodes_for_pods(all)));
-        Room { count, zones, size: capacity(all, if has_single { 1 } else { count }, true) }
-    } else if demands.nodes.is_some() || demands.node_size.is_some() {
+        Room::for_rollouts(all, &groups, demands.nodes)
+    } else if demands.states_nodes() {
         // Further nodes would be further room.
         groups.truncate(1);
         let count = demands.nodes.unwrap_or(3);
         Room { count, zones: 3, size: capacity(all, count, false) }
     } else {
         groups.retain(|group| !group.is_part_of_default());
-        Room::for_manifests(all, true)
+        Room::for_manifests(all, loses_nodes)
     };
     for (field, value) in demands.node_size.and_then(Value::as_object).into_iter().flatten() {
         room.size[field] = value.clone();
     }
-    describe(all, groups, room, assumptions)
+    (groups, room)
 }
 
 /// The labels that not every node has anyway, as `key=value`.
