@@ -131,3 +131,28 @@ fn a_dump_below_manifests_does_not_hide_their_errors() {
     fs::write(folder.path().join("app.yaml"), wrong).unwrap();
     assert_eq!([".", "saved"].map(|input| status(&sim(folder.path(), &["check", input]))), [2, 0]);
 }
+
+#[test]
+fn a_server_that_fails_to_list_its_pods_is_not_taken_for_a_missing_permission() {
+    const KUBECTL: &str = r#"#!/bin/sh
+case "$1 $2" in
+"config get-contexts") echo shop ;;
+"config view") echo https://127.0.0.1:1 ;;
+api-resources*) echo pods ;;
+"get pods") echo "Error from server $REFUSAL" >&2; exit 1 ;;
+*) echo '{"apiVersion":"v1","kind":"List","items":[]}' ;;
+esac
+"#;
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("script"), KUBECTL).unwrap();
+    // A file that this process has open for writing can't be executed, so another one makes it.
+    let mut install = std::process::Command::new("install");
+    assert!(install.args(["script", "kubectl"]).current_dir(&folder).status().unwrap().success());
+    for (refusal, expected) in [("(InternalError): etcd is down", "etcd is down"), ("(Forbidden): no", "may not list")]
+    {
+        let mut command = crate::program::isolated(".", &["import", "--context", "shop"]);
+        let output = command.env("PATH", folder.path()).env("REFUSAL", refusal).output().unwrap();
+        let error = crate::program::complaints(&output);
+        assert!(status(&output) == 3 && error.contains(expected), "{error}");
+    }
+}
