@@ -44,7 +44,7 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
 }
 
 /// Bytes that are copied at once. A `Vec<u8>` has the same encoding, but serde visits each of its
-/// bytes, which is slow in this unoptimised crate.
+/// bytes.
 pub struct Bytes(pub Vec<u8>);
 
 impl Serialize for Bytes {

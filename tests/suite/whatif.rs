@@ -49,7 +49,7 @@ fn the_worked_answers_come_out() {
     let cases =
         clustersim_manifest::parse("answers.yaml", &fs::read("tests/whatif/answers.yaml").unwrap(), Syntax::Yaml)
             .unwrap();
-    let wrong = for_each(list(&cases[0].to_json()), |case| {
+    let wrong = for_each(&crate::runs::sample(list(&cases[0].to_json()), 3), |case| {
         let (cluster, change) = case["ask"].as_str().unwrap().split_once(' ').unwrap();
         let cluster: &[&str] = match cluster {
             "shop" => &[SHOP, "--complete"],
@@ -71,7 +71,7 @@ fn the_worked_answers_come_out() {
             && case.get("missing").is_none_or(|expected| *expected == json!(missing));
         if is_right { String::new() } else { format!("{case}\n{answer}\n\n") }
     });
-    assert!(wrong.len() > 22 && wrong.concat().is_empty(), "{}", wrong.concat());
+    assert!(wrong.len() > crate::runs::effort(7, 22) && wrong.concat().is_empty(), "{}", wrong.concat());
 }
 
 #[test]

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::excuses::Excuse;
 use super::generator::Generated;
 use super::{Converged, Fault, run, simulate};
-use crate::runs::for_each;
+use crate::runs::{for_each, sample};
 
 #[derive(Serialize, Deserialize)]
 struct Race {
@@ -77,8 +77,9 @@ pub fn reduce_if_wanted(generated: &Generated, file: &Path) {
 
 #[test]
 fn rare_races_have_causes_and_converge_or_have_their_excuse() {
-    let files = Vec::from_iter(fs::read_dir("tests/races").unwrap().map(|entry| entry.unwrap().path()));
-    let failures = for_each(&files, |file| {
+    let mut files = Vec::from_iter(fs::read_dir("tests/races").unwrap().map(|entry| entry.unwrap().path()));
+    files.sort();
+    let failures = for_each(&sample(&files, 8), |file| {
         let Race { excuses, generated } = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
         match simulate(&generated).map(|converged| converged.excuses) {
             Ok(found) if found == excuses => String::new(),
