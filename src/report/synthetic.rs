@@ -49,6 +49,7 @@ impl Story {
         let size = if nodes > 10 { 6 } else { 1 };
         let nodes = (0..nodes)
             .map(|node| NodeInfo {
+                gpus: 0,
                 name: Name::from(format!("worker-{:0width$}", node + 1)),
                 zone: Name::from(format!("zone-{}", ["a", "b", "c"][node % 3])),
                 cpu_milli: size * 4000,
@@ -96,6 +97,7 @@ impl Story {
         let fault = self.record.scenario.faults.len() as u32;
         let description = Name::from(format!("{kind} of {}", targets.join(", ")));
         self.record.scenario.faults.push(FaultInfo {
+            delay: None,
             description: description.clone(),
             kind: Name::new(kind),
             variant: *FaultKind::ALL.iter().find(|known| known.name() == kind).expect("a kind of fault"),
@@ -242,7 +244,7 @@ impl Story {
                 nodes[node].2 += GIB * i64::from(sign);
             }
             let etcd = etcd(second, &mut stream);
-            self.record.samples.push(Sample { at: at(second * 1000), nodes: nodes.as_slice().into(), etcd });
+            self.record.samples.push(Sample { at: at(second * 1000), nodes: nodes.as_slice().into(), etcd, gpus: 0 });
         }
         self.record
     }

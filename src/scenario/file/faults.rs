@@ -10,7 +10,7 @@ use crate::lower::faults::Written;
 use crate::units::{Probability, Span};
 
 macro_rules! fault {
-    ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident;)*) => {
+    ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident $impacts:tt;)*) => {
         /// A fault of exactly one kind. It happens at one instant, or lasts for some time or to the
         /// end of the run. Faults may overlap: a target of several faults recovers when the last
         /// one has ended.

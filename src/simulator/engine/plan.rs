@@ -6,6 +6,7 @@ mod client_trouble;
 pub(crate) mod faults;
 #[doc(hidden)]
 pub mod hindsight;
+mod impact;
 #[doc(hidden)]
 pub mod imported;
 #[doc(hidden)]
@@ -36,6 +37,8 @@ pub use super::cloud::plan::*;
 pub use super::plan::calls::*;
 pub use super::plan::client_trouble::*;
 pub use super::plan::faults::*;
+#[doc(hidden)]
+pub use super::plan::impact::Impact;
 use super::plan::imported::Imported;
 pub use super::plan::node_needs::{PodNetwork, Starvation, SystemPart};
 pub use super::plan::served::{OutsideInput, Served, Touch};

@@ -1,10 +1,12 @@
 //! The record of a run, as data. Reports, expectations and explanations use only this data.
 //!
-//! A record is saved with the names of its fields and variants (`report/saved.rs`). A new field
+//! A record is saved with the names of its fields and variants (`saved/lib.rs`). A new field
 //! needs `#[serde(default)]`; a renamed field or variant needs `#[serde(alias = "...")]`.
 
 #[doc(hidden)]
 pub mod advice;
+#[doc(hidden)]
+pub mod attribution;
 #[doc(hidden)]
 pub mod audit;
 #[doc(hidden)]
@@ -101,6 +103,10 @@ pub struct Record {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advice: Option<advice::Advice>,
+    /// The causes that `sim run` has measured by repeating the run. They are no part of the digest.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub attributions: Vec<attribution::Attribution>,
     /// False if facts, faults and steps were saved with their texts only, as before 0.4.0. Reading
     /// such a record adds the data beside the texts.
     #[doc(hidden)]
@@ -111,7 +117,7 @@ pub struct Record {
     pub links: Links,
 }
 
-/// Keeps what `report/causes` has derived from the facts: the position of each one's true cause,
+/// Keeps what `analysis/causes` has derived from the facts: the position of each one's true cause,
 /// and that of the first fact in its chain. A copy is empty, since its facts may be changed.
 #[doc(hidden)]
 #[derive(Debug, Default)]
@@ -153,6 +159,25 @@ pub struct Ending {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<(Key, usize)>,
+    /// How long all answers to each client took, in the order of [`ScenarioInfo::traffic`].
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub response_times: Vec<clustersim_base::Histogram>,
+    /// One for each time at which a node began to starve of memory.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub largest_pods: Vec<LargestPod>,
+}
+
+/// The pod that held the most memory on a starving node. Another pod may have tipped the node over.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct LargestPod {
+    pub at: Time,
+    /// The pod that the fact `Starved` names.
+    pub beside: Key,
+    pub pod: Key,
+    pub bytes: u64,
 }
 
 /// An object that was deleted, and still existed because of its finalizers.
@@ -281,6 +306,18 @@ pub struct NodeInfo {
     pub zone: Name,
     pub cpu_milli: i64,
     pub memory_bytes: i64,
+    /// The allocatable GPUs of all vendors. 0 in records of versions up to 0.5.0.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub gpus: i64,
+}
+
+fn is_zero(number: &i64) -> bool {
+    *number == 0
+}
+
+/// The GPUs in a list of resources, such as `nvidia.com/gpu`.
+pub(crate) fn gpus<'a>(resources: impl IntoIterator<Item = (&'a Name, &'a clustersim_objects::Quantity)>) -> i64 {
+    resources.into_iter().filter(|(name, _)| name.ends_with("/gpu")).map(|(_, amount)| amount.value()).sum()
 }
 
 /// A fault as it was injected.
@@ -297,6 +334,22 @@ pub struct FaultInfo {
     pub until: Option<Time>,
     /// The description of the scenario entry, if the fault was drawn at random.
     pub drawn: Option<Name>,
+    /// `None` if the fault delays no request, or if the amount is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delay: Option<Delay>,
+}
+
+/// The mean time of the part of a request that a fault hits, without and with that fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Delay {
+    pub usual: Duration,
+    pub delayed: Duration,
+}
+
+impl Delay {
+    pub fn added(self) -> Duration {
+        self.delayed.saturating_sub(self.usual)
+    }
 }
 
 impl FaultInfo {
@@ -325,6 +378,9 @@ pub struct Sample {
     /// 5,000 nodes would need 70 MB in ten minutes. Nodes that the cloud adds later are missing.
     pub nodes: Arc<[(u32, i64, i64)]>,
     pub etcd: Vec<EtcdSample>,
+    /// The GPUs that the pods on all nodes request.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub gpus: i64,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -301,6 +301,17 @@ impl Links {
             && slows_of(&self.slows, one, other).next().is_none()
     }
 
+    /// The mean time that faults add to a request and its response between two machines. `None` if
+    /// the link is cut, or slow without any fault.
+    pub fn added_by_faults(&self, one: MachineId, other: MachineId) -> Option<Duration> {
+        let is_cut = self.cut(one, other).or(self.cut(other, one)).is_some();
+        if is_cut || !self.are_good[distance(&self.places, one, other)] {
+            return None;
+        }
+        let delays = slows_of(&self.slows, one, other).map(|slow| round_trip_delay(slow.latency.mean(), slow.loss));
+        Some(delays.fold(Duration::ZERO, |sum, delay| sum + delay))
+    }
+
     /// Whether messages from one machine to another meet neither a cut nor an unreliable link.
     #[inline]
     pub fn is_clear(&self, from: MachineId, to: MachineId) -> bool {
@@ -394,6 +405,14 @@ impl<'a> Route<'a> {
         }
         delay + retransmissions(loss, stream)
     }
+}
+
+/// The mean time that a link with this added latency and loss adds to a request and its response.
+pub fn round_trip_delay(latency: Duration, loss: f64) -> Duration {
+    /// TCP repeats a lost segment after at least this many seconds.
+    const LEAST_TIMEOUT: f64 = 0.2;
+    let loss = loss.min(0.99);
+    (latency + Duration::from_secs_f64(LEAST_TIMEOUT * loss / (1.0 - loss))) * 2
 }
 
 /// Draws how long a segment waits to be sent again, if it is lost with this probability.

@@ -172,6 +172,7 @@ pub fn every_value() -> Record {
     let name = Name::new;
     let at = Time::from_secs;
     let fault = |until, drawn: Option<&str>| FaultInfo {
+        delay: None,
         description: name("kill of etcd-1"),
         kind: name("kill"),
         variant: FaultKind::Kill,
@@ -206,7 +207,13 @@ pub fn every_value() -> Record {
             seed: u64::MAX,
             start: at(0),
             end: at(60),
-            nodes: vec![NodeInfo { name: name("worker-1"), zone: name("a"), cpu_milli: 4000, memory_bytes: 16 << 30 }],
+            nodes: vec![NodeInfo {
+                name: name("worker-1"),
+                zone: name("a"),
+                cpu_milli: 4000,
+                memory_bytes: 16 << 30,
+                gpus: 0,
+            }],
             etcd_members: 5,
             faults: vec![fault(None, None), fault(Some(at(9)), Some("kills"))],
             traffic: vec![Key::new(Kind::Service, "default", "web")],
@@ -215,7 +222,7 @@ pub fn every_value() -> Record {
         inventory: Default::default(),
         advice: None,
         history: history(),
-        samples: vec![Sample { at: at(1), nodes: vec![(3, 1500, -1), (0, 0, 0)].into(), etcd: etcd.to_vec() }],
+        samples: vec![Sample { at: at(1), nodes: vec![(3, 1500, -1), (0, 0, 0)].into(), etcd: etcd.to_vec(), gpus: 0 }],
         expectations: vec![verdict(true, true), verdict(false, true), verdict(false, false)],
         checkpoints: vec![Checkpoint { at: at(1), outcome: Digest(u128::MAX), trace: Digest(1) }],
         digest: Digest(0x0123_4567_89ab_cdef_0011_2233_4455_6677),

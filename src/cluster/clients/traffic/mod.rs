@@ -147,6 +147,8 @@ pub struct ServiceClient {
     last_failure: Option<Time>,
     /// The longest time that an answer has taken.
     slowest: Duration,
+    /// The times of all answers that have been recorded.
+    pub response_times: Histogram,
 }
 
 impl ServiceClient {
@@ -161,6 +163,7 @@ impl ServiceClient {
             is_counted: false,
             last_failure: None,
             slowest: Duration::ZERO,
+            response_times: Histogram::default(),
         }
     }
 
@@ -255,6 +258,7 @@ impl ServiceClient {
         while let Some((from, mut bucket)) = self.buckets.pop_first_if(is_complete) {
             let until = from + BUCKET;
             bucket.latencies.order();
+            bucket.latencies.iter().for_each(|latency| self.response_times.add(*latency));
             let quantile = |per_mille| lower_quantile(&bucket.latencies, per_mille);
             let subject = Subject::Actor(Address::Traffic(self.id));
             let mut record = |ok: u32, failures: &Failures, p50: Duration, p99: Duration| {

@@ -85,7 +85,7 @@ impl Draft {
 }
 
 macro_rules! drafts {
-    ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident;)*) => {
+    ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident $impacts:tt;)*) => {
         impl Lowering<'_> {
             /// The faults that one entry of the scenario describes, without their time. `lasts`:
             /// the time that the entry gives.

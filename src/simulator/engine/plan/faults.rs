@@ -15,7 +15,8 @@ use clustersim_protocol::wire::{Address, MachineId, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Area, Behaviour, ClientTrouble, ExternalTrouble, Machine, NeverJoins, NoCapacity, NodePlan, Plan, SpotInterruption,
+    Area, Behaviour, ClientTrouble, ExternalTrouble, Impact, Machine, NeverJoins, NoCapacity, NodePlan, Plan,
+    SpotInterruption,
 };
 use crate::engine::record::FaultInfo;
 use crate::models::distribution::Distribution;
@@ -27,44 +28,70 @@ use crate::models::network::Unreliable;
 /// - the type of the fault in the plan,
 /// - its kind in records and reports,
 /// - how it ends: `undone` when its time is over, `by_itself` after its field `takes`, or
-///   `at_once`.
+///   `at_once`,
+/// - each [`Impact`] that it has.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! every_fault {
     ($with:ident) => {
         $with! {
-            kill             "kill"            Kill            "kill"             undone;
-            pause            "pause"           Pause           "pause"            undone;
-            power_loss       "powerLoss"       PowerLoss       "power loss"       undone;
-            freeze           "freeze"          Freeze          "freeze"           undone;
-            reboot           "reboot"          Reboot          "reboot"           by_itself;
-            partition        "partition"       Partition       "partition"        undone;
-            slow_link        "slowLink"        SlowLink        "slow link"        undone;
-            unreliable_link  "unreliableLink"  UnreliableLink  "unreliable link"  undone;
-            registry_down    "registryDown"    RegistryDown    "registry down"    undone;
-            registry_slow    "registrySlow"    RegistrySlow    "registry slow"    undone;
-            registry_unauthorized "registryUnauthorized" RegistryUnauthorized "registry unauthorized" undone;
-            slow_disk        "slowDisk"        SlowDisk        "slow disk"        undone;
-            disk_stall       "diskStall"       DiskStall       "disk stall"       undone;
-            disk_full        "diskFull"        DiskFull        "full disk"        undone;
-            disk_corrupt     "diskCorrupt"     DiskCorrupt     "corrupted disk"   at_once;
-            slow_machine     "slowMachine"     SlowMachine     "slow machine"     undone;
-            kubelet_down     "kubeletDown"     KubeletDown     "kill"             undone;
-            certificate_expired "certificateExpired" CertificateExpired "expired certificate" undone;
-            runtime_pause    "runtimePause"    RuntimePause    "runtime pause"    undone;
-            clock_drift      "clockDrift"      ClockDrift      "clock drift"      undone;
-            container_crash  "containerCrash"  ContainerCrash  "container crash"  at_once;
-            behaviour        "behaviour"       NewBehaviour    "new behaviour"    undone;
-            unready          "unready"         Unready         "unready pods"     undone;
-            image_missing    "imageMissing"    ImageMissing    "missing image"    undone;
-            external         "external"        ExternalTrouble "external host"    undone;
-            no_capacity      "noCapacity"      NoCapacity      "no capacity"      undone;
-            never_joins      "neverJoins"      NeverJoins      "never joins"      undone;
-            spot_interruption "spotInterruption" SpotInterruption "spot interruption" at_once;
-            mount_failure    "mountFailure"    MountFailure    "mount failure"    undone;
-            kube_proxy_stall "kubeProxyStall"  KubeProxyStall  "kube-proxy stall" undone;
-            route_loss       "routeLoss"       RouteLoss       "route loss"       undone;
-            client           "client"          ClientTrouble   "client trouble"   undone;
+            kill             "kill"            Kill            "kill"             undone
+                [StopsProcesses Silences];
+            pause            "pause"           Pause           "pause"            undone
+                [StopsProcesses Silences Suspends HoldsWrites];
+            power_loss       "powerLoss"       PowerLoss       "power loss"       undone
+                [StopsProcesses StopsMachine StopsPods HoldsPods DropsRequests];
+            freeze           "freeze"          Freeze          "freeze"           undone
+                [StopsProcesses StopsMachine StopsPods HoldsPods DropsRequests Suspends HoldsWrites DelaysProbes DelaysPackets];
+            reboot           "reboot"          Reboot          "reboot"           by_itself
+                [StopsProcesses StopsMachine StopsPods HoldsPods DropsRequests];
+            partition        "partition"       Partition       "partition"        undone
+                [StopsProcesses Silences HoldsPods DropsRequests HoldsWrites];
+            slow_link        "slowLink"        SlowLink        "slow link"        undone
+                [SlowsProcesses OnlyDelays DelaysRequests DelaysPackets];
+            unreliable_link  "unreliableLink"  UnreliableLink  "unreliable link"  undone
+                [SlowsEtcd OnlyDelays];
+            registry_down    "registryDown"    RegistryDown    "registry down"    undone [];
+            registry_slow    "registrySlow"    RegistrySlow    "registry slow"    undone [];
+            registry_unauthorized "registryUnauthorized" RegistryUnauthorized "registry unauthorized" undone [];
+            slow_disk        "slowDisk"        SlowDisk        "slow disk"        undone
+                [SlowsEtcd OnlyDelays];
+            disk_stall       "diskStall"       DiskStall       "disk stall"       undone
+                [StopsDisk];
+            disk_full        "diskFull"        DiskFull        "full disk"        undone
+                [StopsDisk];
+            disk_corrupt     "diskCorrupt"     DiskCorrupt     "corrupted disk"   at_once
+                [StopsDisk Latent];
+            slow_machine     "slowMachine"     SlowMachine     "slow machine"     undone
+                [SlowsProcesses DelaysRequests DelaysProbes DelaysPackets];
+            kubelet_down     "kubeletDown"     KubeletDown     "kill"             undone
+                [StopsProcesses Silences HoldsPods];
+            certificate_expired "certificateExpired" CertificateExpired "expired certificate" undone
+                [StopsProcesses];
+            runtime_pause    "runtimePause"    RuntimePause    "runtime pause"    undone
+                [StopsProcesses HoldsPods Dormant DelaysProbes];
+            clock_drift      "clockDrift"      ClockDrift      "clock drift"      undone
+                [SlowsProcesses OnlyDelays];
+            container_crash  "containerCrash"  ContainerCrash  "container crash"  at_once [];
+            behaviour        "behaviour"       NewBehaviour    "new behaviour"    undone
+                [DelaysRequests ChangesUsage];
+            unready          "unready"         Unready         "unready pods"     undone
+                [DelaysRequests];
+            image_missing    "imageMissing"    ImageMissing    "missing image"    undone [];
+            external         "external"        ExternalTrouble "external host"    undone
+                [DelaysRequests];
+            no_capacity      "noCapacity"      NoCapacity      "no capacity"      undone
+                [WithholdsMachines];
+            never_joins      "neverJoins"      NeverJoins      "never joins"      undone
+                [WithholdsMachines];
+            spot_interruption "spotInterruption" SpotInterruption "spot interruption" at_once [];
+            mount_failure    "mountFailure"    MountFailure    "mount failure"    undone
+                [HoldsPods HoldsUnmounts Dormant HiddenOnNode];
+            kube_proxy_stall "kubeProxyStall"  KubeProxyStall  "kube-proxy stall" undone
+                [Dormant HiddenOnNode];
+            route_loss       "routeLoss"       RouteLoss       "route loss"       undone
+                [StopsPods DropsRequests HiddenOnNode];
+            client           "client"          ClientTrouble   "client trouble"   undone [];
         }
     };
 }
@@ -349,7 +376,7 @@ macro_rules! set_length {
 }
 
 macro_rules! fault {
-    ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident;)*) => {
+    ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident [$($impact:ident)*];)*) => {
         /// A fault of any kind.
         #[derive(Clone, Debug, PartialEq)]
         pub enum Fault {
@@ -406,6 +433,15 @@ macro_rules! fault {
                 match self {
                     $(FaultKind::$Fault => $kind,)*
                 }
+            }
+
+            /// Whether such faults have this impact on their targets.
+            #[doc(hidden)]
+            pub fn has(self, impact: Impact) -> bool {
+                let all: &[Impact] = match self {
+                    $(FaultKind::$Fault => &[$(Impact::$impact),*],)*
+                };
+                all.contains(&impact)
             }
 
             /// Whether such faults happen at a single instant.
@@ -727,6 +763,7 @@ impl FaultPlan {
             at: began,
             until: self.ends(),
             drawn: self.drawn.clone(),
+            delay: None,
         }
     }
 

@@ -279,6 +279,12 @@ impl Cluster {
         found
     }
 
+    /// How long the answers to each client took, in the order of [`Cluster::traffic_services`].
+    pub fn response_times(&self) -> Vec<clustersim_base::Histogram> {
+        let clients = self.clients.iter().take(self.traffic_services().len());
+        clients.map(|client| client.as_ref().map(|client| client.response_times.clone()).unwrap_or_default()).collect()
+    }
+
     /// Runs the final consistency check and decides the remaining expectations.
     pub fn finish(&mut self, end: Time, recorder: &mut Recorder) -> Vec<Verdict> {
         if recorder.violations.is_empty() {

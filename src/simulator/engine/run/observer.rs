@@ -127,6 +127,8 @@ pub struct Observer {
     violations: Vec<Breach>,
     /// (pods, cpu in milli-CPU, memory in bytes) requested on each node, by node name.
     requested: Map<Name, (u32, i64, i64)>,
+    /// The GPUs that all bound pods request.
+    pub(crate) requested_gpus: i64,
     /// Whether `requested` has changed since the last call of [`Observer::take_requests_changed`].
     requests_changed: bool,
     revision: Revision,
@@ -515,6 +517,7 @@ impl Observer {
         entry.0 = entry.0.wrapping_add_signed(sign as i32);
         entry.1 += sign * requests.get("cpu").map_or(0, |amount| amount.milli_value());
         entry.2 += sign * requests.get("memory").map_or(0, |amount| amount.value());
+        self.requested_gpus += sign * crate::engine::record::gpus(requests.iter());
     }
 
     /// The top-level workload of an object: the last one in its chain of controllers. `None` if the

@@ -67,7 +67,7 @@ pub(super) struct Change<'q> {
 }
 
 macro_rules! effect {
-    ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident;)*) => {
+    ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident $impacts:tt;)*) => {
         pub(super) fn effect(fault: &Fault) -> &dyn Effect {
             match fault {
                 $(Fault::$Fault(fault) => fault,)*

@@ -6,6 +6,7 @@
 //! `host/faults` defines the effect of each fault. Invariant: a machine without power neither sends
 //! nor receives anything.
 
+mod delays;
 mod imported;
 mod initial;
 pub(super) mod nodes;

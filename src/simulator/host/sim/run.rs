@@ -202,6 +202,8 @@ impl Run {
         let events = engine.recorder.event_objects.all();
         let mut ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events);
         ending.unanswered = unanswered;
+        ending.response_times = engine.actors.response_times();
+        ending.largest_pods = engine.host.starvations.largest_pods.clone();
         ending.overloads = engine.host.overloads.values().cloned().collect();
         (ending.throttles, ending.held_at_boot) = (engine.actors.throttles(), held_at_boot);
         let whereabouts = engine.whereabouts();
@@ -233,6 +235,7 @@ impl Run {
             .extend(plan.cloud.iter().flat_map(|cloud| engine.recorder.ledger.assumptions(cloud)).cloned());
         record.assumptions.extend(engine.host.assumptions_of_shells());
         engine.recorder.finish(&mut record);
+        Run::add_delays(&plan, &engine.host, &mut record);
         if let Some(beside) = beside {
             world::join(&mut record, beside.hosts.finish());
         }
@@ -278,5 +281,6 @@ pub fn node_info(node: &NodePlan) -> NodeInfo {
         zone,
         cpu_milli: amount("cpu").milli_value(),
         memory_bytes: amount("memory").value(),
+        gpus: crate::engine::record::gpus(node.shape.allocatable.iter()),
     }
 }

@@ -41,6 +41,7 @@ impl Run {
             rentals: recorder.ledger.rentals.clone(),
             ..Record::default()
         };
+        Run::add_delays(&self.plan, &self.engine.host, &mut record);
         if let Some(hosts) = self.hosts() {
             super::world::join(&mut record, hosts.snapshot());
             record.expectations.retain(Verdict::failed);

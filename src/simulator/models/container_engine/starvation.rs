@@ -44,6 +44,12 @@ impl ContainerEngine {
             .or_else(|| self.culprit(now, &amounts, grown.map(|(id, _)| id)))
     }
 
+    /// The pod whose container uses the most memory, and that amount in bytes.
+    pub fn largest_container(&self, now: Time) -> Option<(Key, u64)> {
+        let (id, bytes) = self.usage.memory.amounts(now).max_by_key(|(_, bytes)| *bytes)?;
+        Some((self.blame(id, Cause::NONE)?.pod, bytes))
+    }
+
     /// Returns the culprit if the containers want too much of the CPU. `requests_milli` gives the
     /// requests that a pod receives.
     pub fn lacks_cpu(

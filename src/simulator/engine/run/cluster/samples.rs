@@ -55,6 +55,6 @@ impl Cluster {
             }
         });
         let etcd = etcd.collect();
-        Sample { at: now, nodes, etcd }
+        Sample { at: now, nodes, etcd, gpus: self.observer.requested_gpus }
     }
 }

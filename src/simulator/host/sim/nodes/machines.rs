@@ -96,9 +96,10 @@ impl SimMachine {
         self.slowed.iter().map(|slowdown| slowdown.cpu_milli).min().unwrap_or(1000)
     }
 
-    /// The fault that slows the cores down most, if any does.
+    /// The fault that slows the cores down most, if it takes a twentieth of their speed or more. A
+    /// smaller loss is a negligible share of any delay.
     pub fn slowed_by(&self) -> Cause {
-        let of_cores = self.slowed.iter().filter(|slowdown| slowdown.cpu_milli < 1000);
+        let of_cores = self.slowed.iter().filter(|slowdown| slowdown.cpu_milli <= 950);
         of_cores.min_by_key(|slowdown| slowdown.cpu_milli).map_or(Cause::NONE, |slowdown| slowdown.cause)
     }
 }

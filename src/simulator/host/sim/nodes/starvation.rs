@@ -13,6 +13,7 @@ use clustersim_protocol::wire::{Lack, MachineId, What};
 
 use crate::engine::Queue;
 use crate::engine::plan::{Fault, Pause, Processes, SlowMachine};
+use crate::engine::record::LargestPod;
 use crate::engine::run::event::HostEvent;
 use crate::host::faults::{Change, effect};
 use crate::host::sim::SimHost;
@@ -31,6 +32,7 @@ const RESPITE: Duration = Duration::from_secs(30);
 pub(in crate::host::sim) struct Starvations {
     nodes: Map<MachineId, Node>,
     has_happened: bool,
+    pub largest_pods: Vec<LargestPod>,
 }
 
 #[derive(Clone, Default)]
@@ -100,6 +102,11 @@ impl SimHost {
         let until = now + self.plan.starvation.as_ref()?.lasts.sample(&mut stream);
         self.starvations.nodes.get_mut(&id)?.starved = Some((lack, until));
         self.starvations.has_happened = true;
+        if lack == Lack::Memory
+            && let Some((largest, bytes)) = self.runtimes[&id].largest_container(now)
+        {
+            self.starvations.largest_pods.push(LargestPod { at: now, beside: pod.clone(), pod: largest, bytes });
+        }
         Some((What::Starved { lack, by: pod }, cause))
     }
 

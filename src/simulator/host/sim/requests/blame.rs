@@ -19,6 +19,28 @@ struct Blame {
     is_unusual: bool,
 }
 
+/// A delay is negligible if this many of them fit into the timeout.
+const NEGLIGIBLE: u64 = 10;
+
+/// The mean time that each cause adds to a request.
+struct Delays {
+    /// The service time without any fault.
+    usual: Duration,
+    link: Option<Duration>,
+    machine: (Duration, Cause),
+    behaviour: (Duration, Cause),
+    /// Whether the pod runs an image with a behaviour of its own.
+    is_release: bool,
+}
+
+impl Delays {
+    /// The larger delay of the pod itself, and its fault.
+    fn largest_at_pod(&self) -> (Duration, Cause) {
+        let is_of_behaviour = self.machine.1.is_none() || self.behaviour.0 > self.machine.0;
+        if is_of_behaviour { self.behaviour } else { self.machine }
+    }
+}
+
 impl SimHost {
     /// Why a client gives up the request on this connection.
     pub(in crate::host::sim) fn blame_timeout(&mut self, now: Time, client: Address, conn: Conn) -> (Cause, Setback) {
@@ -80,25 +102,43 @@ impl SimHost {
         if let Some(deeper) = self.blame_calls(now, pod, patience, depth) {
             return deeper;
         }
-        let answering = self.runtimes.get(&machine).and_then(|it| it.serving_once_resumed(pod, now, &self.workloads));
-        let added_time = answering.as_ref().map(|it| self.workloads.added_service_time(it.pod, it.container));
-        let is_release = answering.is_some_and(|answering| answering.container.contains('@'));
-        let slow_machine = self.machines[machine.0 as usize].slowed_by();
-        let slowed = slow_machine.or(self.changed_by(machine, pod));
-        let is_slow_link = here.is_some_and(|here| !self.links.is_prompt(here, machine));
+        let delays = self.delays_at(now, here, (pod, machine));
+        let timeout = self.clients.get(client).map_or(patience, |client| client.timeout);
+        let (of_pod, cause) = delays.largest_at_pod();
+        // A link that is slow without a fault has no figure, and counts in any case.
+        let is_slow_link =
+            delays.link.is_none_or(|link| link * NEGLIGIBLE >= timeout.min(patience) || link > of_pod + delays.usual);
         match timed_out {
             Setback::TimedOut { is_busy: true, .. } => {
-                Blame { cause: slowed.or(self.overload_before(conn)), setback: timed_out, is_unusual: true }
+                Blame { cause: cause.or(self.overload_before(conn)), setback: timed_out, is_unusual: true }
             }
             Setback::TimedOut { pod, .. } if !is_slow_link => {
-                Blame { cause: slowed, setback: Setback::Slow { pod }, is_unusual: is_release || !slowed.is_none() }
+                Blame { cause, setback: Setback::Slow { pod }, is_unusual: delays.is_release || !cause.is_none() }
             }
             _ => {
-                // On a slow link, a new behaviour counts only if it adds a tenth of the timeout.
-                let timeout = self.clients.get(client).map_or(patience, |client| client.timeout);
-                let is_slower = added_time.is_some_and(|added| added * 10 >= timeout);
-                Blame { cause: if is_slower { slowed } else { slow_machine }, setback: timed_out, is_unusual: true }
+                // The analysis finds the fault of the link by the machines in the setback.
+                let is_of_pod = of_pod * NEGLIGIBLE >= timeout && delays.link.is_none_or(|link| of_pod >= link);
+                Blame { cause: if is_of_pod { cause } else { Cause::NONE }, setback: timed_out, is_unusual: true }
             }
+        }
+    }
+
+    /// What lengthens a request from the machine `here` to a pod, apart from its queue and calls.
+    fn delays_at(&self, now: Time, here: Option<MachineId>, (pod, machine): (PodIp, MachineId)) -> Delays {
+        let answering = self.runtimes.get(&machine).and_then(|it| it.serving_once_resumed(pod, now, &self.workloads));
+        let (mut takes, mut added, mut is_release) = (Duration::ZERO, Duration::ZERO, false);
+        if let Some(answering) = answering {
+            takes = self.workloads.of(answering.pod).of_container(answering.container).service_time.mean();
+            added = self.workloads.added_service_time(answering.pod, answering.container);
+            is_release = answering.container.contains('@');
+        }
+        let host = &self.machines[machine.0 as usize];
+        Delays {
+            usual: takes.saturating_sub(added),
+            link: here.map_or(Some(Duration::ZERO), |here| self.links.added_by_faults(here, machine)),
+            machine: (takes.scale(1000, host.speed_milli().max(1)).saturating_sub(takes), host.slowed_by()),
+            behaviour: (added, self.changed_by(machine, pod)),
+            is_release,
         }
     }
 
