@@ -75,7 +75,7 @@ impl Report {
         report.window = clustersim_report::Window { start: start + from, end: end.min(start + until) };
         let folder = self.run.join(format!(
             "{}{}-{}",
-            clustersim_report::Window::FOLDER,
+            clustersim_report::WINDOW_FOLDER,
             format_duration(from),
             format_duration(until)
         ));

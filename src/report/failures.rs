@@ -1,6 +1,8 @@
-//! The requests to each Service that failed, by their origin, and the harms that have none.
+//! Words why requests failed, and lists the harms that have no cause.
 
-use clustersim_base::{Set, SortedMap, Time};
+pub use clustersim_analysis::failures::{ByOrigin, Failures, by_origin};
+use clustersim_analysis::failures::{blamed, due_to, has_restarted, summed};
+use clustersim_base::{SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::blockage::Blockage;
@@ -11,32 +13,9 @@ use clustersim_simulator::engine::obstacle::Refusal;
 use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::causes::{self, chain};
-use super::model::{FailedRequests, Model};
+use super::model::Model;
 use super::origin::Origin;
 use super::story;
-
-/// The requests to one Service that failed because of one fault or step.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Failures {
-    /// The index of the Service in [`Model::traffic`].
-    pub service: usize,
-    pub requests: u64,
-    /// The first and the last second in which such requests were sent. Like all seconds of traffic,
-    /// they are named by their ends.
-    pub first: Time,
-    pub last: Time,
-    /// The second with the most of them, and their number.
-    pub worst: Time,
-    pub most: u64,
-}
-
-/// By origin, then by Service.
-pub type ByOrigin = SortedMap<(Origin, usize), Failures>;
-
-/// All requests that failed.
-pub fn by_origin(model: &Model) -> ByOrigin {
-    summed(blamed(model).map(|(failed, service, origin)| (origin, service, failed)))
-}
 
 /// Why the requests of a row failed, to follow "because". The load and the behaviour of pods can do
 /// that in several ways, each with its share. The text is empty if there is no cause.
@@ -55,9 +34,7 @@ pub fn reasons(model: &Model, origin: Origin, failed: Failures) -> Vec<(String, 
         let cause = causes::cause(model.record, &model.record.facts[fact]).map(|cause| &cause.fact.what);
         cause.is_some_and(|it| causes::holds_up(it) && !matches!(it, What::Hindered { by: Hindrance::Needs(_), .. }))
     };
-    let own = || {
-        blames(model).failed.get(&(origin, failed.service)).into_iter().flatten().map(|it| &model.failed_requests[*it])
-    };
+    let own = || due_to(model, origin, failed.service);
     if !has_shares && own().all(|it| blockage(it.fact).is_none() && !is_held_up(it.fact)) {
         return vec![(plain, failed)];
     }
@@ -78,27 +55,6 @@ pub fn reasons(model: &Model, origin: Origin, failed: Failures) -> Vec<(String, 
     };
     let sums = summed(own().map(|it| (why(it.fact), failed.service, it)));
     sums.into_iter().map(|((why, _), failed)| (why, failed)).collect()
-}
-
-/// Indexes for [`reasons`], which reports ask once for each Service.
-pub(crate) struct Blames {
-    /// The positions in [`Model::failed_requests`], by origin and Service.
-    failed: SortedMap<(Origin, usize), Vec<usize>>,
-    /// The pods with a container that has restarted.
-    restarted: Set<Key>,
-}
-
-fn blames<'m>(model: &'m Model) -> &'m Blames {
-    model.blames.get_or_init(|| {
-        let mut failed: SortedMap<(Origin, usize), Vec<usize>> = SortedMap::new();
-        for (requests, service, origin) in blamed(model) {
-            failed.entry((origin, service)).or_default().extend(model.failed_requests.element_offset(requests));
-        }
-        Blames {
-            failed,
-            restarted: model.pods.iter().filter(|pod| pod.restarts > 0).map(|pod| pod.key.clone()).collect(),
-        }
-    })
 }
 
 /// The nearest trouble of a pod behind failed requests.
@@ -135,9 +91,7 @@ pub(crate) fn trouble_of_pod(model: &Model, entry: &Entry) -> Option<String> {
             let is_stopped = |cause: &Entry| cause.fact.subject == entry.fact.subject;
             Some(match Obstacle::of_fact(&model.record.facts, entry)? {
                 Obstacle::Exits { .. } if chain(model.record, entry).take(1).any(is_stopped) => return None,
-                ended @ (Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. })
-                    if blames(model).restarted.contains(pod) =>
-                {
+                ended @ (Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. }) if has_restarted(model, pod) => {
                     format!("{ended}, and restarts after a back-off")
                 }
                 // The length of the queue differs each time.
@@ -150,24 +104,6 @@ pub(crate) fn trouble_of_pod(model: &Model, entry: &Entry) -> Option<String> {
         }
         _ => None,
     }
-}
-
-/// Failed requests with the index of their Service, and their origin.
-fn blamed<'m, 'r>(model: &'m Model<'r>) -> impl Iterator<Item = (&'m FailedRequests<'r>, usize, Origin)> {
-    let answered: Vec<Time> = model
-        .traffic
-        .iter()
-        .map(|traffic| traffic.buckets.iter().find(|bucket| bucket.ok > 0).map_or(Time::NEVER, |bucket| bucket.at))
-        .collect();
-    model.failed_requests.iter().filter_map(move |failed| {
-        let service = model.traffic.binary_search_by_key(&failed.service, |traffic| traffic.service).ok()?;
-        let origin = model.origin(failed.fact);
-        let setback = model.record.facts[failed.fact].fact.setback().map(Setback::innermost);
-        let is_early = matches!(origin, Origin::Behaviour | Origin::Unknown)
-            && failed.at <= answered[service]
-            && !matches!(setback, Some(Setback::Blocked(_)));
-        Some((failed, service, if is_early { Origin::Start } else { origin }))
-    })
 }
 
 /// A harm without a cause.
@@ -202,23 +138,6 @@ pub fn unexplained(record: &Record) -> Vec<Unexplained> {
         found.entry(object).or_insert_with(new).count += count;
     }
     found.into_values().collect()
-}
-
-fn summed<'m, K: Ord>(
-    failed: impl Iterator<Item = (K, usize, &'m FailedRequests<'m>)>,
-) -> SortedMap<(K, usize), Failures> {
-    let mut seconds: SortedMap<(K, usize), SortedMap<Time, u64>> = SortedMap::new();
-    for (key, service, failed) in failed {
-        *seconds.entry((key, service)).or_default().entry(failed.at).or_default() += u64::from(failed.requests);
-    }
-    let sum = |((key, service), seconds): ((K, usize), SortedMap<Time, u64>)| {
-        let (first, last) = (*seconds.first_key_value()?.0, *seconds.last_key_value()?.0);
-        // The first of equal seconds.
-        let (worst, most) = seconds.iter().rev().max_by_key(|(_, requests)| **requests)?;
-        let failures = Failures { service, requests: seconds.values().sum(), first, last, worst: *worst, most: *most };
-        Some(((key, service), failures))
-    };
-    seconds.into_iter().filter_map(sum).collect()
 }
 
 #[cfg(test)]

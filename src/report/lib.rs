@@ -6,14 +6,9 @@
 //! gives the same bytes. Times are seconds since the start of the run, truncated to microseconds by
 //! integer arithmetic.
 //!
-//! The modules form three layers. Each uses only those before it.
-//!
-//! 1. [`model`] reads the facts once and builds timelines.
-//! 2. Findings that several outputs share: [`origin`] and [`causes`] of facts, [`failures`] of
-//!    requests, the [`deciding`] settings, [`recovery`], [`jobs`], [`fleet`], [`waiting`] pods and
-//!    others. [`Report`] holds those that every run needs.
-//!    The [`answer`] has the verdict and the harms.
-//! 3. The outputs:
+//! This crate only words and draws. The crate `analysis` finds the figures, the harms and their
+//! causes, and a [`Report`] holds them. [`answer`], [`failures`], [`deciding`] and [`waiting`] have
+//! the sentences that several outputs share.
 //!
 //! | module | output |
 //! | --- | --- |
@@ -32,12 +27,6 @@ pub mod answer;
 #[doc(hidden)]
 pub mod audit;
 #[doc(hidden)]
-pub mod availability;
-#[doc(hidden)]
-pub mod causes;
-#[doc(hidden)]
-pub mod chains;
-#[doc(hidden)]
 pub mod clients;
 #[doc(hidden)]
 pub mod deciding;
@@ -47,24 +36,14 @@ pub mod events;
 pub mod failures;
 pub mod files;
 #[doc(hidden)]
-pub mod fleet;
-#[doc(hidden)]
 pub mod folder;
 #[doc(hidden)]
-pub mod jobs;
-#[doc(hidden)]
 pub mod kubectl;
-#[doc(hidden)]
-pub mod model;
-#[doc(hidden)]
-pub mod origin;
 mod overload;
 #[doc(hidden)]
 pub mod page;
 #[doc(hidden)]
 pub mod picture;
-#[doc(hidden)]
-pub mod recovery;
 mod run_folder;
 #[doc(hidden)]
 pub mod saved;
@@ -81,7 +60,6 @@ pub mod timeline;
 mod transfers;
 mod updates;
 pub mod waiting;
-mod window;
 
 /// The summary on the terminal.
 pub mod text {
@@ -97,9 +75,13 @@ use std::io;
 use std::path::Path;
 
 pub use clients::Clients;
+/// The data that all exporters read.
+pub use clustersim_analysis::Analysis as Report;
+pub use clustersim_analysis::Window;
+#[doc(hidden)]
+pub use clustersim_analysis::{availability, causes, chains, fleet, jobs, model, origin, recovery};
 use clustersim_base::words::count;
-use clustersim_base::{Duration, Order};
-use clustersim_simulator::engine::record::{HostResults, Record, RecordKind, Results, Sample};
+use clustersim_simulator::engine::record::HostResults;
 #[doc(hidden)]
 pub use failures::{Unexplained, unexplained};
 pub use files::ReportError;
@@ -107,25 +89,8 @@ pub use model::Model;
 pub use recovery::Recovery;
 pub use run_folder::{LARGE_TABLES, Selection, write_all, write_run, write_selected};
 #[doc(hidden)]
-pub use run_folder::{SCENARIO_FILE, save_run};
+pub use run_folder::{SCENARIO_FILE, WINDOW_FOLDER, save_run};
 pub use saved::{read, save};
-pub use window::Window;
-
-/// The data that all exporters read.
-pub struct Report<'r> {
-    pub model: Model<'r>,
-    /// The time that pictures and tables show: the whole run, unless it is narrowed.
-    pub window: Window,
-    /// What each fault did, in the order of faults and workloads.
-    pub recovery: Vec<Recovery>,
-    /// What steps did, and the failed requests that are in no row of `recovery`.
-    pub other_losses: Vec<Recovery>,
-    /// In order of creation.
-    pub jobs: Vec<jobs::Job<'r>>,
-    pub clients: Clients<'r>,
-    /// `None` if the run had no cloud.
-    pub fleet: Option<fleet::Fleet<'r>>,
-}
 
 /// A file of the output folder.
 pub trait Exporter {
@@ -146,77 +111,12 @@ pub trait Exporter {
     fn export(&self, report: &Report, path: &Path) -> io::Result<()>;
 }
 
-impl<'r> Report<'r> {
-    /// Whether the run had a Kubernetes cluster, and not etcd alone.
-    pub fn has_nodes(&self) -> bool {
-        !self.model.nodes.is_empty() || self.fleet.is_some()
-    }
-
-    /// `6 nodes`, or `3 to 9 nodes` if a cloud changed their number.
-    pub fn size(&self) -> String {
-        let Some(fleet) = &self.fleet else { return count(self.model.nodes.len(), "node") };
-        match fleet.points.iter().map(|point| point.bill.nodes).min().filter(|least| *least < fleet.peak) {
-            Some(least) => format!("{least} to {} nodes", fleet.peak),
-            None => count(fleet.peak, "node"),
-        }
-    }
-
-    /// Whether the run had processes of a cluster: Kubernetes, or etcd alone. False if only the
-    /// scheduler or a Docker host was simulated.
-    pub fn has_cluster(&self) -> bool {
-        matches!(self.model.record.kind(), RecordKind::Cluster)
-    }
-
-    /// The results of a run of a Docker host without Kubernetes.
-    pub fn docker(&self) -> Option<&'r HostResults> {
-        self.model.record.docker.as_ref()
-    }
-
-    /// The results of a run that simulated only the scheduler.
-    pub fn study(&self) -> Option<&'r Results> {
-        self.model.record.study.as_ref()
-    }
-
-    /// Whether the scenario had clients that used etcd directly.
-    pub fn has_clients(&self) -> bool {
-        !self.clients.buckets.is_empty() || !self.clients.operations.is_empty()
-    }
-
-    /// The duration of the run.
-    pub fn duration(&self) -> Duration {
-        self.model.end.since(self.model.start)
-    }
-
-    /// Whether the window is only a part of the run.
-    pub fn is_part(&self) -> bool {
-        self.window != Window { start: self.model.start, end: self.model.end }
-    }
-
-    /// The samples in the window.
-    pub fn samples(&self) -> &'r [Sample] {
-        self.window.slice(&self.model.record.samples, |sample| sample.at)
-    }
-
-    /// All losses, in the order of their faults and steps.
-    pub fn losses(&self) -> Vec<&Recovery> {
-        let mut losses: Vec<&Recovery> = self.recovery.iter().chain(&self.other_losses).collect();
-        losses.order_by_key(|row| row.origin);
-        losses
-    }
-
-    pub fn new(record: &'r Record) -> Report<'r> {
-        let model = Model::new(record);
-        let recovery::Recoveries { faults: recovery, others: other_losses } = recovery::recoveries(&model);
-        let jobs = jobs::all(&model);
-        Report {
-            window: Window { start: model.start, end: model.end },
-            model,
-            recovery,
-            other_losses,
-            jobs,
-            clients: Clients::new(record),
-            fleet: fleet::Fleet::new(record),
-        }
+/// `6 nodes`, or `3 to 9 nodes` if a cloud changed their number.
+fn size(report: &Report) -> String {
+    let Some(fleet) = &report.fleet else { return count(report.model.nodes.len(), "node") };
+    match fleet.points.iter().map(|point| point.bill.nodes).min().filter(|least| *least < fleet.peak) {
+        Some(least) => format!("{least} to {} nodes", fleet.peak),
+        None => count(fleet.peak, "node"),
     }
 }
 

@@ -5,10 +5,13 @@ use std::path::Path;
 
 use clustersim_simulator::engine::record::Record;
 
-use crate::{Exporter, Report, ReportError, Window, exporters, files, folder, saved};
+use crate::{Exporter, Report, ReportError, exporters, files, folder, saved};
 
 /// The scenario of a run, with all changes.
 pub const SCENARIO_FILE: &str = "scenario.json";
+
+/// The beginning of the name of a window's subfolder.
+pub const WINDOW_FOLDER: &str = "window-";
 
 /// The tables that grow fastest with the number of pods.
 pub const LARGE_TABLES: [&str; 2] = ["pods.csv", "events.csv"];
@@ -86,7 +89,7 @@ pub fn save_run(record: &Record, scenario_json: &str, dir: &Path) -> Result<(), 
     let scenario = folder::write(dir, SCENARIO_FILE, |path| files::create_scenario(path, scenario_json));
     folder::write(dir, saved::FILE, |path| saved::export(record, path))?;
     remove_reports(dir)?;
-    for name in folder::entries(dir).iter().filter(|name| name.starts_with(Window::FOLDER)) {
+    for name in folder::entries(dir).iter().filter(|name| name.starts_with(WINDOW_FOLDER)) {
         let window = dir.join(name);
         // A folder with a record is a run of its own.
         if !window.join(saved::FILE).exists() && !folder::written(&window).is_empty() {

@@ -1,8 +1,7 @@
 //! The durations and results of pulls and pushes.
 
-use clustersim_base::{Duration, Name, Time};
-use clustersim_objects::Key;
-use clustersim_simulator::engine::record::{ImageTransfer, Record};
+use clustersim_base::{Duration, Time};
+use clustersim_simulator::engine::record::ImageTransfer;
 
 /// The phases of a pull, as in [`ImageTransfer::phases`].
 pub(crate) const PHASES: [&str; 4] = ["waiting for other pulls", "resolving", "downloading", "unpacking"];
@@ -16,11 +15,4 @@ pub(crate) fn durations(transfer: &ImageTransfer, end: Time) -> (Duration, [Dura
 pub(crate) fn result(transfer: &ImageTransfer, end: Time) -> &'static str {
     let has_ended = transfer.ended.is_some_and(|ended| ended <= end);
     if has_ended { transfer.error.map_or("ok", |error| error.words()) } else { "unfinished" }
-}
-
-/// The last pull of an image for a pod that had ended by `at`.
-pub(crate) fn last_pull<'r>(record: &'r Record, pod: &Key, image: &Name, at: Time) -> Option<&'r ImageTransfer> {
-    let all = &record.images.transfers;
-    let mut begun = all[..all.partition_point(|pull| pull.begun <= at)].iter();
-    begun.rfind(|pull| pull.image == *image && pull.pods.contains(pod) && pull.ended.is_some_and(|ended| ended <= at))
 }

@@ -1,20 +1,14 @@
 //! The pods that were not available at the end of a run, in words: how many, and why.
 
-use std::fmt;
-
+pub(crate) use clustersim_analysis::waiting::{VolumeWait, for_volumes, is_starting, refusals};
 use clustersim_base::words::{count, some_of, tenths};
-use clustersim_base::{Duration, Name, Order, SortedMap, Time};
+use clustersim_base::{Name, Order, SortedMap, Time};
 use clustersim_objects::Key;
-use clustersim_protocol::wire::fact::Subject;
-use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::obstacle::Obstacle;
-use clustersim_simulator::engine::record::EventObject;
-use clustersim_simulator::engine::record::ending::CREATING;
 use clustersim_simulator::engine::record::ending::{NOT_CREATED, NOT_READY, NOT_RUNNING, PENDING, READY, TERMINATING};
 use clustersim_simulator::engine::record::{Record, WaitingPods};
 
 use super::model::path_name;
-use crate::availability::SLOW;
 
 /// More reasons than this are left out.
 const REASONS: usize = 2;
@@ -59,42 +53,6 @@ pub fn words<'r>(groups: impl Iterator<Item = &'r WaitingPods>, start: Time) -> 
     parts.join("; ")
 }
 
-/// A pod that has waited for a volume of another node, and then got it.
-pub(super) struct VolumeWait<'r> {
-    pub pod: &'r Key,
-    pub until: Time,
-    pub lasted: Duration,
-    pub why: Obstacle,
-}
-
-impl fmt::Display for VolumeWait<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "waited {} s for its volume: {}", tenths(self.lasted), self.why.brief())
-    }
-}
-
-/// The waits that have ended until this time. Those of a usual move between nodes are left out.
-pub(super) fn for_volumes(record: &Record, until: Time) -> Vec<VolumeWait<'_>> {
-    const USUAL: Duration = Duration::from_secs(30);
-    let (mut failed, mut found) = (SortedMap::new(), Vec::new());
-    for event in record.events.iter().take_while(|event| event.first <= until) {
-        if *event.reason == "FailedAttachVolume" {
-            failed.entry(&event.about.uid).or_insert(event);
-        } else if *event.reason == "SuccessfulAttachVolume"
-            && let Some(first) = failed.remove(&event.about.uid).filter(|first| event.first.since(first.first) > USUAL)
-            && let Some(why) = Obstacle::of_warnings(&[(first, &first.created.message)])
-        {
-            found.push(VolumeWait {
-                pod: &event.about.key,
-                until: event.first,
-                lasted: event.first.since(first.first),
-                why,
-            });
-        }
-    }
-    found
-}
-
 fn one(group: &WaitingPods, start: Time) -> String {
     let who = match &group.first {
         Some(pod) if group.pods == 1 && group.workload.is_some() => pod.name().to_owned(),
@@ -113,28 +71,7 @@ fn one(group: &WaitingPods, start: Time) -> String {
     format!("{who} {state}{reason}")
 }
 
-/// Whether nothing is known to be wrong with these pods.
-pub(crate) fn is_starting(group: &WaitingPods, end: Time) -> bool {
-    let is_late = group.since.is_some_and(|since| end.since(since) > SLOW);
-    !is_late && (group.reason.is_empty() || matches!(&*group.state, NOT_READY | READY | TERMINATING | CREATING))
-}
-
-/// The workloads for which the API server has refused pods, each time with the event and the
-/// reason.
-pub(super) fn refusals(record: &Record) -> Vec<(&Key, &EventObject, Obstacle)> {
-    let events = Vec::from_iter(record.events.iter().filter(|event| *event.reason == "FailedCreate"));
-    if events.is_empty() {
-        return Vec::new();
-    }
-    let created = record.facts.iter().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
-        (Subject::Object(key), What::Created { owner: Some(owner), .. }) => Some((key, owner)),
-        _ => None,
-    });
-    let owners: SortedMap<&Key, &Key> = created.collect();
-    let mut found = Vec::new();
-    for event in events {
-        let workload = owners.get(&event.about.key).copied().unwrap_or(&event.about.key);
-        found.extend(Obstacle::refused(&event.created.message).map(|why| (workload, event, why)));
-    }
-    found
+/// `waited 360.2 s for its volume: ...`
+pub(crate) fn of_volume(wait: &VolumeWait) -> String {
+    format!("waited {} s for its volume: {}", tenths(wait.lasted), wait.why.brief())
 }

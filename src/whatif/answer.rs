@@ -15,7 +15,7 @@ use crate::judge::{About, Class, Finding, SharedGraph};
 use crate::run::Measured;
 use crate::run::fleet::FleetChange;
 
-pub use clustersim_report::answer::Verdict;
+pub use clustersim_analysis::harms::Verdict;
 
 /// What the two runs of a seed have shown.
 pub(crate) struct SeedResult {

@@ -1,9 +1,9 @@
 //! Calls between services, needs, outside hosts and curves of load, through the whole simulated
 //! host.
 
+use clustersim_analysis::model::Model;
+use clustersim_analysis::origin::Origin;
 use clustersim_protocol::wire::fact::What;
-use clustersim_report::model::Model;
-use clustersim_report::origin::Origin;
 use clustersim_report::{chains, failures};
 use clustersim_scenario::{Loaded, Source};
 use clustersim_simulator::engine::Options;

@@ -1,9 +1,9 @@
 //! Each harm has its cause, and the reports name the setting that decided. `tests/incidents` has
 //! single cases; here, each kind of harm meets each trouble of the control plane.
 
+use clustersim_analysis::origin::Origin;
 use clustersim_base::SortedSet;
 use clustersim_protocol::wire::fact::What;
-use clustersim_report::origin::Origin;
 use clustersim_report::page::{Interest, Page};
 use clustersim_report::{Report, deciding, text, unexplained};
 use clustersim_scenario::Source;
@@ -195,7 +195,7 @@ fn the_page_of_a_peak_begins_with_the_traffic() {
         "Cause: the load on default/web, which rose from 10 to 30 requests/s: its pods were overloaded"
     );
     assert!(answer.lines[1].starts_with("Also: default/web lacked "), "{:?}", answer.lines);
-    let cause = report.answer().cause(&report, &report.answer().harms[1]).unwrap();
+    let cause = clustersim_report::answer::cause(&report, report.answer(), &report.answer().harms[1]).unwrap();
     assert!(cause.ends_with("a pod gets no node (2 nodes lack CPU)"), "{cause}");
     let most = report.losses().into_iter().max_by_key(|row| row.failed_requests()).unwrap();
     assert!(matches!(most.origin, Origin::Load(_)) && unexplained(&record).is_empty(), "{most:?}");

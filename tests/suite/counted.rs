@@ -1,9 +1,9 @@
 //! Requests that can't fail are counted. No verdict may depend on that.
 
+use clustersim_analysis::chains;
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, SortedMap, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_report::chains;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::{Plan, Traffic};
 use clustersim_simulator::engine::record::Record;

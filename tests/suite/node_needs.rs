@@ -128,7 +128,7 @@ fn a_starved_node_takes_the_next_one_with_it_and_is_named_as_the_cause() {
     let record = runs::shipped("starved-node", 1);
     let starved: Vec<_> = record.facts.iter().filter(|it| is_starved(&it.fact.what)).collect();
     assert_ne!(starved[0].fact.subject, starved[1].fact.subject);
-    assert!(clustersim_report::causes::chain(&record, starved[1]).any(|cause| cause.id == starved[0].id));
+    assert!(clustersim_analysis::causes::chain(&record, starved[1]).any(|cause| cause.id == starved[0].id));
     let text = summary(&Report::new(&record), false);
     assert!(text.contains("failed because of the memory that default/prometheus-"), "{text}");
     let exact = runs::simulate("starved-node", 1, &[], Options { exact: true, ..Options::default() });
@@ -177,7 +177,7 @@ fn an_expired_certificate_hits_only_new_connections() {
     let web = deployment("web", 2, json!({}));
     let record = simulate(json!({}), json!({}), std::slice::from_ref(&web), json!({ "faults": [&expiry, &restart] }));
     assert!(second(&record, &is_lost).is_some_and(|at| at > 120));
-    let origin = clustersim_report::causes::chain(&record, first(&record, &is_lost).unwrap()).last().unwrap();
+    let origin = clustersim_analysis::causes::chain(&record, first(&record, &is_lost).unwrap()).last().unwrap();
     assert_eq!(origin.id, runs::fault(&record, 0).id, "the restart is over, so the certificate is the cause");
 
     // Each kubectl command is a new connection.

@@ -311,7 +311,7 @@ fn placed(policy: &str, initial: &str, requests: &[(&str, u64)]) -> BTreeMap<Str
     };
     let plan = runs::load_source(&source, &[]).plan;
     let record = simulate_plan(plan);
-    let model = clustersim_report::Model::new(&record);
+    let model = clustersim_analysis::Model::new(&record);
     let mut nodes: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for pod in &model.pods {
         nodes
@@ -383,10 +383,10 @@ fn a_timed_trace_creates_pods_at_their_arrival_and_skips_those_that_have_ended()
     write("pods.csv", &std::fs::read_to_string(folder.path().join("pods.csv")).unwrap().replace("0,,", "0,0,"));
     let loaded = runs::load_source(&source, &[]);
     let record = simulate_plan(loaded.plan);
-    let model = clustersim_report::Model::new(&record);
+    let model = clustersim_analysis::Model::new(&record);
     let nodes: Vec<&str> = model.nodes.iter().map(|node| node.name).collect();
     assert_eq!(nodes, ["gpu-1", "gpu-2"]);
-    let seconds = |name: &str, at: fn(&clustersim_report::model::Pod) -> Option<clustersim_base::Time>| {
+    let seconds = |name: &str, at: fn(&clustersim_analysis::model::Pod) -> Option<clustersim_base::Time>| {
         let pod =
             model.pods.iter().find(|pod| pod.key.name() == name).unwrap_or_else(|| panic!("{name} was never created"));
         at(pod).map(|at| at.since(record.scenario.start).as_secs())

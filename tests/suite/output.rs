@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use clustersim_analysis::origin::Origin;
 use clustersim_report::folder::{MARKER, Reserved};
-use clustersim_report::origin::Origin;
 use clustersim_report::{Report, story, text, write_all};
 use clustersim_simulator::engine::record::Record;
 

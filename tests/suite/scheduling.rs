@@ -205,7 +205,7 @@ fn the_scheduler_alone_gives_freed_room_to_the_longest_waiting_pod_that_fits() {
     let run = || clustersim_tools::sweep::simulate(runs::load_source(&source, &[]).plan).unwrap();
     let record = run();
     assert!(record.held() && record.digest == run().digest);
-    let model = clustersim_report::Model::new(&record);
+    let model = clustersim_analysis::Model::new(&record);
     let started: Vec<_> = model.pods.iter().map(|pod| pod.started.map(|at| at.since(model.start).as_secs())).collect();
     assert_eq!(started, [Some(1), Some(2), Some(24), Some(13), Some(16), None]);
     assert_eq!(&*record.ending.waiting[0].reason, "Insufficient cpu on 1 node");

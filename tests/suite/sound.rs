@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use clustersim_analysis::harms::{Doubt, Verdict};
 use clustersim_report::Report;
-use clustersim_report::answer::{Doubt, Verdict};
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::record::Record;
 use serde_json::{Value, json};

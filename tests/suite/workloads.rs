@@ -1,11 +1,11 @@
 //! Each kind of workload works in scenarios, steps, faults, expectations and reports. The tests run
 //! over all modelled kinds that create pods, so that a new kind needs no test of its own for this.
 
+use clustersim_analysis::model::Model;
 use clustersim_base::{Duration, Time};
 use clustersim_controllers::steady_states;
 use clustersim_objects::{Key, Kind, ServedKinds};
 use clustersim_protocol::wire::fact::What;
-use clustersim_report::model::Model;
 use clustersim_report::{Report, story, text};
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;

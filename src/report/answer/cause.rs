@@ -1,5 +1,6 @@
 //! Words the cause of a harm: what began it, and by which means.
 
+use clustersim_analysis::harms::{HoldUp, releases};
 use clustersim_containers::docker::host::UpResult;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::What;
@@ -7,9 +8,9 @@ use clustersim_protocol::wire::reasons::Setback;
 use clustersim_simulator::engine::record::Entry;
 use clustersim_simulator::engine::record::advice::HarmKind;
 
-use super::{Answer, Harm, releases};
+use super::{Answer, Harm};
 use crate::causes::chain;
-use crate::deciding::{Effect, Setting};
+use crate::deciding::{self, Effect, Setting};
 use crate::model::Model;
 use crate::model::path_name;
 use crate::origin::Origin;
@@ -18,60 +19,58 @@ use crate::{Report, chains, failures, overload, story, waiting};
 /// The most facts between a missing pod and its own trouble.
 const NEAR: usize = 6;
 
-impl Answer {
-    /// The outage behind failed requests. It has their origin, and the name of their deepest
-    /// callee.
-    fn outage_behind(&self, model: &Model, requests: &Harm) -> Option<&Harm> {
-        let setback = model.record.facts[requests.measure.fact?].fact.setback()?;
-        let callee = setback.call().and_then(|call| call.deepest()?.callee.service());
-        let name = callee.map_or(requests.subject.clone(), path_name);
-        self.harms.iter().find(|other| {
-            other.kind == HarmKind::SecondsWithoutPods && other.subject == name && other.origin == requests.origin
-        })
-    }
+/// The outage behind failed requests. It has their origin, and the name of their deepest
+/// callee.
+fn outage_behind<'a>(model: &Model, answer: &'a Answer, requests: &Harm) -> Option<&'a Harm> {
+    let setback = model.record.facts[requests.measure.fact?].fact.setback()?;
+    let callee = setback.call().and_then(|call| call.deepest()?.callee.service());
+    let name = callee.map_or(requests.subject.clone(), path_name);
+    answer.harms.iter().find(|other| {
+        other.kind == HarmKind::SecondsWithoutPods && other.subject == name && other.origin == requests.origin
+    })
+}
 
-    /// The trouble of a harm's own pods, or else a setting that decided. A probe that kills comes
-    /// before the back-off that follows.
-    fn means(&self, report: &Report, harm: &Harm) -> Option<String> {
-        let is_own = |setting: &&Setting| {
-            setting.concerns().any(|key| Some(key) == harm.measure.object.as_ref())
-                && (harm.kind == HarmKind::FailedRequests || !setting.effect.only_fails_requests())
-        };
-        let own = || self.settings.iter().filter(is_own).filter(|setting| fits(&report.model, setting, harm.origin));
-        let words = |setting: &Setting| setting.sentence(report.model.record);
-        let probe = own().find(|setting| matches!(setting.effect, Effect::Restarts { .. }));
-        let shared_node = own().find(|setting| matches!(setting.effect, Effect::SharesNode(_)));
-        let probe = if harm.kind != HarmKind::FailedRequests && harm.measure.obstacle.is_none() { probe } else { None };
-        probe.map(words).or_else(|| harm.means(report)).or_else(|| shared_node.or(own().next()).map(words))
-    }
+/// The trouble of a harm's own pods, or else a setting that decided. A probe that kills comes
+/// before the back-off that follows.
+fn means(report: &Report, answer: &Answer, harm: &Harm) -> Option<String> {
+    let is_own = |setting: &&Setting| {
+        setting.concerns().any(|key| Some(key) == harm.measure.object.as_ref())
+            && (harm.kind == HarmKind::FailedRequests || !setting.effect.only_fails_requests())
+    };
+    let own = || answer.settings.iter().filter(is_own).filter(|setting| fits(&report.model, setting, harm.origin));
+    let words = |setting: &Setting| deciding::sentence(report.model.record, setting);
+    let probe = own().find(|setting| matches!(setting.effect, Effect::Restarts { .. }));
+    let shared_node = own().find(|setting| matches!(setting.effect, Effect::SharesNode(_)));
+    let probe = if harm.kind != HarmKind::FailedRequests && harm.measure.obstacle.is_none() { probe } else { None };
+    probe.map(words).or_else(|| own_means(report, harm)).or_else(|| shared_node.or(own().next()).map(words))
+}
 
-    /// `None` if the record does not tell.
-    pub fn cause(&self, report: &Report, harm: &Harm) -> Option<String> {
-        let outage = self.outage_behind(&report.model, harm);
-        let means = self.means(report, harm).or_else(|| self.means(report, outage?));
-        let mut cause = match (harm.origin_words(report), means) {
-            (Some(origin), Some(means)) if harm.origin != Origin::Behaviour => format!("{origin}: {means}"),
-            (origin, means) => means.or(origin)?,
-        };
-        let model = &report.model;
-        let of_obstacle = harm.measure.obstacle.and_then(|fact| model.fault_of(fact)).map(Origin::Fault);
-        let second = of_obstacle
-            .filter(|origin| *origin != harm.origin)
-            .or(harm.measure.second_origin)
-            .or_else(|| outage?.measure.second_origin);
-        let name_if_other =
-            |origin| named(model, origin).filter(|_| model.description(origin) != model.description(harm.origin));
-        if let Some(second) = second.and_then(name_if_other) {
-            cause += &format!("; also {second}");
-        }
-        let suspect = harm.measure.fact.and_then(|fact| releases::other_suspect(model, fact));
-        if suspect != second
-            && let Some(suspect) = suspect.and_then(name_if_other)
-        {
-            cause += &format!("; or perhaps {suspect}, shortly before");
-        }
-        Some(cause)
+/// `None` if the record does not tell.
+pub fn cause(report: &Report, answer: &Answer, harm: &Harm) -> Option<String> {
+    let outage = outage_behind(&report.model, answer, harm);
+    let means = means(report, answer, harm).or_else(|| means(report, answer, outage?));
+    let mut cause = match (origin_words(report, harm), means) {
+        (Some(origin), Some(means)) if harm.origin != Origin::Behaviour => format!("{origin}: {means}"),
+        (origin, means) => means.or(origin)?,
+    };
+    let model = &report.model;
+    let of_obstacle = harm.measure.obstacle.and_then(|fact| model.fault_of(fact)).map(Origin::Fault);
+    let second = of_obstacle
+        .filter(|origin| *origin != harm.origin)
+        .or(harm.measure.second_origin)
+        .or_else(|| outage?.measure.second_origin);
+    let name_if_other =
+        |origin| named(model, origin).filter(|_| model.description(origin) != model.description(harm.origin));
+    if let Some(second) = second.and_then(name_if_other) {
+        cause += &format!("; also {second}");
     }
+    let suspect = harm.measure.fact.and_then(|fact| releases::other_suspect(model, fact));
+    if suspect != second
+        && let Some(suspect) = suspect.and_then(name_if_other)
+    {
+        cause += &format!("; or perhaps {suspect}, shortly before");
+    }
+    Some(cause)
 }
 
 fn named(model: &Model, origin: Origin) -> Option<String> {
@@ -85,90 +84,92 @@ fn named(model: &Model, origin: Origin) -> Option<String> {
     }
 }
 
-impl Harm {
-    /// The fault, step, client or load that began it.
-    pub fn origin_words(&self, report: &Report) -> Option<String> {
-        if let (Some(results), Some(note)) = (report.docker(), self.measure.note) {
-            let story = &results.record.story;
-            let first = &story.notes[story.causes(note).last().unwrap_or(note)];
-            return Some(format!("{} {}", first.container, first.text).trim().to_owned());
-        }
-        let is_own_origin = self.kind == HarmKind::FailedStep && matches!(self.origin, Origin::Step(_));
-        named(&report.model, self.origin).filter(|_| !is_own_origin)
+/// The fault, step, client or load that began it.
+pub fn origin_words(report: &Report, harm: &Harm) -> Option<String> {
+    if let (Some(results), Some(note)) = (report.docker(), harm.measure.note) {
+        let story = &results.record.story;
+        let first = &story.notes[story.causes(note).last().unwrap_or(note)];
+        return Some(format!("{} {}", first.container, first.text).trim().to_owned());
     }
+    let is_own_origin = harm.kind == HarmKind::FailedStep && matches!(harm.origin, Origin::Step(_));
+    named(&report.model, harm.origin).filter(|_| !is_own_origin)
+}
 
-    /// How its origin has led to it.
-    pub fn means(&self, report: &Report) -> Option<String> {
-        use HarmKind::*;
-        let model = &report.model;
-        let record = model.record;
-        let entry = self.measure.fact.map(|fact| &record.facts[fact]);
-        match self.kind {
-            FailedRequests => self.of_requests(model, entry?),
-            FailedStep => {
-                let step =
-                    record.failed_steps.iter().chain(&record.unfinished).find(|it| *it.description == *self.subject);
-                step.map(|step| step.reason.to_string()).or_else(|| of_up(&report.docker()?.record.up))
-            }
-            FailedExpectation => {
-                let verdict =
-                    record.expectations.iter().find(|it| *it.description == *self.subject && !it.seen.is_empty());
-                verdict.map(|verdict| verdict.seen.to_string())
-            }
-            MissingPodSeconds | SecondsWithoutPods | StalledSeconds | UnfinishedRollout | UnfinishedJobs
-            | JobSeconds | WaitingPodSeconds | LostPods | Restarts | OomKills | Evictions | Preemptions => {
-                self.of_pods(model, entry)
-            }
-            LeaderlessSeconds => failures::refusal(model, entry?),
-            SlowSeconds | MissedRuns | LateRuns | LeaderChanges | FullSeconds | PendingPods | WantedPods | Nodes
-            | Dollars | StepSeconds => None,
+/// How its origin has led to it.
+fn own_means(report: &Report, harm: &Harm) -> Option<String> {
+    use HarmKind::*;
+    let model = &report.model;
+    let record = model.record;
+    let entry = harm.measure.fact.map(|fact| &record.facts[fact]);
+    match harm.kind {
+        FailedRequests => of_requests(model, harm, entry?),
+        FailedStep => {
+            let step = record.failed_steps.iter().chain(&record.unfinished).find(|it| *it.description == *harm.subject);
+            step.map(|step| step.reason.to_string()).or_else(|| of_up(&report.docker()?.record.up))
         }
+        FailedExpectation => {
+            let verdict = record.expectations.iter().find(|it| *it.description == *harm.subject && !it.seen.is_empty());
+            verdict.map(|verdict| verdict.seen.to_string())
+        }
+        MissingPodSeconds | SecondsWithoutPods | StalledSeconds | UnfinishedRollout | UnfinishedJobs | JobSeconds
+        | WaitingPodSeconds | LostPods | Restarts | OomKills | Evictions | Preemptions => of_pods(model, harm, entry),
+        LeaderlessSeconds => failures::refusal(model, entry?),
+        SlowSeconds | MissedRuns | LateRuns | LeaderChanges | FullSeconds | PendingPods | WantedPods | Nodes
+        | Dollars | StepSeconds => None,
     }
+}
 
-    fn of_pods(&self, model: &Model, entry: Option<&Entry>) -> Option<String> {
-        let record = model.record;
-        if let Some(trouble) = self.measure.object.as_ref().and_then(|key| hidden_trouble(model, key)) {
-            return Some(trouble);
-        }
-        let at_end =
-            self.measure.object.as_ref().filter(|_| self.measure.lasts).map(|key| waiting::of_workload(record, key));
-        if let Some(why) = at_end.filter(|why| !why.is_empty()) {
-            return Some(why);
-        }
-        if let Some(hold_up) = &self.measure.hold_up {
-            return Some(hold_up.to_string());
-        }
-        let near = entry.into_iter().flat_map(|entry| [entry].into_iter().chain(chain(record, entry)).take(NEAR));
-        let obstacle = self.measure.obstacle.map(|fact| &record.facts[fact]);
-        near.chain(obstacle)
-            .find_map(|entry| failures::trouble_of_pod(model, entry))
-            .or_else(|| starvation(model, entry?))
+fn of_pods(model: &Model, harm: &Harm, entry: Option<&Entry>) -> Option<String> {
+    let record = model.record;
+    if let Some(trouble) = harm.measure.object.as_ref().and_then(|key| hidden_trouble(model, key)) {
+        return Some(trouble);
     }
+    let at_end =
+        harm.measure.object.as_ref().filter(|_| harm.measure.lasts).map(|key| waiting::of_workload(record, key));
+    if let Some(why) = at_end.filter(|why| !why.is_empty()) {
+        return Some(why);
+    }
+    if let Some(hold_up) = &harm.measure.hold_up {
+        return Some(of_hold_up(hold_up));
+    }
+    let near = entry.into_iter().flat_map(|entry| [entry].into_iter().chain(chain(record, entry)).take(NEAR));
+    let obstacle = harm.measure.obstacle.map(|fact| &record.facts[fact]);
+    near.chain(obstacle).find_map(|entry| failures::trouble_of_pod(model, entry)).or_else(|| starvation(model, entry?))
+}
 
-    fn of_requests(&self, model: &Model, entry: &Entry) -> Option<String> {
-        let setback = entry.fact.setback()?;
-        let call = chains::call_behind(model.record, entry);
-        let last = call.as_ref().map_or(setback, |call| &call.setback);
-        let is_overload = matches!(last, Setback::QueueFull | Setback::TimedOut { is_busy: true, .. });
-        let path = call.as_ref().map(ToString::to_string).or(setback.blockage().map(ToString::to_string));
-        // A chain that goes on through a need has named the trouble of the pod.
-        let trouble = (last == setback.deepest()).then(|| failures::trouble(model, entry)).flatten();
-        let trouble = starvation(model, entry).or(failures::refusal(model, entry)).or(trouble);
-        let own = match setback {
-            _ if is_overload => Some("its pods were overloaded"),
-            Setback::Errors { .. } => Some("its pods answered with errors"),
-            Setback::Slow { .. } => Some("its pods answered too slowly"),
-            _ => None,
-        };
-        let words = match (path.or(own.map(str::to_owned)), trouble) {
-            (Some(path), Some(trouble)) if own.is_none() => format!("{path} ({trouble})"),
-            (path, trouble) => path.or(trouble)?,
-        };
-        let mut parts = vec![words];
-        if is_overload && let Some(service) = &self.measure.object {
-            parts.extend(overload::aggravations(model.record, service));
+fn of_requests(model: &Model, harm: &Harm, entry: &Entry) -> Option<String> {
+    let setback = entry.fact.setback()?;
+    let call = chains::call_behind(model.record, entry);
+    let last = call.as_ref().map_or(setback, |call| &call.setback);
+    let is_overload = matches!(last, Setback::QueueFull | Setback::TimedOut { is_busy: true, .. });
+    let path = call.as_ref().map(ToString::to_string).or(setback.blockage().map(ToString::to_string));
+    // A chain that goes on through a need has named the trouble of the pod.
+    let trouble = (last == setback.deepest()).then(|| failures::trouble(model, entry)).flatten();
+    let trouble = starvation(model, entry).or(failures::refusal(model, entry)).or(trouble);
+    let own = match setback {
+        _ if is_overload => Some("its pods were overloaded"),
+        Setback::Errors { .. } => Some("its pods answered with errors"),
+        Setback::Slow { .. } => Some("its pods answered too slowly"),
+        _ => None,
+    };
+    let words = match (path.or(own.map(str::to_owned)), trouble) {
+        (Some(path), Some(trouble)) if own.is_none() => format!("{path} ({trouble})"),
+        (path, trouble) => path.or(trouble)?,
+    };
+    let mut parts = vec![words];
+    if is_overload && let Some(service) = &harm.measure.object {
+        parts.extend(overload::aggravations(model.record, service));
+    }
+    Some(parts.join(", and "))
+}
+
+fn of_hold_up(hold_up: &HoldUp) -> String {
+    match hold_up {
+        HoldUp::Refused(why) => format!("new pods were refused: {}", why.brief()),
+        HoldUp::Volume { lasted, why } => {
+            format!("a pod waited {} s for its volume: {}", lasted.as_secs(), why.brief())
         }
-        Some(parts.join(", and "))
+        HoldUp::Pull { image, lasted } => format!("a pull of {image} took {} s", lasted.as_secs()),
     }
 }
 

@@ -4,7 +4,7 @@ use clustersim_base::words::{count, grouped, some_of};
 use clustersim_simulator::engine::record::advice::{Amount, HarmKind};
 use serde_json::{Value, json};
 
-use super::{Answer, Doubt, Harm, Verdict};
+use super::{Answer, Doubt, Harm, Verdict, cause, origin_words};
 use crate::Report;
 use crate::model::path_name;
 use crate::origin::Origin;
@@ -14,165 +14,148 @@ const FEW: usize = 2;
 /// The most harms, and dips, in `summary.json`.
 const MOST: usize = 100;
 
-impl Answer {
-    /// The sentence that follows the verdict.
-    pub fn headline(&self, report: &Report) -> String {
-        match self.verdict {
-            Verdict::Blocked | Verdict::Harm => self.harms[0].sentence(report),
-            Verdict::Unsure => self.doubts[0].sentence(report),
-            Verdict::NoHarmFound => self.without_harm(report),
-        }
-    }
-
-    fn without_harm(&self, report: &Report) -> String {
-        let model = &report.model;
-        let state = if report.docker().is_some() && !report.has_cluster() {
-            "no container failed"
-        } else if !report.has_nodes() {
-            "etcd kept working"
-        } else if model.pods.is_empty() {
-            "the cluster has no pods"
-        } else if model.workloads.iter().all(|workload| workload.key.kind().is_finite()) {
-            "no pod was lost or stuck"
-        } else if self.dips.is_empty() {
-            "each workload got its pods, and kept them"
-        } else {
-            "each workload kept enough pods"
-        };
-        if model.faults().is_empty() {
-            return state.to_owned();
-        }
-        let faults = some_of(model.faults().iter().map(|fault| fault.description.to_string()));
-        let untested = if report.has_nodes() && model.traffic.is_empty() { "; no requests were sent" } else { "" };
-        format!("{state}, despite {faults}{untested}")
-    }
-
-    /// The lines below the headline: its cause, the next harms, and the doubts.
-    pub fn details(&self, report: &Report) -> Vec<String> {
-        let first = if self.verdict <= Verdict::Harm { self.harms.first() } else { None };
-        let mut lines =
-            Vec::from_iter(first.and_then(|harm| self.cause(report, harm)).map(|cause| format!("Cause: {cause}")));
-        let others = self.harms.iter().skip(usize::from(first.is_some()));
-        for harm in others.filter(|harm| !self.is_repetition(harm)).take(FEW) {
-            let origin = harm
-                .origin_words(report)
-                .filter(|_| harm.origin != Origin::Behaviour)
-                .filter(|origin| first.is_none_or(|it| it.origin_words(report).as_ref() != Some(origin)));
-            lines.push(format!(
-                "Also: {}{}",
-                harm.sentence(report),
-                origin.map(|it| format!(" ({it})")).unwrap_or_default()
-            ));
-        }
-        if self.harms.is_empty() {
-            lines.extend(self.dips.first().map(|dip| format!("Smaller dip: {}", dip.sentence(report))));
-        }
-        let doubts = self.doubts.iter().skip(usize::from(self.verdict == Verdict::Unsure));
-        let telling = doubts.filter(|doubt| {
-            !matches!(doubt, Doubt::Starting(_) | Doubt::Unnoticed(_) | Doubt::Dormant(_) | Doubt::Unanswered(..))
-        });
-        lines.extend(telling.take(FEW).map(|doubt| format!("Unsure: {}", doubt.sentence(report))));
-        lines
-    }
-
-    /// Whether the outage of the same workload says about as much as these missing pods.
-    fn is_repetition(&self, harm: &Harm) -> bool {
-        let is_outage = |other: &Harm| {
-            other.kind == HarmKind::SecondsWithoutPods
-                && other.subject == harm.subject
-                && Some(2.0 * other.measure.amount.value) >= harm.seconds()
-        };
-        harm.kind == HarmKind::MissingPodSeconds && self.harms.iter().any(is_outage)
-    }
-
-    /// The field `answer` of `summary.json`.
-    pub(crate) fn json(&self, report: &Report) -> Value {
-        let model = &report.model;
-        let round = |number: f64| (number * 1e3).round() / 1e3;
-        let harm = |harm: &Harm| {
-            json!({
-                "kind": harm.kind,
-                "subject": harm.subject,
-                "value": round(harm.measure.amount.value),
-                "from": harm.measure.from.map(|from| round(from.since(model.start).as_secs_f64())),
-                "seconds": harm.seconds().map(round),
-                "lasts": harm.measure.lasts,
-                "origin": harm.origin_words(report),
-                "text": harm.sentence(report),
-                "cause": self.cause(report, harm),
-            })
-        };
-        let [harms, dips] = [&self.harms, &self.dips].map(|all| Vec::from_iter(all.iter().take(MOST).map(harm)));
-        let doubts = Vec::from_iter(self.doubts.iter().map(|doubt| doubt.sentence(report)));
-        json!({ "verdict": self.verdict, "text": self.headline(report), "harm_count": self.harms.len(), "harms": harms, "dips": dips, "doubts": doubts })
+/// The sentence that follows the verdict.
+pub fn headline(report: &Report, answer: &Answer) -> String {
+    match answer.verdict {
+        Verdict::Blocked | Verdict::Harm => sentence(report, &answer.harms[0]),
+        Verdict::Unsure => doubt_sentence(report, &answer.doubts[0]),
+        Verdict::NoHarmFound => without_harm(report, answer),
     }
 }
 
-impl Harm {
-    /// How long it took, if it has a duration.
-    pub fn seconds(&self) -> Option<f64> {
-        use HarmKind::*;
-        let is_time = matches!(
-            self.kind,
-            SecondsWithoutPods | SlowSeconds | JobSeconds | StalledSeconds | LeaderlessSeconds | FullSeconds
-        );
-        self.measure.amount.seconds.or(is_time.then_some(self.measure.amount.value))
+fn without_harm(report: &Report, answer: &Answer) -> String {
+    let model = &report.model;
+    let state = if report.docker().is_some() && !report.has_cluster() {
+        "no container failed"
+    } else if !report.has_nodes() {
+        "etcd kept working"
+    } else if model.pods.is_empty() {
+        "the cluster has no pods"
+    } else if model.workloads.iter().all(|workload| workload.key.kind().is_finite()) {
+        "no pod was lost or stuck"
+    } else if answer.dips.is_empty() {
+        "each workload got its pods, and kept them"
+    } else {
+        "each workload kept enough pods"
+    };
+    if model.faults().is_empty() {
+        return state.to_owned();
     }
+    let faults = some_of(model.faults().iter().map(|fault| fault.description.to_string()));
+    let untested = if report.has_nodes() && model.traffic.is_empty() { "; no requests were sent" } else { "" };
+    format!("{state}, despite {faults}{untested}")
+}
 
-    pub fn sentence(&self, report: &Report) -> String {
-        let Harm { kind, subject, measure, .. } = self;
-        let end = if measure.lasts { ", until the end" } else { "" };
-        let plain = words(*kind, subject, measure.amount).0;
-        let Some(length) = self.seconds().map(time) else {
-            let example = if subject.is_empty() { measure.object.as_ref() } else { None };
-            return example.map_or(plain.clone(), |pod| format!("{plain}, such as {}", path_name(pod)));
-        };
-        match (kind, measure.pods) {
-            (HarmKind::FailedRequests, _) => format!("{plain} during {length}{end}"),
-            (HarmKind::SecondsWithoutPods, _) if report.docker().is_some() && self.measure.object.is_none() => {
-                format!("{subject} did not serve for {length}{end}")
-            }
-            (HarmKind::MissingPodSeconds, _) if measure.has_never_served => {
-                format!("{subject} got no ready pod in {length}")
-            }
-            (HarmKind::MissingPodSeconds, Some((missing, wanted))) => {
-                let wanted = count(wanted as usize, "pod");
-                if measure.lasts {
-                    format!("{subject} lacked pods for {length}, and still lacks {missing} of {wanted}")
-                } else {
-                    format!(
-                        "{subject} lacked {}{missing} of {wanted} for {length}",
-                        if missing > 1 { "up to " } else { "" }
-                    )
-                }
-            }
-            _ => format!("{plain}{end}"),
+/// The lines below the headline: its cause, the next harms, and the doubts.
+pub fn details(report: &Report, answer: &Answer) -> Vec<String> {
+    let first = if answer.verdict <= Verdict::Harm { answer.harms.first() } else { None };
+    let mut lines =
+        Vec::from_iter(first.and_then(|harm| cause(report, answer, harm)).map(|cause| format!("Cause: {cause}")));
+    let others = answer.harms.iter().skip(usize::from(first.is_some()));
+    for harm in others.filter(|harm| !is_repetition(answer, harm)).take(FEW) {
+        let origin = origin_words(report, harm)
+            .filter(|_| harm.origin != Origin::Behaviour)
+            .filter(|origin| first.is_none_or(|it| origin_words(report, it).as_ref() != Some(origin)));
+        lines.push(format!(
+            "Also: {}{}",
+            sentence(report, harm),
+            origin.map(|it| format!(" ({it})")).unwrap_or_default()
+        ));
+    }
+    if answer.harms.is_empty() {
+        lines.extend(answer.dips.first().map(|dip| format!("Smaller dip: {}", sentence(report, dip))));
+    }
+    let doubts = answer.doubts.iter().skip(usize::from(answer.verdict == Verdict::Unsure));
+    let telling = doubts.filter(|doubt| {
+        !matches!(doubt, Doubt::Starting(_) | Doubt::Unnoticed(_) | Doubt::Dormant(_) | Doubt::Unanswered(..))
+    });
+    lines.extend(telling.take(FEW).map(|doubt| format!("Unsure: {}", doubt_sentence(report, doubt))));
+    lines
+}
+
+/// Whether the outage of the same workload says about as much as these missing pods.
+fn is_repetition(answer: &Answer, harm: &Harm) -> bool {
+    let is_outage = |other: &Harm| {
+        other.kind == HarmKind::SecondsWithoutPods
+            && other.subject == harm.subject
+            && Some(2.0 * other.measure.amount.value) >= harm.seconds()
+    };
+    harm.kind == HarmKind::MissingPodSeconds && answer.harms.iter().any(is_outage)
+}
+
+/// The field `answer` of `summary.json`.
+pub(crate) fn json(report: &Report, answer: &Answer) -> Value {
+    let model = &report.model;
+    let round = |number: f64| (number * 1e3).round() / 1e3;
+    let harm = |harm: &Harm| {
+        json!({
+            "kind": harm.kind,
+            "subject": harm.subject,
+            "value": round(harm.measure.amount.value),
+            "from": harm.measure.from.map(|from| round(from.since(model.start).as_secs_f64())),
+            "seconds": harm.seconds().map(round),
+            "lasts": harm.measure.lasts,
+            "origin": origin_words(report, harm),
+            "text": sentence(report, harm),
+            "cause": cause(report, answer, harm),
+        })
+    };
+    let [harms, dips] = [&answer.harms, &answer.dips].map(|all| Vec::from_iter(all.iter().take(MOST).map(harm)));
+    let doubts = Vec::from_iter(answer.doubts.iter().map(|doubt| doubt_sentence(report, doubt)));
+    json!({ "verdict": answer.verdict, "text": headline(report, answer), "harm_count": answer.harms.len(), "harms": harms, "dips": dips, "doubts": doubts })
+}
+
+pub fn sentence(report: &Report, harm: &Harm) -> String {
+    let Harm { kind, subject, measure, .. } = harm;
+    let end = if measure.lasts { ", until the end" } else { "" };
+    let plain = words(*kind, subject, measure.amount).0;
+    let Some(length) = harm.seconds().map(time) else {
+        let example = if subject.is_empty() { measure.object.as_ref() } else { None };
+        return example.map_or(plain.clone(), |pod| format!("{plain}, such as {}", path_name(pod)));
+    };
+    match (kind, measure.pods) {
+        (HarmKind::FailedRequests, _) => format!("{plain} during {length}{end}"),
+        (HarmKind::SecondsWithoutPods, _) if report.docker().is_some() && harm.measure.object.is_none() => {
+            format!("{subject} did not serve for {length}{end}")
         }
+        (HarmKind::MissingPodSeconds, _) if measure.has_never_served => {
+            format!("{subject} got no ready pod in {length}")
+        }
+        (HarmKind::MissingPodSeconds, Some((missing, wanted))) => {
+            let wanted = count(wanted as usize, "pod");
+            if measure.lasts {
+                format!("{subject} lacked pods for {length}, and still lacks {missing} of {wanted}")
+            } else {
+                format!(
+                    "{subject} lacked {}{missing} of {wanted} for {length}",
+                    if missing > 1 { "up to " } else { "" }
+                )
+            }
+        }
+        _ => format!("{plain}{end}"),
     }
 }
 
-impl Doubt {
-    pub fn sentence(&self, report: &Report) -> String {
-        let record = report.model.record;
-        match self {
-            Doubt::BrokenInvariant(what) => format!("an invariant broke: {what}"),
-            Doubt::NotSimulated(what) => format!("some workloads are not simulated: {what}"),
-            Doubt::Unchecked(number) => format!("the run ended too early for {}", count(*number, "expectation")),
-            Doubt::HeldAtBoot(position) => {
-                let description = record.expectations.get(*position).map_or("", |it| &it.description);
-                format!("the expectation \"{description}\" held only during the boot")
-            }
-            Doubt::UnderWay(step) => format!("the step \"{}\" is still under way: {}", step.description, step.reason),
-            Doubt::Dormant(fault) => {
-                format!("a fault lasts that may hit the next pod: {}", record.scenario.faults[*fault].description)
-            }
-            Doubt::Unanswered(service, open) => {
-                format!("the run ended with {} to {} still waiting", count(*open, "request"), path_name(service))
-            }
-            Doubt::Starting(workload) => format!("pods of {} are still starting", path_name(workload)),
-            Doubt::Unnoticed(fault) => {
-                format!("it is too early to see the effects of {}", record.scenario.faults[*fault].description)
-            }
+fn doubt_sentence(report: &Report, doubt: &Doubt) -> String {
+    let record = report.model.record;
+    match doubt {
+        Doubt::BrokenInvariant(what) => format!("an invariant broke: {what}"),
+        Doubt::NotSimulated(what) => format!("some workloads are not simulated: {what}"),
+        Doubt::Unchecked(number) => format!("the run ended too early for {}", count(*number, "expectation")),
+        Doubt::HeldAtBoot(position) => {
+            let description = record.expectations.get(*position).map_or("", |it| &it.description);
+            format!("the expectation \"{description}\" held only during the boot")
+        }
+        Doubt::UnderWay(step) => format!("the step \"{}\" is still under way: {}", step.description, step.reason),
+        Doubt::Dormant(fault) => {
+            format!("a fault lasts that may hit the next pod: {}", record.scenario.faults[*fault].description)
+        }
+        Doubt::Unanswered(service, open) => {
+            format!("the run ended with {} to {} still waiting", count(*open, "request"), path_name(service))
+        }
+        Doubt::Starting(workload) => format!("pods of {} are still starting", path_name(workload)),
+        Doubt::Unnoticed(fault) => {
+            format!("it is too early to see the effects of {}", record.scenario.faults[*fault].description)
         }
     }
 }

@@ -50,7 +50,7 @@ pub fn add(
     };
     let harm = |harm: &answer::Harm| Line {
         at: harm.measure.from.map(|at| Millis::between(model.start, at)),
-        ..Line::new(if harm.measure.is_dip { Tone::Plain } else { Tone::Bad }, harm.sentence(report))
+        ..Line::new(if harm.measure.is_dip { Tone::Plain } else { Tone::Bad }, answer::sentence(report, harm))
     };
     let results = match report.has_cluster() {
         true => trace::text(model) + &recovery_table::text(report, &Paint(false)),
@@ -81,7 +81,7 @@ fn subtitle(report: &Report, interest: Interest) -> String {
     let (model, scenario) = (&report.model, &report.model.record.scenario);
     let parts = [
         Some(format!("seed {}", scenario.seed)),
-        report.has_nodes().then(|| report.size()),
+        report.has_nodes().then(|| crate::size(report)),
         (report.has_cluster() && !report.has_nodes()).then(|| count(scenario.etcd_members.into(), "etcd member")),
         (model.end > model.start && interest.live.is_none()).then(|| span(model.end.since(model.start))),
     ];
@@ -118,7 +118,7 @@ pub fn tone(verdict: answer::Verdict) -> Tone {
 
 fn verdict(report: &Report, interest: Interest, answer: &answer::Answer) -> Answer {
     let is_live = interest.live.is_some();
-    let mut headline = answer.headline(report);
+    let mut headline = answer::headline(report, answer);
     let (tone, label) = match (answer.verdict, answer.doubts.first()) {
         (answer::Verdict::Unsure, Some(Doubt::Starting(_))) if is_live => (Tone::Busy, "starting"),
         (answer::Verdict::NoHarmFound, _) if is_live => (Tone::Good, "no harm so far"),
@@ -128,7 +128,7 @@ fn verdict(report: &Report, interest: Interest, answer: &answer::Answer) -> Answ
         }
         (verdict, _) => (tone(verdict), verdict.word()),
     };
-    let mut lines = answer.details(report);
+    let mut lines = answer::details(report, answer);
     lines.extend(assumed(&report.model.record.assumptions));
     Answer { tone, label: label.to_owned(), headline, lines, ..Answer::default() }
 }

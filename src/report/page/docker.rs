@@ -6,8 +6,8 @@ use clustersim_simulator::engine::record::HostResults;
 
 use super::{Curve, Detail, FactNumber, Group, Item, ItemId, Lane, Line, Look, Millis, Page, Tone, facts};
 use crate::Report;
-use crate::picture::containers::{self, Condition};
 use crate::story::ContainerStories;
+use clustersim_analysis::containers::{self, Condition};
 
 /// The clock of a host begins at zero.
 fn millis(at: Time) -> Millis {

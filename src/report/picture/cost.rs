@@ -47,7 +47,7 @@ const CURVES: [Curve; 5] = [
 
 pub fn draw(report: &Report) -> Canvas {
     let fleet = report.fleet.as_ref().expect("the picture applies to runs with a cloud");
-    let figures = fleet.figures(!report.model.traffic.is_empty());
+    let figures = crate::summary::fleet::figures(fleet, !report.model.traffic.is_empty());
     let totals = |curve: &'static Curve| Some((curve, &figures.iter().find(|(name, _)| *name == curve.figure)?.1));
     let curves: Vec<(&Curve, &String)> = CURVES.iter().filter_map(totals).collect();
     let (start, end) = (report.window.start, report.window.end);

@@ -77,7 +77,7 @@ fn header(canvas: &mut Canvas, report: &Report, title: &str, legend: &[(Swatch, 
     let zones = zones(report).len();
     let mut subtitle = format!("{}  ·  seed {}  ·  ", scenario.name, scenario.seed);
     if report.has_nodes() {
-        subtitle.push_str(&report.size());
+        subtitle.push_str(&crate::size(report));
         if zones > 1 {
             subtitle.push_str(&format!(" in {zones} zones"));
         }

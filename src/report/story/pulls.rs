@@ -6,7 +6,8 @@ use clustersim_containers::build::report::bytes;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::{Entry, Record};
 
-use crate::transfers::{PHASES, durations, last_pull};
+use crate::causes::last_pull;
+use crate::transfers::{PHASES, durations};
 
 /// Where the time of a pull went, if the fact reports a pulled image.
 pub(crate) fn details(record: &Record, entry: &Entry) -> Vec<String> {

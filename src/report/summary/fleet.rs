@@ -33,68 +33,63 @@ pub fn table(report: &Report, paint: &Paint) -> String {
     let row = |(name, text): (&str, String)| {
         format!("  {}  {}\n", paint.with(FAINT, &format!("{name:<7}")), printable(&text))
     };
-    format!("\n{}", fleet.figures(!report.model.traffic.is_empty()).into_iter().map(row).collect::<String>())
+    format!("\n{}", figures(fleet, !report.model.traffic.is_empty()).into_iter().map(row).collect::<String>())
 }
 
-impl Fleet<'_> {
-    /// The totals in words, each with its name.
-    pub fn figures(&self, has_traffic: bool) -> Vec<(&'static str, String)> {
-        let (first, total) = (&self.points[0].bill, self.total());
-        let bill = &total.bill;
-        let nodes = format!("{} at the start, {} at most, {} at the end", first.nodes, self.peak, bill.nodes);
-        let cost = match total.cost().map(Price::from_dollars) {
-            Some(cost) => format!("{cost}; {} an hour at the start, {} at the end", first.hourly, bill.hourly),
-            None => {
-                let unpriced =
-                    self.rentals.iter().filter(|it| it.price.is_none()).map(|it| &*it.offering.instance_type);
-                let name =
-                    |it: &str| if it.is_empty() { "nodes without an instanceType".to_owned() } else { it.to_owned() };
-                let types = some_of(unpriced.collect::<SortedSet<_>>().into_iter().map(name));
-                format!("unknown: no price for {types}; the others cost {}", Price::from_dollars(bill.dollars))
-            }
-        };
-        let moved = some_of(self.moved.iter().map(|(key, pods)| format!("{} of {}", grouped(*pods), path_name(key))));
-        let moved = match self.moved[..] {
-            [] => "no pod".to_owned(),
-            [(key, pods)] => format!("{} of {}", count(pods as usize, "pod"), path_name(key)),
-            _ => format!("{}: {moved}", count(total.pods_moved as usize, "pod")),
-        };
-        let moved = match self.moved.iter().filter(|(key, _)| key.kind() == Kind::Pod).count() {
-            0 => moved,
-            lost => format!("{moved}; {} without a controller lost permanently", count(lost, "pod")),
-        };
-        let pending = match total.pending_time {
-            Duration::ZERO => "no pod waited for a node".to_owned(),
-            time => format!(
-                "{} pod-seconds, at most {} s for one pod",
-                grouped(time.as_secs()),
-                tenths(self.longest_pending)
-            ),
-        };
-        let nodes = format!("{nodes}; {:.1} node hours", bill.node_hours);
-        let mut figures = vec![("nodes", nodes), ("cost", cost), ("moved", moved), ("pending", pending)];
-        figures.extend(has_traffic.then(|| ("failed", count(total.failed_requests as usize, "request"))));
-        figures.extend(self.stays().into_iter().map(|text| ("stays", text)));
-        figures
-    }
-
-    /// Why nodes were still there at the end. Reasons that a user can remove come first.
-    fn stays(&self) -> Vec<String> {
-        let mut kinds: Vec<(&Key, &Stay, usize)> = Vec::new();
-        for (node, entry) in &self.reasons {
-            let Some(Scaling::Stays(why)) = entry.fact.what.scaling() else { continue };
-            match kinds.iter_mut().find(|(_, other, _)| discriminant(*other) == discriminant(why)) {
-                Some((.., others)) => *others += 1,
-                None => kinds.push((node, why, 0)),
-            }
+/// The totals in words, each with its name.
+pub fn figures(fleet: &Fleet, has_traffic: bool) -> Vec<(&'static str, String)> {
+    let (first, total) = (&fleet.points[0].bill, fleet.total());
+    let bill = &total.bill;
+    let nodes = format!("{} at the start, {} at most, {} at the end", first.nodes, fleet.peak, bill.nodes);
+    let cost = match total.cost().map(Price::from_dollars) {
+        Some(cost) => format!("{cost}; {} an hour at the start, {} at the end", first.hourly, bill.hourly),
+        None => {
+            let unpriced = fleet.rentals.iter().filter(|it| it.price.is_none()).map(|it| &*it.offering.instance_type);
+            let name =
+                |it: &str| if it.is_empty() { "nodes without an instanceType".to_owned() } else { it.to_owned() };
+            let types = some_of(unpriced.collect::<SortedSet<_>>().into_iter().map(name));
+            format!("unknown: no price for {types}; the others cost {}", Price::from_dollars(bill.dollars))
         }
-        kinds.order_by_key(|(_, why, _)| !matches!(why, Stay::Pod { .. } | Stay::Setting(_) | Stay::NodeBudget { .. }));
-        let line = |(node, why, others): (&Key, &Stay, usize)| match others {
-            0 => format!("{}: {why}", node.name()),
-            _ => format!("{}: {why} ({others} more like it in machines.csv)", node.name()),
-        };
-        kinds.into_iter().take(MOST_REASONS).map(line).collect()
+    };
+    let moved = some_of(fleet.moved.iter().map(|(key, pods)| format!("{} of {}", grouped(*pods), path_name(key))));
+    let moved = match fleet.moved[..] {
+        [] => "no pod".to_owned(),
+        [(key, pods)] => format!("{} of {}", count(pods as usize, "pod"), path_name(key)),
+        _ => format!("{}: {moved}", count(total.pods_moved as usize, "pod")),
+    };
+    let moved = match fleet.moved.iter().filter(|(key, _)| key.kind() == Kind::Pod).count() {
+        0 => moved,
+        lost => format!("{moved}; {} without a controller lost permanently", count(lost, "pod")),
+    };
+    let pending = match total.pending_time {
+        Duration::ZERO => "no pod waited for a node".to_owned(),
+        time => {
+            format!("{} pod-seconds, at most {} s for one pod", grouped(time.as_secs()), tenths(fleet.longest_pending))
+        }
+    };
+    let nodes = format!("{nodes}; {:.1} node hours", bill.node_hours);
+    let mut figures = vec![("nodes", nodes), ("cost", cost), ("moved", moved), ("pending", pending)];
+    figures.extend(has_traffic.then(|| ("failed", count(total.failed_requests as usize, "request"))));
+    figures.extend(stays(fleet).into_iter().map(|text| ("stays", text)));
+    figures
+}
+
+/// Why nodes were still there at the end. Reasons that a user can remove come first.
+fn stays(fleet: &Fleet) -> Vec<String> {
+    let mut kinds: Vec<(&Key, &Stay, usize)> = Vec::new();
+    for (node, entry) in &fleet.reasons {
+        let Some(Scaling::Stays(why)) = entry.fact.what.scaling() else { continue };
+        match kinds.iter_mut().find(|(_, other, _)| discriminant(*other) == discriminant(why)) {
+            Some((.., others)) => *others += 1,
+            None => kinds.push((node, why, 0)),
+        }
     }
+    kinds.order_by_key(|(_, why, _)| !matches!(why, Stay::Pod { .. } | Stay::Setting(_) | Stay::NodeBudget { .. }));
+    let line = |(node, why, others): (&Key, &Stay, usize)| match others {
+        0 => format!("{}: {why}", node.name()),
+        _ => format!("{}: {why} ({others} more like it in machines.csv)", node.name()),
+    };
+    kinds.into_iter().take(MOST_REASONS).map(line).collect()
 }
 
 /// `web-4`, `3 nodes`

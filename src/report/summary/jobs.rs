@@ -8,7 +8,8 @@ use clustersim_simulator::engine::record::MissedRuns;
 
 use super::line::Line;
 use crate::Report;
-use crate::jobs::{FORBIDDEN, Job, JobResult, was_forbidden};
+use crate::deciding::FORBIDDEN;
+use crate::jobs::{Job, JobResult, was_forbidden};
 use crate::model::path_name;
 use crate::story::{World, missed_because, never_ran};
 

@@ -217,7 +217,7 @@ pub fn json(report: &Report) -> String {
         digest: record.digest.to_string(),
         duration: seconds(u128::from(report.duration().nanos())),
         held: record.held(),
-        answer: report.study().is_none().then(|| report.answer().json(report)),
+        answer: report.study().is_none().then(|| crate::answer::words::json(report, report.answer())),
         faults: model
             .faults()
             .iter()
@@ -246,7 +246,7 @@ pub fn json(report: &Report) -> String {
         steps: times_of_steps(record, &instant),
         assumptions: record.assumptions.iter().map(|assumption| assumption.as_str()).collect(),
         warnings: super::boot_warnings(record).collect(),
-        settings: report.answer().settings.iter().map(|setting| setting.json(record)).collect(),
+        settings: report.answer().settings.iter().map(|setting| crate::deciding::json(record, setting)).collect(),
         counts: Counts {
             events: record.counts.events,
             messages: record.counts.messages,

@@ -13,7 +13,7 @@ mod completeness;
 mod docker;
 mod docker_events;
 mod docker_images;
-mod fleet;
+pub(crate) mod fleet;
 mod images;
 mod jobs;
 pub mod json;
@@ -45,7 +45,7 @@ use clustersim_simulator::engine::record::{Entry, Record, RecordKind, Unfinished
 use self::line::{BOLD, FAINT, GREEN, Line, Paint, RED, YELLOW};
 use super::model::{Model, path_name};
 use super::{Report, timeline};
-use crate::waiting;
+use crate::{deciding, waiting};
 
 /// Maximum number of lines about events and problems. If there are more, events in the middle are
 /// omitted.
@@ -126,8 +126,8 @@ fn answer(report: &Report, paint: &Paint) -> String {
         Unsure => paint.with(YELLOW, &word.to_uppercase()),
         NoHarmFound => paint.with(GREEN, word),
     };
-    let mut text = format!("{label}: {}\n", printable(&answer.headline(report)));
-    for line in answer.details(report) {
+    let mut text = format!("{label}: {}\n", printable(&crate::answer::headline(report, answer)));
+    for line in crate::answer::details(report, answer) {
         text.push_str(&format!("  {}\n", printable(&line)));
     }
     text
@@ -175,7 +175,7 @@ fn cluster(report: &Report, paint: &Paint) -> String {
         "{}  seed {}, {}, {} of virtual time\n",
         paint.with(BOLD, &printable(&scenario.name)),
         scenario.seed,
-        if report.has_nodes() { report.size() } else { count(scenario.etcd_members.into(), "etcd member") },
+        if report.has_nodes() { crate::size(report) } else { count(scenario.etcd_members.into(), "etcd member") },
         span(report.duration()),
     );
     text.push_str(&paint.lines(YELLOW, &timeline::text(record, None)));
@@ -244,8 +244,9 @@ pub(crate) fn story(report: &Report) -> Vec<Line> {
     let room = STORY.saturating_sub(lines.len()).max(STORY / 2);
     lines.extend(shortened(timed, room));
     requests::add(report, &mut lines);
-    let settings = report.answer().settings.iter().filter(|it| !it.effect.is_told_in_summary()).take(SETTINGS);
-    lines.extend(settings.map(|it| Line { at: None, text: it.sentence(model.record), grave: false }));
+    let settings =
+        report.answer().settings.iter().filter(|it| !deciding::is_told_in_summary(&it.effect)).take(SETTINGS);
+    lines.extend(settings.map(|it| Line { at: None, text: deciding::sentence(model.record, it), grave: false }));
     lines
 }
 

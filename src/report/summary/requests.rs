@@ -81,7 +81,12 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
 fn through(model: &Model, chain: &Chain) -> String {
     let (requests, from) = (grouped(chain.requests), chain.first.since(model.start).as_secs());
     let plural = if chain.requests == 1 { "" } else { "s" };
-    format!("{} ({}; {requests} request{plural} from {from} s)", chain.sentence(), chain.call.path())
+    let Chain { entry, seconds, call, .. } = chain;
+    format!(
+        "{} fails for {seconds} s: {call} ({}; {requests} request{plural} from {from} s)",
+        entry.name(),
+        call.path()
+    )
 }
 
 /// Adds one line for each optional call that has failed. No client notices those.

@@ -78,7 +78,11 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
     if let Some(wait) = waits.iter().max_by_key(|wait| wait.lasted) {
         let more =
             if waits.len() > 1 { format!(" (the longest of {} such waits)", waits.len()) } else { String::new() };
-        lines.push(Line { at: Some(wait.until), text: format!("{} {wait}{more}", path_name(wait.pod)), grave: false });
+        lines.push(Line {
+            at: Some(wait.until),
+            text: format!("{} {}{more}", path_name(wait.pod), waiting::of_volume(wait)),
+            grave: false,
+        });
     }
     let why = waiting::words(record.ending.waiting.iter().filter(is_left), model.start);
     if !why.is_empty() {

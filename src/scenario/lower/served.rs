@@ -8,7 +8,7 @@ use clustersim_base::digest::stable_hash;
 use clustersim_base::{Duration, Name};
 use clustersim_manifest::{Concern, Errors, InputError, Node, Place};
 use clustersim_objects::{Edition, Key, ServedKinds};
-use clustersim_report::saved;
+use clustersim_saved as saved;
 use clustersim_simulator::engine::plan::{OutsideInput, Plan, Served};
 use serde_json::{Value, json};
 
@@ -97,7 +97,10 @@ impl Lowering<'_> {
         }
         let saved = written.hindsight.as_ref().and_then(|text| serde_json::from_str(text).ok());
         let hindsight = saved.unwrap_or_else(|| {
-            let record = record.and_then(|path| saved::read(path).ok());
+            let record = record.and_then(|path| {
+                clustersim_manifest::inputs::note(path);
+                saved::unpack(&std::fs::read(path).ok()?).ok()
+            });
             crate::hindsight::collect(&served.inputs, record.as_ref())
         });
         if hindsight.has_record {

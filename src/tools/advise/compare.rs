@@ -5,7 +5,7 @@ use clustersim_simulator::engine::record::advice::{Difference, HarmKind};
 use clustersim_whatif::advice::search::Outcome;
 use clustersim_whatif::advice::suspects::Sign;
 
-use clustersim_report::answer::{Measure, Measures};
+use clustersim_analysis::harms::{Measure, Measures};
 
 use HarmKind::*;
 

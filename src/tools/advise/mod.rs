@@ -10,9 +10,9 @@ mod compare;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+pub use clustersim_analysis::harms::Measures;
 use clustersim_manifest::Concern;
 use clustersim_report::Report;
-pub use clustersim_report::answer::Measures;
 use clustersim_scenario::Loaded;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::record::advice::{Advice, Difference, Harm, Helpful};

@@ -1,8 +1,8 @@
 //! The key figures of a run: recovery after each fault, traffic of each service, and totals.
 
+use clustersim_analysis::Model;
+use clustersim_analysis::model::path_name;
 use clustersim_protocol::wire::fact::What;
-use clustersim_report::Model;
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::record::Record;
 
 use crate::sweep::Outcome;

@@ -1,9 +1,9 @@
 //! The conditions that the number of nodes for an imported cluster takes for granted.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::{Name, SortedSet};
 use clustersim_objects::node::labels::ZONE;
 use clustersim_objects::{Kind, Object, Pod};
-use clustersim_report::model::path_name;
 use clustersim_scenario::loss::Lose;
 use clustersim_scenario::pools;
 use clustersim_simulator::engine::plan::{NodePlan, Plan};

@@ -4,10 +4,10 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 
+use clustersim_analysis::model::{Bucket, Model};
+use clustersim_analysis::origin::Origin;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_report::model::{Bucket, Model};
-use clustersim_report::origin::Origin;
 use clustersim_scenario::Source;
 use clustersim_scheduler::Unschedulable;
 use clustersim_simulator::engine::plan::{Plan, memory};

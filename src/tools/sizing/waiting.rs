@@ -1,9 +1,9 @@
 //! The pods that have no node at the end of a run.
 
+use clustersim_analysis::model::{Model, Pod};
 use clustersim_base::{Duration, Map, SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_report::model::{Model, Pod};
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 

@@ -1,8 +1,8 @@
 //! What a sweep keeps of each run.
 
+use clustersim_analysis::origin::Origin;
 use clustersim_base::SortedMap;
 use clustersim_report::Report;
-use clustersim_report::origin::Origin;
 use clustersim_simulator::engine::record::Record;
 use serde::{Deserialize, Serialize};
 

@@ -1,10 +1,10 @@
 //! The milestones that are compared, read from the record of a simulated or real run. Times are
 //! microseconds since the start, or since the fault that a milestone belongs to.
 
+use clustersim_analysis::model::Model;
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::fact::What;
 use clustersim_report::Report;
-use clustersim_report::model::Model;
 use clustersim_simulator::engine::record::Record;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -6,6 +6,9 @@ mod nodes;
 
 use std::collections::BTreeMap;
 
+use clustersim_analysis::Model;
+use clustersim_analysis::causes::causes;
+use clustersim_analysis::model::Pod;
 use clustersim_base::Name;
 use clustersim_base::{Duration, Map, SortedMap, SortedSet};
 use clustersim_objects::{Change, Key, Kind, Object};
@@ -14,9 +17,6 @@ use clustersim_protocol::wire::reasons::{Decision, StepRole};
 use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_protocol::wire::usage::Level;
 use clustersim_protocol::wire::{Address, Hindrance};
-use clustersim_report::Model;
-use clustersim_report::causes::causes;
-use clustersim_report::model::Pod;
 use clustersim_scenario::units::format_duration;
 use clustersim_scheduler::Unfit;
 use clustersim_simulator::engine::obstacle::{Obstacle, missing_class};

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use clustersim_analysis::Model;
 use clustersim_apiserver::Creator;
 use clustersim_apiserver::policies::next_pod;
 use clustersim_base::random::Seed;
 use clustersim_objects::{Kind, Object};
-use clustersim_report::Model;
 use clustersim_simulator::engine::plan::{Initial, Plan};
 
 use super::search::{Outcome, cost, search};

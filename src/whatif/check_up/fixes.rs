@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::node::labels::{HOSTNAME, ZONE};
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 use serde_json::{Value, json};

@@ -13,9 +13,9 @@ mod rows;
 
 use std::sync::Arc;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::SortedSet;
 use clustersim_objects::Object;
-use clustersim_report::model::path_name;
 use serde::Serialize;
 
 use crate::answer::{Answer, Verdict};

@@ -4,9 +4,9 @@
 use std::cmp::Reverse;
 use std::mem::discriminant;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 

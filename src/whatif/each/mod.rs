@@ -8,12 +8,12 @@ pub(crate) mod ranking;
 mod shortcuts;
 mod side_by_side;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::text::quoted;
 use clustersim_base::{Name, Order, SortedSet, Time};
 use clustersim_manifest::InputError;
 use clustersim_objects::node::labels::ZONE;
 use clustersim_objects::{Key, Object};
-use clustersim_report::model::path_name;
 use clustersim_scenario::loss::{Domain, Loss};
 use clustersim_simulator::engine::plan::{Action, Fault, FaultPlan, Machine, NodePlan, PowerLoss};
 use rayon::prelude::*;

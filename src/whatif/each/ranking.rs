@@ -3,9 +3,9 @@
 
 use std::cmp::Reverse;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::{Duration, Order, SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind};
-use clustersim_report::model::path_name;
 use serde::Serialize;
 
 use super::{By, Each, Survey};

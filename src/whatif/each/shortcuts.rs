@@ -6,12 +6,12 @@
 //!   reported: the nodes that they point to get further runs.
 //! - The remaining questions are asked [side by side](super::side_by_side).
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::count;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::node::labels::HOSTNAME;
 use clustersim_objects::scheduling::{InclusionPolicy, WhenUnsatisfiable};
 use clustersim_objects::{Key, Kind, Object, Pod, TopologySpreadConstraint};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Plan;
 use rayon::prelude::*;
 use serde_json::json;

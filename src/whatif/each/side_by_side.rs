@@ -4,10 +4,10 @@
 
 use std::sync::Arc;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::count;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind, Object, Pod};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::remedy::Remedy;
 use rayon::prelude::*;
 

@@ -1,8 +1,8 @@
 //! Finds the doubts about whether the real cluster gets the same objects as the simulated one.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::some_of;
 use clustersim_objects::{Key, Kind};
-use clustersim_report::model::path_name;
 
 use super::{Explanation, Finding, Risk};
 use crate::Assumption;

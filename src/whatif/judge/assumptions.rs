@@ -1,11 +1,11 @@
 //! Lists the conditions that the verdict about these changes takes for granted. Those that the
 //! inputs can contradict come from `premises`, with their rules.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::span_rounded_up as span;
 use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::imported::{REDACTED, UNHEALTHY};
 use clustersim_objects::{Key, Object, Pod};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::{Action, NodePlan};
 
 use super::autoscaled::unknown::about_autoscalers;

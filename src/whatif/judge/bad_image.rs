@@ -1,8 +1,8 @@
 //! Judges what the roll-out strategy protects when an image does not start.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::count;
 use clustersim_objects::{Container, Kind, Object};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::harm::missing_anyway;

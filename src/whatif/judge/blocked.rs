@@ -1,8 +1,8 @@
 //! Finds the changes that miss their own goal.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::{count, span_rounded_up as span};
 use clustersim_objects::{Key, Kind, PodDisruptionBudget};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::obstacle::Refusal;
 use clustersim_simulator::engine::plan::{Action, Drain};
 use clustersim_simulator::engine::record::steps;

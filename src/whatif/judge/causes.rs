@@ -1,12 +1,12 @@
 //! Finds why a workload lacks pods, at the end or for a while, and what to do instead.
 
+use clustersim_analysis::causes::causes;
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::{count, some_of};
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind, Object, Phase, Pod, RolloutState};
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_report::causes::causes;
-use clustersim_report::model::path_name;
 use clustersim_report::{story, waiting};
 use clustersim_scheduler::Unfit;
 use clustersim_simulator::engine::obstacle::{Obstacle, Refuser};

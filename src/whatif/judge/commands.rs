@@ -1,9 +1,9 @@
 //! Finds the plain commands of manifests that are certain to fail. A run may end before they do, or
 //! not start them at all: a CronJob is not due, or an import has masked the old command.
 
+use clustersim_analysis::model::path_name;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::{Key, Kind, Object, Phase};
-use clustersim_report::model::path_name;
 use clustersim_simulator::models::script::{Duty, Script, duties};
 
 use super::{About, Class, Explanation, Finding, Risk, is_open_harm};

@@ -1,8 +1,8 @@
 //! Describes what the changes have done, whether or not it is harm.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::Name;
 use clustersim_base::words::{count, some_of};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
 
 use crate::change::experiment::targets;

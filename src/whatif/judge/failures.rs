@@ -2,16 +2,16 @@
 
 use std::cell::LazyCell;
 
+use clustersim_analysis::chains::{self, Chain};
+use clustersim_analysis::harms::{Answer, Damage, Scope};
+use clustersim_analysis::model::{path_name, service_of};
+use clustersim_analysis::origin::Origin;
 use clustersim_base::Duration;
 use clustersim_base::words::some_of;
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_report::Report;
-use clustersim_report::answer::{Answer, Damage, Scope};
-use clustersim_report::chains::{self, Chain};
-use clustersim_report::model::{path_name, service_of};
-use clustersim_report::origin::Origin;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::Risk;
@@ -103,7 +103,7 @@ fn by_running_pods((report, answer): &(Report, Answer), service: &Key) -> Option
         | Setback::Errors { .. }
         | Setback::Slow { .. }
         | Setback::TooManyCalls
-        | Setback::ExpiredCertificate => answer.cause(report, harm).map(Explanation::new),
+        | Setback::ExpiredCertificate => clustersim_report::answer::cause(report, answer, harm).map(Explanation::new),
     }
 }
 

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::fmt::Display;
 
+use clustersim_analysis::harms::{Damage, Gravity};
+use clustersim_analysis::model::path_name;
 use clustersim_base::Duration;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Hindrance;
-use clustersim_report::answer::{Damage, Gravity};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;

@@ -1,10 +1,10 @@
 //! Finds the harm that the run with the change has and the other one lacks, and smaller dips.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::{count, span_rounded_up as span};
 use clustersim_base::{Duration, Order, Set};
 use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
 use clustersim_objects::{Key, Kind, Object, Pod};
-use clustersim_report::model::path_name;
 
 use super::causes::{why_fewer, why_missing};
 use super::inputs::lacks_dump;

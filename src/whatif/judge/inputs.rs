@@ -1,9 +1,9 @@
 //! What the inputs add to a finding: the file and line that it is about, and the doubt about its
 //! cause if the cluster is only assumed.
 
+use clustersim_analysis::model::path_name;
 use clustersim_clients::operator::apply;
 use clustersim_objects::{Key, Kind, Object, Pod};
-use clustersim_report::model::path_name;
 use clustersim_scheduler::Unfit;
 use clustersim_simulator::engine::obstacle::Obstacle;
 

@@ -3,13 +3,13 @@
 
 use std::cell::OnceCell;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::SortedSet;
 use clustersim_base::words::some_of;
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_protocol::wire::api::Propagation;
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::json;

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::{count, some_of};
 use clustersim_base::{Name, SortedSet};
 use clustersim_objects::{Key, Kind, Meta, Object, Pod, TaintEffect};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
 
 use super::later::{follow_up, kill, next_pod};

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::some_of;
 use clustersim_base::{Name, SortedSet};
 use clustersim_objects::imported::{LAST_APPLIED, REDACTED};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Labels, Object};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
 use serde_json::Value;
 

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use clustersim_report::model::path_name;
+use clustersim_analysis::model::path_name;
 use serde::Serialize;
 
 use super::{About, Class};

@@ -1,6 +1,7 @@
 //! Judges ValidatingAdmissionPolicies. The run applies them to its writes. This module finds what
 //! they refuse later, and tells `webhooks` which answers are known.
 
+use clustersim_analysis::model::path_name;
 use clustersim_apiserver::Premises;
 use clustersim_apiserver::policies::{Attempt, Denial, Forecast, POLICY, Policy, Verdict, next_pod};
 use clustersim_apiserver::webhooks::{Access, Operation, Webhook};
@@ -8,7 +9,6 @@ use clustersim_base::SortedSet;
 use clustersim_objects::{Key, Kind, Stored};
 use clustersim_protocol::wire::What;
 use clustersim_protocol::wire::fact::Subject;
-use clustersim_report::model::path_name;
 
 use super::{Class, Explanation, Finding};
 use crate::run::ObservedRun;

@@ -1,12 +1,12 @@
 //! Finds the objects and keys that pods, Ingresses or bindings name, and that the changes leave
 //! missing. Simulated pods mostly start without them.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::Order;
 use clustersim_base::SortedSet;
 use clustersim_objects::pod::pull_secrets;
 use clustersim_objects::print::look::{Look, plain};
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_report::model::path_name;
 use serde_json::Value;
 
 use super::custom;

@@ -1,10 +1,10 @@
 //! Finds the Services that lead to other pods after a change. Simulated pods serve any request.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::SortedSet;
 use clustersim_base::words::some_of;
 use clustersim_manifest::selection::missing_port;
 use clustersim_objects::{Key, Kind, Object, image_reference};
-use clustersim_report::model::path_name;
 
 use super::premises::altered;
 use super::{Class, Explanation, Finding, Risk};

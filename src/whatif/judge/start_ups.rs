@@ -3,10 +3,10 @@
 //! A dump shows a start-up time only as an interval between two probes. With the same probes, all
 //! of the interval gives the same run. With other ones, trials simulate both ends.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::Duration;
 use clustersim_base::words::span;
 use clustersim_objects::{Container, Key, Probe};
-use clustersim_report::model::path_name;
 use clustersim_simulator::models::distribution::Distribution;
 use clustersim_simulator::models::workload::Behaviour;
 

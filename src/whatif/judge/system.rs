@@ -1,9 +1,9 @@
 //! Finds changes to the workloads that all others depend on. A run shows only a part of what
 //! happens without them.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::some_of;
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::SystemPart;
 
 use super::masked::masked_objects;

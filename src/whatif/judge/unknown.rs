@@ -1,10 +1,10 @@
 //! Finds what is not known or not modelled, and can change the placement, admission, replicas or
 //! readiness of a pod that the changes touch.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::SortedSet;
 use clustersim_base::words::span_rounded_up as span;
 use clustersim_objects::{Key, Kind, Pod};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::plan::imported::ObjectName;
 

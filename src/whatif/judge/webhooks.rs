@@ -5,11 +5,11 @@
 //! that it sees makes the verdict unsure. This module also finds the harm that only a later pod
 //! would meet: a webhook that is left without pods.
 
+use clustersim_analysis::model::path_name;
 use clustersim_apiserver::webhooks::{Access, Match, Operation, Request, Route, Subresource, Webhook};
 use clustersim_apiserver::{CallFailure, Premises, Refusal, Standard};
 use clustersim_base::{Set, SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind, Labels, Object, Stored};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::remedy::Remedy;
 

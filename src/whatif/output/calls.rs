@@ -1,8 +1,8 @@
 //! What an answer says about entries and calls, for all outputs.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::SortedSet;
 use clustersim_base::words::line_of;
-use clustersim_report::model::path_name;
 
 use super::text::{sentence, some};
 use crate::answer::Answer;

@@ -1,11 +1,11 @@
 //! `report.html` of a question: the run with the change, under the verdict, and the gauges of both
 //! runs on one axis.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind, Reference};
 use clustersim_report::Report;
-use clustersim_report::model::path_name;
 use clustersim_report::page::{Curve, Figure, Interest, Lane, Line, Millis, Page, Section, Stroke, Tone, assumed};
 
 use super::{picture, text};

@@ -1,11 +1,11 @@
 //! The nodes that come and go in a run, their cost, and the pods that move. These types are also
 //! the format of `nodes` and `leftAlone` in JSON.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::{CapacityType, Need, Price, Removal};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::cloud::bill::{Bill, Rental};
 use clustersim_simulator::engine::plan::Action;
 use serde::Serialize;

@@ -2,10 +2,10 @@
 //! workload, over time. A pod on a lost node is not ready, whatever the control plane believes.
 //! The gauge of a drained node has the pods that the drain must evict.
 
+use clustersim_analysis::availability::{self, Shortage};
 use clustersim_base::{Duration, Map, Name, Set, SortedMap, SortedSet, Time};
 use clustersim_objects::service::SERVICE_NAME_LABEL;
 use clustersim_objects::{Key, Kind, LabelIndex, Labels, Object, Pod, Shared, Stored};
-use clustersim_report::availability::{self, Shortage};
 use clustersim_simulator::engine::plan::{Action, Drain};
 use clustersim_simulator::engine::run::observer::{Changes, Observer, Tally};
 

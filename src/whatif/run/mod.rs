@@ -33,9 +33,9 @@ pub(crate) use observed::{Measured, ObservedRun};
 use std::sync::Arc;
 
 use alone::Alone;
+use clustersim_analysis::model::path_name;
 use clustersim_base::Name;
 use clustersim_objects::Key;
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use rayon::prelude::*;

@@ -3,12 +3,12 @@
 
 use std::cell::OnceCell;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::{FactId, Name, Set, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind, Node, Object, Phase, Pod, Stored};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::Scaling;
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_simulator::engine::obstacle::Finder;
 use clustersim_simulator::engine::plan::{Action, Behaviour};

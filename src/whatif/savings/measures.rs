@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use clustersim_analysis::model::path_name;
 use clustersim_autoscalers::cluster_autoscaler;
 use clustersim_autoscalers::karpenter::NodePool;
 use clustersim_base::words::some_of;
 use clustersim_base::{Duration, Name, Order};
 use clustersim_clients::operator::in_template;
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::{Value, json};

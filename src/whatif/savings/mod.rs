@@ -14,11 +14,11 @@ mod measures;
 mod requests;
 mod survival;
 
+use clustersim_analysis::model::path_name;
 use clustersim_autoscalers::catalog::{Pricing, offering_of};
 use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_objects::Kind;
 use clustersim_protocol::wire::scaling::Price;
-use clustersim_report::model::path_name;
 use clustersim_scenario::{InputError, Source};
 use measures::Measure;
 use rayon::prelude::*;

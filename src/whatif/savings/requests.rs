@@ -1,11 +1,11 @@
 //! Sizes the requests of workloads from their usage.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::{count, some_of};
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_clients::operator::in_template;
 use clustersim_objects::kinds::limit_range::CONTAINER;
 use clustersim_objects::{Container, Key, Object, Quantity};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::plan::imported::{Demand, ObjectName};
 use serde_json::{Value, json};

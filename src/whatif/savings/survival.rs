@@ -8,12 +8,12 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use clustersim_analysis::model::path_name;
 use clustersim_autoscalers::catalog::Provider;
 use clustersim_base::words::count;
 use clustersim_base::{Name, Order, SortedMap, SortedSet};
 use clustersim_objects::node::labels::HOSTNAME;
 use clustersim_objects::{Key, Kind, Node, Object, Pod};
-use clustersim_report::model::path_name;
 use clustersim_scenario::loss::{Domain, Loss};
 use clustersim_simulator::engine::plan::{Fault, PowerLoss};
 use serde::Serialize;

@@ -28,7 +28,10 @@ fn a_service_that_is_overloaded_by_itself_does_not_blame_a_later_fault() {
     scenario["faults"][0]["slowLink"]["latency"] = "1ms".into();
     let record = simulate(&scenario);
     let report = Report::new(&record);
-    assert_eq!(report.answer().details(&report)[0], "Cause: the load on default/web: its pods were overloaded");
+    assert_eq!(
+        clustersim_report::answer::details(&report, report.answer())[0],
+        "Cause: the load on default/web: its pods were overloaded"
+    );
 }
 
 /// `expected.txt` has commands, each followed by what it must print (`+`) and must not (`-`).
@@ -81,7 +84,7 @@ fn a_ready_node_harms_only_what_its_fault_reaches_and_recovers() {
             let report = Report::new(&record);
             let answer = report.answer();
             let seconds = answer.harms.first().and_then(|harm| harm.seconds()).unwrap_or(0.0) as u64;
-            let details = answer.details(&report);
+            let details = clustersim_report::answer::details(&report, answer);
             assert!(length.contains(&seconds), "{fault}: {seconds} s, not {length:?}");
             assert!(
                 seconds < 10 || details[0].contains(&*record.scenario.faults[0].description),

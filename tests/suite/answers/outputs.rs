@@ -60,7 +60,10 @@ fn a_story_leads_with_what_its_description_is_about() {
     for_each(&stories, |(name, harm, cause)| {
         let record = shipped(name, 1);
         let report = Report::new(&record);
-        let (headline, details) = (report.answer().headline(&report), report.answer().details(&report));
+        let (headline, details) = (
+            clustersim_report::answer::headline(&report, report.answer()),
+            clustersim_report::answer::details(&report, report.answer()),
+        );
         assert!(headline.contains(harm) && details[0].contains(cause), "{name}: {headline} {details:?}");
     });
 }

@@ -1,9 +1,9 @@
 //! Checks causes against twin runs, which lack some faults and steps.
 
+use clustersim_analysis::causes::chain;
+use clustersim_analysis::harms::Harm;
+use clustersim_analysis::origin::Origin;
 use clustersim_report::Report;
-use clustersim_report::answer::Harm;
-use clustersim_report::causes::chain;
-use clustersim_report::origin::Origin;
 use serde_json::{Value, json};
 
 use super::generator::Application;
@@ -58,10 +58,14 @@ pub fn wrong_origins(scenario: &Value) -> Option<Vec<String>> {
         let is_needed = amount_in(&twin(scenario, |second| second != blamed), gravest) < gravest.measure.amount.value;
         // Of two faults that each suffice, neither is needed.
         if !is_needed && amount_in(&twin(scenario, |second| second == blamed), gravest) == 0.0 {
-            wrong.push(format!("{}, also without {}", gravest.sentence(&report), model.description(gravest.origin)));
+            wrong.push(format!(
+                "{}, also without {}",
+                clustersim_report::answer::sentence(&report, gravest),
+                model.description(gravest.origin)
+            ));
         }
     } else if wrong.is_empty() {
-        wrong.push(format!("{}: no origin", gravest.sentence(&report)));
+        wrong.push(format!("{}: no origin", clustersim_report::answer::sentence(&report, gravest)));
     }
     Some(wrong)
 }
@@ -100,7 +104,7 @@ fn a_bad_image_is_named_although_a_restart_follows_at_once() {
     for seed in [3791, 880080] {
         let record = simulate(&disturbed(seed));
         let report = Report::new(&record);
-        let cause = report.answer().cause(&report, &report.answer().harms[0]).unwrap();
+        let cause = clustersim_report::answer::cause(&report, report.answer(), &report.answer().harms[0]).unwrap();
         assert_eq!(cause.matches("app:crashing").count(), 1, "{cause}");
     }
 }
@@ -133,7 +137,9 @@ fn an_oom_kill_belongs_only_to_a_fault_that_changes_the_memory() {
         let report = Report::new(&record);
         let model = &report.model;
         let mut harms = report.answer().all();
-        let outage = harms.find(|harm| harm.sentence(&report).contains("default/cache had no ready pod")).unwrap();
+        let outage = harms
+            .find(|harm| clustersim_report::answer::sentence(&report, harm).contains("default/cache had no ready pod"))
+            .unwrap();
         let is_fault = matches!(outage.origin, Origin::Fault(_));
         let blamed = is_fault.then(|| model.began(outage.origin).since(model.start).as_secs());
         assert_eq!(blamed, expected, "{faults}");

@@ -270,7 +270,7 @@ fn a_chain_names_the_backend_that_each_request_has_got() {
     for routes in [later, format!("  - {}", route(&format!("{empty}, {cart}")))] {
         let more = service("default/empty", "app: none", "80") + &routes;
         let record = run(&more, &["behaviours={}", "traffic[0].url=any.test", "networking.ingress.attempts=1"]);
-        let paths = Vec::from_iter(clustersim_report::chains::failed(&record).iter().map(|it| it.call.path()));
+        let paths = Vec::from_iter(clustersim_analysis::chains::failed(&record).iter().map(|it| it.call.path()));
         assert_eq!(paths, ["shop -> empty"], "{routes}");
     }
 }

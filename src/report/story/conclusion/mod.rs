@@ -26,6 +26,7 @@ use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::object::Topic;
 use super::{causes, words};
+use crate::deciding;
 use crate::origin::Source;
 
 pub use leaders::{leaderless, missed_because, outages};
@@ -54,7 +55,7 @@ fn settings<'w>(world: &'w World, key: &'w Key) -> impl Iterator<Item = String> 
     let owner = world.pods.get(key).and_then(|pod| pod.owner);
     let is_about = move |it: &&Key| *it == key || Some(*it) == owner;
     let own = world.settings().iter().filter(move |it| it.at <= world.at && it.concerns().any(|it| is_about(&it)));
-    own.filter(|it| !it.effect.is_told_in_stories()).map(|it| capital(&it.sentence(world.record)))
+    own.filter(|it| !deciding::is_told_in_stories(&it.effect)).map(|it| capital(&deciding::sentence(world.record, it)))
 }
 
 fn of_object(world: &World, key: &Key) -> Vec<String> {

@@ -82,14 +82,18 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     lines.extend(was_refused);
     let waits = waiting::for_volumes(world.record, world.at).into_iter();
     let own_wait = waits.filter(|wait| world.pods.get(wait.pod).is_some_and(|pod| pod.owner == Some(key)));
-    lines.extend(own_wait.max_by_key(|wait| wait.lasted).map(|wait| format!("Pod {} {wait}", wait.pod.name())));
+    lines.extend(
+        own_wait
+            .max_by_key(|wait| wait.lasted)
+            .map(|wait| format!("Pod {} {}", wait.pod.name(), waiting::of_volume(&wait))),
+    );
     lines.extend(trouble::refused(world, key, &pods));
     if missing == 0 && key.kind() == Kind::Deployment {
         lines.extend(evicted(world, key));
     }
     lines.extend(runs(world, key));
     if jobs::was_forbidden(world.record, key, world.at) {
-        lines.push(format!("Runs did not start when they were due: {}", jobs::FORBIDDEN));
+        lines.push(format!("Runs did not start when they were due: {}", crate::deciding::FORBIDDEN));
     }
     let missed = world.record.ending.missed_runs.iter().find(|it| it.cron_job == *key && world.is_end());
     lines.extend(missed.and_then(|it| {

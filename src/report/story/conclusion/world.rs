@@ -8,7 +8,7 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Eviction};
 use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, Record};
 
-use crate::deciding::{self, Setting};
+use crate::deciding::Setting;
 use crate::model::Model;
 
 /// What the facts until `at` say.
@@ -197,7 +197,7 @@ impl<'r> World<'r> {
 
     /// The deciding settings of the whole run.
     pub fn settings(&self) -> &[Setting] {
-        self.settings.get_or_init(|| deciding::all(&Model::new(self.record)))
+        self.settings.get_or_init(|| clustersim_analysis::deciding::all(&Model::new(self.record)))
     }
 
     /// Whether the objects of the record are as they were at this time.

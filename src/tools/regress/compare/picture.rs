@@ -1,12 +1,12 @@
 //! `compare.png`: ready replicas and failed requests of both runs over time, with the faults and
 //! steps of each run and the first difference.
 
+use clustersim_analysis::model::{Bucket, Replicas, path_name};
 use clustersim_base::text::shorten;
 use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Order, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::Report;
-use clustersim_report::model::{Bucket, Replicas, path_name};
 use clustersim_report::picture::axis::{Panel, Stagger, round_up};
 use clustersim_report::picture::marks;
 

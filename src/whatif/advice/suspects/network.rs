@@ -1,11 +1,11 @@
 //! The signs in failed requests and calls.
 
+use clustersim_analysis::model::path_name;
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::calls::FailedCall;
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::hindrance::Hindrance;
 use clustersim_protocol::wire::reasons::Setback;
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::record::Record;
 use serde_json::json;
 

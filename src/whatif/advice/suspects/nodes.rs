@@ -1,7 +1,7 @@
 //! The signs in faults of nodes and of the cloud, which no component reports.
 
+use clustersim_analysis::Model;
 use clustersim_base::{Duration, Name};
-use clustersim_report::Model;
 use clustersim_scenario::units::format_duration;
 use clustersim_simulator::engine::plan::{FaultKind, Plan};
 use serde_json::json;

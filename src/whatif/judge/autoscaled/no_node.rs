@@ -1,10 +1,10 @@
 //! Why the autoscalers order no node for a Pending pod, and what helps.
 
+use clustersim_analysis::model::path_name;
 use clustersim_autoscalers::karpenter::is_of_provider;
 use clustersim_base::Name;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::scaling::{NoNode, Owner, Refusal, Scaling};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::{gaps, unknown};

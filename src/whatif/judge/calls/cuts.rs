@@ -1,6 +1,7 @@
 //! Finds the calls that worked before the changes, and no longer do although their Service has
 //! endpoints: by a host, a port, a NetworkPolicy, a pod's resolver or a traffic policy.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::some_of;
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
 use clustersim_clients::network::connection::{DNS_PORT, Filter, dialled_port};
@@ -10,7 +11,6 @@ use clustersim_objects::kinds::service::ServicePort;
 use clustersim_objects::service::selects;
 use clustersim_objects::{Key, Kind, Labels, Object, PodsByLabel, Service, Stored};
 use clustersim_protocol::wire::blockage::Blockage;
-use clustersim_report::model::path_name;
 use clustersim_scenario::graph::hosts::Host;
 use clustersim_scenario::graph::{
     Application, Call, Evidence, Graph, Mention, Necessity, has_entries, is_exposed, short_name,

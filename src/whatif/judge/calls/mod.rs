@@ -9,9 +9,9 @@ mod spread;
 
 use std::sync::Arc;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::{SortedSet, Time};
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_report::model::path_name;
 use clustersim_scenario::graph::{Application, Cycle, Graph};
 
 use super::{About, Class, Explanation, FOR_GOOD, Finding, Risk};

@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::span_rounded_up;
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
-use clustersim_report::model::path_name;
 use clustersim_scenario::graph::{Call, Graph, Necessity, short_name};
 use serde::Serialize;
 

@@ -1,8 +1,8 @@
 //! Finds limits that may be too low. What a container needs is known only from measurements.
 
+use clustersim_analysis::model::path_name;
 use clustersim_objects::pod::{ResourceList, Resources};
 use clustersim_objects::{Key, Object, Quantity};
-use clustersim_report::model::path_name;
 
 use super::containers;
 use crate::judge::{Finding, Risk};

@@ -5,11 +5,11 @@ mod classes;
 mod difference;
 mod limits;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::intake::Intake;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Labels, Object};
-use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
 use difference::Changed;
 use limits::{doubtful_default, doubtful_limits, has_untested_limit};

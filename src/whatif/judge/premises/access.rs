@@ -1,9 +1,9 @@
 //! Permissions and network policies. Not all requests are known, but a change that only allows more
 //! can make none fail.
 
+use clustersim_analysis::model::path_name;
 use clustersim_objects::print::look::{Look, strings};
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_report::model::path_name;
 use serde_json::Value;
 
 use super::selections::isolates_old_pods;

@@ -1,10 +1,10 @@
 //! The load of workloads. A dump shows it only in the status of HorizontalPodAutoscalers, and the
 //! simulated ones have no metrics.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::count;
 use clustersim_objects::kinds::horizontal_pod_autoscaler::{HorizontalPodAutoscaler as Autoscaler, SelectPolicy};
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_report::model::path_name;
 
 use super::{altered, doubt, harm};
 use crate::assumption::Premise;

@@ -1,10 +1,10 @@
 //! What happens after the runs have ended: the next Jobs of a CronJob, and the next roll-out.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::span;
 use clustersim_base::{Duration, Time};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_report::model::path_name;
 use serde_json::Value;
 
 use super::{altered, doubt, harm};

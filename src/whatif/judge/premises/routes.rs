@@ -1,8 +1,8 @@
 //! The hosts and paths that Ingresses and HTTPRoutes serve. Test traffic bypasses them.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::SortedMap;
 use clustersim_objects::{Key, Stored};
-use clustersim_report::model::path_name;
 use clustersim_simulator::network::routes::{INGRESS, Route, has_routes, routes_of};
 
 use super::{ONLY_READ, doubt, harm};

@@ -1,9 +1,9 @@
 //! Labels that something selects or acts on. Services have judges of their own.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, LabelSelector, Labels, Object, Stored};
-use clustersim_report::model::path_name;
 use serde_json::Value;
 
 use super::{altered, doubt};

@@ -2,12 +2,12 @@
 //! What a value means is not known, so each changed key is named, and a new value is only compared
 //! with the old one. No finding quotes a value.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::words::at_most;
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::Syntax;
 use clustersim_objects::print::look::{Look, from_base64, plain, strings};
 use clustersim_objects::{Key, Kind, Object, image_reference};
-use clustersim_report::model::path_name;
 use serde_json::Value;
 
 use super::addresses::{led_to_service, lost_service, names_service};

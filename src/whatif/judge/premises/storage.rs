@@ -1,8 +1,8 @@
 //! What becomes of the data in volumes.
 
+use clustersim_analysis::model::path_name;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_report::model::path_name;
 
 use super::{altered, doubt, harm};
 use crate::assumption::Premise;

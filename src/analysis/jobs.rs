@@ -125,11 +125,8 @@ fn jobs_of<'a>(pod: &Key, owner: &Key, jobs: &'a SortedMap<&Key, Vec<usize>>) ->
         .find_map(|name| jobs.get(&Key::new(Kind::Job, pod.namespace(), &name)))
 }
 
-/// Why a CronJob did not start a run, if [`was_forbidden`] holds.
-pub(crate) const FORBIDDEN: &str = "an earlier Job was still running, and concurrencyPolicy is Forbid";
-
 /// Whether the concurrency policy of a CronJob has held back a run until this time.
-pub(crate) fn was_forbidden(record: &Record, cron_job: &Key, until: Time) -> bool {
+pub fn was_forbidden(record: &Record, cron_job: &Key, until: Time) -> bool {
     let mut events = record.events.iter().filter(|event| event.about.key == *cron_job);
     events.any(|event| *event.reason == "JobAlreadyActive" && event.first <= until)
 }

@@ -35,7 +35,7 @@ pub enum Origin {
 
 /// The kind of origin that a fact is if it begins a chain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Source {
+pub enum Source {
     Fault,
     Step,
     Autoscaler,
@@ -46,7 +46,7 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    pub(crate) fn of(fact: &Fact) -> Source {
+    pub fn of(fact: &Fact) -> Source {
         match (&fact.what, fact.setback().map(Setback::innermost)) {
             (What::FaultInjected { .. }, _) => Source::Fault,
             // What happens later is not due to the creation of the workload.

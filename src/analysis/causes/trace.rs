@@ -29,10 +29,9 @@ use clustersim_protocol::wire::reasons::{Decision, Detail, PullError};
 use clustersim_protocol::wire::{Address, Hindrance};
 use clustersim_simulator::engine::record::{Entry, FaultKind, Record};
 
-use super::faults;
+use super::{faults, last_pull};
 use crate::model::is_chosen_removal;
 use crate::origin::Source;
-use crate::transfers::last_pull;
 
 /// Within this time after its start, a container without a readiness probe is reported as ready.
 const RELIST: Duration = Duration::from_secs(2);

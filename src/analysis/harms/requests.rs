@@ -3,7 +3,7 @@
 use std::mem::discriminant;
 
 use super::control_plane::{beginning, fault_near};
-use crate::Report;
+use crate::Analysis;
 use crate::availability::SLOW;
 use crate::causes::of_delay;
 use crate::model::FailedRequests as Failed;
@@ -55,10 +55,10 @@ impl Measures {
     }
 
     /// The operations of etcd's own clients. Their facts are sums, which name no cause.
-    pub(super) fn operations(&mut self, report: &Report) {
-        let measure = self.count(FailedRequests, "etcd", report.clients.sum(Bucket::failed) as f64);
-        describe(measure, &report.clients.buckets);
-        measure.fact = measure.from.and_then(|from| fault_near(&report.model, from));
+    pub(super) fn operations(&mut self, analysis: &Analysis) {
+        let measure = self.count(FailedRequests, "etcd", analysis.clients.sum(Bucket::failed) as f64);
+        describe(measure, &analysis.clients.buckets);
+        measure.fact = measure.from.and_then(|from| fault_near(&analysis.model, from));
     }
 }
 

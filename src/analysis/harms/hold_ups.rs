@@ -1,6 +1,5 @@
 //! What has kept new pods and roll-outs waiting. No chain of causes leads through a wait.
 
-use std::fmt;
 use std::ops::RangeInclusive;
 
 use clustersim_base::{Duration, Map, Name, SortedSet, Time};
@@ -25,18 +24,6 @@ pub enum HoldUp {
     Refused(Obstacle),
     Volume { lasted: Duration, why: Obstacle },
     Pull { image: Name, lasted: Duration },
-}
-
-impl fmt::Display for HoldUp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            HoldUp::Refused(why) => write!(f, "new pods were refused: {}", why.brief()),
-            HoldUp::Volume { lasted, why } => {
-                write!(f, "a pod waited {} s for its volume: {}", lasted.as_secs(), why.brief())
-            }
-            HoldUp::Pull { image, lasted } => write!(f, "a pull of {image} took {} s", lasted.as_secs()),
-        }
-    }
 }
 
 /// The hold-ups of each workload, each with a time within it.

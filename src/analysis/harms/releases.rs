@@ -21,7 +21,7 @@ pub(super) fn replaced_at_once(facts: &[Entry], release: &Entry) -> Option<usize
 }
 
 /// The origin of the release that may be to blame instead, if a fact is due to a crash after two.
-pub(super) fn other_suspect(model: &Model, fact: usize) -> Option<Origin> {
+pub fn other_suspect(model: &Model, fact: usize) -> Option<Origin> {
     let facts = &model.record.facts;
     let mut effect = &facts[fact];
     for cause in chain(model.record, effect) {

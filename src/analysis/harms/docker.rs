@@ -1,7 +1,7 @@
 //! Measures the harm on Docker hosts. A container counts like a workload with one pod.
 
-use crate::Report;
-use crate::picture::containers::{self, Condition};
+use crate::Analysis;
+use crate::containers::{self, Condition};
 use clustersim_base::Time;
 use clustersim_containers::docker::host::UpResult;
 use clustersim_containers::docker::results::HostResults;
@@ -45,9 +45,9 @@ fn outages(lane: &containers::Lane) -> Vec<Outage> {
 }
 
 impl Measures {
-    pub(super) fn docker_hosts(&mut self, report: &Report, results: &HostResults) {
-        let end = Time::ZERO + report.duration();
-        let in_run = |at: Time| report.model.start + at.since(Time::ZERO);
+    pub(super) fn docker_hosts(&mut self, analysis: &Analysis, results: &HostResults) {
+        let end = Time::ZERO + analysis.duration();
+        let in_run = |at: Time| analysis.model.start + at.since(Time::ZERO);
         let notes = &results.record.story.notes;
         let note_at = |container: &str, at: Time| {
             notes[..notes.partition_point(|note| note.at <= at)].iter().rposition(|note| *note.container == *container)
@@ -88,7 +88,7 @@ impl Measures {
             measure.lasts = is_down && served.end.min(end).since(*last) <= BRIEF;
             measure.note = note_at(&served.container, *first);
         }
-        let record = report.model.record;
+        let record = analysis.model.record;
         let is_reported = !record.failed_steps.is_empty() || !record.unfinished.is_empty();
         if !matches!(results.record.up, UpResult::Started(_)) && !is_reported && !self.scope.is_live {
             self.count(FailedStep, "up", 1.0).lasts = true;

@@ -41,7 +41,7 @@ pub struct Model<'r> {
     pub(crate) loads: Map<usize, String>,
     /// When an autoscaler first chose to remove a node, or else the start.
     pub(crate) first_removal: Time,
-    pub(crate) answer: std::sync::OnceLock<crate::answer::Answer>,
+    pub(crate) answer: std::sync::OnceLock<crate::harms::Answer>,
     pub(crate) blames: std::sync::OnceLock<crate::failures::Blames>,
     /// For each workload, the indexes of its pods.
     pods_by_workload: Vec<Vec<usize>>,
@@ -328,7 +328,8 @@ impl<'r> Model<'r> {
         &self.record.facts[self.root_position(fact)].fact
     }
 
-    pub(crate) fn root_position(&self, fact: usize) -> usize {
+    #[doc(hidden)]
+    pub fn root_position(&self, fact: usize) -> usize {
         links(self.record)[fact].1 as usize
     }
 
@@ -346,7 +347,8 @@ impl<'r> Model<'r> {
         self.fault_orders.get(&number).copied().unwrap_or(number as usize)
     }
 
-    pub(crate) fn node_number(&self, name: &str) -> Option<usize> {
+    #[doc(hidden)]
+    pub fn node_number(&self, name: &str) -> Option<usize> {
         self.node_index.get(name).copied()
     }
 

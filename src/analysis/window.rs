@@ -10,9 +10,6 @@ pub struct Window {
 }
 
 impl Window {
-    /// The beginning of the name of a window's subfolder.
-    pub const FOLDER: &str = "window-";
-
     pub fn contains(self, at: Time) -> bool {
         self.overlaps(at, at)
     }

@@ -10,7 +10,11 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Detail, Eviction, PullError, StepRole};
 use clustersim_simulator::engine::record::{FaultKind, Record};
 
-use crate::model::is_slice;
+/// Whether the released versions gave an EndpointSlice of this Service such a name.
+fn is_slice(slice: &Key, service: &Key) -> bool {
+    let owner = slice.name().rsplit_once('-').filter(|(_, suffix)| suffix.len() == 5);
+    slice.namespace() == service.namespace() && owner.is_some_and(|(name, _)| name == service.name())
+}
 
 pub fn restore(record: &mut Record) {
     for fault in &mut record.scenario.faults {

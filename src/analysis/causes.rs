@@ -16,15 +16,17 @@
 mod faults;
 mod trace;
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Name, Time};
+use clustersim_objects::Key;
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::What;
-use clustersim_simulator::engine::record::{Entry, Record};
+use clustersim_simulator::engine::record::{Entry, ImageTransfer, Record};
 
-pub(crate) use faults::{of_control_plane, of_delay, of_machines};
+pub use faults::of_control_plane;
+pub(crate) use faults::{of_delay, of_machines};
 
 /// For each fact, the position of its cause and that of the fact with which its chain begins.
-pub(crate) fn links(record: &Record) -> &[(Option<u32>, u32)] {
+pub fn links(record: &Record) -> &[(Option<u32>, u32)] {
     record.links.0.get_or_init(|| trace::all(record))
 }
 
@@ -41,7 +43,7 @@ pub fn chain<'r>(record: &'r Record, entry: &Entry) -> impl Iterator<Item = &'r 
 }
 
 /// Whether a fact says why a pod can't begin to serve.
-pub(crate) fn holds_up(what: &What) -> bool {
+pub fn holds_up(what: &What) -> bool {
     use Hindrance::{Mount, Needs, NoAddress, NoNetworkAgent};
     matches!(
         what,
@@ -52,12 +54,12 @@ pub(crate) fn holds_up(what: &What) -> bool {
 }
 
 /// The first of the [`causes`].
-pub(crate) fn cause<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
+pub fn cause<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
     chain(record, entry).next()
 }
 
 /// If a container ended by itself or for lack of memory: how long it had run.
-pub(crate) fn ran_for(record: &Record, exited: &Entry) -> Option<Duration> {
+pub fn ran_for(record: &Record, exited: &Entry) -> Option<Duration> {
     let What::ContainerExited { container, .. } = &exited.fact.what else { return None };
     if cause(record, exited).is_some_and(|cause| cause.fact.subject == exited.fact.subject) {
         return None;
@@ -70,4 +72,11 @@ pub(crate) fn ran_for(record: &Record, exited: &Entry) -> Option<Duration> {
     })?;
     // The fact that stops a container is the cause of its end.
     (started.cause == exited.cause).then(|| exited.at.since(started.at))
+}
+
+/// The last pull of an image for a pod that had ended by `at`.
+pub fn last_pull<'r>(record: &'r Record, pod: &Key, image: &Name, at: Time) -> Option<&'r ImageTransfer> {
+    let all = &record.images.transfers;
+    let mut begun = all[..all.partition_point(|pull| pull.begun <= at)].iter();
+    begun.rfind(|pull| pull.image == *image && pull.pods.contains(pod) && pull.ended.is_some_and(|ended| ended <= at))
 }

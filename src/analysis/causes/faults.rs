@@ -66,7 +66,7 @@ fn hits_machine(fault: &FaultInfo, reach: Reach, machine: &str) -> bool {
 }
 
 /// A fault of etcd, an API server or a controller manager.
-pub(crate) fn of_control_plane(record: &Record, time: RangeInclusive<Time>) -> Option<usize> {
+pub fn of_control_plane(record: &Record, time: RangeInclusive<Time>) -> Option<usize> {
     best(record, time, &|fault, _| hits_control_plane(record, fault))
 }
 

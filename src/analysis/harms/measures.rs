@@ -5,7 +5,7 @@ use super::control_plane::{CONTROLLER_MANAGER, beginning, fault_near};
 use super::hold_ups::HoldUp;
 use super::pods::{PodFacts, is_only_starting};
 use super::releases;
-use crate::Report;
+use crate::Analysis;
 use crate::availability::SLOW;
 use crate::causes::of_machines;
 use crate::jobs::{Job, JobResult};
@@ -93,31 +93,31 @@ pub struct Measures {
 
 impl Measures {
     /// `base` is the run of the same seed without the change.
-    pub fn new(report: &Report, base: Option<&Measures>) -> Measures {
-        Measures::within(report, Scope::default(), base)
+    pub fn new(analysis: &Analysis, base: Option<&Measures>) -> Measures {
+        Measures::within(analysis, Scope::default(), base)
     }
 
-    pub(super) fn within(report: &Report, scope: Scope, base: Option<&Measures>) -> Measures {
+    pub(super) fn within(analysis: &Analysis, scope: Scope, base: Option<&Measures>) -> Measures {
         let mut found = Measures { scope, ..Measures::default() };
-        if let Some(results) = report.docker() {
-            found.docker_hosts(report, results);
+        if let Some(results) = analysis.docker() {
+            found.docker_hosts(analysis, results);
         }
-        if report.has_cluster() {
-            found.cluster(report, base);
-            found.prices(report);
+        if analysis.has_cluster() {
+            found.cluster(analysis, base);
+            found.prices(analysis);
         }
-        found.changes(&report.model);
-        for verdict in report.model.record.expectations.iter().filter(|it| it.failed()) {
+        found.changes(&analysis.model);
+        for verdict in analysis.model.record.expectations.iter().filter(|it| it.failed()) {
             found.count(FailedExpectation, &verdict.description, 1.0);
         }
         found
     }
 
-    fn cluster(&mut self, report: &Report, base: Option<&Measures>) {
-        let model = &report.model;
+    fn cluster(&mut self, analysis: &Analysis, base: Option<&Measures>) {
+        let model = &analysis.model;
         let facts = PodFacts::new(model);
         let mut jobs: Map<&Key, Vec<&Job>> = Map::default();
-        for job in &report.jobs {
+        for job in &analysis.jobs {
             jobs.entry(job.workload()).or_default().push(job);
         }
         for (workload, key) in model.workloads.iter().map(|it| it.key).enumerate() {
@@ -129,7 +129,7 @@ impl Measures {
             }
         }
         self.requests(model, &facts, base);
-        self.operations(report);
+        self.operations(analysis);
         self.bare_pods(model, &facts);
         self.containers(model, &facts);
         self.control_plane(model);
@@ -179,16 +179,16 @@ impl Measures {
     }
 
     /// What a remedy may cost.
-    fn prices(&mut self, report: &Report) {
-        let model = &report.model;
+    fn prices(&mut self, analysis: &Analysis) {
+        let model = &analysis.model;
         let record = model.record;
         for step in model.steps.iter().filter(|it| it.role == StepRole::Drain) {
             self.price(StepSeconds, step.description, step.ended.unwrap_or(model.end).since(step.began).as_secs_f64());
         }
         let pending = record.ending.waiting.iter().filter(|it| it.state == PENDING).map(|it| it.pods);
         self.price(PendingPods, "", pending.sum::<u64>() as f64);
-        self.price(Nodes, "", report.fleet.as_ref().map_or(model.nodes.len(), |fleet| fleet.peak) as f64);
-        self.price(Dollars, "", report.fleet.as_ref().and_then(|fleet| fleet.total().cost()).unwrap_or(0.0));
+        self.price(Nodes, "", analysis.fleet.as_ref().map_or(model.nodes.len(), |fleet| fleet.peak) as f64);
+        self.price(Dollars, "", analysis.fleet.as_ref().and_then(|fleet| fleet.total().cost()).unwrap_or(0.0));
     }
 
     pub fn has_harm(&self) -> bool {

@@ -32,13 +32,6 @@ pub struct Chain<'r> {
     pub fact: usize,
 }
 
-impl Chain<'_> {
-    /// `checkout fails for 48 s: cart calls database, which has no ready pod`
-    pub fn sentence(&self) -> String {
-        format!("{} fails for {} s: {}", self.entry.name(), self.seconds, self.call)
-    }
-}
-
 /// The setbacks of several facts by their kinds: the number of failures, and the first fact.
 #[derive(Default)]
 struct Tally(Vec<(u64, usize, FailedCall)>);
@@ -67,7 +60,7 @@ const PAUSE: u64 = 30;
 const NEAR: usize = 8;
 
 /// The calls and needs behind the failed requests of a fact. `None` if there are none.
-pub(crate) fn call_behind(record: &Record, entry: &Entry) -> Option<FailedCall> {
+pub fn call_behind(record: &Record, entry: &Entry) -> Option<FailedCall> {
     let setback = entry.fact.setback()?;
     let (hops, mut last) = (setback.call().map(|call| call.hops.clone()).unwrap_or_default(), entry);
     let mut call = FailedCall { hops, setback: setback.deepest().clone() };

@@ -1,0 +1,121 @@
+//! The one analysis of a run. Every subcommand reads it, and none interprets a record by itself.
+//!
+//! ```text
+//! Record -> metrics -> harms -> causes
+//! ```
+//!
+//! | module | finds |
+//! | --- | --- |
+//! | [`model`] | the timelines of pods, nodes, workloads and requests |
+//! | [`jobs`], [`fleet`], [`clients`], [`containers`] | those of Jobs, machines, etcd's clients and Docker containers |
+//! | [`availability`], [`recovery`], [`failures`], [`waiting`] | what was missing or failed, and for how long |
+//! | [`harms`] | the verdict, and the harms in their order |
+//! | [`causes`], [`origin`], [`chains`] | the chain of causes of a fact, and its beginning |
+//! | [`deciding`] | the settings that decided about a harm |
+//!
+//! The crate has no sentences, files or pictures: `report` makes those. It only names faults, steps
+//! and objects.
+
+pub mod availability;
+pub mod causes;
+pub mod chains;
+pub mod clients;
+pub mod containers;
+pub mod deciding;
+pub mod failures;
+pub mod fleet;
+pub mod harms;
+pub mod jobs;
+pub mod model;
+pub mod origin;
+pub mod recovery;
+pub mod waiting;
+mod window;
+
+use clients::Clients;
+use clustersim_base::{Duration, Order};
+use clustersim_simulator::engine::record::{HostResults, Record, RecordKind, Results, Sample};
+pub use model::Model;
+use recovery::Recovery;
+pub use window::Window;
+
+/// The timelines of a run, and what its faults and steps did.
+pub struct Analysis<'r> {
+    pub model: Model<'r>,
+    /// The time that is looked at: the whole run, unless it is narrowed.
+    pub window: Window,
+    /// What each fault did, in the order of faults and workloads.
+    pub recovery: Vec<Recovery>,
+    /// What steps did, and the failed requests that are in no row of `recovery`.
+    pub other_losses: Vec<Recovery>,
+    /// In order of creation.
+    pub jobs: Vec<jobs::Job<'r>>,
+    pub clients: Clients<'r>,
+    /// `None` if the run had no cloud.
+    pub fleet: Option<fleet::Fleet<'r>>,
+}
+
+impl<'r> Analysis<'r> {
+    /// Whether the run had a Kubernetes cluster, and not etcd alone.
+    pub fn has_nodes(&self) -> bool {
+        !self.model.nodes.is_empty() || self.fleet.is_some()
+    }
+
+    /// Whether the run had processes of a cluster: Kubernetes, or etcd alone. False if only the
+    /// scheduler or a Docker host was simulated.
+    pub fn has_cluster(&self) -> bool {
+        matches!(self.model.record.kind(), RecordKind::Cluster)
+    }
+
+    /// The results of a run of a Docker host without Kubernetes.
+    pub fn docker(&self) -> Option<&'r HostResults> {
+        self.model.record.docker.as_ref()
+    }
+
+    /// The results of a run that simulated only the scheduler.
+    pub fn study(&self) -> Option<&'r Results> {
+        self.model.record.study.as_ref()
+    }
+
+    /// Whether the scenario had clients that used etcd directly.
+    pub fn has_clients(&self) -> bool {
+        !self.clients.buckets.is_empty() || !self.clients.operations.is_empty()
+    }
+
+    /// The duration of the run.
+    pub fn duration(&self) -> Duration {
+        self.model.end.since(self.model.start)
+    }
+
+    /// Whether the window is only a part of the run.
+    pub fn is_part(&self) -> bool {
+        self.window != Window { start: self.model.start, end: self.model.end }
+    }
+
+    /// The samples in the window.
+    pub fn samples(&self) -> &'r [Sample] {
+        self.window.slice(&self.model.record.samples, |sample| sample.at)
+    }
+
+    /// All losses, in the order of their faults and steps.
+    pub fn losses(&self) -> Vec<&Recovery> {
+        let mut losses: Vec<&Recovery> = self.recovery.iter().chain(&self.other_losses).collect();
+        losses.order_by_key(|row| row.origin);
+        losses
+    }
+
+    pub fn new(record: &'r Record) -> Analysis<'r> {
+        let model = Model::new(record);
+        let recovery::Recoveries { faults: recovery, others: other_losses } = recovery::recoveries(&model);
+        let jobs = jobs::all(&model);
+        Analysis {
+            window: Window { start: model.start, end: model.end },
+            model,
+            recovery,
+            other_losses,
+            jobs,
+            clients: Clients::new(record),
+            fleet: fleet::Fleet::new(record),
+        }
+    }
+}
