@@ -11,9 +11,15 @@
 //! closed connection the fault behind it. `tests/suite/explain.rs` requires an unbroken chain from
 //! each replacement pod back to the fault.
 //!
+//! A chain only names a suspect. Where several faults or steps could explain a harm, [`inquiry`]
+//! repeats the run without each, and [`evidence`] says how well a cause is proven.
+//!
 //! `report::unexplained` lists the harms that still have no origin.
 
+pub mod evidence;
 mod faults;
+pub mod inquiry;
+pub mod total_loss;
 mod trace;
 
 use clustersim_base::{Duration, Name, Time};

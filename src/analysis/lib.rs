@@ -9,6 +9,7 @@
 //! | [`model`] | the timelines of pods, nodes, workloads and requests |
 //! | [`jobs`], [`fleet`], [`clients`], [`containers`] | those of Jobs, machines, etcd's clients and Docker containers |
 //! | [`availability`], [`recovery`], [`failures`], [`waiting`] | what was missing or failed, and for how long |
+//! | [`metrics`] | the figures of a run, from one table |
 //! | [`harms`] | the verdict, and the harms in their order |
 //! | [`causes`], [`origin`], [`chains`] | the chain of causes of a fact, and its beginning |
 //! | [`deciding`] | the settings that decided about a harm |
@@ -26,9 +27,11 @@ pub mod failures;
 pub mod fleet;
 pub mod harms;
 pub mod jobs;
+pub mod metrics;
 pub mod model;
 pub mod origin;
 pub mod recovery;
+pub mod signs;
 pub mod waiting;
 mod window;
 

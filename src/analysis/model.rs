@@ -347,6 +347,11 @@ impl<'r> Model<'r> {
         self.fault_orders.get(&number).copied().unwrap_or(number as usize)
     }
 
+    /// The numbers in the plan of the faults that have begun.
+    pub(crate) fn fault_numbers(&self) -> impl Iterator<Item = u32> {
+        self.fault_orders.keys().copied().filter(|number| self.fault_order(*number) < self.faults().len())
+    }
+
     #[doc(hidden)]
     pub fn node_number(&self, name: &str) -> Option<usize> {
         self.node_index.get(name).copied()

@@ -4,8 +4,8 @@ use clustersim_base::Time;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Setback, StepRole};
 use clustersim_protocol::wire::{Address, Hindrance};
-use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
-use clustersim_simulator::engine::record::{Entry, FaultInfo, FaultKind, Record};
+use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Impact};
+use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 
 use super::model::{Model, is_chosen_removal, path_name, service_of};
 
@@ -119,9 +119,10 @@ impl Model<'_> {
     /// fault before the fact, unless it was over by then or only delays messages.
     pub fn responsible(&self, fact: usize) -> Origin {
         let at = self.record.facts[fact].at;
-        let delays = [FaultKind::ClockDrift, FaultKind::SlowDisk, FaultKind::SlowLink, FaultKind::UnreliableLink];
-        let lasts =
-            |it: &usize| at <= self.faults()[*it].end(Time::NEVER) && !delays.contains(&self.faults()[*it].variant);
+        let lasts = |position: &usize| {
+            let fault = &self.faults()[*position];
+            at <= fault.end(Time::NEVER) && !fault.variant.has(Impact::OnlyDelays)
+        };
         match self.origin(fact) {
             // The tables of a run before 0.4.0 keep their figures.
             Origin::Load(_) | Origin::Behaviour | Origin::Unknown if !self.record.has_reasons => {

@@ -2,7 +2,6 @@
 
 use clap::Args;
 use clustersim_scenario::Loaded;
-use clustersim_simulator::engine::plan::memory;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::record::advice::Advice;
 use clustersim_tools::advise::{self, LEAST_RUNS, Load};
@@ -12,9 +11,10 @@ use super::interrupt::{self, Lines, watched};
 #[derive(Args)]
 #[command(next_help_heading = "Remedies")]
 pub struct AdviseOptions {
-    /// Find out what would have helped: repeat the run with other settings, and print those that
-    /// reduce the harm with each of several seeds, with what gets worse and a --set that repeats
-    /// them. Faults, steps, load and expectations stay. It doesn't change the exit status.
+    /// Find out what would have helped: repeat the run without a harmful step and with other
+    /// settings. It prints those that reduce the harm with several seeds and in a longer run, and
+    /// create no new harm, each with a --set that repeats it. Faults, load and expectations stay.
+    /// It doesn't change the exit status.
     #[arg(long)]
     pub advise: bool,
     /// The most runs of --advise. Default: as many as take about 15 s of CPU, up to 300. A larger
@@ -28,9 +28,7 @@ impl AdviseOptions {
     /// Searches on as many threads as cores and memory allow.
     pub fn search(&self, loaded: &Loaded, record: &Record, load: &Load, has_bar: bool) -> Advice {
         // A change may multiply the pods.
-        let needed = memory::estimate(&loaded.plan).max(1).saturating_mul(4);
-        let fitting = super::memory::available().map_or(u64::MAX, |available| available / needed);
-        let jobs = std::thread::available_parallelism().map_or(1, usize::from).min(fitting.clamp(1, 1024) as usize);
+        let jobs = super::memory::parallel_runs(&loaded.plan, 4);
         let bar = super::run_progress::bar(1, "{pos} of at most {len} runs for --advise, up to {eta} left");
         let (bar, helpful) = (bar.filter(|_| has_bar), Lines::default());
         let watch = |done: usize, most: usize, helps: Option<&str>| {

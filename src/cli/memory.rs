@@ -90,6 +90,14 @@ fn left_in(group: &Path) -> Option<u64> {
     Some(limit.saturating_sub(used.saturating_sub(cache)))
 }
 
+/// How many runs the cores and the memory allow at a time, if each is `factor` times as large as
+/// that of the plan.
+pub fn parallel_runs(plan: &clustersim_simulator::engine::plan::Plan, factor: u64) -> usize {
+    let needed = clustersim_simulator::engine::plan::memory::estimate(plan).max(1).saturating_mul(factor);
+    let fitting = available().map_or(u64::MAX, |available| available / needed);
+    std::thread::available_parallelism().map_or(1, usize::from).min(fitting.clamp(1, 1024) as usize)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

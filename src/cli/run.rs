@@ -15,6 +15,7 @@ use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::record::audit::Audit;
 use clustersim_simulator::engine::{self, Options};
 use clustersim_simulator::host::sim;
+use clustersim_tools::causes;
 use clustersim_tools::sweep;
 use clustersim_tools::sweep::slide::{self, WantedFigure};
 
@@ -146,8 +147,15 @@ impl Run {
         }
 
         let stop_after = plan.stop_after;
+        let assumed = clustersim_whatif::judge::open_connections::assumption(&plan);
+        let is_read = output.is_some() || self.json || !self.quiet;
+        let repeated = (is_read && causes::may_be_needed(&plan)).then(|| plan.clone());
         let (mut record, logged) = self.simulate(plan)?;
         record.inventory.unsimulated = unsimulated;
+        record.assumptions.extend(assumed);
+        if let Some(plan) = repeated {
+            record.attributions = causes::measure(&plan, &record, super::memory::parallel_runs(&plan, 1));
+        }
         let save = |record: &Record| output.as_ref().map_or(Ok(()), |output| output.save(record));
         save(&record)?;
         // A run that has broken an invariant is no measure for others.

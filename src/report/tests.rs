@@ -8,6 +8,7 @@ use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Detail, StepRole};
+use clustersim_simulator::engine::record::Record;
 
 use super::origin::Origin;
 use super::synthetic::{Story, at, etcd_samples, node_failure, zone_outage};
@@ -403,9 +404,9 @@ HARM: 2,048 requests to default/web failed during 49 s
                  2,048 failed because of power loss of worker-3, from 121 s to 169 s, up to 48 in one second
                  391 failed before the first answer, from 6 s to 7 s, up to 201 in one second
 
-                                       seen by the control plane                                       by clients
-  fault                   workload     detected   evicted  replaced  ready again  missing pod-seconds  failed requests
-  power loss of worker-3  default/web   +48.0 s  +348.0 s  +348.2 s     +351.3 s                606.5            2,048
+                                       seen by the control plane                                           by clients
+  fault                   workload     detected   evicted  replaced  ready again  unavailable pod-seconds  failed requests
+  power loss of worker-3  default/web   +48.0 s  +348.0 s  +348.2 s     +351.3 s                    606.5            2,048
 
   ✓ web has 10 ready pods at the end
   ✗ web is whole within 5 min of the fault: 8 available at 420.0 s

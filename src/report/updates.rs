@@ -2,7 +2,7 @@
 
 use clustersim_base::{Duration, SortedMap, Time};
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
-use clustersim_objects::{Change, Key, Kind, Object};
+use clustersim_objects::{Change, Key, Object};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::Record;
 
@@ -14,10 +14,10 @@ pub(crate) fn at_once(record: &Record, until: Time) -> Vec<(&Key, Time, String)>
     for (index, entry) in facts.iter().enumerate() {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         match &entry.fact.what {
-            What::Created { owner: Some(owner), .. } if owner.kind() == Kind::DaemonSet => {
+            What::Created { owner: Some(owner), .. } if owner.kind().has_pod_per_node() => {
                 owners.extend([(key, owner)])
             }
-            _ if key.kind() != Kind::DaemonSet => {}
+            _ if !key.kind().has_pod_per_node() => {}
             What::Replicas { wanted, ready, available, .. } => counts.extend([(key, (*wanted, *ready, *available))]),
             _ if *entry.fact.change() == Change::Template => {
                 let Some(&(wanted, ready, available)) = counts.get(key) else { continue };

@@ -73,7 +73,7 @@ impl ChangedFiles {
     }
 
     /// Applies one `PATH=VALUE`. A value that is not valid JSON is a string. So is a number or
-    /// boolean, if it replaces a string.
+    /// boolean, if it replaces a string. `null` for a whole step or fault removes it.
     pub fn apply(&mut self, source: &Source, root: &mut Node, setting: &str) -> Result<(), InputError> {
         let fail = |message: String| InputError::new("--set", None, setting, message);
         let Some((path, text)) = setting.split_once('=') else {
@@ -85,6 +85,12 @@ impl ChangedFiles {
             && (first.as_str(), second.as_str()) == ("imported", "objects")
         {
             return set_imported(root, name, rest, text, setting);
+        }
+        if let [Step::Key(list), Step::Index(index)] = &steps[..]
+            && ["steps", "faults"].contains(&list.as_str())
+            && text.trim() == "null"
+        {
+            return remove(root, list, *index).map_err(fail);
         }
         let Some((list, name, rest)) = object_in(&steps) else {
             return set(root, &steps, text).map(drop).map_err(fail);
@@ -304,6 +310,20 @@ fn set(root: &mut Node, path: &[Step], text: &str) -> Result<Vec<Step>, String> 
     let is_either = matches!(steps.last(), Some(Step::Key(key)) if NUMBER_OR_TEXT.contains(&key.as_str()));
     let value = value(text, root.follow(&steps).filter(|_| !is_either));
     clustersim_manifest::set(root, &steps, value).map(|()| steps)
+}
+
+/// Takes an item out of a list of the scenario. The later ones move up.
+fn remove(root: &mut Node, list: &str, index: usize) -> Result<(), String> {
+    let mut items = match root.get(list) {
+        Some(Node { value: Value::List(items), .. }) => items.clone(),
+        _ => Vec::new(),
+    };
+    if index >= items.len() {
+        return Err(format!("\"{list}\" has no item [{index}] to remove"));
+    }
+    items.remove(index);
+    let place = root.get(list).and_then(|list| list.place);
+    clustersim_manifest::set(root, &[Step::Key(list.to_owned())], Node { value: Value::List(items), place })
 }
 
 /// Changes an object of an imported cluster, which the scenario has as a text of JSON.

@@ -18,6 +18,7 @@
 //! Left out: flags, exit statuses and the terminal.
 
 pub mod advise;
+pub mod causes;
 mod layout;
 pub mod minimize;
 pub mod regress;

@@ -7,10 +7,14 @@
 //! | --- | --- |
 //! | [`suspects`] | the objects and the trouble on the chains of causes of a harm |
 //! | [`table`] | the settings that may help against such trouble, from `table.yaml` |
+//! | [`safety`] | the conditions that its rows name |
+//! | [`fix`] | one of its rows, applied to one object |
 //! | [`site`] | the manifests and settings of an input, and changes of them as `--set` |
 //! | [`search`] | which changes are simulated, within a budget |
 
+pub mod fix;
 pub(crate) mod patch;
+pub mod safety;
 pub mod search;
 pub mod site;
 pub mod suspects;
@@ -19,21 +23,22 @@ mod unforeseen;
 
 use std::sync::Arc;
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::SortedMap;
-use clustersim_objects::{Container, Key, Kind, Object};
+use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
+use fix::Fix;
+use safety::Review;
 use serde_json::json;
-use site::Edit;
-use table::Named;
 pub use unforeseen::try_table;
 
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
 use crate::change::made;
-use crate::judge::Finding;
+use crate::judge::{Class, Finding};
 use crate::run::state;
 
 /// How many pieces of advice may be needed for one finding, as when several budgets block a drain.
@@ -63,14 +68,23 @@ pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoA
             }
             return Ok(());
         }
+        // A volume for one node allows no other roll-out, and the words of the remedy name its
+        // price.
+        let paused = if let Remedy::Recreate { workload } = &remedy { Some(path_name(workload)) } else { None };
         remedies.push(remedy);
         let mut after = trial.in_one_seed(finding.seeds[0])?;
         if remaining(finding, &after).is_none() {
             after = in_all_seeds(&trial, answer, after)?;
         }
-        match remaining(finding, &after) {
+        if let Some(workload) = paused {
+            after
+                .findings
+                .retain(|it| it.may_last() || it.class == Class::Blocked || !it.workloads.contains(&workload));
+        }
+        match remaining(finding, &after).or_else(|| new_harm(answer, &after)) {
+            // What goes on after a blockage may meet the next trouble, which has its own advice.
             Some(rest) => next = rest.remedy.clone(),
-            None if is_made_worse(finding, answer, &after) => {}
+            None if is_made_worse(answer, &after) => {}
             None => {
                 answer.findings[0].instead = Some(joined(&remedies));
                 answer.findings[0].verdict_with_advice = Some(after.verdict);
@@ -146,15 +160,20 @@ fn remaining<'a>(finding: &Finding, after: &'a Answer) -> Option<&'a Finding> {
     after.findings.iter().find(|it| it.subject == finding.subject && it.would_be.verdict() <= finding.class.verdict())
 }
 
-/// Whether the run with the advice has a new finding that is at least as grave. Advice that breaks
-/// a workload before the change would only hide its findings.
-fn is_made_worse(finding: &Finding, before: &Answer, after: &Answer) -> bool {
-    if after.unhealthy_before.len() > before.unhealthy_before.len() {
-        return true;
-    }
-    let is_new =
-        |new: &&Finding| !before.findings.iter().any(|old| old.subject == new.subject && old.class == new.class);
-    after.findings.iter().filter(is_new).any(|new| new.class <= finding.class)
+/// A harm or blockage that only the run with the advice has. One that replaces a graver harm of the
+/// same object is what is left of that.
+fn new_harm<'a>(before: &Answer, after: &'a Answer) -> Option<&'a Finding> {
+    let is_known = |new: &Finding| {
+        let is_rest = |old: &Finding| old.class.verdict() == Verdict::Harm && old.class < new.class;
+        before.findings.iter().any(|old| old.subject == new.subject && (old.class == new.class || is_rest(old)))
+    };
+    after.findings.iter().find(|new| new.class.verdict() <= Verdict::Harm && !is_known(new))
+}
+
+/// Whether advice creates a new harm. Advice that breaks a workload before the change would only
+/// hide its findings.
+fn is_made_worse(before: &Answer, after: &Answer) -> bool {
+    after.unhealthy_before.len() > before.unhealthy_before.len() || new_harm(before, after).is_some()
 }
 
 /// Changes an experiment as the advice says. Returns false if it can't be simulated.
@@ -168,7 +187,7 @@ fn follow(trial: &mut Experiment, remedy: &Remedy) -> bool {
 
         Remedy::AddBudget { workload } => return add_budget(trial, workload),
         Remedy::TwoReplicas { workload } => {
-            edit(&mut trial.plan, &Remedy::Scale { workload: workload.clone(), n: 2 });
+            edit(&mut trial.plan, remedy);
             return add_budget(trial, workload);
         }
         Remedy::CreateStorageClass { class } => {
@@ -188,42 +207,6 @@ fn follow(trial: &mut Experiment, remedy: &Remedy) -> bool {
     true
 }
 
-/// The row of the table that carries out a remedy, the object that it edits, and its value.
-fn row_of(remedy: &Remedy) -> Option<(Named, &Key, u64)> {
-    Some(match remedy {
-        Remedy::MaxUnavailable { workload, n } => (Named::MaxUnavailable, workload, *n),
-        Remedy::SurgeFirst { workload } => (Named::SurgeFirst, workload, 0),
-        Remedy::RollingUpdate { workload } => (Named::RollingUpdate, workload, 0),
-        Remedy::Recreate { workload } => (Named::Recreate, workload, 0),
-        Remedy::Scale { workload, n } => (Named::Scale, workload, *n),
-        Remedy::RaiseQuota { quota: key } | Remedy::RaiseLimits { pool: key } => (Named::NoLimits, key, 0),
-        Remedy::RelaxBudget { budget } => (Named::RelaxBudget, budget, 1),
-        Remedy::PreStopSleep { workload, seconds } => (Named::PreStopSleep, workload, *seconds),
-        Remedy::AddBudget { .. }
-        | Remedy::TwoReplicas { .. }
-        | Remedy::AddNodes
-        | Remedy::RaiseMaximum { .. }
-        | Remedy::DeleteNode { .. }
-        | Remedy::CreateStorageClass { .. }
-        | Remedy::DrainForce
-        | Remedy::MoreTime
-        | Remedy::Other(_) => return None,
-    })
-}
-
-/// The edits that a remedy makes to an object. Empty if the remedy is not about this object.
-pub fn settings(remedy: &Remedy, object: &Object) -> Vec<Edit> {
-    let row = row_of(remedy).filter(|(_, key, _)| object.kind() == key.kind() && object.key() == **key);
-    row.map(|(name, _, value)| table::named(name, object.to_json(), value)).unwrap_or_default()
-}
-
-/// The containers that may get requests: those with a port, or all if none has one.
-pub fn servers(workload: &Object) -> impl Iterator<Item = &Container> {
-    let all = workload.pod_spec().into_iter().flat_map(|spec| &spec.containers);
-    let has_ports = all.clone().any(|container| !container.ports.is_empty());
-    all.filter(move |container| !has_ports || !container.ports.is_empty())
-}
-
 /// The objects of [`Plan::manifests`], in the same order.
 pub(crate) fn objects_mut(plan: &mut Plan) -> impl Iterator<Item = &mut Arc<Object>> {
     let applied = plan.steps.iter_mut().filter_map(|step| match &mut step.action {
@@ -234,20 +217,27 @@ pub(crate) fn objects_mut(plan: &mut Plan) -> impl Iterator<Item = &mut Arc<Obje
     imported.chain(&mut plan.workload).chain(applied.flatten())
 }
 
-/// Makes the [`settings`] in the cluster, and in each manifest. Returns whether any object changes.
+/// Makes the edits of a remedy in the cluster, and in each manifest. Returns whether any object
+/// changes.
 pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
-    objects_mut(plan).filter_map(|object| edited(object, remedy).map(|new| *object = Arc::new(new))).count() > 0
+    let Some(fix) = Fix::of(remedy) else { return false };
+    let mut has_changed = false;
+    for object in objects_mut(plan) {
+        if let Some(new) = fix.edited(object, Review::Read) {
+            *object = Arc::new(new);
+            has_changed = true;
+        }
+    }
+    has_changed
 }
 
-/// The object with the remedy. `None` if the remedy is not about it, or makes it invalid.
-pub(crate) fn edited(object: &Object, remedy: &Remedy) -> Option<Object> {
-    let settings = Some(settings(remedy, object)).filter(|settings| !settings.is_empty())?;
-    made::edited(object, site::edited(&object.to_json(), 0, &settings)?)
-}
-
-/// Whether an API server would refuse an object with this remedy.
+/// Whether a remedy is not safe for its object, or an API server would refuse the object with it.
 fn is_refused(plan: &mut Plan, remedy: &Remedy) -> bool {
-    objects_mut(plan).any(|object| !settings(remedy, object).is_empty() && edited(object, remedy).is_none())
+    let Some(fix) = Fix::of(remedy) else { return false };
+    objects_mut(plan).filter(|object| fix.is_about(object)).any(|object| {
+        let is_invalid = || !fix.edits(object, Review::Read).is_empty() && fix.edited(object, Review::Read).is_none();
+        !fix.is_safe_for(object, Review::Read) || is_invalid()
+    })
 }
 
 /// Returns false if the workload needs a budget, and can't get a valid one.
@@ -256,8 +246,7 @@ fn add_budget(trial: &mut Experiment, workload: &Key) -> bool {
     if trial.plan.manifests().any(|it| it.kind() == Kind::PodDisruptionBudget && state::covers(it, object)) {
         return true;
     }
-    let budget = table::named(Named::AddBudget, object.to_json(), 0).pop();
-    let Some(budget) = budget.and_then(|it| made::created(Kind::PodDisruptionBudget, it.value)) else { return false };
+    let Some(budget) = fix::budget_for(object) else { return false };
     add_to_cluster(trial, budget);
     true
 }

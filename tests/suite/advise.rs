@@ -73,17 +73,19 @@ fn measured(arguments: &str, base: Option<&Measures>) -> (String, Record, Measur
     (printed(&output).to_owned(), record, measures)
 }
 
-/// Runs the input again with the first `--set` line of its summary. Both runs must have the
-/// promised figures.
+/// Runs the input again with the first `--set` line of its summary that keeps the step. Both runs
+/// must have the promised figures.
 fn assert_repeats(input: &str, place: &str) {
     let (summary, record, before) = measured(&format!("{input} --advise --advise-runs 20"), None);
-    let flags = summary.lines().find(|line| line.starts_with("    --set ")).expect(&summary);
+    let all = Vec::from_iter(summary.lines().filter(|line| line.starts_with("    --set ")));
+    let number = usize::from(all.first().is_some_and(|flags| flags.contains("'steps[0]=null'")));
+    let flags = all.get(number).expect(&summary);
     assert!(flags.contains(place), "{flags}");
     let (_, _, after) = measured(&format!("{input} {flags}"), Some(&before));
-    let promises = &record.advice.unwrap().remedies[0].better;
+    let promises = &record.advice.unwrap().remedies[number].better;
     assert!(!promises.is_empty(), "{summary}");
     for promised in promises {
-        let key = (promised.kind, promised.subject.clone());
+        let key = (clustersim_analysis::metrics::HarmKind::named(&promised.kind).unwrap(), promised.subject.clone());
         let [before, after] = [&before, &after].map(|run| run.all.get(&key).map_or(0.0, |it| it.amount.value));
         assert_eq!([before, after], [promised.before.value, promised.after.value], "{key:?}");
         assert!(after < before, "{key:?}");

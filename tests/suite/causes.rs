@@ -5,7 +5,7 @@ use clustersim_analysis::origin::Origin;
 use clustersim_base::SortedSet;
 use clustersim_protocol::wire::fact::What;
 use clustersim_report::page::{Interest, Page};
-use clustersim_report::{Report, deciding, text, unexplained};
+use clustersim_report::{Report, text, unexplained};
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::record::Record;
 use serde_json::{Value, json};
@@ -172,7 +172,7 @@ fn the_setting_that_decided_is_named_and_no_other() {
     ];
     for_each(&cases, |(wanted, sets)| {
         let record = run(sets);
-        let settings = deciding::all(&Report::new(&record).model);
+        let settings = clustersim_analysis::deciding::all(&Report::new(&record).model);
         let found = Vec::from_iter(settings.iter().map(|it| format!("{} {:?}", it.effect.field(), it.value)));
         assert_eq!(found.join(", "), *wanted);
     });

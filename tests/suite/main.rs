@@ -44,6 +44,7 @@ mod maintenance;
 mod manifests;
 mod manual;
 mod memory;
+mod metrics;
 mod minimize;
 mod network;
 mod node_groups;

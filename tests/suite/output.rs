@@ -163,7 +163,10 @@ fn a_sweep_counts_the_failed_requests_of_each_step_and_fault() {
     let (whole, fault) = (column("all.default/web.failed_requests"), column("fault1.default/web.failed_requests"));
     for row in rows.records() {
         let row = row.unwrap();
-        let sum: u64 = row.iter().skip(whole + 1).map(|cell| cell.parse::<u64>().unwrap()).sum();
+        let sum: u64 = {
+            let parts = header.iter().zip(&row).skip(whole + 1).filter(|(name, _)| name.ends_with(".failed_requests"));
+            parts.map(|(_, cell)| cell.parse::<u64>().unwrap()).sum()
+        };
         assert_eq!(sum, row[whole].parse::<u64>().unwrap(), "{table}");
         assert!(row[fault].parse::<u64>().unwrap() > 0, "{table}");
     }

@@ -222,8 +222,8 @@ fn the_summary_of_a_trace_says_how_long_pods_waited() {
     });
     let record = simulate_plan(load(&scenario, None).plan);
     let text = clustersim_report::text::summary(&clustersim_report::Report::new(&record), false);
-    assert!(text.contains("100 pods without a controller arrived, 20 got a node, 19 ended"), "{text}");
-    assert!(text.contains("median 27.00 s, p99 57.00 s"), "{text}");
+    assert!(text.contains("100 batch pods arrived, 20 got a node, 19 ended"), "{text}");
+    assert!(text.contains("mean 52.9 s, p95 59.0 s"), "{text}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The summary, the CSV files, the page and `sim whatif` agree about when a workload lacked pods.
 //! Each is compared with the periods that this file derives from the facts.
 
+use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::words::{tenths, tenths_of};
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind};
@@ -9,7 +10,6 @@ use clustersim_report::Report;
 use clustersim_report::page::{Interest, Page};
 use clustersim_scenario::loss::Loss;
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::engine::record::advice::HarmKind;
 use clustersim_whatif::change::Change;
 use clustersim_whatif::change::experiment::{Experiment, Question};
 use clustersim_whatif::judge::{Class, Finding};

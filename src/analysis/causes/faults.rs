@@ -5,7 +5,8 @@ use std::ops::RangeInclusive;
 
 use clustersim_base::{Duration, Name, Time};
 use clustersim_protocol::wire::Address;
-use clustersim_simulator::engine::record::{FaultInfo, FaultKind, Record};
+use clustersim_simulator::engine::plan::Impact;
+use clustersim_simulator::engine::record::{Delay, FaultInfo, FaultKind, Record};
 
 /// A node's last heartbeat before a fault is at most this much older.
 const HEARTBEAT: Duration = Duration::from_secs(15);
@@ -15,6 +16,9 @@ const RETRANSMISSION: Duration = Duration::from_secs(120);
 
 /// An autoscaler shrinks its target within this time after the usage fell, by default.
 const STABILIZATION: Duration = Duration::from_secs(400);
+
+/// A smaller delay explains no failure.
+const NEGLIGIBLE: Duration = Duration::from_millis(10);
 
 /// What a fault does to the processes that it hits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,28 +31,42 @@ enum Reach {
 }
 
 fn reach(kind: FaultKind) -> Option<Reach> {
-    use FaultKind::*;
-    match kind {
-        Kill | Pause | PowerLoss | Freeze | Reboot | Partition | KubeletDown | RuntimePause => Some(Reach::Stops),
-        CertificateExpired => Some(Reach::Stops),
-        DiskStall | DiskFull | DiskCorrupt => Some(Reach::StopsDisk),
-        SlowLink | SlowMachine | ClockDrift => Some(Reach::Slows),
-        SlowDisk | UnreliableLink => Some(Reach::SlowsDisk),
-        RegistryDown | RegistrySlow | RegistryUnauthorized | ContainerCrash => None,
-        MountFailure | KubeProxyStall | RouteLoss | ClientTrouble => None,
-        NoCapacity | NeverJoins | SpotInterruption | NewBehaviour | Unready | ImageMissing | ExternalTrouble => None,
-    }
+    let reaches = [
+        (Impact::StopsProcesses, Reach::Stops),
+        (Impact::StopsDisk, Reach::StopsDisk),
+        (Impact::SlowsProcesses, Reach::Slows),
+        (Impact::SlowsEtcd, Reach::SlowsDisk),
+    ];
+    reaches.into_iter().find(|(impact, _)| kind.has(*impact)).map(|(_, reach)| reach)
+}
+
+/// Whether a fault only delays, and so little that no timeout is about that.
+pub(crate) fn is_negligible(fault: &FaultInfo) -> bool {
+    let changes_more = fault.variant.has(Impact::ChangesUsage);
+    let is_tiny = |delay: Delay| {
+        delay.added() < NEGLIGIBLE && (fault.variant.has(Impact::OnlyDelays) || delay.added() * 9 < delay.usual)
+    };
+    !changes_more && fault.delay.is_some_and(is_tiny)
+}
+
+/// What a fault adds to the time of a request. One that adds an unknown amount counts as the least
+/// that matters.
+fn added_delay(fault: &FaultInfo) -> Duration {
+    fault.delay.map_or(NEGLIGIBLE, Delay::added)
 }
 
 /// The position of the fault that best explains trouble in this time, among those that `hits`
-/// accepts: the gravest one, and of these the last that was there when the trouble began.
+/// accepts: the gravest one, and of these the last that was there when the trouble began. Of those
+/// that only slow down, the one with the largest delay counts.
 fn best(record: &Record, time: RangeInclusive<Time>, hits: &dyn Fn(&FaultInfo, Reach) -> bool) -> Option<usize> {
     let rank = |(position, fault): (usize, &FaultInfo)| {
-        // A corrupted disk stays so.
-        let end = if fault.variant == FaultKind::DiskCorrupt { Time::NEVER } else { fault.end(Time::NEVER) };
+        let is_latent = fault.variant.has(Impact::Latent);
+        let end = if is_latent { Time::NEVER } else { fault.end(Time::NEVER) };
         let reach = reach(fault.variant).filter(|_| fault.at <= *time.end() && *time.start() <= end)?;
-        let is_grave = reach >= Reach::StopsDisk && fault.variant != FaultKind::DiskCorrupt;
-        hits(fault, reach).then(|| (is_grave, fault.at <= *time.start() + HEARTBEAT, position))
+        let is_grave = reach >= Reach::StopsDisk && !is_latent;
+        let delay = if is_grave { Duration::ZERO } else { added_delay(fault) };
+        let was_there = fault.at <= *time.start() + HEARTBEAT;
+        (hits(fault, reach) && !is_negligible(fault)).then_some((is_grave, was_there, delay, position))
     };
     record.scenario.faults.iter().enumerate().filter_map(rank).max().map(|(.., position)| position)
 }
@@ -79,34 +97,38 @@ pub(super) fn of_heartbeats(record: &Record, time: RangeInclusive<Time>, node: &
 /// `arrived`.
 pub(super) fn of_late_write(record: &Record, sent: RangeInclusive<Time>, arrived: Time, node: &str) -> Option<usize> {
     best(record, *sent.start()..=*sent.end() + HEARTBEAT, &|fault, reach| {
-        matches!(fault.variant, FaultKind::Partition | FaultKind::Pause | FaultKind::Freeze)
+        fault.variant.has(Impact::HoldsWrites)
             && (arrived - RETRANSMISSION..=arrived).contains(&fault.end(Time::NEVER))
             && (hits_machine(fault, reach, node) || hits_control_plane(record, fault))
     })
 }
 
-/// A fault of one of these kinds on one of these machines.
+/// A fault with this impact, or with any, on one of these machines.
 pub(crate) fn of_machines(
     record: &Record,
     time: RangeInclusive<Time>,
-    kinds: &[FaultKind],
+    impact: Option<Impact>,
     machines: &[&str],
 ) -> Option<usize> {
     let hits = |fault: &FaultInfo, reach| machines.iter().any(|machine| hits_machine(fault, reach, machine));
-    best(record, time, &|fault, reach| kinds.contains(&fault.variant) && hits(fault, reach))
+    best(record, time, &|fault, reach| impact.is_none_or(|impact| fault.variant.has(impact)) && hits(fault, reach))
 }
 
-/// The last fault in this time that can delay requests, at a target that `matters`. One that has
-/// not ended comes first.
+/// The fault in this time that delays requests most, at a target that `matters`. One that has not
+/// ended comes first.
 pub(crate) fn of_delay(record: &Record, time: RangeInclusive<Time>, matters: &dyn Fn(&str) -> bool) -> Option<usize> {
-    use FaultKind::*;
     let rank = |(position, fault): (usize, &FaultInfo)| {
-        let delays = [SlowLink, SlowMachine, ExternalTrouble, NewBehaviour, Unready].contains(&fault.variant);
-        let silences = [PowerLoss, Reboot, Freeze, Partition, RouteLoss].contains(&fault.variant);
+        let delays = fault.variant.has(Impact::DelaysRequests) && !is_negligible(fault);
+        let silences = fault.variant.has(Impact::DropsRequests);
         let end = fault.end(Time::NEVER);
         let is_under_way = fault.at <= *time.end() && *time.start() <= end;
         let hits = target_names(fault).any(matters);
-        ((delays || silences) && is_under_way && hits).then_some((end >= *time.end(), delays, position))
+        ((delays || silences) && is_under_way && hits).then_some((
+            end >= *time.end(),
+            delays,
+            added_delay(fault),
+            position,
+        ))
     };
     record.scenario.faults.iter().enumerate().filter_map(rank).max().map(|(.., position)| position)
 }
@@ -115,7 +137,7 @@ pub(crate) fn of_delay(record: &Record, time: RangeInclusive<Time>, matters: &dy
 pub(super) fn of_usage(record: &Record, at: Time, workload: &str) -> Option<usize> {
     record.scenario.faults.iter().rposition(|fault| {
         let is_recent = fault.at <= at && at - STABILIZATION <= fault.end(Time::NEVER);
-        fault.variant == FaultKind::NewBehaviour && is_recent && target_names(fault).any(|name| name == workload)
+        fault.variant.has(Impact::ChangesUsage) && is_recent && target_names(fault).any(|name| name == workload)
     })
 }
 

@@ -27,7 +27,8 @@ use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Detail, PullError};
 use clustersim_protocol::wire::{Address, Hindrance};
-use clustersim_simulator::engine::record::{Entry, FaultKind, Record};
+use clustersim_simulator::engine::plan::Impact;
+use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::{faults, last_pull};
 use crate::model::is_chosen_removal;
@@ -307,7 +308,7 @@ impl<'r> Tracer<'r> {
                 node.is_ready = *status == "True";
                 node.lost = if was_ready || *status == "Unknown" { Some(at) } else { lost };
                 if was_ready && *status == "False" && self.source(recorded) == Source::Unknown {
-                    let fault = faults::of_machines(self.record, entry.at..=entry.at, FaultKind::ALL, &[key.name()]);
+                    let fault = faults::of_machines(self.record, entry.at..=entry.at, None, &[key.name()]);
                     return self.fault(fault).max(started).or(recorded);
                 }
             }
@@ -371,7 +372,7 @@ impl<'r> Tracer<'r> {
                     // A workload that is deleted with `orphan` releases its pods.
                     return gone;
                 }
-                let has_shrunk = key.kind() == Kind::DaemonSet && wanted < before.0 && available < before.2;
+                let has_shrunk = key.kind().has_pod_per_node() && wanted < before.0 && available < before.2;
                 if has_shrunk && self.source(recorded) == Source::Unknown {
                     // The status may also have counted a pod that was lost earlier.
                     return self.removal_below(key, resized).or(lost.filter(|_| ready >= before.1)).or(recorded);
@@ -599,8 +600,8 @@ impl<'r> Tracer<'r> {
             return recorded;
         }
         let since = self.entry(start.unwrap_or(pod.created)).at.max(entry.at - Duration::from_secs(120));
-        let slows = [FaultKind::SlowMachine, FaultKind::RuntimePause, FaultKind::Freeze];
-        let fault = (!is_exit).then(|| faults::of_machines(self.record, since..=entry.at, &slows, &[pod.node]));
+        let slows = Some(Impact::DelaysProbes);
+        let fault = (!is_exit).then(|| faults::of_machines(self.record, since..=entry.at, slows, &[pod.node]));
         let of_start = start.filter(|start| !is_exit && self.is_first_trouble_at_start(pod, *start));
         self.fault(fault.flatten()).or(of_start).or_else(|| self.of_template(number, entry))
     }

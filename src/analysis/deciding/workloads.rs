@@ -3,7 +3,7 @@
 use clustersim_base::{Duration, Map, Time};
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
-use clustersim_objects::{Change, Key, Kind, Object, PodSpec};
+use clustersim_objects::{Change, Key, Object, PodSpec};
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -57,7 +57,7 @@ impl<'r> Search<'_, 'r> {
         let (origin, wanted) = (model.origin(fact), spans[0].wanted);
         // All pods must have gone for the same reason.
         let is_same = |span: &&Span| model.origin(workload.steps[span.index].fact) == origin && span.wanted == wanted;
-        if key.kind() == Kind::DaemonSet || !spans.iter().take_while(is_same).any(|span| span.has == 0) {
+        if key.kind().has_pod_per_node() || !spans.iter().take_while(is_same).any(|span| span.has == 0) {
             return;
         }
         let is_drain = model.root(fact).step_role() == StepRole::Drain || origin == Origin::Autoscaler;

@@ -2,19 +2,22 @@
 
 use crate::availability::SLOW;
 use crate::causes::{chain, of_control_plane};
+use crate::metrics::HarmKind;
 use crate::model::Model;
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::plan::FaultKind;
+use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::FaultInfo;
-use clustersim_simulator::engine::record::advice::HarmKind;
 use clustersim_simulator::engine::record::{Role, Sample};
 
-use super::measures::{BRIEF, Measure, Measures};
+use super::Measure;
+use super::measures::{BRIEF, Measures};
 use HarmKind::*;
 
-pub(super) const CONTROLLER_MANAGER: &str = "the controller manager";
+pub(super) const ETCD: &str = "etcd";
+pub const CONTROLLER_MANAGER: &str = "the controller manager";
+pub const SCHEDULER: &str = "the scheduler";
 
 /// The position of the fact that begins the fault of the control plane at about this time.
 pub(super) fn fault_near(model: &Model, at: Time) -> Option<usize> {
@@ -31,7 +34,7 @@ pub(super) fn beginning(model: &Model, number: usize) -> Option<usize> {
 /// Whether a fault stops a process without ending it.
 fn suspends(model: &Model, fault: &FaultInfo, process: Address) -> bool {
     let machine = model.record.inventory.processes.iter().find(|(other, _)| *other == process).map(|(_, name)| name);
-    matches!(fault.variant, FaultKind::Pause | FaultKind::Freeze)
+    fault.variant.has(Impact::Suspends)
         && fault.targets.iter().any(|target| Some(target) == machine || **target == *process.to_string())
 }
 
@@ -48,8 +51,11 @@ fn last_worked(model: &Model, fact: usize) -> Time {
 
 impl Measures {
     pub(super) fn control_plane(&mut self, model: &Model) {
-        let leaderless = self.sampled(model, LeaderlessSeconds, "etcd", |sample| !has_leader(sample));
+        let leaderless = self.sampled(model, LeaderlessSeconds, ETCD, |sample| !has_leader(sample));
         leaderless.is_harm = leaderless.amount.value >= BRIEF.as_secs_f64();
+        for period in &mut leaderless.periods {
+            period.is_harm = period.amount.value >= BRIEF.as_secs_f64();
+        }
         self.sampled(model, FullSeconds, "", |sample| sample.etcd.iter().any(|member| member.no_space));
         let facts = model.record.facts.iter().enumerate();
         let elections = facts.filter(|(_, entry)| matches!(entry.fact.what, What::BecameLeader { .. }));
@@ -57,7 +63,7 @@ impl Measures {
         self.count(LeaderChanges, "", later.len() as f64).shown_by(model, later.first().copied()).is_harm =
             later.len() > 1;
         self.without_leader(model, CONTROLLER_MANAGER, |it| matches!(it, Address::Manager(_)));
-        self.without_leader(model, "the scheduler", |it| matches!(it, Address::Scheduler(_)));
+        self.without_leader(model, SCHEDULER, |it| matches!(it, Address::Scheduler(_)));
     }
 
     /// Counts the seconds with such samples, after etcd's first election.
@@ -67,8 +73,16 @@ impl Measures {
         let measure =
             self.count(kind, subject, bad.iter().map(|pair| pair[1].at.since(pair[0].at).as_secs_f64()).sum());
         measure.from = bad.first().map(|pair| pair[1].at);
-        measure.fact = measure.from.filter(|_| kind == LeaderlessSeconds).and_then(|from| fault_near(model, from));
         measure.lasts = model.record.samples.last().is_some_and(is_bad);
+        for pairs in bad.chunk_by(|one, next| one[1].at == next[0].at) {
+            let fact = (kind == LeaderlessSeconds).then(|| fault_near(model, pairs[0][1].at)).flatten();
+            let period = measure.add_period(pairs[0][0].at, pairs[pairs.len() - 1][1].at, fact);
+            period.from = Some(pairs[0][1].at);
+        }
+        measure.fact = measure.periods.first().and_then(|period| period.fact);
+        if let Some(last) = measure.periods.last_mut() {
+            last.lasts = measure.lasts;
+        }
         measure
     }
 
@@ -104,7 +118,9 @@ impl Measures {
         for (from, until, fact) in gaps {
             if until > counted {
                 let seconds = until.min(model.end).since(from.max(counted)).as_secs_f64();
-                self.count(LeaderlessSeconds, name, seconds).shown_by(model, Some(fact)).lasts = until > model.end;
+                let measure = self.count(LeaderlessSeconds, name, seconds).shown_by(model, Some(fact));
+                measure.lasts = until > model.end;
+                measure.add_period(from.max(counted), until.min(model.end), Some(fact)).lasts = until > model.end;
                 counted = until;
             }
         }

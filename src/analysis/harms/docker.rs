@@ -2,10 +2,10 @@
 
 use crate::Analysis;
 use crate::containers::{self, Condition};
+use crate::metrics::HarmKind;
 use clustersim_base::Time;
 use clustersim_containers::docker::host::UpResult;
 use clustersim_containers::docker::results::HostResults;
-use clustersim_simulator::engine::record::advice::HarmKind;
 
 use super::measures::{BRIEF, Measures};
 use HarmKind::*;
@@ -74,6 +74,9 @@ impl Measures {
                 measure.lasts = until.is_none();
                 measure.from.get_or_insert(in_run(shown));
                 measure.note = measure.note.or_else(|| note_at(lane.name, shown));
+                if !(is_start && until.is_some()) {
+                    measure.add_period(in_run(from), in_run(until.unwrap_or(end)), None);
+                }
             }
         }
         for served in &results.requests {

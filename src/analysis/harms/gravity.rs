@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use clustersim_base::Duration;
 use serde::Serialize;
 
 /// What a run or a change does to a cluster. The gravest comes first.
@@ -36,24 +37,60 @@ pub enum Damage {
     /// Jobs fail, or pods are lost that nothing creates again.
     Work,
     Pods,
+    /// etcd takes no writes, so nothing in the cluster can change.
+    Store,
     ControlPlane,
     Delay,
+    OomKills,
+    /// Pods or requests were lost only for a moment.
+    Blip,
     Containers,
     /// Nothing has suffered yet.
     Risk,
 }
 
-/// A sort key that puts the gravest harm first: lasting before passing, then by what suffers, then
-/// by size.
+/// Users of a workload that is down for this long have lost more than by any lack of spare pods.
+const LONG_OUTAGE: Duration = Duration::from_secs(120);
+
+/// The part of the order of harms that comes before their kinds and sizes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Urgency {
+    /// Users get no service until the end, or a change can't finish.
+    LastingOutage,
+    LongOutage,
+    Lasting,
+    Passing,
+}
+
+/// A sort key that puts the gravest harm first: by its urgency, then by what suffers, then by size.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Gravity {
-    is_passing: bool,
+    pub urgency: Urgency,
     damage: Damage,
     size: Reverse<u64>,
 }
 
 impl Gravity {
-    pub fn new(lasts: bool, damage: Damage, size: u64) -> Gravity {
-        Gravity { is_passing: !lasts, damage, size: Reverse(size) }
+    /// `outage` is the time for which users have lacked the service.
+    pub fn new(lasts: bool, damage: Damage, outage: Duration, size: u64) -> Gravity {
+        let urgency = match lasts {
+            true if damage <= Damage::Change => Urgency::LastingOutage,
+            _ if damage <= Damage::Outage && outage >= LONG_OUTAGE => Urgency::LongOutage,
+            true => Urgency::Lasting,
+            false => Urgency::Passing,
+        };
+        Gravity { urgency, damage, size: Reverse(size) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_outage_leads_a_lasting_lack_and_a_brief_one_does_not() {
+        let outage = |seconds| Gravity::new(false, Damage::Outage, Duration::from_secs(seconds), seconds);
+        let lack = Gravity::new(true, Damage::Pods, Duration::ZERO, 1_000);
+        assert!(outage(360) < lack && lack < outage(20));
     }
 }

@@ -2,11 +2,11 @@
 
 use std::ops::RangeInclusive;
 
+use crate::metrics::HarmKind;
 use clustersim_base::{Duration, Map, Name, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::obstacle::Obstacle;
-use clustersim_simulator::engine::plan::FaultKind;
-use clustersim_simulator::engine::record::advice::HarmKind;
+use clustersim_simulator::engine::plan::Impact;
 
 use super::measures::Measures;
 use super::pods::PodFacts;
@@ -53,15 +53,11 @@ pub(super) fn all<'m>(model: &'m Model, facts: &PodFacts<'m>) -> Map<&'m Key, Ve
 /// The fault that has kept a pod of a workload from getting a node, starting or ending in this
 /// time.
 pub(super) fn holding_fault(model: &Model, workload: usize, time: RangeInclusive<Time>) -> Option<Origin> {
-    use FaultKind::*;
     let position = model.faults().iter().position(|fault| {
         let from = fault.at.max(*time.start());
         let until = fault.end(Time::NEVER).min(*time.end());
-        let is_of_cloud = matches!(fault.variant, NoCapacity | NeverJoins);
-        let stops_kubelet = matches!(
-            fault.variant,
-            RuntimePause | KubeletDown | MountFailure | PowerLoss | Reboot | Freeze | Partition
-        );
+        let is_of_cloud = fault.variant.has(Impact::WithholdsMachines);
+        let stops_kubelet = fault.variant.has(Impact::HoldsPods);
         if until.since(from) <= USUAL || !(is_of_cloud || stops_kubelet) {
             return false;
         }

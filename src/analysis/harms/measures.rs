@@ -1,80 +1,25 @@
 //! Measures the harm in a run.
 
-use super::Scope;
+use clustersim_base::{Duration, Map, SortedMap, SortedSet, Time};
+use clustersim_objects::{Change, Key, Phase};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::{Decision, StepRole};
+use clustersim_simulator::engine::plan::Impact;
+use clustersim_simulator::engine::record::ending::PENDING;
+use clustersim_simulator::engine::record::{Entry, FaultInfo, UnfinishedStep};
+
 use super::control_plane::{CONTROLLER_MANAGER, beginning, fault_near};
-use super::hold_ups::HoldUp;
 use super::pods::{PodFacts, is_only_starting};
-use super::releases;
+use super::{Measure, Scope};
 use crate::Analysis;
 use crate::availability::SLOW;
 use crate::causes::of_machines;
 use crate::jobs::{Job, JobResult};
+use crate::metrics::HarmKind::{self, *};
 use crate::model::{Model, Pod, PodState, path_name};
-use crate::origin::Origin;
-use clustersim_base::{Duration, Map, Order, SortedMap, SortedSet, Time};
-use clustersim_objects::{Key, Phase};
-use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_protocol::wire::reasons::{Decision, StepRole};
-use clustersim_simulator::engine::plan::FaultKind;
-use clustersim_simulator::engine::record::advice::{Amount, HarmKind};
-use clustersim_simulator::engine::record::ending::PENDING;
-use clustersim_simulator::engine::record::{Entry, FaultInfo, UnfinishedStep};
-
-use HarmKind::*;
 
 /// An election or the start of a pod may take this long.
 pub(super) const BRIEF: Duration = Duration::from_secs(5);
-
-#[derive(Clone, Default)]
-pub struct Measure {
-    pub amount: Amount,
-    pub is_harm: bool,
-    /// How many pod-seconds, requests or Jobs were asked for. A run that asks for fewer has not
-    /// reduced the harm by them.
-    pub due: f64,
-    /// Whether it is not over at the end.
-    pub lasts: bool,
-    /// Users hardly notice it, as a roll-out within its budget.
-    pub is_dip: bool,
-    pub object: Option<Key>,
-    pub from: Option<Time>,
-    /// The position of a fact whose causes are those of most of it.
-    pub fact: Option<usize>,
-    /// The origin of the next largest part, if that has a tenth of the first, or else a fault
-    /// that has made it longer.
-    pub second_origin: Option<Origin>,
-    /// The position of a fact that has kept new pods from serving.
-    pub obstacle: Option<usize>,
-    pub hold_up: Option<HoldUp>,
-    /// For a Docker host: the note that stands for `fact`.
-    pub note: Option<usize>,
-    /// The missing and the wanted pods: at the end if it lasts, or else at the worst time.
-    pub pods: Option<(u64, u64)>,
-    pub has_never_served: bool,
-}
-
-impl Measure {
-    /// Keeps the first fact that shows the harm.
-    pub(super) fn shown_by(&mut self, model: &Model, fact: Option<usize>) -> &mut Measure {
-        self.fact = self.fact.or(fact);
-        self.from = self.from.or(fact.map(|fact| model.record.facts[fact].at));
-        self
-    }
-
-    /// Finds the origins of the largest parts. Each part has a fact and an amount.
-    pub(super) fn blame(&mut self, model: &Model, parts: &[(usize, u128)]) {
-        let mut sums: SortedMap<Origin, (u128, usize)> = SortedMap::new();
-        for (fact, amount) in parts {
-            sums.entry(model.origin(*fact)).or_insert((0, *fact)).0 += amount;
-        }
-        let mut ranked = Vec::from_iter(sums);
-        ranked.order_by_key(|(_, (amount, _))| std::cmp::Reverse(*amount));
-        let Some(&(_, (most, fact))) = ranked.first() else { return };
-        self.fact = Some(fact);
-        let second = ranked.iter().skip(1).find(|(origin, _)| *origin != Origin::Unknown);
-        self.second_origin = second.filter(|(_, (amount, _))| 10 * amount >= most).map(|(origin, _)| *origin);
-    }
-}
 
 /// The measures of a run, and the yardsticks for its repetitions with a change.
 #[derive(Default)]
@@ -128,6 +73,8 @@ impl Measures {
                 self.standstills(model, workload, &facts);
             }
         }
+        self.deletions(model);
+        self.needless_pods(model);
         self.requests(model, &facts, base);
         self.operations(analysis);
         self.bare_pods(model, &facts);
@@ -146,12 +93,11 @@ impl Measures {
                 self.starting = Some(key.clone());
             }
             let subject = Subject::Object(key.clone());
-            let began = releases::last(&record.facts, &subject);
-            let replaced = began.and_then(|last| releases::replaced_at_once(&record.facts, &record.facts[last]));
+            let is_release = |it: &Entry| *it.fact.change() == Change::Template && it.fact.subject == subject;
+            let began = record.facts.iter().rposition(is_release);
             let measure = self.count_of(UnfinishedRollout, key, 1.0).shown_by(model, without_controller.or(began));
             measure.lasts = true;
             measure.is_dip = is_under_way;
-            measure.second_origin = replaced.map(|fact| model.origin(fact));
         }
         let mut steps = Vec::from_iter(record.failed_steps.iter().map(|step| (step.number, &*step.description)));
         for step in &record.unfinished {
@@ -174,7 +120,9 @@ impl Measures {
                 _ => false,
             };
             let fact = record.facts.iter().rposition(shows_it).or_else(|| stopping_fault(model, number));
-            self.count(FailedStep, description, 1.0).shown_by(model, fact).lasts = true;
+            let measure = self.count(FailedStep, description, 1.0).shown_by(model, fact);
+            measure.lasts = true;
+            measure.step = measure.step.or(number);
         }
     }
 
@@ -316,11 +264,11 @@ fn stopping_fault(model: &Model, number: Option<u32>) -> Option<usize> {
     let step = model.record.unfinished.iter().find(|step| step.number == number)?;
     let names = Vec::from_iter(step.objects.iter().map(Key::name));
     let holds_unmounts = |fault: &FaultInfo| {
-        fault.variant == FaultKind::MountFailure
+        fault.variant.has(Impact::HoldsUnmounts)
             && model.end < fault.end(Time::NEVER)
             && fault.targets.iter().any(|node| names.contains(&node.as_str()))
     };
-    let of_node = of_machines(model.record, model.end..=model.end, FaultKind::ALL, &names);
+    let of_node = of_machines(model.record, model.end..=model.end, None, &names);
     let of_node = of_node.or(model.faults().iter().position(holds_unmounts));
     of_node.and_then(|fault| beginning(model, fault)).or_else(|| fault_near(model, model.end))
 }

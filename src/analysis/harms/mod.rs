@@ -3,7 +3,8 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `measures` | counts everything that can be harm, with `pods`, `requests`, `control_plane` and `docker` |
+//! | `measures` | counts everything that can be harm, with `pods`, `sizes`, `requests`, `control_plane` and `docker` |
+//! | `measure` | the size of one harm, and its episodes |
 //! | `hold_ups` | what has kept pods and roll-outs waiting |
 //! | `gravity` | the verdicts, and the order of harms |
 
@@ -12,22 +13,27 @@ mod docker;
 mod gravity;
 mod hold_ups;
 mod installation;
+mod measure;
 mod measures;
 mod pods;
-pub mod releases;
 mod requests;
+mod sizes;
 
 use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::Key;
-use clustersim_simulator::engine::plan::FaultKind;
-use clustersim_simulator::engine::record::UnfinishedStep;
-use clustersim_simulator::engine::record::advice::HarmKind;
-pub use gravity::{Damage, Gravity, Verdict};
+use clustersim_simulator::engine::plan::Impact;
+use clustersim_simulator::engine::record::{FaultInfo, UnfinishedStep};
+pub use control_plane::{CONTROLLER_MANAGER, SCHEDULER};
+pub use gravity::{Damage, Gravity, Urgency, Verdict};
 pub use hold_ups::HoldUp;
-pub use measures::{Measure, Measures};
+pub use measure::Measure;
+pub use measures::Measures;
+pub use requests::are_too_many;
 
 use crate::Analysis;
+use crate::causes::evidence::{self, Evidence};
 use crate::deciding::{self, Setting};
+use crate::metrics::{HarmKind, Unit};
 use crate::origin::Origin;
 
 /// The control plane notices a silent node within this time, with the usual settings.
@@ -44,6 +50,7 @@ pub struct Answer {
     pub settings: Vec<Setting>,
 }
 
+/// An episode of harm: all periods of one kind, subject and origin.
 pub struct Harm {
     pub kind: HarmKind,
     /// A workload, Service, container, step, expectation or component. May be empty.
@@ -51,6 +58,9 @@ pub struct Harm {
     pub measure: Measure,
     /// What has caused most of it.
     pub origin: Origin,
+    pub evidence: Evidence,
+    /// Whether its subject has other episodes of this kind.
+    pub is_one_of_several: bool,
 }
 
 /// Why a run without harm does not show that all is well.
@@ -88,17 +98,31 @@ impl Analysis<'_> {
     pub fn answer(&self) -> &Answer {
         self.model.answer.get_or_init(|| Answer::new(self, Scope::default()))
     }
+
+    /// The harm whose chain of causes leads to `traced`, if repetitions of the run have found
+    /// another origin for it.
+    pub fn corrected(&self, kind: HarmKind, subject: &str, traced: Origin) -> Option<&Harm> {
+        let is_it =
+            |harm: &&Harm| harm.kind == kind && harm.subject == subject && harm.measure.origin(&self.model) == traced;
+        let has_repetitions = !self.model.record.attributions.is_empty();
+        has_repetitions.then(|| self.answer().harms.iter().find(is_it)).flatten().filter(|harm| harm.origin != traced)
+    }
 }
 
 impl Answer {
     pub fn new(analysis: &Analysis, scope: Scope) -> Answer {
         let measures = Measures::within(analysis, scope, None);
         let mut all = Vec::new();
-        for ((kind, subject), measure) in measures.all.into_iter().filter(|(_, measure)| measure.is_harm) {
-            let origin = measure.fact.map_or(Origin::Unknown, |fact| analysis.model.origin(fact));
-            all.push(Harm { kind, subject, measure, origin });
+        for ((kind, subject), total) in measures.all.into_iter().filter(|(_, measure)| measure.is_harm) {
+            let episodes = total.into_episodes(&analysis.model);
+            let is_one_of_several = episodes.iter().filter(|episode| !episode.is_dip).count() > 1;
+            for measure in episodes {
+                let (subject, origin) = (subject.clone(), measure.origin(&analysis.model));
+                all.push(Harm { kind, subject, measure, origin, evidence: Evidence::Recorded, is_one_of_several });
+            }
         }
         all.order_by_key(Harm::gravity);
+        evidence::weigh(&analysis.model, &mut all);
         let (dips, harms): (Vec<Harm>, Vec<Harm>) = all.into_iter().partition(|harm| harm.measure.is_dip);
         let mut doubts = doubts(analysis, measures.starting);
         doubts.extend(measures.step_under_way.map(Doubt::UnderWay));
@@ -125,53 +149,50 @@ fn doubts(analysis: &Analysis, starting: Option<Key>) -> Vec<Doubt> {
     let unchecked = record.expectations.iter().filter(|verdict| !verdict.reached).count();
     doubts.extend((unchecked > 0).then_some(Doubt::Unchecked(unchecked)));
     doubts.extend(record.ending.held_at_boot.iter().copied().map(Doubt::HeldAtBoot));
-    let unnoticed = model.faults().iter().position(|fault| {
-        let silences =
-            [FaultKind::Partition, FaultKind::KubeletDown, FaultKind::Kill, FaultKind::Pause].contains(&fault.variant);
-        silences && analysis.has_nodes() && model.end < fault.end(Time::NEVER).min(fault.at + UNNOTICED)
-    });
-    doubts.extend(unnoticed.map(Doubt::Unnoticed));
-    let hinders_new_pods = [FaultKind::RuntimePause, FaultKind::MountFailure, FaultKind::KubeProxyStall];
-    let dormant = model
-        .faults()
-        .iter()
-        .position(|fault| hinders_new_pods.contains(&fault.variant) && model.end < fault.end(Time::NEVER));
-    doubts.extend(dormant.map(Doubt::Dormant));
+    let is_unnoticed = |fault: &FaultInfo| {
+        let is_early = model.end < fault.end(Time::NEVER).min(fault.at + UNNOTICED);
+        fault.variant.has(Impact::Silences) && analysis.has_nodes() && is_early
+    };
+    doubts.extend(model.faults().iter().position(is_unnoticed).map(Doubt::Unnoticed));
+    let is_dormant = |fault: &FaultInfo| fault.variant.has(Impact::Dormant) && model.end < fault.end(Time::NEVER);
+    doubts.extend(model.faults().iter().position(is_dormant).map(Doubt::Dormant));
     doubts.extend(starting.map(Doubt::Starting));
     doubts.extend(record.ending.unanswered.iter().map(|(service, open)| Doubt::Unanswered(service.clone(), *open)));
     doubts
 }
 
 impl Harm {
+    /// That of its kind, unless it is much smaller or larger than usual.
     pub fn damage(&self) -> Damage {
-        use HarmKind::*;
+        let measure = &self.measure;
+        let is_shorter = |seconds: f64| !measure.lasts && self.seconds() < Some(seconds);
         match self.kind {
-            FailedRequests => Damage::Requests,
-            // The quick restart of a container is the lesser news.
-            SecondsWithoutPods if self.measure.amount.value < 1.0 && !self.measure.lasts => Damage::Pods,
-            SecondsWithoutPods => Damage::Outage,
-            MissingPodSeconds if self.measure.has_never_served => Damage::Outage,
-            FailedStep | UnfinishedRollout => Damage::Change,
-            UnfinishedJobs | MissedRuns | LostPods => Damage::Work,
-            MissingPodSeconds | WaitingPodSeconds => Damage::Pods,
-            LeaderlessSeconds | FullSeconds => Damage::ControlPlane,
-            StalledSeconds | SlowSeconds | JobSeconds | LateRuns | LeaderChanges => Damage::Delay,
-            Restarts | OomKills | Evictions | Preemptions => Damage::Containers,
-            FailedExpectation | PendingPods | WantedPods | Nodes | Dollars | StepSeconds => Damage::Risk,
+            HarmKind::FailedRequests if measure.is_stray && !measure.lasts => Damage::Blip,
+            HarmKind::SecondsWithoutPods if is_shorter(1.0) => Damage::Blip,
+            HarmKind::MissingPodSeconds if measure.has_never_served => Damage::Outage,
+            HarmKind::MissingPodSeconds if is_shorter(measures::BRIEF.as_secs_f64()) => Damage::Blip,
+            HarmKind::LeaderlessSeconds if self.subject == control_plane::ETCD => Damage::Store,
+            kind => kind.weighing().damage,
         }
+    }
+
+    /// Whether the harm is that this very step has failed.
+    pub fn is_failure_of(&self, origin: Origin) -> bool {
+        let Origin::Step(number) = origin else { return false };
+        self.kind == HarmKind::FailedStep && self.measure.step.is_none_or(|step| step == number)
     }
 
     /// How long it took, if it has a duration.
     pub fn seconds(&self) -> Option<f64> {
-        use HarmKind::*;
-        let is_time = matches!(
-            self.kind,
-            SecondsWithoutPods | SlowSeconds | JobSeconds | StalledSeconds | LeaderlessSeconds | FullSeconds
-        );
-        self.measure.amount.seconds.or(is_time.then_some(self.measure.amount.value))
+        let amount = self.measure.amount;
+        amount.seconds.or((self.kind.row().unit == Unit::Seconds).then_some(amount.value))
     }
 
     fn gravity(&self) -> Gravity {
-        Gravity::new(self.measure.lasts, self.damage(), (self.measure.amount.value * 1000.0) as u64)
+        let outage = match self.kind {
+            HarmKind::FailedRequests => self.measure.outage,
+            _ => Duration::from_secs(self.measure.longest_period().or(self.seconds()).unwrap_or(0.0) as u64),
+        };
+        Gravity::new(self.measure.lasts, self.damage(), outage, (self.measure.amount.value * 1000.0) as u64)
     }
 }

@@ -9,6 +9,7 @@ use super::measures::times_in;
 use crate::availability::shares;
 use crate::availability::{SLOW, Shortage, Span, length, shortages};
 use crate::causes::holds_up;
+use crate::metrics::HarmKind;
 use crate::model::{Model, PodState, path_name};
 use crate::waiting::is_starting;
 use clustersim_base::Duration;
@@ -16,19 +17,22 @@ use clustersim_base::{Map, SortedMap, Time};
 use clustersim_objects::Change;
 use clustersim_objects::Key;
 use clustersim_objects::service::selects;
-use clustersim_objects::{Kind, Object};
+use clustersim_objects::{Kind, Object, PodDisruptionBudget};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::Scaling;
-use clustersim_simulator::engine::plan::FaultKind;
+use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::Entry;
-use clustersim_simulator::engine::record::advice::HarmKind;
 
-use super::measures::{BRIEF, Measure, Measures};
+use super::Measure;
+use super::measures::{BRIEF, Measures};
 use crate::origin::Origin;
 use HarmKind::*;
 
 /// The pods of a lost node are replaced within this time, with the usual settings.
 const REPLACEMENT: Duration = Duration::from_secs(450);
+
+/// Pods that are all there for a shorter time have not come back.
+const LAG: Duration = Duration::from_millis(500);
 
 /// What the measures of all workloads need from one pass over the record.
 pub(super) struct PodFacts<'m> {
@@ -74,10 +78,7 @@ impl<'m> PodFacts<'m> {
             match (&entry.fact.what, &entry.fact.subject) {
                 (What::FaultInjected { fault, .. }, _) => {
                     let Some(fault) = model.faults().get(model.fault_order(*fault)) else { continue };
-                    if matches!(
-                        fault.variant,
-                        FaultKind::PowerLoss | FaultKind::Reboot | FaultKind::Freeze | FaultKind::RouteLoss
-                    ) {
+                    if fault.variant.has(Impact::StopsPods) {
                         for node in model.nodes_hit(fault) {
                             all.add_stop(node, Stop { from: fault.at, until: fault.end(Time::NEVER), fact });
                         }
@@ -191,17 +192,32 @@ impl<'m> PodFacts<'m> {
     fn is_tolerable(&self, workload: &Key, span: &Span, origin: Origin) -> bool {
         let Some(labels) = self.objects().get(workload).and_then(|object| object.pod_labels()) else { return false };
         let mut budgets = self.beside(workload, Kind::PodDisruptionBudget).filter_map(Object::as_pod_disruption_budget);
-        let breaks_budget = budgets.any(|it| {
-            it.selects(labels) && span.missing() > it.status.expected_pods.saturating_sub(it.status.desired_healthy)
-        });
+        let breaks_budget = budgets.any(|budget| budget.selects(labels) && self.is_below(budget, workload, span));
         let mut services = self.beside(workload, Kind::Service).filter_map(Object::as_service);
         let is_harmless = match origin {
             Origin::Step(_) | Origin::Autoscaler | Origin::Client(_) => true,
             // A Service keeps sending to a pod that a fault has ended.
-            Origin::Fault(_) => 2 * span.has >= span.wanted && !services.any(|it| selects(&it.spec.selector, labels)),
+            Origin::Fault(_) => !services.any(|it| selects(&it.spec.selector, labels)),
             Origin::Start | Origin::Load(_) | Origin::Behaviour | Origin::Unknown => false,
         };
         span.has > 0 && !breaks_budget && is_harmless
+    }
+
+    /// Whether a workload with so few pods has fewer than its budget demands. The budget's other
+    /// workloads are taken to have all theirs.
+    fn is_below(&self, budget: &PodDisruptionBudget, workload: &Key, span: &Span) -> bool {
+        let mut expected = span.wanted;
+        for other in &self.model.workloads {
+            let is_selected =
+                || self.objects().get(other.key).and_then(|it| it.pod_labels()).is_some_and(|it| budget.selects(it));
+            if other.key != workload && other.key.namespace() == workload.namespace() && is_selected() {
+                expected += other.steps.last().map_or(0, |step| step.wanted);
+            }
+        }
+        let minimum = budget.spec.min_available.as_ref().and_then(|it| it.of(expected, true));
+        let most_missing = budget.spec.max_unavailable.as_ref().and_then(|it| it.of(expected, true));
+        minimum.is_some_and(|minimum| expected - span.missing() < minimum)
+            || most_missing.is_some_and(|most| span.missing() > most)
     }
 
     /// Whether all pods that a DaemonSet has lost were on lost nodes, which need none.
@@ -214,7 +230,7 @@ impl<'m> PodFacts<'m> {
                 || chain.any(|cause| matches!(&cause.fact.subject, Subject::Object(key) if key.kind() == Kind::Node))
         };
         let key = model.workloads[workload].key;
-        key.kind() == Kind::DaemonSet && self.obstacles(key).is_empty() && losses.iter().all(|fact| is_node_lost(*fact))
+        key.kind().has_pod_per_node() && self.obstacles(key).is_empty() && losses.iter().all(|fact| is_node_lost(*fact))
     }
 
     /// Counts the ready pods on running machines. No more are wanted than in `original`.
@@ -246,7 +262,7 @@ impl<'m> PodFacts<'m> {
             let has = step.ready.saturating_sub(dead as u64);
             // A daemon on a further node stands in for no other.
             let most =
-                if model.workloads[workload].key.kind() == Kind::DaemonSet { most.max(step.wanted) } else { most };
+                if model.workloads[workload].key.kind().has_pod_per_node() { most.max(step.wanted) } else { most };
             series.counts.push((at, has, step.wanted.max(has).min(most)));
             series.facts.push(stopped_by.unwrap_or(step.fact));
         }
@@ -278,6 +294,7 @@ impl Series {
         let key = model.workloads[workload].key;
         measure.amount.seconds = Some(length(spans).as_secs_f64());
         measure.from = spans.first().map(|span| span.from);
+        measure.until = spans.last().map(|span| span.until);
         measure.lasts = spans.last().is_some_and(|span| span.index + 1 == self.counts.len());
         let telling = if measure.lasts { spans.last() } else { spans.iter().max_by_key(|span| span.missing()) };
         measure.pods = telling.map(|span| (span.missing(), span.wanted));
@@ -299,6 +316,67 @@ impl Series {
     }
 }
 
+/// What some shortages of a workload amount to.
+struct Lack {
+    missing: Measure,
+    outage: Measure,
+    /// Whether a start has taken too long.
+    is_late: bool,
+    /// Whether the run has ended while pods were starting, with nothing known against them.
+    is_starting: bool,
+}
+
+impl Lack {
+    /// With `counts_starts`, even a start that is in time counts.
+    fn new(all: &[Shortage], series: &Series, facts: &PodFacts, workload: usize, counts_starts: bool) -> Lack {
+        let model = facts.model;
+        let key = model.workloads[workload].key;
+        let is_open = all.last().is_some_and(|last| last.until.is_none());
+        let is_starting = is_open && is_only_starting(model, key);
+        let starts_late = |shortage: &Shortage| {
+            let wait = length(&shortage.spans[..shortage.spans.len() - shortage.loss().len()]);
+            wait > if shortage.until.is_some() || is_starting { SLOW } else { BRIEF }
+        };
+        let is_installation =
+            |shortage: &Shortage| shortage.until.is_some() && shortage.until <= facts.installed_at(workload);
+        let is_late = all.iter().any(|shortage| starts_late(shortage) && !is_installation(shortage));
+        let losses = Vec::from_iter(all.iter().flat_map(Shortage::loss).copied());
+        let spans = match is_late || counts_starts {
+            true => all.iter().flat_map(|shortage| &shortage.spans).copied().collect(),
+            false => losses.clone(),
+        };
+        let empty = Vec::from_iter(losses.iter().copied().filter(|span| span.has == 0));
+        let is_harm = is_late || !losses.is_empty();
+
+        let drops = || losses.iter().filter(|span| span.is_loss);
+        let drop_facts = Vec::from_iter(drops().map(|span| series.facts[span.index]));
+        let is_needless = is_harm
+            && (facts.is_expendable(key) || (!is_late && facts.lacks_only_needless_pods(workload, &drop_facts)));
+        let is_passing = !is_late && (is_starting || !is_open);
+
+        let mut missing = Measure { is_harm, object: Some(key.clone()), ..Measure::default() };
+        missing.amount.value =
+            spans.iter().fold(0.0, |sum, span| sum + span.missing() as f64 * span.length().as_secs_f64());
+        series.describe(&mut missing, &spans, facts, workload);
+        missing.has_never_served = series.counts.iter().all(|(_, has, _)| *has == 0);
+        let is_blocked =
+            missing.obstacle.is_some() || matches!(missing.hold_up, Some(HoldUp::Refused(_) | HoldUp::Volume { .. }));
+        let is_of_fault = missing.fact.is_some_and(|fact| model.fault_of(fact).is_some());
+        let is_overdue = is_of_fault && all.iter().any(|shortage| length(shortage.loss()) > REPLACEMENT);
+        let is_held_up = is_overdue || (is_blocked && length(&spans) > SLOW);
+        missing.is_dip = is_needless
+            || (is_passing
+                && !is_held_up
+                && drops().all(|span| facts.is_tolerable(key, span, model.origin(series.facts[span.index]))));
+
+        let mut outage = Measure { is_dip: is_needless, object: Some(key.clone()), ..Measure::default() };
+        outage.amount.value = length(&empty).as_secs_f64();
+        outage.is_harm = outage.amount.value > 0.0;
+        series.describe(&mut outage, &empty, facts, workload);
+        Lack { missing, outage, is_late, is_starting: is_open && !is_needless && (is_starting || !is_harm) }
+    }
+}
+
 impl Measures {
     /// `base` has the wanted pods of the run without a remedy, and whether they started late.
     pub(super) fn pods(
@@ -313,48 +391,27 @@ impl Measures {
         let series = facts.series(workload, base.map_or(&own, |(wanted, _)| wanted));
         let mut all = shortages(&series.counts, model.end);
         all.retain(|shortage| shortage.until.is_none_or(|until| until > self.scope.since));
-        let is_open = all.last().is_some_and(|last| last.until.is_none());
-        let is_starting = is_open && is_only_starting(model, key);
-        let starts_late = |shortage: &Shortage| {
-            let wait = length(&shortage.spans[..shortage.spans.len() - shortage.loss().len()]);
-            wait > if shortage.until.is_some() || is_starting { SLOW } else { BRIEF }
-        };
-        let is_installation =
-            |shortage: &Shortage| shortage.until.is_some() && shortage.until <= facts.installed_at(workload);
-        let is_late = all.iter().any(|shortage| starts_late(shortage) && !is_installation(shortage));
-        let counts_starts = is_late || base.is_some_and(|(_, was_late)| *was_late);
-        let losses = Vec::from_iter(all.iter().flat_map(Shortage::loss).copied());
-        let spans = if counts_starts { all.iter().flat_map(|it| &it.spans).copied().collect() } else { losses.clone() };
-        let empty = Vec::from_iter(losses.iter().copied().filter(|span| span.has == 0));
-        let is_harm = is_late || !losses.is_empty();
-
-        let drops = || losses.iter().filter(|span| span.is_loss);
-        let drop_facts = Vec::from_iter(drops().map(|span| series.facts[span.index]));
-        let is_needless = is_harm
-            && (facts.is_expendable(key) || (!is_late && facts.lacks_only_needless_pods(workload, &drop_facts)));
-        let is_passing = !is_late && (is_starting || !is_open);
-
-        let pod_seconds = spans.iter().map(|span| span.missing() as f64 * span.length().as_secs_f64()).sum();
-        let lack = self.count_of(MissingPodSeconds, key, pod_seconds);
-        series.describe(lack, &spans, facts, workload);
-        lack.due += series.due(model.end);
-        lack.is_harm = is_harm;
-        lack.has_never_served = series.counts.iter().all(|(_, has, _)| *has == 0);
-        let is_blocked =
-            lack.obstacle.is_some() || matches!(lack.hold_up, Some(HoldUp::Refused(_) | HoldUp::Volume { .. }));
-        let is_of_fault = lack.fact.is_some_and(|fact| model.fault_of(fact).is_some());
-        let is_overdue = is_of_fault && all.iter().any(|shortage| length(shortage.loss()) > REPLACEMENT);
-        let is_held_up = is_overdue || (is_blocked && length(&spans) > SLOW);
-        lack.is_dip = is_needless
-            || (is_passing
-                && !is_held_up
-                && drops().all(|span| facts.is_tolerable(key, span, model.origin(series.facts[span.index]))));
-
-        let outage = self.count_of(SecondsWithoutPods, key, length(&empty).as_secs_f64());
-        series.describe(outage, &empty, facts, workload);
-        outage.is_dip = is_needless;
-
-        if is_open && !is_needless && (is_starting || !is_harm) {
+        let was_late = base.is_some_and(|(_, was_late)| *was_late);
+        let Lack { mut missing, mut outage, is_late, is_starting } =
+            Lack::new(&all, &series, facts, workload, was_late);
+        missing.due = series.due(model.end);
+        // The status of a workload follows that of its pods a moment later.
+        let is_one_period =
+            |one: &Shortage, next: &Shortage| one.until.is_some_and(|at| next.spans[0].from.since(at) < LAG);
+        let has_periods = missing.is_harm || was_late;
+        for shortage in all.chunk_by(is_one_period).filter(|_| has_periods) {
+            let period = Lack::new(shortage, &series, facts, workload, is_late || was_late);
+            missing.periods.extend(Some(period.missing).filter(|it| it.from.is_some()));
+            outage.periods.extend(Some(period.outage).filter(|it| it.is_harm));
+        }
+        // A workload of another kind may have the same name.
+        for (kind, measure) in [(MissingPodSeconds, missing), (SecondsWithoutPods, outage)] {
+            let known = self.all.entry((kind, path_name(key))).or_default();
+            if !known.is_harm || measure.amount.value > known.amount.value {
+                *known = measure;
+            }
+        }
+        if is_starting {
             self.starting = Some(key.clone());
         }
         self.price(WantedPods, &path_name(key), own.iter().map(|(_, wanted)| *wanted).max().unwrap_or(0) as f64);

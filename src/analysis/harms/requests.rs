@@ -6,20 +6,24 @@ use super::control_plane::{beginning, fault_near};
 use crate::Analysis;
 use crate::availability::SLOW;
 use crate::causes::of_delay;
+use crate::metrics::HarmKind;
 use crate::model::FailedRequests as Failed;
 use crate::model::{Bucket, Model, Traffic};
 use clustersim_base::{Duration, Map, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::What;
-use clustersim_simulator::engine::record::advice::HarmKind;
 
-use super::measures::{BRIEF, Measure, Measures};
+use super::Measure;
+use super::measures::{BRIEF, Measures};
 use super::pods::PodFacts;
 use crate::origin::Origin;
 use HarmKind::*;
 
 /// Failures with at most this time between them are one period.
 const PAUSE: Duration = Duration::from_secs(10);
+/// Fewer failures are stray, if their share of all requests is also below the next constant.
+const STRAY: f64 = 10.0;
+const STRAY_SHARE: f64 = 0.001;
 
 impl Measures {
     pub(super) fn requests(&mut self, model: &Model, pods: &PodFacts, base: Option<&Measures>) {
@@ -35,20 +39,32 @@ impl Measures {
             let counted = &buckets[buckets.partition_point(|bucket| bucket.at <= since)..];
             let measure = self.count_of(FailedRequests, service, counted.iter().map(|it| f64::from(it.failed())).sum());
             describe(measure, counted);
-            let own = failures.get(service).into_iter().flatten().filter(|failed| failed.at > since);
-            let parts = Vec::from_iter(own.map(|failed| (failed.fact, u128::from(failed.requests))));
-            measure.blame(model, &parts);
-            measure.fact = measure.fact.and_then(|first| typical_failure(model, &parts, model.origin(first)));
+            if measure.is_stray && !has_harmful_minute(counted) {
+                measure.is_dip = true;
+                measure.periods.iter_mut().for_each(|period| period.is_dip = true);
+            }
+            let own = Vec::from_iter(failures.get(service).into_iter().flatten().filter(|failed| failed.at > since));
+            blame(measure, model, &own);
+            for period in &mut measure.periods {
+                let is_within = |failed: &&&&Failed| period.from < Some(failed.at) && Some(failed.at) <= period.until;
+                let within = Vec::from_iter(own.iter().filter(is_within).copied());
+                blame(period, model, &within);
+            }
 
             let answered = counted.iter().filter(|bucket| bucket.ok > 0);
             let slow_seconds = Vec::from_iter(answered.clone().filter(|bucket| bucket.p99 > slow));
             let slowness = self.count_of(SlowSeconds, service, slow_seconds.len() as f64);
             slowness.is_harm = slow_seconds.len() as u64 > BRIEF.as_secs();
             slowness.from = slow_seconds.first().map(|bucket| bucket.at);
-            let periods = slow_seconds.chunk_by(|one, next| next.at.since(one.at) <= PAUSE);
-            let longest =
-                periods.max_by_key(|period| period.len()).filter(|period| period.len() as u64 > BRIEF.as_secs());
-            slowness.fact = longest.and_then(|period| change_before(model, period[0].at));
+            for seconds in slow_seconds.chunk_by(|one, next| next.at.since(one.at) <= PAUSE) {
+                let is_harm = seconds.len() as u64 > BRIEF.as_secs();
+                let fact = is_harm.then(|| change_before(model, seconds[0].at)).flatten();
+                let period = slowness.add_period(seconds[0].at, seconds[seconds.len() - 1].at, fact);
+                period.amount.value = seconds.len() as f64;
+                period.is_harm = is_harm;
+            }
+            slowness.fact =
+                slowness.periods.iter().max_by_key(|period| period.amount.value as u64).and_then(|it| it.fact);
             slowness.due = answered.count() as f64;
             self.services.insert((*service).clone(), (since, slow));
         }
@@ -59,6 +75,9 @@ impl Measures {
         let measure = self.count(FailedRequests, "etcd", analysis.clients.sum(Bucket::failed) as f64);
         describe(measure, &analysis.clients.buckets);
         measure.fact = measure.from.and_then(|from| fault_near(&analysis.model, from));
+        for period in &mut measure.periods {
+            period.fact = period.from.and_then(|from| fault_near(&analysis.model, from));
+        }
     }
 }
 
@@ -81,19 +100,62 @@ fn yardsticks(model: &Model, buckets: &[Bucket], installed: &dyn Fn() -> Option<
     (first.filter(|_| is_early).unwrap_or(Time::ZERO), slow)
 }
 
-/// Fills in when requests began to fail, for how long they did, and whether they still do.
+/// Fills in the periods in which requests failed, and whether they still do.
 fn describe(measure: &mut Measure, buckets: &[Bucket]) {
     let second = Duration::from_secs(1);
-    let failing = Vec::from_iter(buckets.iter().filter(|bucket| bucket.failed() > 0).map(|bucket| bucket.at));
-    let periods = failing.chunk_by(|one, next| next.since(*one) <= PAUSE);
-    let seconds: u64 = periods.map(|period| (period[period.len() - 1].since(period[0]) + second).as_secs()).sum();
-    measure.amount.seconds = Some(seconds as f64);
-    measure.from = failing.first().map(|end| *end - second);
+    let is_considerable = |failed: u64, sent: u64| 20 * failed >= sent;
     measure.due = buckets.iter().map(|bucket| f64::from(bucket.sent)).sum();
+    let (due, is_stray) = (measure.due, |failed: f64, due: f64| failed < STRAY && failed < STRAY_SHARE * due);
+    let failing = Vec::from_iter(buckets.iter().filter(|bucket| bucket.failed() > 0));
+    for seconds in failing.chunk_by(|one, next| next.at.since(one.at) <= PAUSE) {
+        let period = measure.add_period(seconds[0].at - second, seconds[seconds.len() - 1].at, None);
+        period.amount.seconds = Some(period.amount.value.floor());
+        period.amount.value = seconds.iter().map(|bucket| f64::from(bucket.failed())).sum();
+        period.is_stray = is_stray(period.amount.value, due);
+        let bad = seconds.iter().filter(|bucket| is_considerable(bucket.failed().into(), bucket.sent.into())).count();
+        // With rare requests, most seconds have none.
+        let within = buckets.partition_point(|it| Some(it.at) <= period.from)
+            ..buckets.partition_point(|it| Some(it.at) <= period.until);
+        let busy = buckets[within].iter().filter(|bucket| bucket.sent > 0).count();
+        period.outage =
+            if 2 * bad >= busy { seconds[seconds.len() - 1].at.since(seconds[0].at) } else { Duration::ZERO };
+    }
+    measure.amount.seconds =
+        Some(measure.periods.iter().filter_map(|period| period.amount.seconds).fold(0.0, |sum, it| sum + it));
+    measure.from = measure.periods.first().and_then(|period| period.from);
+    measure.outage = measure.periods.iter().map(|period| period.outage).max().unwrap_or_default();
     // A rare error near the end is no lasting harm: one in twenty of the last requests must fail.
     let last = || buckets.iter().rev().filter(|bucket| bucket.sent > 0).take(BRIEF.as_secs() as usize);
     let failed: u64 = last().map(|bucket| u64::from(bucket.failed())).sum();
-    measure.lasts = failed > 1 && 20 * failed >= last().map(|bucket| u64::from(bucket.sent)).sum();
+    measure.lasts = failed > 1 && is_considerable(failed, last().map(|bucket| u64::from(bucket.sent)).sum());
+    let last_minute = || buckets.iter().rev().take(SLOW.as_secs() as usize);
+    let sent: f64 = last_minute().map(|bucket| f64::from(bucket.sent)).sum();
+    measure.share_at_end = Some(last_minute().map(|bucket| f64::from(bucket.failed())).sum::<f64>() / sent.max(1.0));
+    measure.is_stray = is_stray(measure.amount.value, due);
+    if let Some(last) = measure.periods.last_mut() {
+        last.lasts = measure.lasts;
+    }
+}
+
+/// Whether so many of a minute's requests are harm, if `most` is the share that may fail.
+pub fn are_too_many(failed: u64, sent: u64, most: f64) -> bool {
+    failed > 1 && failed as f64 > most * sent as f64
+}
+
+fn has_harmful_minute(buckets: &[Bucket]) -> bool {
+    let mut first_failures = (0..buckets.len()).filter(|first| buckets[*first].failed() > 0);
+    first_failures.any(|first| {
+        let minute = || buckets[first..].iter().take_while(|bucket| bucket.at < buckets[first].at + SLOW);
+        let failed = minute().map(|bucket| u64::from(bucket.failed())).sum();
+        are_too_many(failed, minute().map(|bucket| u64::from(bucket.sent)).sum(), STRAY_SHARE)
+    })
+}
+
+/// Finds the origins of most of these failures.
+fn blame(measure: &mut Measure, model: &Model, failures: &[&&Failed]) {
+    let parts = Vec::from_iter(failures.iter().map(|failed| (failed.fact, u128::from(failed.requests))));
+    measure.blame(model, &parts);
+    measure.fact = measure.fact.and_then(|first| typical_failure(model, &parts, model.origin(first)));
 }
 
 /// The first fact with the commonest kind of failure that an origin has caused.

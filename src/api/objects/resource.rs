@@ -203,6 +203,18 @@ pub struct WorkloadParts<T> {
     pub template_path: &'static str,
     /// Whether the template's restart policy must be `Always`.
     pub always_restarts: bool,
+    pub identity: Identity,
+}
+
+/// What tells the pods of a workload apart.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Identity {
+    /// Any pod can stand in for another.
+    Interchangeable,
+    /// Each node has one pod, so their number follows that of the nodes.
+    Node,
+    /// Each pod has a stable name, and is replaced only when it is gone.
+    Ordinal,
 }
 
 /// The subresource `scale` of a workload.

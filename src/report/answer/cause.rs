@@ -1,12 +1,15 @@
 //! Words the cause of a harm: what began it, and by which means.
 
-use clustersim_analysis::harms::{HoldUp, releases};
+use clustersim_analysis::causes::evidence::Evidence;
+use clustersim_analysis::harms::HoldUp;
+use clustersim_analysis::metrics::HarmKind;
+use clustersim_base::words::{at_most, tenths};
 use clustersim_containers::docker::host::UpResult;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::reasons::Setback;
+use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::Entry;
-use clustersim_simulator::engine::record::advice::HarmKind;
 
 use super::{Answer, Harm};
 use crate::causes::chain;
@@ -47,41 +50,76 @@ fn means(report: &Report, answer: &Answer, harm: &Harm) -> Option<String> {
 
 /// `None` if the record does not tell.
 pub fn cause(report: &Report, answer: &Answer, harm: &Harm) -> Option<String> {
-    let outage = outage_behind(&report.model, answer, harm);
+    let model = &report.model;
+    let outage = outage_behind(model, answer, harm);
     let means = means(report, answer, harm).or_else(|| means(report, answer, outage?));
-    let mut cause = match (origin_words(report, harm), means) {
+    let means = match (delay(model, harm), means) {
+        (Some(delay), Some(means)) => Some(format!("{delay}; {means}")),
+        (delay, means) => delay.or(means),
+    };
+    let origin = origin_words(report, harm).map(|origin| with_partners(report, harm, origin));
+    let cause = match (origin, means) {
         (Some(origin), Some(means)) if harm.origin != Origin::Behaviour => format!("{origin}: {means}"),
         (origin, means) => means.or(origin)?,
     };
-    let model = &report.model;
-    let of_obstacle = harm.measure.obstacle.and_then(|fact| model.fault_of(fact)).map(Origin::Fault);
-    let second = of_obstacle
-        .filter(|origin| *origin != harm.origin)
-        .or(harm.measure.second_origin)
-        .or_else(|| outage?.measure.second_origin);
-    let name_if_other =
-        |origin| named(model, origin).filter(|_| model.description(origin) != model.description(harm.origin));
-    if let Some(second) = second.and_then(name_if_other) {
-        cause += &format!("; also {second}");
+    Some(match &harm.evidence {
+        Evidence::Recorded => cause,
+        Evidence::Measured { partners, is_joint: false, .. } if !partners.is_empty() => {
+            format!("{cause}; also {}", names(model, partners))
+        }
+        Evidence::Measured { .. } => cause,
+        Evidence::ByItself => format!("{cause}; it also happens without the faults and steps"),
+        Evidence::Probable => {
+            let of_obstacle = harm.measure.obstacle.and_then(|fact| model.fault_of(fact)).map(Origin::Fault);
+            let others = [of_obstacle, harm.measure.second_origin, outage.and_then(|it| it.measure.second_origin)];
+            let second = others.into_iter().flatten().find(|other| *other != harm.origin);
+            let also = second.and_then(|second| named(model, second)).map(|second| format!("; perhaps also {second}"));
+            format!("probably {cause}{}", also.unwrap_or_default())
+        }
+    })
+}
+
+fn names(model: &Model, origins: &[Origin]) -> String {
+    at_most(&Vec::from_iter(origins.iter().filter_map(|origin| named(model, *origin))), 3, "and")
+}
+
+/// Adds to the words for an origin those without which it does no harm.
+pub(super) fn with_partners(report: &Report, harm: &Harm, origin: String) -> String {
+    match &harm.evidence {
+        Evidence::Measured { partners, is_joint: true, .. } => {
+            format!("{origin}, only together with {}", names(&report.model, partners))
+        }
+        Evidence::Measured { .. } | Evidence::Recorded | Evidence::Probable | Evidence::ByItself => origin,
     }
-    let suspect = harm.measure.fact.and_then(|fact| releases::other_suspect(model, fact));
-    if suspect != second
-        && let Some(suspect) = suspect.and_then(name_if_other)
-    {
-        cause += &format!("; or perhaps {suspect}, shortly before");
-    }
-    Some(cause)
+}
+
+/// `because of power loss of worker-3`. Empty if the harm has no origin.
+pub(crate) fn because(report: &Report, harm: &Harm) -> String {
+    let doubt = if harm.evidence == Evidence::Probable { "probably " } else { "" };
+    origin_words(report, harm).map(|origin| format!("{doubt}because of {origin}")).unwrap_or_default()
+}
+
+/// What the origin of failed or slow requests has added to their time, if that is known.
+fn delay(model: &Model, harm: &Harm) -> Option<String> {
+    let Origin::Fault(position) = harm.origin else { return None };
+    let fault = &model.faults()[position];
+    let delay = fault.delay.filter(|delay| delay.added() >= delay.usual && fault.variant.has(Impact::ChangesUsage))?;
+    let is_of_requests = [HarmKind::FailedRequests, HarmKind::SlowSeconds].contains(&harm.kind);
+    let [usual, delayed] = [delay.usual, delay.delayed].map(|time| time.as_millis());
+    is_of_requests.then(|| format!("a request took {delayed} ms instead of {usual} ms"))
 }
 
 fn named(model: &Model, origin: Origin) -> Option<String> {
     let description = model.description(origin);
-    match origin {
-        Origin::Start | Origin::Unknown => None,
-        Origin::Step(_) => Some(format!("the step \"{description}\"")),
-        Origin::Fault(_) | Origin::Autoscaler | Origin::Client(_) | Origin::Load(_) | Origin::Behaviour => {
-            Some(description.to_owned())
-        }
-    }
+    let namesakes = match origin {
+        Origin::Fault(_) => model.faults().iter().filter(|fault| *fault.description == *description).count(),
+        Origin::Step(_) => model.steps.iter().filter(|step| step.description == description).count(),
+        Origin::Start | Origin::Unknown => return None,
+        Origin::Autoscaler | Origin::Client(_) | Origin::Load(_) | Origin::Behaviour => 1,
+    };
+    let name =
+        if matches!(origin, Origin::Step(_)) { format!("the step \"{description}\"") } else { description.to_owned() };
+    Some(if namesakes > 1 { format!("{name} at {} s", tenths(model.began(origin).since(model.start))) } else { name })
 }
 
 /// The fault, step, client or load that began it.
@@ -91,8 +129,7 @@ pub fn origin_words(report: &Report, harm: &Harm) -> Option<String> {
         let first = &story.notes[story.causes(note).last().unwrap_or(note)];
         return Some(format!("{} {}", first.container, first.text).trim().to_owned());
     }
-    let is_own_origin = harm.kind == HarmKind::FailedStep && matches!(harm.origin, Origin::Step(_));
-    named(&report.model, harm.origin).filter(|_| !is_own_origin)
+    named(&report.model, harm.origin).filter(|_| !harm.is_failure_of(harm.origin))
 }
 
 /// How its origin has led to it.
@@ -115,7 +152,7 @@ fn own_means(report: &Report, harm: &Harm) -> Option<String> {
         | WaitingPodSeconds | LostPods | Restarts | OomKills | Evictions | Preemptions => of_pods(model, harm, entry),
         LeaderlessSeconds => failures::refusal(model, entry?),
         SlowSeconds | MissedRuns | LateRuns | LeaderChanges | FullSeconds | PendingPods | WantedPods | Nodes
-        | Dollars | StepSeconds => None,
+        | Dollars | StepSeconds | DeletedPods | NeedlessPods => None,
     }
 }
 
@@ -179,7 +216,19 @@ fn starvation(model: &Model, entry: &Entry) -> Option<String> {
         .into_iter()
         .chain(chain(model.record, entry))
         .find(|cause| matches!(cause.fact.what, What::Starved { .. }))?;
-    Some(story::sentence(model.record, starved))
+    let sentence = story::sentence(model.record, starved);
+    let What::Starved { by, .. } = &starved.fact.what else { return Some(sentence) };
+    let largest = model.record.ending.largest_pods.iter().find(|it| it.at == starved.at && it.beside == *by);
+    Some(match largest.filter(|largest| largest.pod != *by) {
+        Some(largest) => {
+            format!(
+                "{sentence}, while {} held most of it ({:.1}Gi)",
+                largest.pod.name(),
+                largest.bytes as f64 / f64::from(1 << 30)
+            )
+        }
+        None => sentence,
+    })
 }
 
 fn of_up(up: &UpResult) -> Option<String> {

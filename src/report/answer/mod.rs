@@ -3,6 +3,7 @@
 mod cause;
 pub(crate) mod words;
 
+pub(crate) use cause::because;
 pub use cause::{cause, origin_words};
 pub use clustersim_analysis::harms::{Answer, Doubt, Harm, Scope, Verdict};
 pub use words::{details, headline, sentence};

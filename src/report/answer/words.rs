@@ -1,9 +1,13 @@
 //! The sentences of an answer.
 
+use clustersim_analysis::causes::evidence::Evidence;
+use clustersim_analysis::metrics::{HarmKind, Unit};
 use clustersim_base::words::{count, grouped, some_of};
-use clustersim_simulator::engine::record::advice::{Amount, HarmKind};
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::record::advice::Amount;
 use serde_json::{Value, json};
 
+use super::cause::with_partners;
 use super::{Answer, Doubt, Harm, Verdict, cause, origin_words};
 use crate::Report;
 use crate::model::path_name;
@@ -56,10 +60,12 @@ pub fn details(report: &Report, answer: &Answer) -> Vec<String> {
         let origin = origin_words(report, harm)
             .filter(|_| harm.origin != Origin::Behaviour)
             .filter(|origin| first.is_none_or(|it| origin_words(report, it).as_ref() != Some(origin)));
+        let origin = origin.map(|origin| with_partners(report, harm, origin));
+        let doubt = if harm.evidence == Evidence::Probable { "probably " } else { "" };
         lines.push(format!(
             "Also: {}{}",
             sentence(report, harm),
-            origin.map(|it| format!(" ({it})")).unwrap_or_default()
+            origin.map(|it| format!(" ({doubt}{it})")).unwrap_or_default()
         ));
     }
     if answer.harms.is_empty() {
@@ -78,6 +84,8 @@ fn is_repetition(answer: &Answer, harm: &Harm) -> bool {
     let is_outage = |other: &Harm| {
         other.kind == HarmKind::SecondsWithoutPods
             && other.subject == harm.subject
+            && other.measure.from <= harm.measure.until
+            && harm.measure.from <= other.measure.until
             && Some(2.0 * other.measure.amount.value) >= harm.seconds()
     };
     harm.kind == HarmKind::MissingPodSeconds && answer.harms.iter().any(is_outage)
@@ -89,13 +97,20 @@ pub(crate) fn json(report: &Report, answer: &Answer) -> Value {
     let round = |number: f64| (number * 1e3).round() / 1e3;
     let harm = |harm: &Harm| {
         json!({
-            "kind": harm.kind,
+            "kind": harm.kind.name(),
             "subject": harm.subject,
             "value": round(harm.measure.amount.value),
             "from": harm.measure.from.map(|from| round(from.since(model.start).as_secs_f64())),
             "seconds": harm.seconds().map(round),
             "lasts": harm.measure.lasts,
+            "periods": harm.measure.periods.len().max(1),
             "origin": origin_words(report, harm),
+            "evidence": match harm.evidence {
+                Evidence::Recorded => "recorded",
+                Evidence::Probable => "probable",
+                Evidence::Measured { .. } => "measured",
+                Evidence::ByItself => "byItself",
+            },
             "text": sentence(report, harm),
             "cause": cause(report, answer, harm),
         })
@@ -106,9 +121,31 @@ pub(crate) fn json(report: &Report, answer: &Answer) -> Value {
 }
 
 pub fn sentence(report: &Report, harm: &Harm) -> String {
+    let mut whole = sentence_of_sum(report, harm);
+    if let Some(from) = harm.measure.from.filter(|_| harm.is_one_of_several) {
+        whole = format!("{whole}, beginning at {} s", from.since(report.model.start).as_secs());
+    }
+    match harm.measure.longest_period().filter(|_| !harm.measure.is_stray) {
+        Some(longest) => format!("{whole}, in {} periods of up to {}", harm.measure.periods.len(), time(longest)),
+        None => whole,
+    }
+}
+
+fn sentence_of_sum(report: &Report, harm: &Harm) -> String {
     let Harm { kind, subject, measure, .. } = harm;
     let end = if measure.lasts { ", until the end" } else { "" };
     let plain = words(*kind, subject, measure.amount).0;
+    if let (HarmKind::NeedlessPods, Some((usual, peak))) = (kind, measure.pods) {
+        return format!(
+            "the autoscaler took {subject} from {usual} to {peak} pods during a roll-out, without more load"
+        );
+    }
+    let is_removal = |fact: usize| {
+        matches!(report.model.record.facts[fact].fact.what, What::Removed { .. } | What::DeletionMarked { .. })
+    };
+    if *kind == HarmKind::DeletedPods && !measure.fact.is_some_and(is_removal) {
+        return format!("{subject} was scaled to 0 from {}", count(measure.amount.value as usize, "ready pod"));
+    }
     let Some(length) = harm.seconds().map(time) else {
         let example = if subject.is_empty() { measure.object.as_ref() } else { None };
         return example.map_or(plain.clone(), |pod| format!("{plain}, such as {}", path_name(pod)));
@@ -194,6 +231,11 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
         }
         FailedStep => (format!("the step \"{of}\" failed or did not end"), format!("the step \"{of}\" succeeds")),
         FailedExpectation => (format!("the expectation \"{of}\" failed"), format!("the expectation \"{of}\" holds")),
+        DeletedPods => (format!("{of} was deleted with {}", some("ready pod")), format!("deleted pods of {of}")),
+        NeedlessPods => (
+            format!("the autoscaler of {of} added {} during a roll-out, without more load", some("pod")),
+            format!("needless pods of {of}"),
+        ),
         PendingPods => (n, "Pending pods at the end".to_owned()),
         WantedPods => (n, format!("the most pods that {of} wants")),
         Nodes => (n, "the most nodes".to_owned()),
@@ -203,15 +245,13 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
 }
 
 pub(crate) fn figure(kind: HarmKind, Amount { value, seconds }: Amount) -> String {
-    use HarmKind::*;
-    match (kind, seconds) {
-        (MissingPodSeconds, Some(seconds)) if value >= seconds + 1.0 => {
+    match (kind.row().unit, seconds) {
+        (Unit::PodSeconds, Some(seconds)) if value >= seconds + 1.0 => {
             format!("{} ({} pod-seconds)", time(seconds), whole(value))
         }
-        (Dollars, _) => format!("${value:.3}"),
-        (MissingPodSeconds | SecondsWithoutPods | SlowSeconds | WaitingPodSeconds, _)
-        | (JobSeconds | LeaderlessSeconds | FullSeconds | StepSeconds | StalledSeconds, _) => time(value),
-        _ => whole(value),
+        (Unit::Dollars, _) => format!("${value:.3}"),
+        (Unit::Seconds | Unit::PodSeconds, _) => time(value),
+        (Unit::Milliseconds | Unit::NodeHours | Unit::PerCent | Unit::Count(_), _) => whole(value),
     }
 }
 

@@ -1,8 +1,8 @@
 //! The verdict of a run, the figures beside it, and its summary.
 
+use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::Name;
 use clustersim_base::words::{count, grouped, span};
-use clustersim_simulator::engine::record::advice::HarmKind;
 use clustersim_simulator::engine::record::{Record, UnfinishedStep, Verdict};
 
 use super::FactNumber;

@@ -1,9 +1,12 @@
 //! The words for what `sim run --advise` has found: a part of the summary, and of the page.
 
 use crate::answer::words::{figure, words};
+use clustersim_analysis::Model;
+use clustersim_analysis::causes::total_loss::{Part, lost_parts};
+use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::text::{printable, quoted};
 use clustersim_base::words::{at_most, count};
-use clustersim_simulator::engine::record::advice::{Advice, Difference, HarmKind, Helpful};
+use clustersim_simulator::engine::record::advice::{Advice, Difference, Helpful};
 
 /// The most differences of each sort below a remedy.
 const FEW: usize = 4;
@@ -11,7 +14,7 @@ const FEW: usize = 4;
 pub(crate) const MANAGED: &str = "This is a setting of the control plane, which managed clusters rarely offer.";
 
 /// The part of the summary.
-pub(crate) fn text(advice: &Advice) -> String {
+pub(crate) fn text(advice: &Advice, model: &Model) -> String {
     let mut lines = vec![tried(advice)];
     for remedy in &advice.remedies {
         lines.extend([String::new(), format!("  {}", remedy.change)]);
@@ -25,15 +28,27 @@ pub(crate) fn text(advice: &Advice) -> String {
         lines.extend(remedy.patch.lines().map(|line| format!("    | {line}")));
         lines.push(format!("    {}", flags(remedy)));
     }
-    let wants_more = advice.remedies.iter().flat_map(|it| &it.worse).any(|it| it.kind == HarmKind::WantedPods);
+    let wants_more = advice.remedies.iter().flat_map(|it| &it.worse).any(|it| it.kind == HarmKind::WantedPods.name());
     let of_pods = wants_more.then(|| "Pods beyond the original number don't count as lacking.".to_owned());
     let of_budget = (advice.untried > 0).then(|| {
         let (budget, untried) = (count(advice.budget, "run"), count(advice.untried, "more change"));
         format!("The budget of {budget} left no room for {untried}: --advise-runs N sets another.")
     });
-    let notes = Vec::from_iter(of_pods.into_iter().chain(of_budget));
+    let lost = if advice.harms.is_empty() { Vec::new() } else { lost_parts(model) };
+    let notes = Vec::from_iter(lost.first().copied().map(of_total_loss).into_iter().chain(of_pods).chain(of_budget));
     lines.extend((!notes.is_empty()).then(String::new).into_iter().chain(notes));
     lines.iter().map(|line| printable(line).into_owned() + "\n").collect()
+}
+
+fn of_total_loss(part: Part) -> String {
+    let replicas = match part {
+        Part::Nodes => "nodes",
+        Part::Etcd => "members of etcd",
+        Part::ApiServers => "API servers",
+        Part::ControllerManagers => "controller managers",
+        Part::Schedulers => "schedulers",
+    };
+    format!("A fault hit all {replicas}. More of them help only outside of what failed, so none were added.")
 }
 
 /// The line below the verdict of a page. `None` if nothing was harmed.
@@ -65,7 +80,9 @@ pub(crate) fn tried(advice: &Advice) -> String {
     match advice.remedies.len() {
         0 if advice.harms.is_empty() => "No harm found, so no change was tried.".to_owned(),
         0 if advice.tried + advice.untried == 0 => "Nothing helped: no known setting bears on this harm.".to_owned(),
-        0 => format!("{tried}. Nothing helped: no change reduces the harm with {seeds}."),
+        0 => format!(
+            "{tried}. Nothing helped: no change reduces the harm with {seeds} and in a longer run, without new harm."
+        ),
         1 => format!("{tried}. This one helps with {seeds}{except}:"),
         _ => format!("{tried}. These help most, with {seeds}{except}:"),
     }
@@ -73,9 +90,12 @@ pub(crate) fn tried(advice: &Advice) -> String {
 
 /// `failed requests to default/web: 161 -> 61`
 pub(crate) fn difference(it: &Difference, advice: &Advice) -> String {
-    let (sentence, label) = words(it.kind, &it.subject, it.after);
+    let Some(kind) = HarmKind::named(&it.kind) else {
+        return format!("{} of {}: {} -> {}", it.kind.0, it.subject, it.before.value, it.after.value);
+    };
+    let (sentence, label) = words(kind, &it.subject, it.after);
     let seed = if advice.seeds.first() == Some(&it.seed) { String::new() } else { format!(" (seed {})", it.seed) };
-    match it.kind {
+    match kind {
         HarmKind::UnfinishedRollout | HarmKind::FailedStep | HarmKind::FailedExpectation => {
             format!("{}{seed}", if it.after.value < it.before.value { label } else { sentence })
         }

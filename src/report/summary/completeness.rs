@@ -5,7 +5,6 @@ use std::cmp::Reverse;
 
 use clustersim_base::words::count;
 use clustersim_base::{Order, Time};
-use clustersim_objects::Kind;
 
 use super::line::Line;
 use crate::Report;
@@ -37,7 +36,7 @@ fn is_complete(step: &Replicas) -> bool {
 /// A DaemonSet grows while nodes join, so the first of its largest complete states counts.
 fn first_complete(workload: &Workload) -> Option<Replicas> {
     let mut complete = workload.steps.iter().copied().filter(is_complete);
-    match workload.key.kind() == Kind::DaemonSet {
+    match workload.key.kind().has_pod_per_node() {
         true => complete.min_by_key(|step| Reverse(step.wanted)),
         false => complete.next(),
     }

@@ -110,7 +110,7 @@ fn first_of(report: &Report, is_meant: &dyn Fn(&Scaling) -> bool) -> Option<Line
 /// been placed on a node that an autoscaler had just added.
 fn lost_race(report: &Report, fleet: &Fleet) -> Option<Line> {
     let model = &report.model;
-    let of_daemon_set = |pod: &Pod| pod.workload.is_some_and(|at| model.workloads[at].key.kind() == Kind::DaemonSet);
+    let of_daemon_set = |pod: &Pod| pod.workload.is_some_and(|at| model.workloads[at].key.kind().has_pod_per_node());
     let waiting = model.pods.iter().filter(|pod| pod.bound.is_none() && pod.deleted.is_none() && of_daemon_set(pod));
     let is_refused = |pod: &&Pod| {
         let mut own =

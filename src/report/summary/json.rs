@@ -4,6 +4,7 @@
 use std::io;
 use std::path::Path;
 
+use clustersim_analysis::metrics::{Readings, figures};
 use clustersim_base::{Duration, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::What;
@@ -57,6 +58,8 @@ struct Summary<'r> {
     /// The settings that decided about a harm; only if there are any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     settings: Vec<Value>,
+    /// The value of each figure, by its name in sweeps and baselines. `null` if it did not happen.
+    metrics: SortedMap<String, Option<f64>>,
     counts: Counts,
     /// `null` if the scenario has no etcd clients.
     clients: Option<ClientFigures>,
@@ -247,6 +250,7 @@ pub fn json(report: &Report) -> String {
         assumptions: record.assumptions.iter().map(|assumption| assumption.as_str()).collect(),
         warnings: super::boot_warnings(record).collect(),
         settings: report.answer().settings.iter().map(|setting| crate::deciding::json(record, setting)).collect(),
+        metrics: metrics(report),
         counts: Counts {
             events: record.counts.events,
             messages: record.counts.messages,
@@ -277,6 +281,12 @@ fn steps<'r>(steps: &'r [record::UnfinishedStep], instant: &impl Fn(Time) -> f64
         may_fail: step.may_fail,
     };
     steps.iter().map(step).collect()
+}
+
+fn metrics(report: &Report) -> SortedMap<String, Option<f64>> {
+    let readings = Readings::new(report);
+    let value = |millionths: u64| millionths as f64 / 1e6;
+    figures(&[&readings]).iter().map(|figure| (figure.name(), figure.value_in(&readings).map(value))).collect()
 }
 
 fn times_of_steps<'r>(record: &'r record::Record, instant: &impl Fn(Time) -> f64) -> Vec<Step<'r>> {

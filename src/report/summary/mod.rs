@@ -103,7 +103,7 @@ pub fn body(report: &Report, colours: bool, verbose: bool) -> String {
     for assumption in &record.assumptions {
         text.push_str(&format!("  {} {}\n", paint.with(YELLOW, "?"), printable(assumption)));
     }
-    text.extend(record.advice.iter().map(|found| format!("\n{}", advice::text(found))));
+    text.extend(record.advice.iter().map(|found| format!("\n{}", advice::text(found, model))));
     text.push('\n');
     if report.has_cluster() {
         text.push_str(&format!(

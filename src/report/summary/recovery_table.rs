@@ -43,7 +43,7 @@ pub(crate) fn text(report: &Report, paint: &Paint) -> String {
         "evicted",
         "replaced",
         "ready again",
-        "missing pod-seconds",
+        "unavailable pod-seconds",
         "without pods",
         "failed requests",
     ];

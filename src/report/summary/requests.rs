@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::words::{count, grouped, tenths};
 use clustersim_base::{Duration, Order, Time};
 
@@ -55,6 +56,10 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
         let mut causes: Vec<(String, Failures)> = Vec::new();
         for row in losses.iter() {
             let Some(failed) = row.requests.filter(|failed| failed.service == service) else { continue };
+            if let Some(harm) = report.corrected(HarmKind::FailedRequests, &name, row.origin) {
+                causes.push((crate::answer::because(report, harm), failed));
+                continue;
+            }
             let reasons = failures::reasons(model, row.origin, failed).into_iter();
             causes.extend(reasons.map(|(why, failed)| (origin(model, row.origin, why, &failed), failed)));
         }

@@ -1,6 +1,7 @@
-//! The lines of the summary about roll-outs that were not finished when the run ended, or when
-//! another one replaced them.
+//! The lines of the summary about roll-outs: how long they took, or why they were not finished when
+//! the run ended, or when another one replaced them.
 
+use clustersim_analysis::metrics::rollouts;
 use clustersim_base::words::{some_of, tenths};
 use clustersim_base::{SortedMap, SortedSet, Time};
 use clustersim_objects::{Change, Deployment, Key, Kind};
@@ -42,9 +43,24 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
             lines.push(Line::about_the_end(text));
         }
     }
+    add_finished(&report.model, lines);
     add_replaced(&report.model, lines);
     for (set, at, what) in at_once(record, Time::NEVER) {
         lines.push(Line { at: Some(at), text: format!("{}: {what}", path_name(set)), grave: true });
+    }
+}
+
+/// Adds a line for each finished roll-out, unless there are many. `summary.json` has all.
+fn add_finished(model: &Model, lines: &mut Vec<Line>) {
+    let all = rollouts(model);
+    for rollout in all.iter().filter(|_| all.len() <= FEW + 1) {
+        let Some(finished) = rollout.finished else { continue };
+        let (name, took) = (path_name(rollout.workload), tenths(finished.since(rollout.began)));
+        lines.push(Line {
+            at: Some(finished),
+            text: format!("roll-out of {name} finished after {took} s"),
+            grave: false,
+        });
     }
 }
 

@@ -1,9 +1,12 @@
 //! The lines of the summary about times in which the control plane did not act: a component had no
 //! leader, or the database of etcd was full.
 
+use clustersim_analysis::harms::{CONTROLLER_MANAGER, SCHEDULER};
+use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::words::tenths;
 use clustersim_base::{Duration, Time};
-use clustersim_simulator::engine::record::{Role, Sample};
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::record::{Record, Role, Sample};
 
 use super::line::Line;
 use crate::Report;
@@ -19,8 +22,8 @@ const LONG_FOR_LEASE: Duration = Duration::from_secs(30);
 struct Span<'r> {
     since: Time,
     end: Option<Time>,
-    /// The last sample before it, and the first one in it.
-    samples: [&'r Sample; 2],
+    /// The first sample in it.
+    first: &'r Sample,
 }
 
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
@@ -44,7 +47,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
             1 => when(longest),
             times => format!("{times} times, the longest {}", when(longest)),
         };
-        lines.push(Line::about_the_end(format!("etcd had no leader {times}{}", lost_members(longest.samples))));
+        lines.push(Line::about_the_end(format!("etcd had no leader {times}{}", lost_members(model.record, longest))));
     }
     // The scheduler matters only while a controller manager creates pods.
     let mut told = Time::ZERO..Time::ZERO;
@@ -57,7 +60,12 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
             .max_by_key(|(lasted, it)| (it.until.is_none(), *lasted));
         let Some((_, worst)) = worst else { continue };
         told = worst.from..worst.until.unwrap_or(Time::NEVER);
-        lines.push(Line { at: None, text: worst.words, grave: worst.until.is_none() });
+        let subject = if led == Led::Scheduler { SCHEDULER } else { CONTROLLER_MANAGER };
+        let corrected = report.corrected(HarmKind::LeaderlessSeconds, subject, model.origin(worst.fact));
+        let text = corrected.map_or(worst.words, |harm| {
+            format!("{}, {}", worst.what, crate::answer::because(report, harm)).trim_end_matches(", ").to_owned()
+        });
+        lines.push(Line { at: None, text, grave: worst.until.is_none() });
     }
     let has_space = |sample: &Sample| !sample.etcd.iter().any(|member| member.no_space);
     if let Some(full) = spans(samples, has_space).first() {
@@ -65,11 +73,22 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     }
 }
 
-/// `: 2 of 3 members were down`. Spare members that never ran don't count.
-fn lost_members([before, after]: [&Sample; 2]) -> String {
-    let ran = before.etcd.iter().zip(&after.etcd).filter(|(before, _)| before.role != Role::Down);
-    let all = ran.clone().count();
-    match ran.filter(|(_, after)| after.role == Role::Down).count() {
+/// `: 2 of 3 members were down`. Spare members that never ran, and removed ones, don't count.
+fn lost_members(record: &Record, span: &Span) -> String {
+    let earlier = &record.samples[..record.samples.partition_point(|sample| sample.at < span.since)];
+    let has_run = |member: usize| earlier.iter().any(|it| it.etcd.get(member).is_some_and(|it| it.role != Role::Down));
+    let facts = &record.facts[..record.facts.partition_point(|entry| entry.at < span.since)];
+    let voters = facts.iter().rev().find_map(|entry| match &entry.fact.what {
+        What::Membership { voters, .. } => Some(voters),
+        _ => None,
+    });
+    let votes = |member: usize| match voters {
+        Some(voters) => voters.iter().any(|voter| usize::from(voter.0) == member + 1),
+        None => has_run(member),
+    };
+    let members = span.first.etcd.iter().enumerate().filter(|(member, _)| votes(*member));
+    let all = members.clone().count();
+    match members.filter(|(_, member)| member.role == Role::Down).count() {
         0 => String::new(),
         1 => format!(": 1 of {all} members was down"),
         down => format!(": {down} of {all} members were down"),
@@ -82,7 +101,7 @@ fn spans(samples: &[Sample], is_good: impl Fn(&Sample) -> bool) -> Vec<Span<'_>>
     for pair in samples.windows(2) {
         let (before, sample) = (&pair[0], &pair[1]);
         match (is_good(before), is_good(sample)) {
-            (true, false) => spans.push(Span { since: sample.at, end: None, samples: [before, sample] }),
+            (true, false) => spans.push(Span { since: sample.at, end: None, first: sample }),
             (false, true) => spans.last_mut().into_iter().for_each(|span| span.end = Some(sample.at)),
             _ => {}
         }

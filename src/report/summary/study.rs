@@ -1,5 +1,6 @@
 //! The summary of a run that simulates only the scheduler, and its figures in `summary.json`.
 
+use clustersim_analysis::metrics::shown_loads;
 use clustersim_base::words::{count, grouped};
 use clustersim_simulator::engine::record::{Column, Results};
 use serde::Serialize;
@@ -53,14 +54,6 @@ pub fn figures(results: &Results) -> Figures<'_> {
 
 fn placed(results: &Results) -> usize {
     results.placements.iter().filter(|placement| placement.node.is_some()).count()
-}
-
-/// The loads that the terminal shows, in per cent: every ten from 50 on, 85, 95 and the last one.
-pub fn shown_loads(columns: usize) -> Vec<usize> {
-    let last = columns.saturating_sub(1);
-    let mut loads: Vec<usize> = (50..last).filter(|percent| percent % 10 == 0 || [85, 95].contains(percent)).collect();
-    loads.push(last);
-    loads
 }
 
 /// Hundredths of a per cent as `95.30`, or `-` if there is no value.

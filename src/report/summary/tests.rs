@@ -5,7 +5,7 @@ use clustersim_objects::{Change, Key, Kind, Phase};
 use clustersim_protocol::wire::container::RuntimeError;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Detail, Eviction, PullError, StepRole};
-use clustersim_simulator::engine::record::{Role, UnfinishedRollout, WaitingPods};
+use clustersim_simulator::engine::record::{Record, Role, UnfinishedRollout, WaitingPods};
 
 use crate::synthetic::{Story, at, etcd_samples};
 use crate::*;

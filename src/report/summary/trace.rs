@@ -1,8 +1,9 @@
 //! The lines of the summary about the pods of a trace, which belong to no workload.
 
+use clustersim_analysis::metrics::{BatchPods, Unit};
+use clustersim_base::Duration;
 use clustersim_base::ranks::percentile;
 use clustersim_base::words::grouped;
-use clustersim_base::{Duration, Order};
 
 use crate::model::Model;
 
@@ -11,19 +12,16 @@ const FEWEST: usize = 100;
 
 /// How many pods got a node, and how long they waited for it. Empty without a trace.
 pub(crate) fn text(model: &Model) -> String {
-    let pods = || model.pods.iter().filter(|pod| pod.workload.is_none() && pod.created > model.start);
-    let arrived = pods().count();
-    if arrived < FEWEST {
+    let bare_pods = model.pods.iter().filter(|pod| pod.workload.is_none() && pod.created > model.start);
+    let Some(pods) = (bare_pods.count() >= FEWEST).then(|| BatchPods::of(model)).flatten() else {
         return String::new();
-    }
-    let mut waits: Vec<Duration> = pods().filter_map(|pod| Some(pod.bound?.0.since(pod.created))).collect();
-    waits.order();
-    let ended = pods().filter(|pod| pod.phase.is_terminal()).count();
-    let [arrived, bound, ended] = [arrived, waits.len(), ended].map(|pods| grouped(pods as u64));
-    let mut text = format!("  {arrived} pods without a controller arrived, {bound} got a node, {ended} ended\n");
-    if !waits.is_empty() {
-        let [median, p99, most] = [50, 99, 100].map(|rank| percentile(&waits, rank).as_secs_f64());
-        text += &format!("  wait of those with a node: median {median:.2} s, p99 {p99:.2} s, longest {most:.2} s\n");
-    }
-    text
+    };
+    let shown = |time: Duration| Unit::Seconds.shown(time.nanos() / 1_000);
+    let [arrived, bound, ended] = [pods.waits.len(), pods.bound, pods.ended].map(|pods| grouped(pods as u64));
+    let makespan = pods.makespan().map(|time| format!(" within {} s", shown(time))).unwrap_or_default();
+    let [mean, p95, most] = [pods.mean_wait(), percentile(&pods.waits, 95), percentile(&pods.waits, 100)].map(shown);
+    format!(
+        "  {arrived} batch pods arrived, {bound} got a node, {ended} ended{makespan}\n  \
+         wait for a node: mean {mean} s, p95 {p95} s, longest {most} s\n"
+    )
 }

@@ -19,15 +19,18 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
 
 use super::facts::Facts;
-use super::figures::{self, Figure};
+use super::figures::{self, Coverage, Figure};
 
 /// Replaces the digest in `NAME.json`. Only figures, expectations and invariants are compared then.
 pub const IGNORE: &str = "ignore";
 /// The tolerances of a new baseline that ignores the digest, by the names of figures: differences
 /// that another version of the program may cause in any run, as JSON.
-const CALM: [(&str, &str); 5] = [
+const CALM: [(&str, &str); 8] = [
+    ("*.latency_*", "\"25%\""),
     ("*_after", "1"),
+    ("*_utilisation", "1"),
     ("*_seconds", "5"),
+    ("all.*", "0"),
     ("counts.facts", "\"10%\""),
     ("counts.revisions", "\"10%\""),
     ("traffic.*", "\"5%\""),
@@ -57,6 +60,9 @@ pub struct Baseline {
     /// Whether `figures` includes the recovery from steps.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub with_steps: bool,
+    /// Whether `figures` includes all other metrics too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub with_metrics: bool,
     /// The tolerance of figures, by name: `2.5` in the figure's unit, or `"5%"`. `*` in a name
     /// matches any text, and the longest matching name applies. May be edited, and is kept when the
     /// baseline is recorded again.
@@ -100,24 +106,24 @@ impl Baseline {
             held: verdict.reached.then_some(verdict.held),
         };
         let ignored = !with_digest && before.is_none_or(Baseline::ignores_digest);
-        let figures: SortedMap<String, Option<Number>> = figures::figures(record, ignored)
+        let coverage = if ignored { Coverage::All } else { Coverage::Faults };
+        let figures: SortedMap<String, Option<Number>> = figures::figures(record, coverage)
             .into_iter()
             .map(|figure| (figure.name, figure.value.map(number)))
             .collect();
-        let calm = || {
-            let is_used = |pattern: &str| ignored && figures.keys().any(|name| fits(pattern, name));
-            let used = CALM.into_iter().filter(|(pattern, _)| is_used(pattern));
-            used.map(|(pattern, tolerance)| {
-                (pattern.to_owned(), serde_json::from_str(tolerance).expect("the tolerances are JSON"))
-            })
-            .collect()
+        let is_used = |pattern: &str| figures.keys().any(|name| fits(pattern, name));
+        let mut tolerance = SortedMap::new();
+        // The figures that a baseline gets for the first time need their tolerances too.
+        let is_new = |pattern: &str| {
+            let only_new = figures.keys().filter(|name| fits(pattern, name)).all(|name| figures::needs_tolerance(name));
+            before.is_none_or(|before| !before.with_metrics && only_new)
         };
+        for (pattern, calm) in CALM.into_iter().filter(|(pattern, _)| ignored && is_new(pattern)) {
+            tolerance.insert(pattern.to_owned(), serde_json::from_str(calm).expect("the tolerances are JSON"));
+        }
+        tolerance.extend(before.into_iter().flat_map(|before| before.tolerance.clone()));
         // Figures may have gone with a part of the scenario.
-        let kept = |before: &Baseline| {
-            let is_used = |pattern: &str| figures.keys().any(|name| fits(pattern, name));
-            let used = before.tolerance.iter().filter(|(pattern, _)| is_used(pattern));
-            used.map(|(pattern, value)| (pattern.clone(), value.clone())).collect()
-        };
+        tolerance.retain(|pattern, _| is_used(pattern));
         Baseline {
             format: 1,
             name: record.scenario.name.to_string(),
@@ -126,10 +132,19 @@ impl Baseline {
             digest: if ignored { IGNORE.to_owned() } else { record.digest.to_string() },
             expectations: record.expectations.iter().map(held).collect(),
             violations: record.violations.iter().map(|violation| violation.to_string()).collect(),
-            tolerance: before.map_or_else(calm, kept),
+            tolerance,
             figures,
             with_steps: ignored,
+            with_metrics: ignored,
             checkpoints: if ignored { Checkpoints::default() } else { Checkpoints::from_record(record, None) },
+        }
+    }
+
+    pub fn coverage(&self) -> Coverage {
+        match (self.with_metrics, self.with_steps) {
+            (true, _) => Coverage::All,
+            (false, true) => Coverage::Steps,
+            (false, false) => Coverage::Faults,
         }
     }
 
@@ -330,16 +345,21 @@ pub struct ChangedFigure {
 pub fn changed(baseline: &Baseline, figures: &[Figure]) -> Vec<ChangedFigure> {
     let row = |name: &str, was: Option<i64>, is: Option<i64>, unit: &'static str, known: bool| {
         let tolerance = baseline.tolerance(name);
-        ChangedFigure { name: name.to_owned(), was, is, unit, tolerance, tolerated: known && tolerance.allows(was, is) }
+        let is_named = baseline.tolerance.keys().any(|pattern| fits(pattern, name));
+        let tolerated = (known && tolerance.allows(was, is)) || (figures::needs_tolerance(name) && !is_named);
+        ChangedFigure { name: name.to_owned(), was, is, unit, tolerance, tolerated }
     };
     let mut rows: Vec<ChangedFigure> = figures
         .iter()
-        .map(|figure| (figure, baseline.figure(&figure.name)))
+        .map(|figure| (figure, baseline.figure(&figure.name).or_else(|| figures::if_absent(&figure.name))))
         .filter(|(figure, was)| *was != Some(figure.value))
-        .map(|(figure, was)| row(&figure.name, was.flatten(), figure.value, figure.unit, was.is_some()))
+        .map(|(figure, was)| row(&figure.name, was.flatten(), figure.value, figure.metric.unit().name(), was.is_some()))
         .collect();
     let gone = baseline.figures.keys().filter(|name| figures.iter().all(|figure| figure.name != **name));
-    rows.extend(gone.map(|name| row(name, baseline.figure(name).flatten(), None, "", false)));
+    for name in gone {
+        let (was, is) = (baseline.figure(name), figures::if_absent(name));
+        rows.extend((was != is).then(|| row(name, was.flatten(), is.flatten(), "", is.is_some())));
+    }
     rows
 }
 

@@ -243,7 +243,7 @@ fn check(case: &Case, record: &Record, baselines: &Path) -> Check {
     let other_scenario = baseline.scenario != case.content && baseline.scenario != case.old_content;
     let mut changes = BaselineChanges {
         other_scenario,
-        figures: changed(baseline, &figures::figures(record, baseline.with_steps)),
+        figures: changed(baseline, &figures::figures(record, baseline.coverage())),
         expectations: expectations(baseline, &now.expectations, other_scenario, record),
         violations: now
             .violations

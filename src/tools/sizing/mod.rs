@@ -30,7 +30,7 @@ use clustersim_objects::Key;
 use clustersim_scenario::Source;
 use clustersim_scenario::loss::Lose;
 pub use groups::{Group, Groups};
-pub use remedy::Fix;
+pub use remedy::Candidate;
 pub use trial::Trial;
 
 use crate::sweep::plan::Seeds;
@@ -169,12 +169,12 @@ struct Trials<'a, 's> {
 
 impl Trials<'_, '_> {
     /// Simulates a trial with all seeds, and returns its index.
-    fn try_with(&mut self, added: &[u64], fixes: &[Fix]) -> Loads<usize> {
+    fn try_with(&mut self, added: &[u64], fixes: &[Candidate]) -> Loads<usize> {
         self.try_seeds(added, fixes, None)
     }
 
     /// With `excused`, simulates only until it is known whether the other workloads fit.
-    fn try_seeds(&mut self, added: &[u64], fixes: &[Fix], excused: Option<&SortedSet<Key>>) -> Loads<usize> {
+    fn try_seeds(&mut self, added: &[u64], fixes: &[Candidate], excused: Option<&SortedSet<Key>>) -> Loads<usize> {
         let known = self.trials.iter().position(|trial| trial.added == added && trial.fixes == fixes);
         if let Some(known) = known {
             self.search.simulate(&mut self.trials[known], excused)?;
@@ -204,7 +204,7 @@ impl Trials<'_, '_> {
     }
 
     /// Simulates a trial with `more` nodes in all. Those beyond `added` go to the main group.
-    fn try_more(&mut self, more: u64, fixes: &[Fix]) -> Loads<usize> {
+    fn try_more(&mut self, more: u64, fixes: &[Candidate]) -> Loads<usize> {
         let mut added = self.added.clone();
         added[main_group(&self.added)] += more - self.added.iter().sum::<u64>();
         self.try_with(&added, fixes)
@@ -327,7 +327,7 @@ impl Trials<'_, '_> {
                 if self.trials[best].holds() {
                     break;
                 }
-                let mut fixes: Vec<Fix> = kept.clone();
+                let mut fixes: Vec<Candidate> = kept.clone();
                 fixes.retain(|other| discriminant(&other.remedy) != discriminant(&fix.remedy));
                 fixes.push(fix);
                 // Some changes are not possible, for example if a step applies the object.

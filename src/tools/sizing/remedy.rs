@@ -2,17 +2,19 @@
 //! with each of them.
 
 use clustersim_base::SortedSet;
-use clustersim_objects::{Container, Kind, Object, Reference};
+use clustersim_objects::{Kind, Object, Reference};
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::remedy::Remedy;
-use clustersim_whatif::advice::{self, SLEEP};
+use clustersim_whatif::advice::SLEEP;
+use clustersim_whatif::advice::fix::Fix;
+use clustersim_whatif::advice::safety::{self, Review};
 use clustersim_whatif::covers;
 
 use super::Trial;
 
-/// One kind of [`Remedy`], for all workloads that may need it.
+/// One row of the table of remedies, for all workloads that may need it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Fix {
+pub struct Candidate {
     /// The remedy for the first of the workloads.
     pub remedy: Remedy,
     /// `preStop.sleep of 5 s in deployment/web`
@@ -24,29 +26,36 @@ pub struct Fix {
 }
 
 /// The fixes that may help against the failures of a trial, in the order to try them.
-pub fn candidates(plan: &Plan, trial: &Trial) -> Vec<Fix> {
+pub fn candidates(plan: &Plan, trial: &Trial) -> Vec<Candidate> {
     let mut seen = SortedSet::new();
     let objects: Vec<&Object> = plan.manifests().filter(|object| seen.insert(object.key())).collect();
-    let fix = |what: &str, why, selecting: &dyn Fn(&Object) -> bool, remedy: &dyn Fn(&Object) -> Option<Remedy>| {
-        let selecting: Vec<&Object> = objects.iter().copied().filter(|object| selecting(object)).collect();
-        let (mut first, mut names, mut sets) = (None, Vec::new(), Vec::new());
-        for workload in objects.iter().filter(|object| selecting.iter().any(|other| covers(other, object))) {
-            let (name, Some(remedy)) = (Reference::to(&workload.key()), remedy(workload)) else { continue };
-            let settings = advice::settings(&remedy, workload).into_iter();
-            sets.extend(settings.map(|edit| format!("workload[{name}].{}={}", edit.path.as_str(), edit.value)));
-            names.push(name);
-            first.get_or_insert(remedy);
-        }
-        Some(Fix { remedy: first?, what: format!("{what} {}", names.join(", ")), why, sets })
-    };
+    let candidate =
+        |what: &str, why, selecting: &dyn Fn(&Object) -> bool, remedy: &dyn Fn(&Object) -> Option<Remedy>| {
+            let selecting: Vec<&Object> = objects.iter().copied().filter(|object| selecting(object)).collect();
+            let (mut first, mut names, mut sets) = (None, Vec::new(), Vec::new());
+            for workload in objects.iter().filter(|object| selecting.iter().any(|other| covers(other, object))) {
+                let (name, Some(remedy)) = (Reference::to(&workload.key()), remedy(workload)) else { continue };
+                let settings = Fix::of(&remedy).map(|fix| fix.edits(workload, Review::Read)).unwrap_or_default();
+                if settings.is_empty() {
+                    continue;
+                }
+                let settings = settings.into_iter();
+                sets.extend(settings.map(|edit| format!("workload[{name}].{}={}", edit.path.as_str(), edit.value)));
+                names.push(name);
+                first.get_or_insert(remedy);
+            }
+            Some(Candidate { remedy: first?, what: format!("{what} {}", names.join(", ")), why, sets })
+        };
     let is_troubled = |object: &Object| object.kind() == Kind::Service && trial.troubled.contains(&object.key());
     let sleeps = [SLEEP, 3 * SLEEP].map(|seconds| {
         let why = "without it, pods end before clients stop sending to them";
-        fix(&format!("preStop.sleep of {seconds} s in"), why, &is_troubled, &|server| longer_sleep(server, seconds))
+        candidate(&format!("preStop.sleep of {seconds} s in"), why, &is_troubled, &|server| {
+            longer_sleep(server, seconds)
+        })
     });
     let blocks = |object: &Object| trial.is_blocked && object.kind() == Kind::PodDisruptionBudget;
     let replica =
-        fix("one more replica of", "without it, the PodDisruptionBudget allows no eviction", &blocks, &|it| {
+        candidate("one more replica of", "without it, the PodDisruptionBudget allows no eviction", &blocks, &|it| {
             it.kind().is_scalable().then(|| Remedy::Scale { workload: it.key(), n: it.pods() + 1 })
         });
     sleeps.into_iter().chain([replica]).flatten().collect()
@@ -54,8 +63,7 @@ pub fn candidates(plan: &Plan, trial: &Trial) -> Vec<Fix> {
 
 /// Lets a workload sleep for `more` seconds longer. `None` if its grace period is too short.
 fn longer_sleep(object: &Object, more: u64) -> Option<Remedy> {
-    let sleep = |server: &Container| server.lifecycle.as_ref()?.pre_stop.as_ref()?.sleep_seconds();
-    let seconds = more + advice::servers(object).filter_map(sleep).max().unwrap_or(0);
+    let seconds = more + safety::sleep_of(object);
     let grace = object.workload()?.template.spec.grace_period_seconds();
     (seconds < grace).then(|| Remedy::PreStopSleep { workload: object.key(), seconds })
 }

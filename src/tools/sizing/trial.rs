@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::loss::{self, Loss};
 use super::waiting;
-use super::{Fix, Loads, Search};
+use super::{Candidate, Loads, Search};
 
 /// Identifies a fault or step with any number of nodes: its planned time, and how many of the
 /// faults or steps from it on have that time.
@@ -33,7 +33,7 @@ pub struct Trial {
     /// The additional nodes of each group.
     pub added: Vec<u64>,
     /// The other changes to the scenario.
-    pub fixes: Vec<Fix>,
+    pub fixes: Vec<Candidate>,
     pub runs: usize,
     /// The most pods that had no node at the end of a run.
     pub waiting: usize,
@@ -120,7 +120,7 @@ impl Trial {
 
 impl Search<'_> {
     /// A trial with these additional nodes and these changes, before its first run.
-    pub(super) fn trial(&self, added: &[u64], fixes: &[Fix]) -> Trial {
+    pub(super) fn trial(&self, added: &[u64], fixes: &[Candidate]) -> Trial {
         let (more, nodes) = (added.iter().sum(), self.groups.all.iter().map(|group| group.nodes).sum::<u64>());
         Trial { more, nodes: nodes + more, added: added.to_vec(), fixes: fixes.to_vec(), ..Trial::default() }
     }

@@ -6,13 +6,11 @@
 //! are made from it alone. So the files don't depend on the number of threads, on the order in
 //! which runs end, or on interruptions. They hold no wall time and no host name.
 //!
-//! A run keeps no record, only its [`Outcome`]: digest, results of expectations, recovery table and
-//! failed requests.
+//! A run keeps no record, only its [`Outcome`]: digest, results of expectations, and metrics.
 //! If the simulator panics, that is an outcome too, and a failed one.
 //!
 //! A [`shard`] is the part of a sweep that one machine simulates.
 
-pub mod figure;
 pub mod outcome;
 pub mod picture;
 pub mod plan;
@@ -28,6 +26,7 @@ pub mod text;
 
 use std::path::Path;
 
+use clustersim_analysis::metrics::{self, Figure};
 use clustersim_report::ReportError;
 use clustersim_report::folder;
 use clustersim_report::tables::study::{allocation, fragmentation};
@@ -47,6 +46,13 @@ pub struct SweepResults<'s> {
 }
 
 impl SweepResults<'_> {
+    /// The figures that at least one run has.
+    pub fn figures(&self) -> Vec<Figure> {
+        let mut figures = metrics::figures(&self.outcomes);
+        figures.retain(|figure| !figure.metric.is_total());
+        figures
+    }
+
     /// The outcomes of one variation.
     pub fn outcomes_of(&self, variation: usize) -> &[Outcome] {
         let seeds = self.sweep.seeds.count as usize;

@@ -1,13 +1,13 @@
 //! `sweep.png`: the distributions of the figures or, with two varied fields, the medians for each
 //! pair of values.
 
+use clustersim_analysis::metrics::{Metric, Source};
 use clustersim_base::Order;
 use clustersim_base::text::shorten;
 use clustersim_base::words::{count, grouped};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::axis::round_up;
 
-use super::figure::{Source, What};
 use super::statistics::ValueDistribution;
 use super::summary::{Statistics, SweepSummary, seconds};
 
@@ -30,18 +30,19 @@ pub fn draw(summary: &SweepSummary) -> Canvas {
 fn shown(summary: &SweepSummary) -> Vec<usize> {
     let Some(first) = summary.variations.first() else { return Vec::new() };
     let figures = first.figures.len();
-    let is_requests = |figure: usize| first.figures[figure].of.what == What::FailedRequests;
+    let is_requests = |figure: usize| first.figures[figure].of.metric == Metric::FailedRequests;
     // The sum for a Service says nothing new if there is only one cause.
     let is_sum_of_one = |figure: usize| {
         let of = &first.figures[figure].of;
-        let same = first.figures.iter().filter(|other| other.of.what == of.what && other.of.workload == of.workload);
+        let same = first.figures.iter().filter(|other| other.of.metric == of.metric && other.of.subject == of.subject);
         is_requests(figure) && of.source == Source::All && same.count() == 2
     };
     let worth = |figure: &usize| {
         let mut all = summary.variations.iter().filter_map(|part| part.figures[*figure].distribution.as_ref());
         all.any(|distribution| distribution.max() > 0)
     };
-    let mut shown: Vec<usize> = (0..figures).filter(worth).filter(|&figure| !is_sum_of_one(figure)).collect();
+    let mut shown: Vec<usize> = (0..figures).filter(worth).collect();
+    shown.retain(|&figure| summary.is_telling(figure) && !is_sum_of_one(figure));
     shown.order_by_key(|&figure| !is_requests(figure));
     shown.truncate(MOST_FIGURES);
     shown
@@ -65,18 +66,16 @@ fn header(canvas: &mut Canvas, summary: &SweepSummary, legend: &[(Swatch, String
 /// `default/web, ready again: seconds after power loss of worker-3 (control plane)`.
 fn caption(figure: &Statistics) -> String {
     let workload = figure.workload.as_ref().map_or_else(String::new, |workload| format!("{}, ", shorten(workload, 40)));
-    let (what, cause) = (figure.of.what, shorten(&figure.fault, 60));
-    match (&figure.of.source, what) {
-        (Source::All, _) if What::OF_FLEET.contains(&what) => {
-            format!("{} in the whole run, in {}", what.words(), what.unit())
-        }
-        (Source::All, _) => format!("{workload}{} (clients)", what.words()),
-        (Source::Start, _) => format!("{workload}{} before the first answer (clients)", what.words()),
-        (Source::Unknown, _) => format!("{workload}{} with no fault or step behind them (clients)", what.words()),
-        (_, What::FailedRequests) => format!("{workload}{} because of {cause} (clients)", what.words()),
-        (_, what) => {
-            let from = if what.is_since_fault() { "after" } else { "because of" };
-            format!("{workload}{}: {} {from} {cause} (control plane)", what.words(), figure.unit)
+    let (metric, cause) = (figure.of.metric, shorten(&figure.fault, 60));
+    match (&figure.of.source, metric) {
+        (Source::All, Metric::FailedRequests) => format!("{workload}{} (clients)", metric.row().label),
+        (Source::All, _) => format!("{workload}{} in the whole run, in {}", metric.row().label, figure.unit),
+        (Source::Start, _) => format!("{workload}{} before the first answer (clients)", metric.row().label),
+        (Source::Unknown, _) => format!("{workload}{} with no fault or step behind them (clients)", metric.row().label),
+        (_, Metric::FailedRequests) => format!("{workload}{} because of {cause} (clients)", metric.row().label),
+        (_, metric) => {
+            let from = if metric.is_since_fault() { "after" } else { "because of" };
+            format!("{workload}{}: {} {from} {cause} (control plane)", metric.row().label, figure.unit)
         }
     }
 }
@@ -128,7 +127,7 @@ fn distributions(summary: &SweepSummary) -> Canvas {
             parts.iter().filter_map(move |part| part.distribution.as_ref().map(end))
         };
         let scale = Scale::new(
-            parts[0].of.what,
+            parts[0].of.metric,
             values(ValueDistribution::min).min().unwrap_or(0),
             values(ValueDistribution::max).max().unwrap_or(0),
         );
@@ -168,7 +167,8 @@ fn draw_lane(canvas: &mut Canvas, scale: &Scale, figure: &Statistics, top: f64, 
     let middle = (top + bottom) / 2.0;
     let right = scale.right + 16.0;
     let Some(distribution) = &figure.distribution else {
-        canvas.text(right, middle, "never happened").size(13.0).colour(palette::SUBTLE).draw();
+        let words = if figure.never > 0 { "never happened" } else { "not affected" };
+        canvas.text(right, middle, words).size(13.0).colour(palette::SUBTLE).draw();
         return;
     };
     if let Some((low, high)) = distribution.median_interval() {
@@ -189,7 +189,7 @@ fn draw_lane(canvas: &mut Canvas, scale: &Scale, figure: &Statistics, top: f64, 
     let (median, p95) = (scale.x(distribution.median()), scale.x(distribution.percentile(95)));
     canvas.rect(median - 1.5, top, median + 1.5, bottom, palette::VERMILLION);
     canvas.dashes(&[(p95, top), (p95, bottom)], palette::TEXT, 1.5);
-    let shown = |value: u64| figure.of.what.shown(value);
+    let shown = |value: u64| figure.of.metric.unit().shown(value);
     let interval = distribution
         .median_interval()
         .map_or_else(String::new, |(low, high)| format!(" ({} to {})", shown(low), shown(high)));
@@ -199,8 +199,8 @@ fn draw_lane(canvas: &mut Canvas, scale: &Scale, figure: &Statistics, top: f64, 
         format!("p95 {}  ·  p99 {p99}  ·  max {}", shown(distribution.percentile(95)), shown(distribution.max()));
     canvas.text(right, middle - 9.0, &first).size(13.0).draw();
     let end = right + canvas.text(right, middle + 9.0, &second).size(13.0).colour(palette::SUBTLE).draw();
-    if figure.missing > 0 {
-        let text = format!("  ·  never in {}", count(figure.missing, "run"));
+    if figure.never > 0 {
+        let text = format!("  ·  never in {}", count(figure.never, "run"));
         canvas.text(end, middle + 9.0, &text).size(13.0).colour(palette::VERMILLION).draw();
     }
 }
@@ -215,12 +215,12 @@ struct Scale {
 }
 
 impl Scale {
-    fn new(what: What, min: u64, max: u64) -> Scale {
+    fn new(metric: Metric, min: u64, max: u64) -> Scale {
         let (min, max) = (seconds(min), seconds(max));
         let spread = (max - min).max(max * 1e-3).max(1e-3);
         // There are no parts of requests.
         let step = round_up(spread / 8.0);
-        let step = if what.is_count() { step.ceil() } else { step };
+        let step = if metric.unit().is_count() { step.ceil() } else { step };
         let low = (min / step).floor() * step;
         let steps = ((max - low) / step).floor() as usize + 1;
         Scale { left: MARGIN + LABELS, right: WIDTH - MARGIN - NUMBERS, low, step, steps }

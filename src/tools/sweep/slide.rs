@@ -6,6 +6,7 @@
 
 use std::path::Path;
 
+use clustersim_analysis::metrics::{Figure, Metric, Source, Unit, figures};
 use clustersim_base::text::shorten;
 use clustersim_base::words::{count, grouped};
 use clustersim_base::{Order, SortedSet};
@@ -15,7 +16,6 @@ use clustersim_report::ReportError;
 use clustersim_report::folder::{self, remove};
 use clustersim_report::picture::axis::round_up;
 
-use super::figure::{Figure, Source, What, figures};
 use super::statistics::ValueDistribution;
 use super::{Outcome, SweepResults, SweepSummary};
 
@@ -37,7 +37,7 @@ const COLOURS: [Colour; 5] = [palette::BLUE, palette::ORANGE, palette::GREEN, pa
 /// The figure that `--figure` names.
 #[derive(Clone, Debug)]
 pub struct WantedFigure {
-    what: What,
+    metric: Metric,
     /// The fault or step and the workload, as in `fault1.default/web.ready_again_after`. `None` for
     /// all of them.
     of: Option<String>,
@@ -55,11 +55,11 @@ impl WantedFigure {
     pub fn parse(text: &str) -> Result<WantedFigure, InputError> {
         let (of, name) = text.rsplit_once('.').map_or((None, text), |(of, name)| (Some(of.to_owned()), name));
         let plain = |name: &str| name.replace('_', "").to_lowercase();
-        let is_same = |what: &What| plain(name) == plain(what.name()) || plain(name) == plain(&short(*what));
-        match What::ALL.into_iter().find(is_same) {
-            Some(what) => Ok(WantedFigure { what, of }),
+        let is_same = |metric: &Metric| plain(name) == plain(metric.name()) || plain(name) == plain(&short(*metric));
+        match offered().find(is_same) {
+            Some(metric) => Ok(WantedFigure { metric, of }),
             None => {
-                let names = What::ALL.map(short);
+                let names = Vec::from_iter(offered().map(short));
                 let error = InputError::new("--figure", None, "", format!("there is no figure \"{name}\""));
                 let all = names.join(", ");
                 Err(error.expecting(all).suggesting(name, names.iter().map(String::as_str)))
@@ -69,7 +69,7 @@ impl WantedFigure {
 
     fn is(&self, figure: &Figure) -> bool {
         let name = figure.name();
-        figure.what == self.what && self.of.as_ref().is_none_or(|of| name == format!("{of}.{}", self.what.name()))
+        figure.metric == self.metric && self.of.as_ref().is_none_or(|of| name == format!("{of}.{}", self.metric.name()))
     }
 }
 
@@ -78,13 +78,17 @@ pub fn help() -> String {
     format!(
         "Also write figure.png: this one figure in a large panel, for a slide. One of {}, or a name from sweep.csv \
          such as fault1.default/web.ready_again_after",
-        What::ALL.map(short).join(", ")
+        Vec::from_iter(offered().map(short)).join(", ")
     )
 }
 
+fn offered() -> impl Iterator<Item = Metric> {
+    Metric::listed().filter(|metric| !metric.is_total())
+}
+
 /// `readyAgain` for `ready_again_after`.
-fn short(what: What) -> String {
-    let name = what.name();
+fn short(metric: Metric) -> String {
+    let name = metric.name();
     let name = name.strip_suffix("_after").or_else(|| name.strip_suffix("_seconds")).unwrap_or(name);
     let mut words = name.split('_');
     let first = words.next().unwrap_or_default().to_owned();
@@ -142,6 +146,8 @@ struct Lane {
     group: String,
     colour: Colour,
     runs: usize,
+    /// The runs in which the figure was due, and did not happen.
+    never: usize,
     values: Option<ValueDistribution>,
 }
 
@@ -153,16 +159,16 @@ pub fn draw(wanted: &WantedFigure, about: &str, groups: &[LaneGroup]) -> Result<
         lanes.order_by_key(|lane| std::cmp::Reverse(lane.values.as_ref().map(ValueDistribution::max)));
         lanes.truncate(MOST_LANES);
     }
-    let what = wanted.what;
+    let metric = wanted.metric;
     let differ = |of: fn(&Lane) -> &str| lanes.iter().map(of).collect::<SortedSet<_>>().len() > 1;
     let (objects, causes) = (differ(|lane| &lane.object), differ(|lane| &lane.cause));
     let mut canvas = Canvas::new(WIDTH, HEIGHT);
-    canvas.text(MARGIN, 68.0, title(what)).size(44.0).bold().draw();
+    canvas.text(MARGIN, 68.0, metric.row().definition).size(44.0).bold().draw();
     let mut subtitle = Vec::new();
     if !causes && !lanes[0].cause.is_empty() {
         let link = match lanes[0].source {
             Source::All | Source::Start | Source::Unknown => "",
-            Source::Fault(_) | Source::Drawn(_) | Source::Step(_) if what.is_since_fault() => "after ",
+            Source::Fault(_) | Source::Drawn(_) | Source::Step(_) if metric.is_since_fault() => "after ",
             Source::Fault(_) | Source::Drawn(_) | Source::Step(_) | Source::Autoscaler => "because of ",
             Source::Client | Source::Load | Source::Behaviour => "because of ",
         };
@@ -171,7 +177,7 @@ pub fn draw(wanted: &WantedFigure, about: &str, groups: &[LaneGroup]) -> Result<
     subtitle.push(about.to_owned());
     canvas.text(MARGIN, 124.0, &shorten(&subtitle.join("  ·  "), 100)).size(25.0).colour(palette::SUBTLE).draw();
     let most = lanes.iter().filter_map(|lane| lane.values.as_ref().map(ValueDistribution::max)).max().unwrap_or(0);
-    let scale = axis(&mut canvas, what, most as f64 / 1e6);
+    let scale = axis(&mut canvas, metric, most as f64 / 1e6);
     let height = ((BOTTOM - TOP) / lanes.len() as f64).min(190.0);
     let first = (TOP + BOTTOM - height * lanes.len() as f64) / 2.0;
     for (place, lane) in lanes.iter().enumerate() {
@@ -183,30 +189,13 @@ pub fn draw(wanted: &WantedFigure, about: &str, groups: &[LaneGroup]) -> Result<
         names.extend(has_object.then_some(lane.object.as_str()).filter(|name| !name.is_empty()));
         names.extend(causes.then_some(lane.cause.as_str()).filter(|name| !name.is_empty()));
         draw_names(&mut canvas, &names, middle);
-        draw_values(&mut canvas, what, lane, middle, (height * 0.5).min(70.0), &scale);
+        draw_values(&mut canvas, metric, lane, middle, (height * 0.5).min(70.0), &scale);
     }
     if more > 0 {
         let text = format!("and {} with smaller values", count(more, "more lane"));
         canvas.text(MARGIN, HEIGHT - 30.0, &text).size(20.0).colour(palette::SUBTLE).draw();
     }
     Ok(canvas)
-}
-
-fn title(what: What) -> &'static str {
-    match what {
-        What::Detected => "Time until the loss was noticed",
-        What::Evicted => "Time until the first pod was evicted",
-        What::EvictedLast => "Time until the last pod was evicted",
-        What::Replaced => "Time until all lost pods had new nodes",
-        What::ReadyAgain => "Time until all pods were ready again",
-        What::Unavailable => "Missing pods, added up over time",
-        What::Down => "Time without any available pod",
-        What::FailedRequests => "Failed requests",
-        What::Cost => "Cost of the nodes",
-        What::NodeHours => "Node hours",
-        What::PodsMoved => "Pods that the autoscaler moved",
-        What::Pending => "Pods without a node, added up over time",
-    }
 }
 
 fn lanes(wanted: &WantedFigure, groups: &[LaneGroup]) -> Result<Vec<Lane>, InputError> {
@@ -221,7 +210,7 @@ fn lanes(wanted: &WantedFigure, groups: &[LaneGroup]) -> Result<Vec<Lane>, Input
     if found.is_empty() {
         let names: Vec<String> = all.iter().flatten().map(Figure::name).collect();
         let of = wanted.of.as_ref().map_or_else(String::new, |of| format!("{of}."));
-        let name = format!("{of}{}", wanted.what.name());
+        let name = format!("{of}{}", wanted.metric.name());
         let mut error = InputError::new("--figure", None, "", format!("no run has a figure {name}"));
         error.suggestion = nearest(&name, names.iter().map(String::as_str)).map(Into::into);
         return Err(error);
@@ -231,7 +220,7 @@ fn lanes(wanted: &WantedFigure, groups: &[LaneGroup]) -> Result<Vec<Lane>, Input
         for (place, group) in groups.iter().enumerate() {
             let outcomes = group.outcomes;
             lanes.push(Lane {
-                object: figure.workload.clone().unwrap_or_default(),
+                object: figure.subject.clone().unwrap_or_default(),
                 source: figure.source.clone(),
                 cause: groups
                     .iter()
@@ -242,7 +231,10 @@ fn lanes(wanted: &WantedFigure, groups: &[LaneGroup]) -> Result<Vec<Lane>, Input
                 group: group.label.clone(),
                 colour: COLOURS[place % COLOURS.len()],
                 runs: outcomes.len(),
-                values: ValueDistribution::new(outcomes.iter().filter_map(|outcome| figure.value_in(outcome))),
+                never: outcomes.iter().filter(|outcome| figure.is_overdue_in(&outcome.readings)).count(),
+                values: ValueDistribution::new(
+                    outcomes.iter().filter_map(|outcome| figure.value_in(&outcome.readings)),
+                ),
             });
         }
     }
@@ -250,9 +242,9 @@ fn lanes(wanted: &WantedFigure, groups: &[LaneGroup]) -> Result<Vec<Lane>, Input
 }
 
 /// Draws the horizontal axis from 0, and returns the position of a value.
-fn axis(canvas: &mut Canvas, what: What, most: f64) -> impl Fn(u64) -> f64 + use<> {
+fn axis(canvas: &mut Canvas, metric: Metric, most: f64) -> impl Fn(u64) -> f64 + use<> {
     let step = round_up((most * 1.05 / 5.0).max(0.001));
-    let step = if what.is_count() { step.ceil() } else { step };
+    let step = if metric.unit().is_count() { step.ceil() } else { step };
     let steps = (most * 1.05 / step).ceil().max(1.0);
     let x = move |value: f64| LEFT + (RIGHT - LEFT) * value / (step * steps);
     for tick in 0..=steps as u32 {
@@ -260,7 +252,12 @@ fn axis(canvas: &mut Canvas, what: What, most: f64) -> impl Fn(u64) -> f64 + use
         canvas.rect(x(value) - 1.0, TOP, x(value) + 1.0, BOTTOM, palette::GRID);
         canvas.text(x(value), BOTTOM + 26.0, &number(value)).size(22.0).colour(palette::SUBTLE).centre().draw();
     }
-    canvas.text((LEFT + RIGHT) / 2.0, BOTTOM + 66.0, what.unit()).size(24.0).colour(palette::SUBTLE).centre().draw();
+    canvas
+        .text((LEFT + RIGHT) / 2.0, BOTTOM + 66.0, metric.unit().name())
+        .size(24.0)
+        .colour(palette::SUBTLE)
+        .centre()
+        .draw();
     move |value| x(value as f64 / 1e6)
 }
 
@@ -301,12 +298,14 @@ fn draw_names(canvas: &mut Canvas, names: &[&str], middle: f64) {
 
 /// Draws a bar for one run. Several runs are a band from the lowest to the highest value, with a
 /// mark for each run and for the median.
-fn draw_values(canvas: &mut Canvas, what: What, lane: &Lane, middle: f64, height: f64, x: &impl Fn(u64) -> f64) {
+fn draw_values(canvas: &mut Canvas, metric: Metric, lane: &Lane, middle: f64, height: f64, x: &impl Fn(u64) -> f64) {
     let (top, bottom, right) = (middle - height / 2.0, middle + height / 2.0, RIGHT + 24.0);
-    let unit = if what.unit() == "seconds" { " s" } else { "" };
-    let shown = |value: u64| format!("{}{unit}", number(value as f64 / 1e6));
+    let unit = if metric.unit() == Unit::Seconds { " s" } else { "" };
+    let shown = |value: u64| format!("{}{unit}", metric.unit().shown(value));
     let Some(values) = &lane.values else {
-        canvas.text(right, middle, "never").size(30.0).bold().colour(palette::FAULT).draw();
+        let (words, colour) =
+            if lane.never > 0 { ("never", palette::FAULT) } else { ("not affected", palette::SUBTLE) };
+        canvas.text(right, middle, words).size(30.0).bold().colour(colour).draw();
         return;
     };
     if lane.runs == 1 {
@@ -323,9 +322,8 @@ fn draw_values(canvas: &mut Canvas, what: What, lane: &Lane, middle: f64, height
     canvas.text(right, middle - 16.0, &format!("median {}", shown(values.median()))).size(28.0).bold().draw();
     let range = format!("{} to {}", shown(values.min()), shown(values.max()));
     canvas.text(right, middle + 16.0, &range).size(20.0).colour(palette::SUBTLE).draw();
-    let missing = lane.runs - values.values.len();
-    if missing > 0 {
-        let text = format!("never in {}", count(missing, "run"));
+    if lane.never > 0 {
+        let text = format!("never in {}", count(lane.never, "run"));
         canvas.text(right, middle + 42.0, &text).size(20.0).colour(palette::FAULT).draw();
     }
 }
@@ -336,21 +334,21 @@ mod tests {
 
     #[test]
     fn figures_have_short_names_and_those_of_the_table() {
-        for (text, what, of) in [
-            ("readyAgain", What::ReadyAgain, None),
-            ("ready_again_after", What::ReadyAgain, None),
-            ("failedRequests", What::FailedRequests, None),
-            ("fault1.default/web.ready_again_after", What::ReadyAgain, Some("fault1.default/web")),
+        for (text, metric, of) in [
+            ("readyAgain", Metric::ReadyAgain, None),
+            ("ready_again_after", Metric::ReadyAgain, None),
+            ("failedRequests", Metric::FailedRequests, None),
+            ("fault1.default/web.ready_again_after", Metric::ReadyAgain, Some("fault1.default/web")),
         ] {
             let wanted = WantedFigure::parse(text).unwrap();
-            assert_eq!((wanted.what, wanted.of.as_deref()), (what, of), "{text}");
+            assert_eq!((wanted.metric, wanted.of.as_deref()), (metric, of), "{text}");
         }
         let error = WantedFigure::parse("readyAgian").unwrap_err().to_string();
-        assert_eq!(
-            error,
-            "--figure: there is no figure \"readyAgian\" (expected detected, evicted, evictedLast, replaced, \
-             readyAgain, unavailable, down, failedRequests, cost, nodeHours, podsMoved, pendingPod; \
-             did you mean \"readyAgain\"?)"
+        assert!(
+            error.starts_with("--figure: there is no figure \"readyAgian\" (expected detected, evicted, "),
+            "{error}"
         );
+        assert!(error.ends_with("did you mean \"readyAgain\"?)"), "{error}");
+        assert_eq!(SortedSet::from_iter(offered().map(short)).len(), offered().count(), "short names differ");
     }
 }

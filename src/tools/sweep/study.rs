@@ -1,11 +1,11 @@
 //! Sweeps of the scheduler alone: a table with all runs, and the means of each variation over its
 //! seeds, as text and as a picture.
 
+use clustersim_analysis::metrics::shown_loads;
 use clustersim_base::words::count;
 use clustersim_base::{SortedSet, maths};
 use clustersim_canvas::Canvas;
 use clustersim_report::picture::study::{Series, draw};
-use clustersim_report::summary::study::shown_loads;
 use clustersim_report::tables::study::Row;
 use clustersim_simulator::engine::record::{self, Column, Curve};
 use serde::{Deserialize, Serialize};
@@ -165,10 +165,8 @@ mod tests {
             violations: vec![],
             steps: vec![],
             expectations: vec![],
-            recovery: vec![],
-            requests: vec![],
+            readings: Default::default(),
             study: Some(study),
-            fleet: None,
         }
     }
 

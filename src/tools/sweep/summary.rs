@@ -1,16 +1,19 @@
 //! The statistics of a sweep, and `summary.json`. Its `format` is 1; fields are only added, never
 //! removed.
 
+use clustersim_analysis::metrics::{Figure, Source};
 use clustersim_base::digest::Digester;
 use clustersim_base::{Order, SortedMap, Time};
 use clustersim_scenario::units::format_duration;
 use clustersim_simulator::engine::plan::Plan;
 use serde::Serialize;
 
-use super::figure::{Figure, Source, figures};
 use super::statistics::{Share, ValueDistribution};
 use super::study::{self, Means};
 use super::{Outcome, SweepResults, table};
+
+/// A smaller relative difference between two medians is noise.
+const NOISE: f64 = 0.05;
 
 /// All statistics of a sweep.
 #[derive(Serialize)]
@@ -80,6 +83,9 @@ pub struct Statistics {
     pub p95: Option<f64>,
     pub p99: Option<f64>,
     pub max: Option<f64>,
+    /// Those of them in which it was due. A workload that a fault has spared need not recover.
+    #[serde(skip)]
+    pub never: usize,
     #[serde(skip)]
     pub of: Figure,
     #[serde(skip)]
@@ -103,7 +109,7 @@ pub struct Failing {
 impl SweepSummary {
     pub fn new(results: &SweepResults) -> SweepSummary {
         let sweep = results.sweep;
-        let figures = figures(&results.outcomes);
+        let figures = results.figures();
         let values = |variation: usize| {
             let paths = sweep.vary.iter().map(|vary| vary.path.clone());
             paths.zip(sweep.variations[variation].values.iter().cloned()).collect::<SortedMap<_, _>>()
@@ -149,6 +155,15 @@ impl SweepSummary {
             failing: results.outcomes.iter().enumerate().filter(|(_, outcome)| !outcome.held()).map(failing).collect(),
             digest: digest.digest().to_string(),
         }
+    }
+
+    /// Whether the terminal and the picture show the figure with this position. A detail is shown
+    /// if its median differs between variations by more than noise.
+    pub fn is_telling(&self, figure: usize) -> bool {
+        let parts = Vec::from_iter(self.variations.iter().map(|part| &part.figures[figure]));
+        let medians = || parts.iter().filter_map(|part| part.median);
+        let (least, most) = (medians().fold(f64::MAX, f64::min), medians().fold(0.0, f64::max));
+        !parts[0].of.metric.is_detail() || least < (1.0 - NOISE) * most
     }
 
     /// The text of `summary.json`, which `--json` prints.
@@ -203,7 +218,7 @@ fn expectations(outcomes: &[Outcome]) -> Vec<ExpectationSummary> {
 }
 
 fn statistics(figure: &Figure, outcomes: &[Outcome], all: &[Outcome]) -> Statistics {
-    let distribution = ValueDistribution::new(outcomes.iter().filter_map(|outcome| figure.value_in(outcome)));
+    let distribution = ValueDistribution::new(outcomes.iter().filter_map(|outcome| figure.value_in(&outcome.readings)));
     let of =
         |value: fn(&ValueDistribution) -> u64| distribution.as_ref().map(|distribution| seconds(value(distribution)));
     let interval = distribution.as_ref().and_then(ValueDistribution::median_interval);
@@ -211,10 +226,11 @@ fn statistics(figure: &Figure, outcomes: &[Outcome], all: &[Outcome]) -> Statist
     Statistics {
         figure: figure.name(),
         fault: figure.source_words(all).to_owned(),
-        workload: figure.workload.clone(),
-        unit: figure.what.unit(),
+        workload: figure.subject.clone(),
+        unit: figure.metric.unit().name(),
         count,
         missing: outcomes.len() - count,
+        never: outcomes.iter().filter(|outcome| figure.is_overdue_in(&outcome.readings)).count(),
         min: of(ValueDistribution::min),
         mean: of(ValueDistribution::mean),
         median: of(ValueDistribution::median),

@@ -1,9 +1,9 @@
 //! The terminal output of a sweep. Its last line is the digest.
 
+use clustersim_analysis::metrics::{Metric, Source};
 use clustersim_base::text::{printable, shorten};
 use clustersim_base::words::grouped;
 
-use super::figure::{Source, What};
 use super::study;
 use super::summary::{Statistics, SweepSummary, VariationSummary};
 use crate::layout::{columns, indented};
@@ -45,7 +45,7 @@ pub fn summary(summary: &SweepSummary) -> String {
             let values: Vec<String> = part.values.iter().map(|(path, value)| format!("{path}={value}")).collect();
             text.push_str(&format!("  {}\n", printable(&values.join("  "))));
         }
-        text.push_str(&table(part));
+        text.push_str(&table(summary, part));
         for expectation in &part.expectations {
             let held = &expectation.held;
             let mark = if held.held == held.runs { "✓" } else { "✗" };
@@ -88,15 +88,12 @@ pub fn summary(summary: &SweepSummary) -> String {
     text
 }
 
-fn table(part: &VariationSummary) -> String {
+fn table(summary: &SweepSummary, part: &VariationSummary) -> String {
     let mut rows = vec![
         ["figure", "runs", "min", "median", "95 % interval", "mean", "p95", "p99", "max"].map(str::to_owned).to_vec(),
     ];
-    for figure in &part.figures {
-        let (is_whole, digits) = (figure.of.what.is_count(), figure.of.what.digits());
-        let shown = |value: f64| {
-            if is_whole && value.fract() == 0.0 { format!("{value:.0}") } else { format!("{value:.digits$}") }
-        };
+    for (_, figure) in part.figures.iter().enumerate().filter(|(place, _)| summary.is_telling(*place)) {
+        let shown = |value: f64| figure.of.metric.unit().shown((value * 1e6).round() as u64);
         let number = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), shown);
         let interval = match (figure.median_low, figure.median_high) {
             (Some(low), Some(high)) => format!("{} to {}", shown(low), shown(high)),
@@ -118,18 +115,19 @@ fn table(part: &VariationSummary) -> String {
 /// Cost beside disruption, with one row per variation. Empty without a cloud or variations.
 fn comparison(summary: &SweepSummary) -> String {
     fn totals(part: &VariationSummary) -> impl Iterator<Item = &Statistics> {
-        part.figures.iter().filter(|figure| figure.of.source == Source::All).take(MOST_COLUMNS)
+        part.figures.iter().filter(|it| it.of.source == Source::All && !it.of.metric.is_detail()).take(MOST_COLUMNS)
     }
     let [first, _, ..] = &summary.variations[..] else { return String::new() };
-    if !totals(first).any(|figure| figure.of.what == What::Cost) {
+    if !totals(first).any(|figure| figure.of.metric == Metric::Cost) {
         return String::new();
     }
     let names = totals(first).map(|figure| figure.figure.trim_start_matches("all.").to_owned());
     let mut rows = vec![["medians".to_owned()].into_iter().chain(names).collect()];
     for part in &summary.variations {
         let values = shorten(&printable(&part.values.values().cloned().collect::<Vec<_>>().join(", ")), 60);
-        let median =
-            |it: &Statistics| it.median.map_or("-".to_owned(), |value| it.of.what.shown((value * 1e6).round() as u64));
+        let median = |it: &Statistics| {
+            it.median.map_or("-".to_owned(), |value| it.of.metric.unit().shown((value * 1e6).round() as u64))
+        };
         rows.push([values].into_iter().chain(totals(part).map(median)).collect());
     }
     format!("\n{}", aligned(rows))

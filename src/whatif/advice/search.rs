@@ -78,6 +78,12 @@ impl<T> Helper<T> {
     }
 }
 
+/// Tries one change with each seed. `None` unless it helps with all.
+pub fn confirmed<T>(change: Change, seeds: usize, trial: &Trial<T>) -> Option<Helper<T>> {
+    let outcomes: Option<Vec<_>> = (0..seeds).map(|seed| trial(&change, seed).filter(|it| it.helps)).collect();
+    Some(Helper { change, outcomes: outcomes?, source: None })
+}
+
 /// Returns at most `wanted` helpers, after at most `runs` trials.
 pub fn search<T: Clone + Send + Sync>(
     knobs: &[Knob],

@@ -113,6 +113,10 @@ impl Site {
         Site { address: Path::new(&format!("{list}[{}]", site.reference())), ..site }
     }
 
+    pub fn json(&self) -> &Value {
+        &self.json
+    }
+
     /// False for Nodes, and for the objects that a controller makes from a template.
     pub(super) fn is_written_by_users(&self) -> bool {
         let is_made = ["Pod", "ReplicaSet", "Job"].contains(&self.kind.as_str());

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use clustersim_analysis::Model;
 use clustersim_analysis::causes::causes;
 use clustersim_analysis::model::Pod;
+pub use clustersim_analysis::signs::Sign;
 use clustersim_base::Name;
 use clustersim_base::{Duration, Map, SortedMap, SortedSet};
 use clustersim_objects::{Change, Key, Kind, Object};
@@ -22,9 +23,8 @@ use clustersim_scheduler::Unfit;
 use clustersim_simulator::engine::obstacle::{Obstacle, missing_class};
 use clustersim_simulator::engine::plan::Behaviour;
 use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
-use clustersim_simulator::engine::plan::{FaultKind, Plan};
+use clustersim_simulator::engine::plan::{FaultKind, Impact, Plan};
 use clustersim_simulator::engine::record::{Entry, Record};
-use serde::Deserialize;
 use serde_json::Value;
 
 use super::site::{SCENARIO, Site};
@@ -34,74 +34,6 @@ use crate::covers;
 const MOST_HARMED: usize = 12;
 /// A pod that needs longer from its creation to its start has waited for something.
 const SLOW_START: Duration = Duration::from_secs(15);
-
-/// Something that happened to a harmed workload, or on the way to its harm.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Sign {
-    // Harms. The first two say little about their cause.
-    Lack,
-    Requests,
-    Step,
-    Rollout,
-    Job,
-    Cron,
-    Leader,
-    Etcd,
-
-    /// A node was lost.
-    Lost,
-    /// A step or an autoscaler has evicted pods.
-    Drain,
-    Budget,
-    /// A pod template has changed.
-    Update,
-    /// A pod was deleted.
-    Stop,
-    Pending,
-    Preempted,
-    Evicted,
-    Oom,
-    Restarts,
-    /// A readiness probe has failed.
-    Probe,
-    /// A liveness or startup probe has failed.
-    Killed,
-    Cpu,
-    Hindered,
-    Pull,
-    SlowStart,
-    Volume,
-    Overload,
-    /// Admission has refused a pod.
-    Refused,
-    /// The cluster has admission webhooks.
-    Webhook,
-    Autoscaled,
-    /// An autoscaler has no value for its metric.
-    BlindAutoscaler,
-    /// A container keeps the pod of a Job running.
-    Outlived,
-    /// A process of the control plane has stopped.
-    Control,
-    /// A call or a need of a container has failed.
-    Call,
-    Dns,
-    /// A NetworkPolicy has dropped a connection.
-    Denied,
-    /// A load balancer or kube-proxy has sent to a target that was gone.
-    Balancer,
-    /// A node or a pod had no room for another connection.
-    Connections,
-    /// A node had too little memory or CPU for its system.
-    Starved,
-    /// The cloud has not delivered a machine.
-    NoMachine,
-    /// A node that is Ready can't serve its pods.
-    BadNode,
-    /// No IP address was left for a pod.
-    Addresses,
-}
 
 #[derive(Default)]
 pub struct Suspects {
@@ -213,7 +145,7 @@ impl Suspects {
             Some(Obstacle::Hindered(_)) => Some(Sign::Hindered),
             _ => None,
         };
-        let loses_machines = |kind| matches!(kind, FaultKind::PowerLoss | FaultKind::Reboot | FaultKind::Freeze);
+        let loses_machines = |kind: FaultKind| kind.has(Impact::StopsMachine);
         let of_fact = match (&fact.what, fact.decision()) {
             (_, Decision::EvictionRefused { .. }) => Some(Sign::Budget),
             (_, Decision::Evicted(_)) => Some(Sign::Evicted),

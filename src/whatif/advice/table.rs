@@ -5,17 +5,19 @@
 //! else at the object. In values, `$NAME` and `$NAME.PATH` are replaced ([`Scope::variable`]), and
 //! the key `...` inserts the entries of a map. A value with an unknown variable is not tried.
 
+use std::cell::LazyCell;
 use std::sync::LazyLock;
 
 use clustersim_base::text::shorten;
 use clustersim_base::words::at_most;
 use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_manifest::{Path, Step, Syntax, parse_path};
-use clustersim_objects::Quantity;
 use clustersim_objects::print::look::plain;
-use serde::Deserialize;
+use clustersim_objects::{Object, Quantity};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use super::safety::{Condition, Review};
 use super::site::{Change, Edit, SCENARIO, Site, edited, varied};
 use super::suspects::{Sign, Suspects};
 
@@ -38,7 +40,14 @@ struct Group {
 #[serde(deny_unknown_fields, default)]
 struct Row {
     /// Set if the row carries out the remedy of a judge. Without `when`, no search tries it.
-    name: Option<Named>,
+    name: Option<RowName>,
+    /// The words with which a check-up proposes the rows of this name.
+    title: Option<String>,
+    /// What must hold for a workload, or the row is never offered for it.
+    safe: Vec<Condition>,
+    /// What must hold in addition for a patch of a check-up.
+    #[serde(rename = "safeUnread")]
+    safe_unread: Vec<Condition>,
     /// The row is tried early if the run shows one of these, or if the list is empty. Otherwise it
     /// is tried last, and only if the input sets a field of `vary`.
     when: Vec<Sign>,
@@ -75,19 +84,28 @@ enum Trait {
     Together,
 }
 
-/// The rows that judges ask for.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+/// The rows that judges ask for. A check-up applies them in this order, and its JSON has the names.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Named {
-    AddBudget,
-    MaxUnavailable,
-    NoLimits,
-    PreStopSleep,
-    Recreate,
+pub enum RowName {
     RelaxBudget,
+    TwoReplicas,
+    Spread,
+    AddBudget,
+    SurgeFirst,
+    OldPodFirst,
+    PreStopSleep,
+    NoLimits,
+    Recreate,
     RollingUpdate,
     Scale,
-    SurgeFirst,
+}
+
+impl RowName {
+    /// The words of a check-up for it. `None` if a check-up does not propose it.
+    pub fn title(self) -> Option<&'static str> {
+        rows().filter(|(_, row)| row.name == Some(self)).find_map(|(_, row)| row.title.as_deref())
+    }
 }
 
 static TABLE: LazyLock<Vec<Group>> = LazyLock::new(|| {
@@ -115,13 +133,20 @@ fn rows() -> impl Iterator<Item = (&'static Group, &'static Row)> {
     TABLE.iter().flat_map(|group| group.rows.iter().map(move |row| (group, row)))
 }
 
-/// The edits of the first row with this name that applies to a manifest.
-pub fn named(name: Named, manifest: Value, to: u64) -> Vec<Edit> {
-    let sites = [Site::new("", manifest)];
+/// The edits of the first row with this name that applies to an object, and is safe for it.
+pub(super) fn named(name: RowName, object: &Object, to: &Value, review: Review) -> Vec<Edit> {
+    let sites = [Site::new("", object.to_json())];
     let suspects = Suspects::default();
-    let mut all = rows().filter(|(_, row)| row.name == Some(name));
-    let change = all.find_map(|(group, row)| row.change(&row.scopes(group, &sites, 0, &suspects), &[0], &to.into()));
+    let mut all = rows().filter(|(_, row)| row.name == Some(name) && row.is_safe_for(object, review));
+    let change = all.find_map(|(group, row)| row.change(&row.scopes(group, &sites, 0, &suspects), &[0], to));
     change.map(|change| change.edits).unwrap_or_default()
+}
+
+/// False if the rows with this name for the kind of an object are all unsafe for it.
+pub(super) fn is_safe(name: RowName, object: &Object, review: Review) -> bool {
+    let is_for_kind = |group: &Group| group.of.split(' ').any(|of| ["pods", object.kind().name()].contains(&of));
+    let mut all = rows().filter(|(group, row)| row.name == Some(name) && is_for_kind(group)).peekable();
+    all.peek().is_none() || all.any(|(_, row)| row.is_safe_for(object, review))
 }
 
 /// The settings that may help, the most promising first.
@@ -134,6 +159,11 @@ pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
     for versions in objects.values() {
         let closeness = suspects.closeness(&sites[versions[0]]);
         others += usize::from(closeness == 0 && sites[versions[0]].template().is_some());
+        // A step's patch is no whole object.
+        let wholes = LazyCell::new(|| {
+            let wholes = versions.iter().map(|site| &sites[*site]).filter(|site| !site.is_patch);
+            Vec::from_iter(wholes.filter_map(|site| Object::from_json(site.json.clone()).ok()))
+        });
         for (group, row) in rows().filter(|(_, row)| row.name.is_none() || !row.when.is_empty()) {
             let sign = if row.when.is_empty() { 5 } else { suspects.support(&row.when) };
             if closeness == 0 && !(row.is.contains(&Trait::ForOthers) && others <= MOST_OTHERS && sign > 0) {
@@ -144,7 +174,8 @@ pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
                 let part = if row.is.contains(&Trait::Together) { "" } else { scope.path.as_str() };
                 parts.entry(part.to_owned()).or_default().push(scope);
             }
-            for scopes in parts.values() {
+            let is_safe = || row.safe.is_empty() || wholes.iter().all(|object| row.is_safe_for(object, Review::Read));
+            for scopes in parts.values().filter(|_| is_safe()) {
                 // A field that the input sets is suspect, and one that a step changes even more.
                 let written = |scope: &Scope| {
                     let values = row.vary.keys().flat_map(|path| scope.find(path)).filter(|(_, it)| !it.is_null());
@@ -181,6 +212,11 @@ pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
 }
 
 impl Row {
+    fn is_safe_for(&self, object: &Object, review: Review) -> bool {
+        let more = if review == Review::Unread { &self.safe_unread[..] } else { &[] };
+        self.safe.iter().chain(more).all(|condition| condition.holds_for(object))
+    }
+
     /// The parts of a manifest to which the row applies.
     fn scopes<'s>(&self, group: &Group, sites: &'s [Site], site: usize, suspects: &'s Suspects) -> Vec<Scope<'s>> {
         let Site { kind, json, .. } = &sites[site];
@@ -310,7 +346,15 @@ impl<'s> Scope<'s> {
         let edit = |path, value| Edit { site: Some(self.site), path, value };
         match (self.find(list.unwrap_or(pattern)).pop(), value) {
             (Some((path, Value::Array(old))), Value::Array(new)) if list.is_some() => {
-                new.into_iter().enumerate().map(|(at, item)| edit(path.index(old.len() + at), item)).collect()
+                // A pod has one constraint for each topology.
+                let is_new = |item: &Value| {
+                    item.get("topologyKey").is_none_or(|key| old.iter().all(|it| it["topologyKey"] != *key))
+                };
+                new.into_iter()
+                    .filter(is_new)
+                    .enumerate()
+                    .map(|(at, item)| edit(path.index(old.len() + at), item))
+                    .collect()
             }
             (Some((path, old)), new) if *old != new => vec![edit(path, new)],
             _ => Vec::new(),
@@ -359,6 +403,11 @@ impl<'s> Scope<'s> {
             "name" => site.name.as_str().into(),
             "namespace" => site.namespace.as_str().into(),
             "labels" => self.find("^metadata.labels").pop().map(|it| it.1).filter(|it| it.is_object())?.clone(),
+            "selector" => match &site.json["spec"]["selector"] {
+                // That of a ReplicationController is a plain map of labels.
+                selector if selector.is_object() && site.kind != "ReplicationController" => selector.clone(),
+                _ => json!({ "matchLabels": self.variable("labels", to)? }),
+            },
             "key" => match parse_path(self.path.as_str()).ok()?.pop()? {
                 Step::Key(key) | Step::Name(key) => key.into(),
                 Step::Index(_) => return None,

@@ -1,39 +1,57 @@
-# The settings that may help against a harm, and the values to try. `Row` in table.rs describes the fields.
+# The one catalogue of remedies: the settings that may help against a harm, the values to try, and when that is safe.
+# `Row` in table.rs describes the fields, and safety.rs the conditions.
 # A row never takes away a fault, a step, the load or an expectation, and never asks for fewer pods.
 # A request is only cut as far as the known usage of its container.
 
 - of: Deployment StatefulSet ReplicaSet ReplicationController
   rows:
-    - { when: [overload], vary: { spec.replicas: 1 }, to: [x2, x4] }
-    - { when: [lack, requests, budget, lost, drain], vary: { spec.replicas: 1 }, to: ["+1", x1.5], is: [lastResort] }
-    - { name: scale, vary: { spec.replicas: 1 } }
-    - { when: [webhook], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
-    - when: [lost, drain]
+    - { when: [overload], safe: [ownVolumes], vary: { spec.replicas: 1 }, to: [x2, x4] }
+    - { when: [lack, requests, budget, lost, drain], safe: [ownVolumes], vary: { spec.replicas: 1 }, to: ["+1", x1.5],
+        is: [lastResort] }
+    - { name: scale, safe: [ownVolumes], vary: { spec.replicas: 1 } }
+    - { when: [webhook], safe: [ownVolumes], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
+    - name: twoReplicas
+      title: run two replicas on different nodes, with a PodDisruptionBudget
+      when: [lost, drain]
       say: "{to} replicas of {of} on different nodes, with a PodDisruptionBudget"
+      safe: [ownVolumes, rollsOut]
+      safeUnread: [stateless]
       if: { spec.replicas: [1, null] }
       to: [2]
       with:
         spec.replicas: $to
+        # The constraints are soft, so they never leave a pod Pending.
         spec.template.spec.topologySpreadConstraints.+: [{ maxSkew: 1, topologyKey: kubernetes.io/hostname,
-          whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, labelSelector: { matchLabels: $labels } }]
+          whenUnsatisfiable: ScheduleAnyway, labelSelector: $selector, matchLabelKeys: [pod-template-hash] }]
       add: &budget { apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: { name: $name, namespace: $namespace },
-        spec: { maxUnavailable: 1, selector: { matchLabels: $labels } } }
-    - { name: addBudget, when: [drain], say: "a PodDisruptionBudget with maxUnavailable 1 for {of}", add: *budget }
+        spec: { maxUnavailable: 1, selector: $selector } }
+    # With Recreate, a new template would be an outage.
+    - { name: twoReplicas, safe: [ownVolumes], safeUnread: [stateless], vary: { spec.replicas: 1 } }
+    - name: spread
+      title: spread the pods over nodes and zones
+      safe: [severalPods, stateless, rollsOut]
+      with:
+        spec.template.spec.topologySpreadConstraints.+: [{ maxSkew: 1, topologyKey: $to,
+          whenUnsatisfiable: ScheduleAnyway, labelSelector: $selector, matchLabelKeys: [pod-template-hash] }]
+    - { name: addBudget, title: add a PodDisruptionBudget, when: [drain],
+        say: "a PodDisruptionBudget with maxUnavailable 1 for {of}", add: *budget }
 
 - of: Deployment
   rows:
     - when: [update]
+      safe: [ownVolumes]
       vary: { spec.strategy: { type: RollingUpdate } }
       to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } },
         { type: RollingUpdate, rollingUpdate: { maxSurge: 100%, maxUnavailable: 0 } }]
     - when: [rollout]
       vary: { spec.strategy: { type: RollingUpdate } }
       to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } }, { type: Recreate }]
-    - { name: maxUnavailable,
+    - { name: oldPodFirst, title: "let a roll-out end one old pod first, to make room", safeUnread: [severalPods],
         with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: $to } } } }
-    - { name: surgeFirst,
-        with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } } }
-    - { name: rollingUpdate,
+    - { name: surgeFirst, title: start the new pod of a roll-out before the old one ends,
+        safe: [ownVolumes], safeUnread: [stateless, rollsOut],
+        with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: $to, maxUnavailable: 0 } } } }
+    - { name: rollingUpdate, safe: [ownVolumes],
         with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: 25% } } } }
     - { name: recreate, with: { spec.strategy: { type: Recreate } } }
     - { when: [rollout], vary: { spec.paused: false }, to: [false] }
@@ -48,14 +66,15 @@
     - when: [update]
       vary: { spec.updateStrategy: { type: RollingUpdate } }
       to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } }]
-    - { name: surgeFirst,
+    - { name: surgeFirst, safeUnread: [stateless],
         with: { spec.updateStrategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } } }
     - { when: [rollout], vary: { spec.updateStrategy.rollingUpdate.maxUnavailable: 1 }, to: [25%, 100%] }
 
 - of: StatefulSet DaemonSet
   rows:
     - { when: [update], vary: { spec.updateStrategy.rollingUpdate.maxUnavailable: 1 }, to: [1] }
-    - { name: maxUnavailable, with: { spec.updateStrategy: { type: RollingUpdate, rollingUpdate: { maxUnavailable: $to } } } }
+    - { name: oldPodFirst, safeUnread: [severalPods],
+        with: { spec.updateStrategy: { type: RollingUpdate, rollingUpdate: { maxUnavailable: $to } } } }
     - { when: [rollout, update], if: { spec.updateStrategy.type: [OnDelete] },
         vary: { spec.updateStrategy.type: null }, to: [RollingUpdate] }
 
@@ -178,11 +197,12 @@
         to: [x0.1] }
     - { when: [lack], vary: { readinessProbe.successThreshold: 1 }, to: [1] }
     - { when: [stop], if: { $scenario.traffic: any }, say: "a preStop sleep of {to} s for {of}", to: [5, 15],
-        with: { lifecycle.preStop: { sleep: { seconds: $to } } } }
+        safe: [onlySleeps], with: { lifecycle.preStop: { sleep: { seconds: $to } } } }
     - { when: [balancer], say: "a preStop sleep of {to} s for {of}, within a longer grace period", to: [45, 120],
-        with: { lifecycle.preStop: { sleep: { seconds: $to } }, ^spec.terminationGracePeriodSeconds: 150 } }
-    - { name: preStopSleep, has: ports.*, with: &sleep { lifecycle.preStop: { sleep: { seconds: $to } } } }
-    - { name: preStopSleep, lacks: ^spec.containers.*.ports.*, with: *sleep }
+        safe: [onlySleeps], with: { lifecycle.preStop: { sleep: { seconds: $to } }, ^spec.terminationGracePeriodSeconds: 150 } }
+    - { name: preStopSleep, title: "add a preStop sleep, so that pods serve until their endpoints are removed",
+        safe: [onlySleeps], safeUnread: [rollsOut], has: ports.*, with: &sleep { lifecycle.preStop: { sleep: { seconds: $to } } } }
+    - { name: preStopSleep, safe: [onlySleeps], safeUnread: [rollsOut], lacks: ^spec.containers.*.ports.*, with: *sleep }
     - { when: [step, rollout, volume], vary: { lifecycle.preStop: null }, to: [null] }
     - when: [outlived]
       say: "{of} as a sidecar"
@@ -225,8 +245,8 @@
 
 - of: PodDisruptionBudget
   rows:
-    - { name: relaxBudget, when: [budget], vary: { spec.maxUnavailable: null }, to: [1, 50%],
-        with: { spec.minAvailable: null } }
+    - { name: relaxBudget, title: let the PodDisruptionBudget allow one eviction, when: [budget],
+        vary: { spec.maxUnavailable: null }, to: [1, 50%], with: { spec.minAvailable: null } }
     - { when: [budget], vary: { spec.unhealthyPodEvictionPolicy: IfHealthyBudget }, to: [AlwaysAllow] }
     - { when: [drain], vary: { spec.maxUnavailable: null }, to: [1], with: { spec.minAvailable: null } }
 

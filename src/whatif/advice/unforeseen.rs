@@ -61,7 +61,7 @@ pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> R
         let trial =
             Experiment { most_events: MOST_EFFORT * record.counts.events, ..changed(experiment, &sites, edits)? };
         let after = trial.in_one_seed(finding.seeds[seed]).ok()?;
-        Some((remaining(finding, &after).is_none() && !is_made_worse(finding, answer, &after), after))
+        Some((remaining(finding, &after).is_none() && !is_made_worse(answer, &after), after))
     };
     let trial = |change: &Change, seed: usize| {
         let (mut helps, after) = simulate(&change.edits, seed)?;
@@ -75,7 +75,7 @@ pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> R
     let Some(mut best) = found.helpers.into_iter().next() else { return Ok(()) };
     let Some(trial) = changed(experiment, &sites, &best.change.edits) else { return Ok(()) };
     let after = super::in_all_seeds(&trial, answer, best.outcomes.swap_remove(0).detail)?;
-    if remaining(finding, &after).is_none() {
+    if remaining(finding, &after).is_none() && !is_made_worse(answer, &after) {
         let finding = &mut answer.findings[0];
         finding.patch = best.change.patch(&sites);
         finding.instead = Some(best.change.what);

@@ -18,10 +18,10 @@ use clustersim_base::SortedSet;
 use clustersim_objects::Object;
 use serde::Serialize;
 
+use crate::advice::table::RowName;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
 use crate::{Assumption, NoAnswer, advice};
-pub use fixes::FixKind;
 use fixes::Manifests;
 use patches::Patch;
 pub(crate) use round::CaseId;
@@ -147,7 +147,7 @@ fn assumptions(round: &Round, fixes: &[FixRow]) -> Vec<String> {
     if round.topic(Topic::NodeLoss).is_some_and(|losses| losses.survey.common.plan.traffic.is_empty()) {
         all.push("a loss is survived although requests fail until it is noticed (--lose shows them)".to_owned());
     }
-    let doubled = fixes.iter().filter(|row| row.fix == FixKind::TwoReplicas).flat_map(|row| &row.objects);
+    let doubled = fixes.iter().filter(|row| row.fix == RowName::TwoReplicas).flat_map(|row| &row.objects);
     all.extend(Assumption::naming("the programs of {} can run twice", doubled).map(Assumption::sentence));
     let shortcuts = Vec::from_iter(round.topics.iter().flat_map(|topic| topic.shortcuts.clone()));
     if !shortcuts.is_empty() {

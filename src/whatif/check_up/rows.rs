@@ -10,9 +10,11 @@ use clustersim_objects::{Key, Kind};
 use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
-use super::fixes::{Fix, FixKind, Manifests};
+use super::fixes::Manifests;
 use super::patches::Patch;
 use super::{CaseId, Round, Topic};
+use crate::advice::fix::Fix;
+use crate::advice::table::RowName;
 use crate::answer::Verdict;
 use crate::each::ranking::{about, main_findings};
 use crate::judge::{About, Class, Finding};
@@ -21,7 +23,7 @@ use crate::judge::{About, Class, Finding};
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FixRow {
-    pub fix: FixKind,
+    pub fix: RowName,
     pub summary: &'static str,
     /// As `NAMESPACE/NAME`, the one with the gravest finding first.
     pub objects: Vec<String>,
@@ -131,7 +133,7 @@ impl Proposals {
     /// that others take, in its namespace or else anywhere. Returns whether any is withdrawn.
     pub fn withdraw_for(&mut self, workloads: &SortedSet<Key>) -> bool {
         let known = self.fixes.len();
-        let adds_pods = |fix: &Fix| fix.kind == FixKind::TwoReplicas;
+        let adds_pods = |fix: &Fix| fix.row == RowName::TwoReplicas;
         let keeps_size = |key: &&Key| self.fixes.keys().all(|fix| fix.object != **key || !adds_pods(fix));
         let crowded: SortedSet<&str> = workloads.iter().filter(keeps_size).map(Key::namespace).collect();
         self.fixes.retain(|fix, _| !workloads.contains(&fix.object));
@@ -171,9 +173,9 @@ impl Proposals {
         });
         let mut rows: Vec<FixRow> = Vec::new();
         for (fix, reason, removed) in all {
-            let place = rows.iter().position(|row| row.fix == fix.kind).unwrap_or(rows.len());
+            let place = rows.iter().position(|row| row.fix == fix.row).unwrap_or(rows.len());
             if place == rows.len() {
-                rows.push(FixRow::new(fix.kind, reason, last));
+                rows.push(FixRow::new(fix.row, reason, last));
             }
             let row = &mut rows[place];
             row.found += reason.cases;
@@ -189,10 +191,10 @@ impl Proposals {
 }
 
 impl FixRow {
-    fn new(fix: FixKind, reason: &Reason, round: &Round) -> FixRow {
+    fn new(fix: RowName, reason: &Reason, round: &Round) -> FixRow {
         FixRow {
             fix,
-            summary: fix.words(),
+            summary: fix.title().unwrap_or_default(),
             objects: Vec::new(),
             found: 0,
             removed: 0,

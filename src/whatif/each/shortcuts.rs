@@ -337,7 +337,7 @@ pub(super) fn pods_by_node<'r>(run: &'r ObservedRun) -> PodsByNode<'r> {
 
 /// Whether a drain evicts the pod.
 pub(super) fn moves(owner: &Key, pod: &Pod) -> bool {
-    owner.kind() != Kind::DaemonSet && !pod.is_mirror()
+    !owner.kind().has_pod_per_node() && !pod.is_mirror()
 }
 
 /// Nodes are alike if only their names differ, and those of pods that nothing ties to a node.

@@ -63,7 +63,7 @@ impl<'s> SideBySide<'s> {
             footprint.goes_alone |= !run.was_steady;
             if survey.by == By::Restart {
                 let workload = survey.restarted(planned);
-                footprint.goes_alone |= workload.kind() == Kind::DaemonSet;
+                footprint.goes_alone |= workload.kind().has_pod_per_node();
                 footprint.names.insert(path_name(&workload));
                 footprint.workloads.insert(workload.clone());
                 for pod in run.pods(&workload).filter(|pod| pod.is_active()) {

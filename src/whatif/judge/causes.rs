@@ -27,7 +27,7 @@ const LACKS_VOLUMES: &str = "the dump lacks PersistentVolumeClaims or StorageCla
 pub fn why_missing(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
     let pods = || run.pods(workload).filter(|pod| !pod.status.phase.is_terminal());
     // Only a StatefulSet waits for the end of a pod before it creates the next one.
-    let holds = |pod: &&Pod| workload.kind() == Kind::StatefulSet && run.is_on_lost_node(pod);
+    let holds = |pod: &&Pod| workload.kind().has_stable_identity() && run.is_on_lost_node(pod);
     let pending: Vec<&Pod> = pods().filter(|pod| pod.node.is_none()).collect();
     if let Some(why) = pods().filter(holds).chain(pending.iter().copied()).find_map(|pod| tied_by_volume(run, pod)) {
         return Some(why);

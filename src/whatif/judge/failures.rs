@@ -3,12 +3,13 @@
 use std::cell::LazyCell;
 
 use clustersim_analysis::chains::{self, Chain};
-use clustersim_analysis::harms::{Answer, Damage, Scope};
+use clustersim_analysis::harms::{Answer, Scope, are_too_many};
+use clustersim_analysis::metrics::HarmKind;
 use clustersim_analysis::model::{path_name, service_of};
 use clustersim_analysis::origin::Origin;
 use clustersim_base::Duration;
 use clustersim_base::words::some_of;
-use clustersim_objects::{Key, Kind, Object, Pod};
+use clustersim_objects::{Key, Object, Pod};
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_report::Report;
@@ -92,8 +93,9 @@ pub fn judge(run: &ObservedRun, without: &Measured, services: &[&Key]) -> Vec<Fi
 
 /// The cause that `sim run` gives, if most requests have not failed for lack of a pod.
 fn by_running_pods((report, answer): &(Report, Answer), service: &Key) -> Option<Explanation> {
-    let harm =
-        answer.all().find(|harm| harm.damage() == Damage::Requests && harm.measure.object.as_ref() == Some(service))?;
+    let harm = answer
+        .all()
+        .find(|harm| harm.kind == HarmKind::FailedRequests && harm.measure.object.as_ref() == Some(service))?;
     match report.model.record.facts[harm.measure.fact?].fact.setback()?.deepest() {
         Setback::NoEndpoint | Setback::NotListening { .. } | Setback::Blocked(_) | Setback::Call(_) => None,
         Setback::TimedOut { is_busy: false, .. } if matches!(harm.origin, Origin::Fault(_)) => None,
@@ -114,9 +116,7 @@ pub fn failing_anyway<'m>(run: &ObservedRun, without: &'m Measured) -> impl Iter
         .iter()
         .filter(|_| !run.experiment.has_test_traffic)
         .map(|(service, seconds)| (service, requests::sum(seconds)));
-    sums.filter(|(_, all)| {
-        all.failed > 1 && f64::from(all.failed) > run.experiment.question.max_failed * f64::from(all.sent)
-    })
+    sums.filter(|(_, all)| are_too_many(all.failed.into(), all.sent.into(), run.experiment.question.max_failed))
 }
 
 fn untested((service, Requests { sent, failed }): (&Key, Requests)) -> Finding {
@@ -232,7 +232,7 @@ fn why_failing(run: &ObservedRun, workload: &Key) -> Option<Cause> {
     }
     let is_on_removed_node = |pod: &Pod| pod.node.as_ref().is_some_and(|it| run.node(it).is_none());
     // A drain leaves these pods, so no hook of theirs runs.
-    if workload.kind() == Kind::DaemonSet && ended().any(is_on_removed_node) {
+    if workload.kind().has_pod_per_node() && ended().any(is_on_removed_node) {
         let why = Explanation::new(format!("pods of {name} still get requests after their node is removed"));
         return Some(Cause::Other(why.unsure("whether the real node ends them first is not known")));
     }

@@ -272,13 +272,17 @@ impl Finding {
 
     /// A sort key that puts the gravest first.
     pub fn gravity(&self) -> impl Ord + use<> {
-        let size = if self.class.verdict() == Verdict::Harm { self.outage.nanos() } else { 0 };
-        (self.urgency(), Gravity::new(self.lasts(), self.damage(), size), self.class, Reverse(self.seeds.len()))
+        (self.urgency(), self.harm_gravity(), self.class, Reverse(self.seeds.len()))
     }
 
     /// The part of the order that comes before any size. A stopped control plane explains all else.
     pub(crate) fn urgency(&self) -> impl Ord + use<> {
-        (self.class != Class::ControlPlane, self.class.verdict(), !self.lasts())
+        (self.class != Class::ControlPlane, self.class.verdict(), self.harm_gravity().urgency)
+    }
+
+    fn harm_gravity(&self) -> Gravity {
+        let outage = if self.class.verdict() == Verdict::Harm { self.outage } else { Duration::ZERO };
+        Gravity::new(self.lasts(), self.damage(), outage, outage.nanos())
     }
 
     fn lasts(&self) -> bool {

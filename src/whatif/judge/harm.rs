@@ -37,7 +37,8 @@ pub fn judge(run: &ObservedRun, without: &Measured) -> Vec<Finding> {
     }
     // The smallest share of ready pods comes first. Among equal shares, StatefulSets come first.
     let mut gauges: Vec<(&Key, &Gauge)> = run.measured.gauges.iter().collect();
-    gauges.order_by_key(|(key, it)| (it.last().ready * 100 / it.last().wanted.max(1), key.kind() != Kind::StatefulSet));
+    gauges
+        .order_by_key(|(key, it)| (it.last().ready * 100 / it.last().wanted.max(1), !key.kind().has_stable_identity()));
     for (key, gauge) in gauges {
         if key.kind() == Kind::Service {
             let outage = without_endpoints(run, without, key, gauge);
@@ -103,7 +104,7 @@ fn missing_replicas(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Ga
         let node = pod.node.as_ref().and_then(|name| run.old(&Key::node(name))?.as_node());
         node.is_some_and(|node| !node.is_ready())
     };
-    let is_needless = key.kind() == Kind::DaemonSet
+    let is_needless = key.kind().has_pod_per_node()
         && run.tally(key).current >= wanted
         && run
             .pods(key)
@@ -127,7 +128,7 @@ fn without_pods(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Gauge)
     let is_served = run.coverage().has(Kind::Service, run.object(key)?);
     // The pods of a DaemonSet come and go with their nodes.
     let is_unchanged = !run.written.contains(key) && run.get(key).is_some();
-    if is_served || (key.kind() == Kind::DaemonSet && is_unchanged) {
+    if is_served || (key.kind().has_pod_per_node() && is_unchanged) {
         return None;
     }
     let (when, outage) = outage(dip);
@@ -162,7 +163,7 @@ fn below_replicas(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Gaug
             Finding::new(Class::BelowStrategy, key, summary, why)
         }
         // Its pods come and go with their nodes.
-        None if key.kind() == Kind::DaemonSet && !run.written.contains(key) => return None,
+        None if key.kind().has_pod_per_node() && !run.written.contains(key) => return None,
         None => Finding::new(Class::Dip, key, has(dip), why),
     };
     Some(finding.affecting(key, &[key]))
@@ -202,7 +203,7 @@ fn without_endpoints(run: &ObservedRun, without: &Measured, key: &Key, gauge: &G
         // A new workload may never have had a pod.
         workloads.extend(run.workloads().filter(|(_, it)| state::covers(service, it)).map(|(key, _)| key));
     }
-    let is_parked = |workload: &&Key| workload.kind() != Kind::DaemonSet && run.observer().tally(workload).wanted == 0;
+    let is_parked = |workload: &&Key| !workload.kind().has_pod_per_node() && run.observer().tally(workload).wanted == 0;
     if is_new && !workloads.is_empty() && workloads.iter().all(is_parked) {
         return None;
     }

@@ -94,7 +94,7 @@ fn without_node(
     let pods: Vec<&Pod> = all.iter().copied().filter(is_closed).collect();
     let nodes: SortedSet<String> = pods.iter().filter_map(|pod| Some(pod.node.as_ref()?.to_string())).collect();
     let (nodes, mut class) = (some_of(nodes.into_iter()), Class::Latent);
-    let (summary, why) = if key.kind() == Kind::DaemonSet {
+    let (summary, why) = if key.kind().has_pod_per_node() {
         let was_evicted = run.touched.contains_key(key) && !run.written.contains(key);
         let lacking = pods.iter().filter(|pod| is_kept_out(run, pod)).count();
         let summary = match lacking {

@@ -40,6 +40,7 @@ mod later;
 mod later_pods;
 mod masked;
 mod names;
+pub mod open_connections;
 mod own_outage;
 mod policies;
 mod premises;

@@ -3,7 +3,7 @@
 
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::some_of;
-use clustersim_objects::{Key, Kind, Object};
+use clustersim_objects::{Key, Object};
 use clustersim_simulator::engine::plan::SystemPart;
 
 use super::masked::masked_objects;
@@ -34,7 +34,7 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
 fn removed_component(run: &ObservedRun, key: &Key, old: &Object) -> Option<Finding> {
     let (new, name) = (run.get(key), path_name(key));
     let is_changed = new.is_none() || run.written.contains(key);
-    if key.kind() != Kind::DaemonSet && (old.pods() == 0 || !is_changed) {
+    if !key.kind().has_pod_per_node() && (old.pods() == 0 || !is_changed) {
         return None;
     }
     let ended = run.touched.get(key).map(|_| run.ended_pods(key))?;
@@ -44,13 +44,13 @@ fn removed_component(run: &ObservedRun, key: &Key, old: &Object) -> Option<Findi
     let is_in_use = |node: &str| {
         let pods =
             || state::pods(run.observer()).filter(|(_, pod)| pod.node.as_deref() == Some(node) && pod.is_active());
-        let is_daemon = |pod: &Key| run.observer().workload_of_pod(pod).is_some_and(|it| it.kind() == Kind::DaemonSet);
+        let is_daemon = |pod: &Key| run.observer().workload_of_pod(pod).is_some_and(|it| it.kind().has_pod_per_node());
         !run.lost_nodes.contains(node) && pods().any(|(key, pod)| !is_daemon(key) && !pod.spec.host_network)
     };
     let left = left.filter(|node| is_changed || (!runs_on(node) && is_in_use(node)));
     let fate = match new {
         None => "is deleted".to_owned(),
-        Some(new) if key.kind() != Kind::DaemonSet => (new.pods() == 0).then(|| "is scaled to 0".to_owned())?,
+        Some(new) if !key.kind().has_pod_per_node() => (new.pods() == 0).then(|| "is scaled to 0".to_owned())?,
         Some(_) => {
             let nodes: Vec<String> = left.filter(|node| !runs_on(node)).map(ToString::to_string).collect();
             (!nodes.is_empty()).then(|| format!("leaves {}", some_of(nodes.into_iter())))?
@@ -69,7 +69,7 @@ fn removed_component(run: &ObservedRun, key: &Key, old: &Object) -> Option<Findi
         Some(other) => {
             Explanation::new(effect).unsure(&format!("whether {} takes over is not known", path_name(other)))
         }
-        None if key.kind() == Kind::DaemonSet => {
+        None if key.kind().has_pod_per_node() => {
             Explanation::new(effect).instead("keep it until its replacement runs on every node")
         }
         None => Explanation::new(effect).instead("keep it until its replacement runs"),

@@ -85,7 +85,7 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
         )
     } else if knowledge.assumed.iter().any(is_it)
         && key.kind().is_workload()
-        && (is_written || key.kind() != Kind::DaemonSet)
+        && (is_written || !key.kind().has_pod_per_node())
     {
         (
             Risk::UnseenObject,

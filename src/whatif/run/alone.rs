@@ -123,7 +123,7 @@ impl Alone {
             && moves.iter().all(|it| usual_drains(it).is_some())
             && lowest(gauge, release) >= lowest(usual, self.measured.begin);
         if moves.is_empty() {
-            let follows_nodes = workload.kind() == Kind::DaemonSet || with.touched[workload].preempted_for.is_some();
+            let follows_nodes = workload.kind().has_pod_per_node() || with.touched[workload].preempted_for.is_some();
             return follows_nodes && unusual.is_empty();
         }
         // Pods that are placed a little differently make the autoscaler choose other nodes.

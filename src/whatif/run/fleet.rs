@@ -266,7 +266,7 @@ pub fn due_to_changes(run: &ObservedRun, alone: Option<&Alone>) -> Option<FleetC
         moved.due_to_change = run.touched.contains_key(key) && !run.excused.contains(key);
     }
     let is_touched =
-        |pod: &Key| run.owners.get(pod).is_some_and(|it| it.kind() != Kind::DaemonSet && run.touched.contains_key(it));
+        |pod: &Key| run.owners.get(pod).is_some_and(|it| !it.kind().has_pod_per_node() && run.touched.contains_key(it));
     let is_of_change = |pod: &Key, at: Time| is_touched(pod) && is_unmoved(run, pod, at);
     let mut needed = SortedSet::new();
     for (workload, nodes) in orders(run).into_iter().filter(|(workload, _)| run.touched.contains_key(workload)) {

@@ -107,7 +107,7 @@ pub fn worst_minute(with: &[Requests], without: &[Requests], max_failed: f64) ->
     let minutes = sums.iter().zip(sums.iter().skip(length)).map(|(from, until)| {
         let count = |index: usize| u32::try_from(until[index] - from[index]).unwrap_or(u32::MAX);
         let (sent, failed) = (count(0), count(1).saturating_sub(count(2)));
-        (failed > 1 && f64::from(failed) > max_failed * f64::from(sent), Requests { sent, failed })
+        (clustersim_analysis::harms::are_too_many(failed.into(), sent.into(), max_failed), Requests { sent, failed })
     });
     minutes.max_by_key(|(is_harm, minute)| (*is_harm, minute.failed))
 }

@@ -394,7 +394,7 @@ impl<'e> Simulation<'e> {
                 |key: &Key| self.run.experiment.plan.imported.is_none() && state::autoscaler(observer, key).is_some();
             let may_change = |key: &Key| !has_its_pods(observer, key, now) || is_scaled(key);
             // A lost node needs no pod of a DaemonSet.
-            let touched = || self.run.touched.keys().filter(|key| key.kind() != Kind::DaemonSet);
+            let touched = || self.run.touched.keys().filter(|key| !key.kind().has_pod_per_node());
             let retries = || motion == Motion::Retrying || self.run.goals.iter().chain(touched()).any(may_change);
             let is_calm = now >= self.run.last_motion + CALM;
             if now >= limit || (is_calm && (now >= self.run.last_motion + with_retries || !retries())) {

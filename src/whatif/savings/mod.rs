@@ -17,7 +17,6 @@ mod survival;
 use clustersim_analysis::model::path_name;
 use clustersim_autoscalers::catalog::{Pricing, offering_of};
 use clustersim_base::{Order, SortedMap, SortedSet};
-use clustersim_objects::Kind;
 use clustersim_protocol::wire::scaling::Price;
 use clustersim_scenario::{InputError, Source};
 use measures::Measure;
@@ -150,7 +149,7 @@ impl State {
             *nodes += 1;
         }
         keepers.remove(&Keeper::Needed);
-        let ended = run.touched.iter().filter(|(key, it)| key.kind() != Kind::DaemonSet && !it.ended.is_empty());
+        let ended = run.touched.iter().filter(|(key, it)| !key.kind().has_pod_per_node() && !it.ended.is_empty());
         let mut disturbed: Vec<Disturbed> =
             ended.map(|(key, it)| Disturbed { workload: path_name(key), pods: it.ended.len() }).collect();
         disturbed.order_by_key(|it| std::cmp::Reverse(it.pods));

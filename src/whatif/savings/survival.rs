@@ -118,7 +118,7 @@ struct Placement<'c> {
 
 /// Whether no pod of this workload can come back while its lost Node exists, whatever the room.
 fn is_tied(workload: &Key) -> bool {
-    [Kind::StatefulSet, Kind::Pod].contains(&workload.kind())
+    workload.kind().has_stable_identity() || workload.kind() == Kind::Pod
 }
 
 impl<'c> Placement<'c> {
@@ -138,7 +138,7 @@ impl<'c> Placement<'c> {
         {
             let workload = std::iter::successors(Some(pod.key()), owner).take(3).last().unwrap_or_else(|| pod.key());
             let own =
-                pod.node.as_ref().and_then(|node| pods.get_mut(&node)).filter(|_| workload.kind() != Kind::DaemonSet);
+                pod.node.as_ref().and_then(|node| pods.get_mut(&node)).filter(|_| !workload.kind().has_pod_per_node());
             own.into_iter().for_each(|own| own.push((workload.clone(), pod)));
         }
         Placement { cluster, nodes, pods }
@@ -203,7 +203,7 @@ impl<'c> Placement<'c> {
                 ));
             }
             if lasts && !workload.is_some_and(is_tied) {
-                is_general |= workload.is_none_or(|it| it.kind() == Kind::DaemonSet);
+                is_general |= workload.is_none_or(|it| it.kind().has_pod_per_node());
                 suspects.extend(workload);
             }
         }

@@ -182,6 +182,29 @@ impl Application {
         }
     }
 
+    /// Adds a fault that is too weak to do anything, and returns its second.
+    pub fn add_harmless_fault(&mut self) -> u64 {
+        let node = json!({ "nodes": [self.node()] });
+        let mut fault = self.dice.pick(&[
+            json!({ "slowMachine": { "on": node, "cpu": "99%" } }),
+            json!({ "slowMachine": { "on": { "zones": ["a", "b"] }, "cpu": "99%" } }),
+            json!({ "slowLink": { "from": node, "latency": "1ms" } }),
+            json!({ "slowLink": { "from": { "zones": ["a"] }, "latency": "2ms" } }),
+            json!({ "clockDrift": { "on": node, "ppm": 100 } }),
+            json!({ "slowDisk": { "on": { "components": ["etcd-1"] }, "latency": "3ms" } }),
+            json!({ "external": { "host": OUTSIDE, "latency": "21ms" } }),
+        ]);
+        let entries = || ["faults", "steps"].into_iter().flat_map(|list| super::items(&self.scenario[list]));
+        let mut second = self.dice.between(10, 130);
+        while entries().any(|entry| entry["at"] == format!("{second}s")) {
+            second += 1;
+        }
+        fault["at"] = format!("{second}s").into();
+        fault["for"] = self.dice.pick(&["30s", "400s"]).into();
+        push(&mut self.scenario["faults"], fault);
+        second
+    }
+
     fn node(&mut self) -> String {
         format!("worker-{}", self.dice.between(1, self.nodes))
     }

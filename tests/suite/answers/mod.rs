@@ -2,6 +2,7 @@
 //!
 //! `SIM_SEEDS=100..400` draws other applications. A failure names a file with its scenario.
 
+mod agreement;
 mod cases;
 mod generator;
 mod outputs;
@@ -11,15 +12,27 @@ mod twins;
 use std::fs;
 
 use clustersim_scenario::Source;
+use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use serde_json::Value;
 
 use crate::program::{complaints, printed, sim, status};
 use crate::runs::{load_source, simulate_plan};
 
-fn simulate(scenario: &Value) -> Record {
+fn plan(scenario: &Value) -> Plan {
     let source = Source { file: "application.json".into(), text: scenario.to_string().into(), folder: None };
-    simulate_plan(load_source(&source, &[]).plan)
+    load_source(&source, &[]).plan
+}
+
+fn simulate(scenario: &Value) -> Record {
+    simulate_plan(plan(scenario))
+}
+
+/// The record as `sim run` saves it.
+fn with_measured_causes(scenario: &Value) -> Record {
+    let mut record = simulate(scenario);
+    record.attributions = clustersim_tools::causes::measure(&plan(scenario), &record, 1);
+    record
 }
 
 /// Writes a scenario to the folder of a test, and returns its path.

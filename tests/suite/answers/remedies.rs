@@ -4,6 +4,7 @@ use clustersim_fields::{Schema, patch};
 use clustersim_manifest::Syntax;
 use serde_json::{Value, json};
 
+use super::agreement::assert_agree;
 use super::generator::Application;
 use super::{ask, items, save, write};
 use crate::program::{complaints, printed, sim, status};
@@ -48,20 +49,9 @@ fn patch_within(value: &mut Value, change: &Value) -> bool {
 
 /// The figure of a harm in a summary.
 fn amount(summary: &Value, harm: &Value) -> f64 {
-    let mut all = items(&summary["answer"]["harms"]).iter().chain(items(&summary["answer"]["dips"]));
-    let same = all.find(|other| other["kind"] == harm["kind"] && other["subject"] == harm["subject"]);
-    same.map_or(0.0, |same| same["value"].as_f64().unwrap())
-}
-
-/// The random draws of a what-if and of a run differ, so only a clear harm must show in both.
-/// A what-if lists a Service that fails anyway as unhealthy.
-fn assert_agree(what_if: &Value, run: &Value, seed: u64) {
-    let is_clear = |harm: &Value| harm["kind"] == "failed_requests" && harm["value"].as_f64() > Some(30.0);
-    let unhealthy = what_if["unhealthyBefore"].to_string();
-    let is_old = |harm: &Value| unhealthy.contains(harm["subject"].as_str().unwrap());
-    if items(&run["harms"]).iter().any(|harm| is_clear(harm) && !is_old(harm)) {
-        assert_ne!(what_if["verdict"], "noHarmFound", "seed {seed}: {run}");
-    }
+    let all = items(&summary["answer"]["harms"]).iter().chain(items(&summary["answer"]["dips"]));
+    let same = all.filter(|other| other["kind"] == harm["kind"] && other["subject"] == harm["subject"]);
+    same.map(|same| same["value"].as_f64().unwrap()).sum()
 }
 
 #[test]
@@ -115,7 +105,7 @@ fn follow_what_if(seed: u64) -> bool {
     let mut application = Application::new(seed);
     let (question, with_change) = application.question("policies");
     let before = what_if(&application.scenario, &question, "what-if");
-    assert_agree(&before, &ask(&["run", &save(&with_change, "changed")])["answer"], seed);
+    assert_agree(&before, &ask(&["run", &save(&with_change, "changed")]), &format!("seed {seed}"));
     follow_advice(&application.scenario, &question, &with_change, &before)
 }
 

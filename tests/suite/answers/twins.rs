@@ -1,17 +1,16 @@
 //! Checks causes against twin runs, which lack some faults and steps.
 
 use clustersim_analysis::causes::chain;
+use clustersim_analysis::causes::evidence::Evidence;
 use clustersim_analysis::harms::Harm;
 use clustersim_analysis::origin::Origin;
 use clustersim_report::Report;
+use clustersim_report::answer::{cause, sentence};
 use serde_json::{Value, json};
 
 use super::generator::Application;
-use super::{items, save, simulate};
+use super::{items, save, simulate, with_measured_causes};
 use crate::runs::{effort, for_seeds};
-
-/// At most one in so many runs may have a wrong origin.
-const WRONG_ONE_IN: usize = 200;
 
 /// The scenario with only the faults and steps at some seconds.
 fn twin(scenario: &Value, keeps: impl Fn(u64) -> bool) -> Value {
@@ -27,13 +26,13 @@ fn amount_in(scenario: &Value, harm: &Harm) -> f64 {
     let record = simulate(scenario);
     crate::runs::write_some_reports(&record);
     let report = Report::new(&record);
-    let same = report.answer().all().find(|other| other.kind == harm.kind && other.subject == harm.subject);
-    same.map_or(0.0, |same| same.measure.amount.value)
+    let same = report.answer().all().filter(|other| other.kind == harm.kind && other.subject == harm.subject);
+    same.map(|same| same.measure.amount.value).sum()
 }
 
 /// What is wrong with the origins of a run. `None` if it has no harm, or has some by itself.
 pub fn wrong_origins(scenario: &Value) -> Option<Vec<String>> {
-    let record = simulate(scenario);
+    let record = with_measured_causes(scenario);
     let report = Report::new(&record);
     let model = &report.model;
     let gravest = report.answer().harms.first()?;
@@ -55,17 +54,15 @@ pub fn wrong_origins(scenario: &Value) -> Option<Vec<String>> {
     }
     if is_given(gravest.origin) {
         let blamed = model.began(gravest.origin).since(model.start).as_secs();
-        let is_needed = amount_in(&twin(scenario, |second| second != blamed), gravest) < gravest.measure.amount.value;
+        let episodes = report.answer().all().filter(|it| it.kind == gravest.kind && it.subject == gravest.subject);
+        let total: f64 = episodes.map(|episode| episode.measure.amount.value).sum();
+        let is_needed = amount_in(&twin(scenario, |second| second != blamed), gravest) < total;
         // Of two faults that each suffice, neither is needed.
         if !is_needed && amount_in(&twin(scenario, |second| second == blamed), gravest) == 0.0 {
-            wrong.push(format!(
-                "{}, also without {}",
-                clustersim_report::answer::sentence(&report, gravest),
-                model.description(gravest.origin)
-            ));
+            wrong.push(format!("{}, also without {}", sentence(&report, gravest), model.description(gravest.origin)));
         }
     } else if wrong.is_empty() {
-        wrong.push(format!("{}: no origin", clustersim_report::answer::sentence(&report, gravest)));
+        wrong.push(format!("{}: no origin", sentence(&report, gravest)));
     }
     Some(wrong)
 }
@@ -81,9 +78,61 @@ fn the_origins_of_random_outages_agree_with_twin_runs() {
         Some(wrong.is_empty())
     });
     let judged = results.iter().flatten().count();
-    let wrong = results.iter().filter(|is_right| **is_right == Some(false)).count();
-    println!("{wrong} of {judged} judged runs have a wrong origin");
-    assert!(2 * judged >= results.len() && wrong <= judged / WRONG_ONE_IN);
+    assert!(2 * judged >= results.len() && !results.contains(&Some(false)), "see the lines above");
+}
+
+/// Whether the cause of the gravest harm says "probably". `None` if there is no harm. Panics if a
+/// harm is put down to the harmless fault for certain.
+fn is_unsure_despite_harmless_fault(seed: u64) -> Option<bool> {
+    let mut application = Application::new(seed);
+    application.disturb();
+    let second = application.add_harmless_fault();
+    let record = with_measured_causes(&application.scenario);
+    let report = Report::new(&record);
+    let (model, answer) = (&report.model, report.answer());
+    for harm in &answer.harms {
+        let partners = match &harm.evidence {
+            Evidence::Probable => continue,
+            Evidence::Measured { partners, .. } => &partners[..],
+            Evidence::Recorded | Evidence::ByItself => &[],
+        };
+        let is_harmless = |origin: &Origin| {
+            matches!(origin, Origin::Fault(_)) && model.began(*origin).since(model.start).as_secs() == second
+        };
+        if is_harmless(&harm.origin) || partners.iter().any(is_harmless) {
+            let file = save(&application.scenario, "harmless");
+            panic!("{file}: {}: {:?}", sentence(&report, harm), cause(&report, answer, harm));
+        }
+    }
+    Some(answer.harms.first()?.evidence == Evidence::Probable)
+}
+
+#[test]
+fn a_harmless_extra_fault_is_never_a_certain_cause_and_leaves_few_causes_unsure() {
+    let results = Vec::from_iter(for_seeds(effort(12, 60), is_unsure_despite_harmless_fault).into_iter().flatten());
+    let unsure = results.iter().filter(|is_unsure| **is_unsure).count();
+    println!("{unsure} of {} runs with harm say probably", results.len());
+    assert!(!results.is_empty() && 10 * unsure <= results.len());
+}
+
+#[test]
+fn a_fault_that_begins_while_requests_wait_is_not_their_cause() {
+    assert_eq!(is_unsure_despite_harmless_fault(1243), Some(false));
+}
+
+#[test]
+fn the_measured_causes_are_the_same_on_any_number_of_threads_and_are_saved() {
+    let text = std::fs::read("tests/answers/crash-while-manager-is-down.json").unwrap();
+    let plan = super::plan(&serde_json::from_slice(&text).unwrap());
+    let record = crate::runs::simulate_plan(plan.clone());
+    let [one, three] = [1, 3].map(|jobs| clustersim_tools::causes::measure(&plan, &record, jobs));
+    assert!(one == three && one[0].is_joint, "{one:?}");
+
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().to_str().unwrap();
+    crate::program::sim("tests/answers", &["run", "crash-while-manager-is-down.json", "--no-plots", "--out", out]);
+    let again = crate::program::sim(".", &["report", out, "--no-plots"]);
+    assert!(crate::program::printed(&again).contains("only together with"), "{again:?}");
 }
 
 fn disturbed(seed: u64) -> Value {
@@ -102,9 +151,9 @@ fn a_need_that_fails_in_two_ways_and_retries_to_a_deleted_service_keep_their_ori
 #[test]
 fn a_bad_image_is_named_although_a_restart_follows_at_once() {
     for seed in [3791, 880080] {
-        let record = simulate(&disturbed(seed));
+        let record = with_measured_causes(&disturbed(seed));
         let report = Report::new(&record);
-        let cause = clustersim_report::answer::cause(&report, report.answer(), &report.answer().harms[0]).unwrap();
+        let cause = cause(&report, report.answer(), &report.answer().harms[0]).unwrap();
         assert_eq!(cause.matches("app:crashing").count(), 1, "{cause}");
     }
 }
@@ -137,9 +186,7 @@ fn an_oom_kill_belongs_only_to_a_fault_that_changes_the_memory() {
         let report = Report::new(&record);
         let model = &report.model;
         let mut harms = report.answer().all();
-        let outage = harms
-            .find(|harm| clustersim_report::answer::sentence(&report, harm).contains("default/cache had no ready pod"))
-            .unwrap();
+        let outage = harms.find(|harm| sentence(&report, harm).contains("default/cache had no ready pod")).unwrap();
         let is_fault = matches!(outage.origin, Origin::Fault(_));
         let blamed = is_fault.then(|| model.began(outage.origin).since(model.start).as_secs());
         assert_eq!(blamed, expected, "{faults}");

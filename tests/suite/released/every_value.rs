@@ -221,6 +221,7 @@ pub fn every_value() -> Record {
         facts: every_fact(),
         inventory: Default::default(),
         advice: None,
+        attributions: Vec::new(),
         history: history(),
         samples: vec![Sample { at: at(1), nodes: vec![(3, 1500, -1), (0, 0, 0)].into(), etcd: etcd.to_vec(), gpus: 0 }],
         expectations: vec![verdict(true, true), verdict(false, true), verdict(false, false)],

@@ -12,7 +12,7 @@ impl Tracer<'_> {
         let workload = pod.owner.and_then(|owner| self.workloads.get(owner));
         let of_workload = workload.map_or([None; 3], |it| {
             // The size of a DaemonSet only follows its nodes, so by itself it explains nothing.
-            let follows_nodes = pod.owner.is_some_and(|owner| owner.kind() == Kind::DaemonSet);
+            let follows_nodes = pod.owner.is_some_and(|owner| owner.kind().has_pod_per_node());
             let shrunk = it.shrunk.filter(|_| !follows_nodes || self.source(it.shrunk) != Source::Unknown);
             [it.gone, shrunk, it.template.filter(|template| *template > pod.created && it.counts.0 > 0)]
         });

@@ -6,7 +6,8 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::calls::FailedCall;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::Setback;
-use clustersim_simulator::engine::record::{Entry, FaultKind};
+use clustersim_simulator::engine::plan::Impact;
+use clustersim_simulator::engine::record::Entry;
 
 use super::{Link, Tracer, Workload, faults};
 use crate::model::service_of;
@@ -181,8 +182,7 @@ impl<'r> Tracer<'r> {
     fn delay_on_way(&self, at: usize, until: Time, uid: &Name, from: &str) -> Link {
         let node = self.pod_of_uid.get(uid).map_or("", |pod| self.pods[*pod].node);
         let time = until - Duration::from_secs(1)..=self.entry(at).at;
-        let kinds = [FaultKind::SlowLink, FaultKind::SlowMachine, FaultKind::Freeze];
-        self.fault(faults::of_machines(self.record, time, &kinds, &[node, from]))
+        self.fault(faults::of_machines(self.record, time, Some(Impact::DelaysPackets), &[node, from]))
     }
 
     /// Why the client's proxy had no endpoint. It may not have seen the latest changes.

@@ -13,7 +13,7 @@ use crate::meta::{Meta, OwnerReference, Uid};
 use crate::pod::TemplateMeta;
 use crate::print::Printer;
 use crate::print::look::Look;
-use crate::resource::{Names, Resource, Served, Workload, WorkloadParts};
+use crate::resource::{Identity, Names, Resource, Served, Workload, WorkloadParts};
 use crate::schedule::{Schedule, Zone};
 use crate::shared::{List, Rest};
 use crate::validation::{Violation, Violations, dns_subdomain};
@@ -148,6 +148,7 @@ impl Resource for CronJob {
         template: |cron_job| &mut cron_job.spec.job_template.spec.template,
         template_path: "spec.jobTemplate.spec.template",
         always_restarts: false,
+        identity: Identity::Interchangeable,
     });
     const STATUS: Option<fn(&mut CronJob, &CronJob)> = Some(|cron_job, from| cron_job.status.clone_from(&from.status));
 

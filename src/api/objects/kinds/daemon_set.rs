@@ -16,7 +16,7 @@ use crate::print::look::{self, Look, containers, label_set, selects};
 use crate::print::page::{Page, line};
 use crate::print::workload::pods_status;
 use crate::print::{Printer, World, age, name};
-use crate::resource::{Names, Resource, Served, Transition, Workload, WorkloadParts};
+use crate::resource::{Identity, Names, Resource, Served, Transition, Workload, WorkloadParts};
 use crate::rollout::Rollout;
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
@@ -115,6 +115,7 @@ impl Resource for DaemonSet {
         template: |set| &mut set.spec.template,
         template_path: "spec.template",
         always_restarts: true,
+        identity: Identity::Node,
     });
     const ROLLOUT: Option<fn(&DaemonSet) -> Rollout> = Some(rollout);
     const STATUS: Option<fn(&mut DaemonSet, &DaemonSet)> = Some(|set, from| set.status.clone_from(&from.status));

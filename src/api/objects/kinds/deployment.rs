@@ -13,7 +13,7 @@ use crate::print::look::{self, Look, containers, controlled_by, or_none, selects
 use crate::print::page::{Page, date, line};
 use crate::print::workload::{desired, reasons};
 use crate::print::{Instant, Printer, World, age, name};
-use crate::resource::{Names, Resource, ScaleParts, Served, Transition, Workload, WorkloadParts};
+use crate::resource::{Identity, Names, Resource, ScaleParts, Served, Transition, Workload, WorkloadParts};
 use crate::rollout::{Rollout, RolloutState};
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
@@ -128,6 +128,7 @@ impl Resource for Deployment {
         template: |deployment| &mut deployment.spec.template,
         template_path: "spec.template",
         always_restarts: true,
+        identity: Identity::Interchangeable,
     });
     const SCALE: Option<ScaleParts<Deployment>> = Some(ScaleParts {
         set: |deployment, replicas| deployment.spec.replicas = Some(replicas),

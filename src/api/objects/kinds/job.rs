@@ -19,7 +19,7 @@ use crate::intake::Strategy;
 use crate::meta::{Labels, Meta, Uid, empty, zero};
 use crate::pod::PodTemplate;
 use crate::print::Printer;
-use crate::resource::{Names, Resource, Transition, Workload, WorkloadParts};
+use crate::resource::{Identity, Names, Resource, Transition, Workload, WorkloadParts};
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
 use crate::validation::Violation;
@@ -231,6 +231,7 @@ impl Resource for Job {
         template: |job| &mut job.spec.template,
         template_path: "spec.template",
         always_restarts: false,
+        identity: Identity::Interchangeable,
     });
     const STATUS: Option<fn(&mut Job, &Job)> = Some(|job, from| job.status.clone_from(&from.status));
 

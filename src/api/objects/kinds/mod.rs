@@ -46,7 +46,9 @@ use super::intake::Strategy;
 use super::meta::Meta;
 use super::pod::PodTemplate;
 use super::print::Printer;
-use super::resource::{ManifestChecker, Names, Resource, Served, Transition, Workload, WorkloadParts, group_of};
+use super::resource::{
+    Identity, ManifestChecker, Names, Resource, Served, Transition, Workload, WorkloadParts, group_of,
+};
 use super::rollout::Rollout;
 use super::shared::List;
 use super::validation::Violation;
@@ -421,6 +423,7 @@ struct About {
     has_rollouts: bool,
     /// The path of the pod template, and whether its restart policy must be `Always`.
     template: Option<(&'static str, bool)>,
+    identity: Option<Identity>,
     adds_volumes: bool,
     strategy: Strategy,
     printer: Printer,
@@ -442,6 +445,10 @@ impl About {
             has_rollouts: T::ROLLOUT.is_some(),
             template: match T::WORKLOAD {
                 Some(WorkloadParts { template_path, always_restarts, .. }) => Some((template_path, always_restarts)),
+                None => None,
+            },
+            identity: match T::WORKLOAD {
+                Some(WorkloadParts { identity, .. }) => Some(identity),
                 None => None,
             },
             adds_volumes: T::ADDS_VOLUMES,
@@ -595,6 +602,16 @@ impl Kind {
     /// Whether the pods of a workload end when their work is done, as those of a Job.
     pub fn is_finite(self) -> bool {
         self.template_path().is_some() && !self.always_restarts()
+    }
+
+    /// Whether a workload has one pod on each node, as a DaemonSet.
+    pub fn has_pod_per_node(self) -> bool {
+        self.about().is_some_and(|about| about.identity == Some(Identity::Node))
+    }
+
+    /// Whether the pods of a workload keep their names, as those of a StatefulSet.
+    pub fn has_stable_identity(self) -> bool {
+        self.about().is_some_and(|about| about.identity == Some(Identity::Ordinal))
     }
 
     /// Whether a workload's pods have volumes that its template doesn't have.

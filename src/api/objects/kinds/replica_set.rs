@@ -9,7 +9,7 @@ use crate::pod::PodTemplate;
 use crate::print::look::{self, Look, selects};
 use crate::print::workload::{REPLICAS, describe_replicas, replicas};
 use crate::print::{Page, Printer, World};
-use crate::resource::{Names, Resource, ScaleParts, Served, Workload, WorkloadParts};
+use crate::resource::{Identity, Names, Resource, ScaleParts, Served, Workload, WorkloadParts};
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
 use crate::without_effect::WithoutEffect;
@@ -78,6 +78,7 @@ impl Resource for ReplicaSet {
         template: |set| &mut set.spec.template,
         template_path: "spec.template",
         always_restarts: true,
+        identity: Identity::Interchangeable,
     });
     const SCALE: Option<ScaleParts<ReplicaSet>> = Some(ScaleParts {
         set: |set, replicas| set.spec.replicas = Some(replicas),

@@ -11,7 +11,7 @@ use crate::pod::PodTemplate;
 use crate::print::look::{Look, label_set};
 use crate::print::workload::{REPLICAS, describe_replicas, replicas};
 use crate::print::{Page, Printer, World};
-use crate::resource::{Names, Resource, ScaleParts, Workload, WorkloadParts};
+use crate::resource::{Identity, Names, Resource, ScaleParts, Workload, WorkloadParts};
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
 use crate::without_effect::WithoutEffect;
@@ -86,6 +86,7 @@ impl Resource for ReplicationController {
         template: |controller| &mut controller.spec.template,
         template_path: "spec.template",
         always_restarts: true,
+        identity: Identity::Interchangeable,
     });
     const SCALE: Option<ScaleParts<ReplicationController>> = Some(ScaleParts {
         set: |controller, replicas| controller.spec.replicas = Some(replicas),

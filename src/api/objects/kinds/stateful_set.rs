@@ -16,7 +16,7 @@ use crate::print::look::{self, Look, containers, selects};
 use crate::print::page::{Page, date, line};
 use crate::print::workload::{desired, pods_status};
 use crate::print::{Printer, World, age, name};
-use crate::resource::{Names, Resource, ScaleParts, Served, Transition, Workload, WorkloadParts};
+use crate::resource::{Identity, Names, Resource, ScaleParts, Served, Transition, Workload, WorkloadParts};
 use crate::rollout::Rollout;
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
@@ -187,6 +187,7 @@ impl Resource for StatefulSet {
         template: |set| &mut set.spec.template,
         template_path: "spec.template",
         always_restarts: true,
+        identity: Identity::Ordinal,
     });
     const ADDS_VOLUMES: bool = true;
     const SCALE: Option<ScaleParts<StatefulSet>> = Some(ScaleParts {

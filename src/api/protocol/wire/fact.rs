@@ -545,7 +545,7 @@ impl fmt::Display for What {
                 let names: Vec<&str> = victims.iter().map(Key::name).collect();
                 write!(f, "nominated for {node}, preempting {}", names.join(" "))
             }
-            What::Starved { lack, by } => write!(f, "starved of {lack}, most of which {} uses", by.name()),
+            What::Starved { lack, by } => write!(f, "starved of {lack} by {}", by.name()),
             What::Relieved => f.write_str("no longer starved"),
             What::Considered { nodes, feasible, .. } => write!(f, "{feasible} of {nodes} nodes fit"),
             What::Scaling(scaling) => scaling.fmt(f),

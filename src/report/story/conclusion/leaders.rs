@@ -96,7 +96,11 @@ pub struct Leaderless {
     pub from: Time,
     /// `None` if it lasted until the end.
     pub until: Option<Time>,
-    /// `kube-scheduler had no leader from 180.0 s to 558.2 s, because of a fault: ...`
+    /// The position of the fact that reports the loss.
+    pub fact: usize,
+    /// `kube-scheduler had no leader from 180.0 s to 558.2 s`
+    pub what: String,
+    /// The same with its cause.
     pub words: String,
 }
 
@@ -119,11 +123,12 @@ pub fn leaderless(record: &Record, led: Led) -> Vec<Leaderless> {
     let name = if led == Led::Scheduler { "kube-scheduler" } else { "kube-controller-manager" };
     let describe = |(lost, until): (&Entry, Option<Time>)| {
         let (from, why) = (since(record, lost.at), reason(record, lost));
-        let words = match until {
-            Some(until) => format!("{name} had no leader from {from} to {}{why}", since(record, until)),
-            None => format!("{name} has had no leader since {from}{why}"),
+        let what = match until {
+            Some(until) => format!("{name} had no leader from {from} to {}", since(record, until)),
+            None => format!("{name} has had no leader since {from}"),
         };
-        Leaderless { from: lost.at, until, words }
+        let fact = record.facts.partition_point(|entry| entry.id < lost.id);
+        Leaderless { from: lost.at, until, fact, words: format!("{what}{why}"), what }
     };
     found.into_iter().map(describe).collect()
 }

@@ -28,7 +28,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     }
     // A pod that is being deleted has a successor already, unless the controller waits for its end.
     let deployment = world.record.object(key).and_then(Object::as_deployment);
-    let waits = matches!(key.kind(), Kind::StatefulSet | Kind::DaemonSet)
+    let waits = (key.kind().has_stable_identity() || key.kind().has_pod_per_node())
         || deployment.is_some_and(|deployment| deployment.spec.strategy.kind == StrategyKind::Recreate);
     let counts = |pod: &&Pod| pod.deleted.is_none() || waits;
     let pods: Vec<&Pod> = world.pods_of(key).filter(counts).collect();
@@ -63,7 +63,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     } else {
         lines.push(capital(&obstacles.join("; ")));
     }
-    if key.kind() == Kind::DaemonSet
+    if key.kind().has_pod_per_node()
         && let Some((_, at, what)) = updates::at_once(world.record, world.at).into_iter().rfind(|(set, ..)| *set == key)
     {
         lines.push(format!("At {}, {what}", since(world.record, at)));

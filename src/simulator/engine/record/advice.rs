@@ -25,7 +25,7 @@ pub struct Advice {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Harm {
-    pub kind: HarmKind,
+    pub kind: HarmName,
     /// A workload, Service, step, expectation or component. May be empty.
     pub subject: String,
     #[serde(flatten)]
@@ -34,7 +34,7 @@ pub struct Harm {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Amount {
-    /// In the unit of the [`HarmKind`].
+    /// In the unit of its kind of harm.
     pub value: f64,
     /// For pod-seconds and requests: the time in which they added up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -60,7 +60,7 @@ pub struct Helpful {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Difference {
-    pub kind: HarmKind,
+    pub kind: HarmName,
     pub subject: String,
     /// The first seed that shows it.
     pub seed: u64,
@@ -68,45 +68,7 @@ pub struct Difference {
     pub after: Amount,
 }
 
-/// What is measured in each run. Less is better.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum HarmKind {
-    /// Counts ready pods whose machines run.
-    MissingPodSeconds,
-    SecondsWithoutPods,
-    FailedRequests,
-    /// Seconds in which a Service answered much more slowly than usual.
-    SlowSeconds,
-    Restarts,
-    OomKills,
-    Evictions,
-    Preemptions,
-    /// Seconds for which pods without a controller were not ready.
-    WaitingPodSeconds,
-    /// Pods without a controller that failed, or were deleted because of a fault or a drain.
-    LostPods,
-    UnfinishedJobs,
-    /// The mean time from the creation of a Job until it was complete or the run ended.
-    JobSeconds,
-    /// Runs of a CronJob that never got a Job.
-    MissedRuns,
-    LateRuns,
-    LeaderlessSeconds,
-    LeaderChanges,
-    /// Seconds in which etcd's database was full.
-    FullSeconds,
-    UnfinishedRollout,
-    /// The step failed or had not ended.
-    FailedStep,
-    FailedExpectation,
-    /// Seconds in which a roll-out stood still, before it went on.
-    StalledSeconds,
-
-    // The price of a remedy. These are no harm by themselves.
-    PendingPods,
-    WantedPods,
-    Nodes,
-    Dollars,
-    StepSeconds,
-}
+/// The name of a kind of harm, such as `failed_requests`. The crate `analysis` has their table.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct HarmName(pub String);

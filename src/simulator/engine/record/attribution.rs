@@ -3,7 +3,7 @@
 use clustersim_base::Time;
 use serde::{Deserialize, Serialize};
 
-use super::advice::{Amount, HarmKind};
+use super::advice::{Amount, HarmName};
 
 /// A fault or a step, by its number in the plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -15,7 +15,7 @@ pub enum Suspect {
 /// The measured causes of one harm.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Attribution {
-    pub kind: HarmKind,
+    pub kind: HarmName,
     pub subject: String,
     /// When the harm began. It tells the episodes of one subject apart.
     pub from: Option<Time>,
@@ -23,6 +23,8 @@ pub struct Attribution {
     pub causes: Vec<Contribution>,
     /// Whether the causes do the harm only together.
     pub is_joint: bool,
+    /// False if the runs only suggest the main cause: chance may have made the difference.
+    pub is_proven: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

@@ -6,6 +6,7 @@ mod rows;
 
 use std::path::Path;
 
+use clustersim_analysis::metrics::Metric;
 use clustersim_base::text::printable;
 use clustersim_canvas::Canvas;
 use clustersim_manifest::InputError;
@@ -21,7 +22,6 @@ use super::figures::shown;
 use super::text;
 use crate::layout::{columns, indented};
 use crate::sweep;
-use crate::sweep::figure::What;
 use crate::sweep::slide::{self, LaneGroup, WantedFigure};
 
 /// A run. Reports call the two runs A and B.
@@ -81,12 +81,12 @@ impl<'r> RunComparison<'r> {
         let mut table = vec![["figure", "A", "B", "B - A", ""].map(str::to_owned)];
         for row in self.rows.iter().filter(|row| !rows::is_empty(row)) {
             let [a, b, change] = row.cells();
-            table.push([printable(&row.words).into_owned(), a, b, change, row.unit.to_owned()]);
+            table.push([printable(&row.words).into_owned(), a, b, change, row.metric.unit().name().to_owned()]);
         }
         text.push_str(&indented(&columns(&table, true), 2));
-        if self.rows.iter().any(|row| row.unit == What::Unavailable.unit() && !rows::is_empty(row)) {
+        if self.rows.iter().any(|row| row.metric == Metric::Unavailable) {
             text.push_str(
-                "  Missing pods are the control plane's view: they count only from when it notices their loss.\n",
+                "  Unavailable pods are the control plane's view: they count only from when it notices their loss.\n",
             );
         }
         if !self.expectations.is_empty() {
@@ -148,8 +148,7 @@ impl<'r> RunComparison<'r> {
     /// The contents of `compare.csv`, with the labels and digests. Lists have A first, then B.
     pub fn json(&self) -> Value {
         let number = |value: Option<Option<i64>>| value.flatten().map(|millionths| millionths as f64 / 1e6);
-        let figure =
-            |row: &ComparedFigure| json!({ "name": row.name, "unit": row.unit, "values": row.values.map(number) });
+        let figure = |row: &ComparedFigure| json!({ "name": row.name, "unit": row.metric.unit().name(), "values": row.values.map(number) });
         let expectations = self.expectations.iter().map(|(name, held)| json!({ "description": name, "held": held }));
         json!({
             "format": 1,
@@ -174,7 +173,7 @@ impl<'r> RunComparison<'r> {
                 (Some(a), Some(b)) => shown(Some(b - a)),
                 _ => String::new(),
             };
-            record([&row.name, row.unit, &cell(a), &cell(b), &difference])?;
+            record([&row.name, row.metric.unit().name(), &cell(a), &cell(b), &difference])?;
         }
         for (description, held) in &self.expectations {
             let [a, b] = held.map(|held| match held.flatten() {

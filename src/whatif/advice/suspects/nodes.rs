@@ -3,22 +3,20 @@
 use clustersim_analysis::Model;
 use clustersim_base::{Duration, Name};
 use clustersim_scenario::units::format_duration;
-use clustersim_simulator::engine::plan::{FaultKind, Plan};
+use clustersim_simulator::engine::plan::{Impact, Plan};
 use serde_json::json;
 
 use super::{Sign, Suspects};
 
-/// The faults that leave a node Ready.
-const OF_READY_NODES: [FaultKind; 3] = [FaultKind::MountFailure, FaultKind::KubeProxyStall, FaultKind::RouteLoss];
 /// A node problem detector is assumed to need this long.
 const DETECTION: Duration = Duration::from_secs(30);
 
 impl Suspects {
     pub(super) fn read_faults(&mut self, model: &Model, plan: &Plan) {
         for fault in model.faults() {
-            if matches!(fault.variant, FaultKind::NoCapacity | FaultKind::NeverJoins) {
+            if fault.variant.has(Impact::WithholdsMachines) {
                 self.note(Sign::NoMachine);
-            } else if OF_READY_NODES.contains(&fault.variant)
+            } else if fault.variant.has(Impact::HiddenOnNode)
                 && let Some(node) = fault.targets.first()
             {
                 self.note(Sign::BadNode);

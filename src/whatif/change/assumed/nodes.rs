@@ -134,7 +134,7 @@ fn excluding_each_other(all: &[Arc<Object>], key: &str) -> u64 {
 }
 
 fn domains_with_spares(all: &[Arc<Object>], key: &str, spares: u64) -> u64 {
-    let workloads = || all.iter().filter(|it| it.pod_spec().is_some() && it.kind() != Kind::DaemonSet);
+    let workloads = || all.iter().filter(|it| it.pod_spec().is_some() && !it.kind().has_pod_per_node());
     let has_host_port = |object: &Object| {
         let mut ports = object.pod_spec().into_iter().flat_map(|spec| &spec.containers).flat_map(|it| &it.ports);
         ports.any(|port| port.host_port.is_some() || object.pod_spec().is_some_and(|spec| spec.host_network))
@@ -163,7 +163,7 @@ fn capacity(all: &[Arc<Object>], nodes: u64, grows: bool) -> Value {
         pod.set_all_defaults();
         for (resource, amount) in pod.pod_spec().map(|spec| spec.requests()).unwrap_or_default() {
             let ([total, largest, daemons], amount) = (sums.entry(resource).or_default(), amount.milli_value());
-            if object.kind() == Kind::DaemonSet {
+            if object.kind().has_pod_per_node() {
                 *daemons = daemons.saturating_add(amount);
             } else {
                 *total = total.saturating_add(amount.saturating_mul(pods(object, all) as i64));

@@ -132,7 +132,7 @@ impl<'o> Network<'o> {
     /// What stops a connection to one port of a Service, on the way to any of its workloads.
     fn at_port(&self, from: Peer, service: &Key, port: &ServicePort) -> Option<Cut> {
         self.application.behind(service).into_iter().find_map(|workload| {
-            let object = self.application.get(workload).filter(|it| it.pods() > 0 || it.kind() == Kind::DaemonSet)?;
+            let object = self.application.get(workload).filter(|it| it.pods() > 0 || it.kind().has_pod_per_node())?;
             let lacking = |is_certain| Some(Cut::NoTarget { workload: workload.clone(), is_certain });
             let Some(target) = target_port(port, object.pod_spec()?) else { return lacking(true) };
             let blockage = self.filter().at_endpoint(from, service, Peer::of(object)?, target)?;

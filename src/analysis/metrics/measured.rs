@@ -1,0 +1,261 @@
+//! The functions that the rows of the table name.
+
+use clustersim_base::ranks::percentile;
+use clustersim_base::{Duration, Histogram, Map, Order, SortedMap, Time};
+use clustersim_objects::{Change, Key};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::StepRole;
+use clustersim_simulator::engine::record::{Column, NodeInfo, Sample};
+
+use super::{Millionths, ONE};
+use crate::Analysis;
+use crate::model::{Bucket, Model, Pod, PodState, path_name};
+
+type Values = Vec<(Option<String>, Option<Millionths>)>;
+
+fn seconds(duration: Duration) -> Millionths {
+    duration.nanos() / 1_000
+}
+
+/// Gives the second and each later value of a subject a number: `default/web#2`.
+fn add_numbered(all: &mut Values, found: impl Iterator<Item = (String, Option<Duration>)>) {
+    let mut counts: Map<String, usize> = Map::default();
+    for (subject, duration) in found {
+        let count = counts.entry(subject.clone()).or_default();
+        *count += 1;
+        let subject = if *count == 1 { subject } else { format!("{subject}#{count}") };
+        all.push((Some(subject), duration.map(seconds)));
+    }
+}
+
+/// A change of a workload's pod template, and the replacement of its pods.
+pub struct Rollout<'r> {
+    pub workload: &'r Key,
+    pub began: Time,
+    /// The position of the fact that reports the new template.
+    pub fact: usize,
+    /// When the last old pod was deleted and all new ones were available. `None` if the run ended,
+    /// or another rollout began, before that.
+    pub finished: Option<Time>,
+}
+
+/// All rollouts, in the order in which they began.
+pub fn rollouts<'r>(model: &Model<'r>) -> Vec<Rollout<'r>> {
+    let mut changes: SortedMap<&Key, Vec<(Time, usize)>> = SortedMap::new();
+    for (fact, entry) in model.record.facts.iter().enumerate() {
+        if let (Subject::Object(key), What::Changed { .. }) = (&entry.fact.subject, &entry.fact.what)
+            && *entry.fact.change() == Change::Template
+            && key.kind().has_rollouts()
+        {
+            changes.entry(key).or_default().push((entry.at, fact));
+        }
+    }
+    let mut all = Vec::new();
+    for (number, workload) in model.workloads.iter().enumerate() {
+        let times = changes.get(workload.key).map_or(&[][..], Vec::as_slice);
+        for (position, &(began, fact)) in times.iter().enumerate() {
+            let next = times.get(position + 1).map_or(Time::NEVER, |(at, _)| *at);
+            let finished = end_of_rollout(model, number, began).filter(|finished| *finished <= next);
+            all.push(Rollout { workload: workload.key, began, fact, finished });
+        }
+    }
+    all.order_by_key(|rollout| rollout.began);
+    all
+}
+
+fn end_of_rollout(model: &Model, workload: usize, began: Time) -> Option<Time> {
+    // A rollback keeps the pods that already have its template, so only the controller can tell.
+    let key = model.workloads[workload].key;
+    let later = &model.record.facts[model.record.facts.partition_point(|entry| entry.at <= began)..];
+    let own = later.iter().filter(|entry| matches!(&entry.fact.subject, Subject::Object(subject) if subject == key));
+    let complete = Change::Progress(clustersim_objects::Deployment::COMPLETE.into());
+    for entry in own.filter(|entry| matches!(entry.fact.what, What::Changed { .. })) {
+        if *entry.fact.change() == complete || *entry.fact.change() == Change::UpdateComplete {
+            return Some(entry.at);
+        } else if *entry.fact.change() == Change::Template {
+            break;
+        }
+    }
+    let mut last_deletion = began;
+    for pod in model.pods_of(workload).filter(|pod| pod.created < began && pod.alive_at(began)) {
+        last_deletion = last_deletion.max(pod.deleted?.at);
+    }
+    let steps = &model.workloads[workload].steps;
+    let after = &steps[steps.partition_point(|step| step.at < last_deletion)..];
+    after.iter().find(|step| step.available >= step.wanted).map(|step| step.at)
+}
+
+pub fn rollout_durations(run: &Analysis, all: &mut Values) {
+    let duration = |rollout: Rollout| (path_name(rollout.workload), rollout.finished.map(|at| at.since(rollout.began)));
+    add_numbered(all, rollouts(&run.model).into_iter().map(duration));
+}
+
+pub fn drain_durations(run: &Analysis, all: &mut Values) {
+    let drains = run.model.steps.iter().filter(|step| step.role == StepRole::Drain);
+    let durations = drains.map(|step| {
+        let ended = step.ended.filter(|_| !step.has_failed);
+        (step.description.replace(' ', "_"), ended.map(|ended| ended.since(step.began)))
+    });
+    add_numbered(all, durations);
+}
+
+pub fn latency<const PERCENT: u64>(run: &Analysis, all: &mut Values) {
+    let record = run.model.record;
+    let mut by_service: SortedMap<&Key, Histogram> = SortedMap::new();
+    for (service, times) in record.scenario.traffic.iter().zip(&record.ending.response_times) {
+        by_service.entry(service).or_default().join(times);
+    }
+    for (service, times) in by_service {
+        let place = (times.count() * PERCENT).div_ceil(100).saturating_sub(1);
+        // A millionth of a millisecond is a nanosecond.
+        all.push((Some(path_name(service)), times.nth(place).map(Duration::nanos)));
+    }
+}
+
+/// The pods of a trace, the other pods without a controller, and those of Jobs.
+pub struct BatchPods {
+    /// How long each one has waited for a node, or until its deletion or the end. Sorted.
+    pub waits: Vec<Duration>,
+    pub bound: usize,
+    pub ended: usize,
+    pub first_arrival: Time,
+    /// `None` unless all have ended.
+    pub last_end: Option<Time>,
+}
+
+impl BatchPods {
+    /// `None` if the run had no such pods. Those that it began with don't count.
+    pub fn of(model: &Model) -> Option<BatchPods> {
+        let is_batch = |pod: &&Pod| {
+            pod.created > model.start && pod.workload.is_none_or(|it| model.workloads[it].key.kind().is_finite())
+        };
+        let first_arrival = model.pods.iter().find(is_batch)?.created;
+        let mut found =
+            BatchPods { waits: Vec::new(), bound: 0, ended: 0, first_arrival, last_end: Some(first_arrival) };
+        for pod in model.pods.iter().filter(is_batch) {
+            let deleted = pod.deleted.map(|deleted| deleted.at);
+            let until = pod.bound.map(|(at, _)| at).or(deleted).unwrap_or(model.end);
+            found.waits.push(until.since(pod.created));
+            found.bound += usize::from(pod.bound.is_some());
+            found.ended += usize::from(pod.phase.is_terminal());
+            let finished = pod.states.iter().find(|(_, state)| *state == PodState::Finished).map(|(at, _)| *at);
+            found.last_end = found.last_end.zip(finished.or(deleted)).map(|(last, own)| last.max(own));
+        }
+        found.waits.order();
+        Some(found)
+    }
+
+    pub fn mean_wait(&self) -> Duration {
+        let sum: u128 = self.waits.iter().map(|wait| u128::from(wait.nanos())).sum();
+        Duration::from_nanos((sum / self.waits.len() as u128) as u64)
+    }
+
+    pub fn makespan(&self) -> Option<Duration> {
+        Some(self.last_end?.since(self.first_arrival))
+    }
+}
+
+pub fn mean_wait(run: &Analysis, all: &mut Values) {
+    all.extend(BatchPods::of(&run.model).map(|pods| (None, Some(seconds(pods.mean_wait())))));
+}
+
+pub fn wait<const PERCENT: usize>(run: &Analysis, all: &mut Values) {
+    all.extend(BatchPods::of(&run.model).map(|pods| (None, Some(seconds(percentile(&pods.waits, PERCENT))))));
+}
+
+pub fn makespan(run: &Analysis, all: &mut Values) {
+    all.extend(BatchPods::of(&run.model).map(|pods| (None, pods.makespan().map(seconds))));
+}
+
+pub fn cpu_utilisation(run: &Analysis, all: &mut Values) {
+    utilisation(run, all, |node| node.cpu_milli, |sample| sample.nodes.iter().map(|node| node.1).sum());
+}
+
+pub fn memory_utilisation(run: &Analysis, all: &mut Values) {
+    utilisation(run, all, |node| node.memory_bytes, |sample| sample.nodes.iter().map(|node| node.2).sum());
+}
+
+pub fn gpu_utilisation(run: &Analysis, all: &mut Values) {
+    utilisation(run, all, |node| node.gpus, |sample| sample.gpus);
+}
+
+/// The mean over the run. If all its pods are batch pods that end, only their makespan counts,
+/// because the idle time after it would make all policies look alike.
+fn utilisation(run: &Analysis, all: &mut Values, allocatable: fn(&NodeInfo) -> i64, requested: fn(&Sample) -> i64) {
+    let model = &run.model;
+    let is_batch_only = model.workloads.iter().all(|workload| workload.key.kind().is_finite());
+    let batch = if is_batch_only { BatchPods::of(model) } else { None };
+    let (from, until) = batch.and_then(|it| Some((it.first_arrival, it.last_end?))).unwrap_or((model.start, model.end));
+    let mut offered = 0.0;
+    for (info, node) in model.record.scenario.nodes.iter().zip(&model.nodes) {
+        let lifetime = node.lifetime.end.min(until).since(node.lifetime.start.max(from));
+        offered += allocatable(info) as f64 * lifetime.as_secs_f64();
+    }
+    let mut used = 0.0;
+    let mut last: Option<(&Sample, i64)> = None;
+    for sample in &model.record.samples {
+        if let Some((earlier, amount)) = last {
+            used += amount as f64 * sample.at.min(until).since(earlier.at.max(from)).as_secs_f64();
+        }
+        // Samples share their nodes while no request changes.
+        let unchanged = last.filter(|(earlier, _)| std::sync::Arc::ptr_eq(&earlier.nodes, &sample.nodes));
+        last = Some((sample, unchanged.map_or_else(|| requested(sample), |(_, amount)| amount)));
+    }
+    if offered > 0.0 && last.is_some() {
+        all.push((None, Some((used / offered * 1e8).round() as Millionths)));
+    }
+}
+
+pub fn requests(run: &Analysis, all: &mut Values, count: fn(&Bucket) -> u32) {
+    all.extend(run.model.traffic.iter().map(|it| (Some(path_name(it.service)), Some(it.sum(count) * ONE))));
+}
+
+pub fn placed(run: &Analysis, all: &mut Values) {
+    let placed = run.study().map(|study| study.placements.iter().filter(|placement| placement.node.is_some()).count());
+    all.extend(placed.map(|placed| (None, Some(placed as u64 * ONE))));
+}
+
+/// The loads that the terminal shows, in per cent: every ten from 50 on, 85, 95 and the last one.
+pub fn shown_loads(columns: usize) -> Vec<usize> {
+    let last = columns.saturating_sub(1);
+    let mut loads: Vec<usize> = (50..last).filter(|percent| percent % 10 == 0 || [85, 95].contains(percent)).collect();
+    loads.push(last);
+    loads
+}
+
+/// A column of a study's curve, which is in hundredths of a per cent.
+pub fn curve(run: &Analysis, all: &mut Values, hundredths: fn(Column) -> Option<u32>) {
+    let Some(study) = run.study() else { return };
+    for percent in shown_loads(study.curve.columns.len()) {
+        let column = study.curve.columns.get(percent).copied().unwrap_or_default();
+        all.push((Some(percent.to_string()), hundredths(column).map(|value| u64::from(value) * ONE / 100)));
+    }
+}
+
+pub fn docker_starts(run: &Analysis, all: &mut Values) {
+    for life in run.docker().into_iter().flat_map(|hosts| hosts.lives()) {
+        all.push((Some(life.name.to_string()), Some(life.starts.len() as u64 * ONE)));
+    }
+}
+
+pub fn docker_failures(run: &Analysis, all: &mut Values) {
+    for served in run.docker().into_iter().flat_map(|hosts| &hosts.requests) {
+        all.push((Some(served.container.to_string()), Some(served.failed.len() as u64 * ONE)));
+    }
+}
+
+/// Adds a count that only a run without a study and without Docker hosts has.
+pub fn count(run: &Analysis, all: &mut Values, count: u64) {
+    if run.study().is_none() && run.docker().is_none() {
+        all.push((None, Some(count.saturating_mul(ONE))));
+    }
+}
+
+pub fn restarts(run: &Analysis, all: &mut Values) {
+    count(run, all, run.model.pods.iter().map(|pod| u64::from(pod.restarts)).sum());
+}
+
+pub fn elections(run: &Analysis, all: &mut Values) {
+    let facts = run.model.record.facts.iter();
+    count(run, all, facts.filter(|entry| matches!(entry.fact.what, What::BecameLeader { .. })).count() as u64);
+}

@@ -1,0 +1,291 @@
+//! The one table of metrics. Released names keep their meaning, and the order of the rows is that
+//! of the columns in `sweep.csv`.
+
+use clustersim_simulator::engine::record::advice::HarmName;
+
+use super::Rule::{Detail, Detection, FailedRequests, Fleet, Loss, Result, SinceFault, Total};
+use super::Unit::{Count, Dollars, Milliseconds, NodeHours, PerCent, PodSeconds, Seconds};
+use super::{Better, ONE, Row, Rule, Weighing, measured};
+use crate::harms::Damage;
+use crate::signs::Sign;
+
+macro_rules! table {
+    (
+        metrics { $($Metric:ident: $name:tt, $label:tt, $unit:expr, $better:ident, $definition:tt, $rule:expr;)* }
+        harms {
+            $($Kind:ident: $kind:tt, $kind_label:tt, $kind_unit:expr, $kind_definition:tt,
+            $Listing:ident($damage:ident, $weight:tt, $scale:tt, $least:tt, $sign:expr);)*
+        }
+    ) => {
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+        pub enum Metric {
+            $(#[doc = $definition] $Metric,)*
+            Harm(HarmKind),
+        }
+
+        /// A metric whose value is harm, or the price of a remedy.
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+        pub enum HarmKind {
+            $(#[doc = $kind_definition] $Kind,)*
+        }
+
+        impl Metric {
+            pub(super) const OWN: &[Metric] = &[$(Metric::$Metric,)*];
+
+            pub fn row(self) -> Row {
+                match self {
+                    $(Metric::$Metric => Row {
+                        name: $name, label: $label, unit: $unit, better: Better::$better, definition: $definition,
+                        rule: $rule,
+                    },)*
+                    $(Metric::Harm(HarmKind::$Kind) => Row {
+                        name: $kind, label: $kind_label, unit: $kind_unit, better: Better::Less,
+                        definition: $kind_definition, rule: Rule::$Listing,
+                    },)*
+                }
+            }
+        }
+
+        impl HarmKind {
+            pub const ALL: &[HarmKind] = &[$(HarmKind::$Kind,)*];
+
+            pub fn weighing(self) -> Weighing {
+                match self {
+                    $(HarmKind::$Kind => Weighing {
+                        damage: Damage::$damage, weight: $weight, scale: $scale, least: $least, sign: $sign,
+                    },)*
+                }
+            }
+        }
+    };
+}
+
+table! {
+    // The columns are the name, the label, the unit, the better direction, the definition and the
+    // rule.
+    metrics {
+        Detected: "detected_after", "detected", Seconds, Less,
+            "Time until the loss was noticed",
+            Detection;
+        Evicted: "evicted_after", "first pod evicted", Seconds, Less,
+            "Time until the first pod was evicted",
+            SinceFault(|row| row.evicted);
+        EvictedLast: "evicted_last_after", "last pod evicted", Seconds, Less,
+            "Time until the last pod was evicted",
+            SinceFault(|row| row.evicted_last);
+        Replaced: "replaced_after", "replaced", Seconds, Less,
+            "Time until all lost pods had new nodes",
+            SinceFault(|row| row.replaced);
+        ReadyAgain: "ready_again_after", "ready again", Seconds, Less,
+            "Time until all pods were ready again",
+            SinceFault(|row| row.ready_again);
+        Unavailable: "unavailable_seconds", "unavailable pods", PodSeconds, Less,
+            "Unavailable pods, added up over time",
+            Loss(|row| row.unavailable);
+        Down: "down_seconds", "without any pod", Seconds, Less,
+            "Time without any available pod",
+            Loss(|row| row.down);
+        FailedRequests: "failed_requests", "failed requests", Count("requests"), Less,
+            "Failed requests",
+            FailedRequests;
+        Cost: "cost", "cost", Dollars, Less,
+            "Cost of the nodes",
+            Fleet(|fleet| fleet.cost);
+        NodeHours: "node_hours", "node hours", NodeHours, Less,
+            "Node hours",
+            Fleet(|fleet| Some(fleet.node_hours));
+        PodsMoved: "pods_moved", "pods moved", Count("pods"), Less,
+            "Pods that the autoscaler moved",
+            Fleet(|fleet| Some(fleet.pods_moved * ONE));
+        Pending: "pending_pod_seconds", "pods without a node", PodSeconds, Less,
+            "Pods without a node, added up over time",
+            Fleet(|fleet| Some(fleet.pending));
+
+        RolloutSeconds: "rollout_seconds", "rollout", Seconds, Less,
+            "Time from a new template until its pods had replaced all others",
+            Result(measured::rollout_durations);
+        DrainSeconds: "drain_seconds", "drain", Seconds, Less,
+            "Time until a drain had evicted all pods",
+            Result(measured::drain_durations);
+        LatencyP50: "latency_p50", "median latency", Milliseconds, Less,
+            "Median time of the requests that got a response",
+            Detail(measured::latency::<50>);
+        LatencyP95: "latency_p95", "p95 latency", Milliseconds, Less,
+            "95th percentile of the requests that got a response",
+            Detail(measured::latency::<95>);
+        LatencyP99: "latency_p99", "p99 latency", Milliseconds, Less,
+            "99th percentile of the requests that got a response",
+            Detail(measured::latency::<99>);
+        WaitMean: "wait_mean_seconds", "mean wait", Seconds, Less,
+            "Mean time until a batch pod had a node, or the run ended",
+            Result(measured::mean_wait);
+        WaitP95: "wait_p95_seconds", "p95 wait", Seconds, Less,
+            "95th percentile of the waits of batch pods for a node",
+            Result(measured::wait::<95>);
+        WaitLongest: "wait_max_seconds", "longest wait", Seconds, Less,
+            "Longest wait of a batch pod for a node",
+            Detail(measured::wait::<100>);
+        Makespan: "makespan_seconds", "makespan", Seconds, Less,
+            "Time from the first batch pod until the last one had ended",
+            Result(measured::makespan);
+        CpuUtilisation: "cpu_utilisation", "CPU utilisation", PerCent, More,
+            "Requested share of the allocatable CPU",
+            Detail(measured::cpu_utilisation);
+        MemoryUtilisation: "memory_utilisation", "memory utilisation", PerCent, More,
+            "Requested share of the allocatable memory",
+            Detail(measured::memory_utilisation);
+        GpuUtilisation: "gpu_utilisation", "GPU utilisation", PerCent, More,
+            "Requested share of the allocatable GPUs",
+            Detail(measured::gpu_utilisation);
+
+        Answered: "traffic.{}.ok", "{} requests answered", Count("requests"), More,
+            "Requests that got a response in time",
+            Total(|run, all| measured::requests(run, all, |it| it.ok));
+        Refused: "traffic.{}.refused", "{} requests refused", Count("requests"), Less,
+            "Requests that were refused",
+            Total(|run, all| measured::requests(run, all, |it| it.refused));
+        Reset: "traffic.{}.reset", "{} requests reset", Count("requests"), Less,
+            "Requests whose connection was reset",
+            Total(|run, all| measured::requests(run, all, |it| it.reset));
+        TimedOut: "traffic.{}.timeout", "{} requests timed out", Count("requests"), Less,
+            "Requests that timed out",
+            Total(|run, all| measured::requests(run, all, |it| it.timeout));
+        Placed: "study.placed", "pods placed", Count("pods"), More,
+            "Pods that a study of the scheduler has placed",
+            Total(measured::placed);
+        Allocation: "study.allocation_at_{}", "allocation at {} % load", PerCent, More,
+            "Allocated share of the GPUs in a study",
+            Total(|run, all| measured::curve(run, all, |it| it.allocation));
+        Fragmentation: "study.fragmentation_at_{}", "fragmentation at {} % load", PerCent, Less,
+            "Share of the GPUs that is free but of no use in a study",
+            Total(|run, all| measured::curve(run, all, |it| it.fragment));
+        DockerStarts: "docker.{}.starts", "{} started", Count("starts"), Less,
+            "Starts of a Docker container",
+            Total(measured::docker_starts);
+        DockerFailed: "docker.{}.failed", "{} failed requests", Count("requests"), Less,
+            "Times at which requests to a Docker container failed",
+            Total(measured::docker_failures);
+        Pods: "counts.pods", "pods in the run", Count("pods"), Neither,
+            "Pods that have existed",
+            Total(|run, all| measured::count(run, all, run.model.pods.len() as u64));
+        AllRestarts: "counts.restarts", "container restarts", Count("restarts"), Less,
+            "Restarts of all containers",
+            Total(measured::restarts);
+        Elections: "counts.etcd_elections", "etcd leader elections", Count("elections"), Less,
+            "Leaders that etcd has had",
+            Total(measured::elections);
+        Revisions: "counts.revisions", "writes to etcd", Count("revisions"), Neither,
+            "Revisions of etcd",
+            Total(|run, all| measured::count(run, all, run.model.record.counts.revisions));
+        Facts: "counts.facts", "recorded facts", Count("facts"), Neither,
+            "Facts in the record",
+            Total(|run, all| measured::count(run, all, run.model.record.facts.len() as u64));
+    }
+
+    // Less is better for all of these. `harms/` measures them. The columns in brackets are those of
+    // `Weighing`.
+    harms {
+        MissingPodSeconds: "missing_pod_seconds", "missing pods", PodSeconds,
+            "Pods that were not ready or whose machine was down, added up over time",
+            Harm(Pods, 1.5, 60.0, 1.0, Some(Sign::Lack));
+        SecondsWithoutPods: "seconds_without_pods", "without a ready pod", Seconds,
+            "Time without any ready pod on a running machine",
+            Harm(Outage, 1.5, 30.0, 1.0, Some(Sign::Lack));
+        FailedRequests: "failed_requests", "failed requests", Count("requests"),
+            "Requests that failed after the first installation",
+            UnlistedHarm(Requests, 3.0, 100.0, 3.0, Some(Sign::Requests));
+        SlowSeconds: "slow_seconds", "slow responses", Seconds,
+            "Time in which a Service responded much more slowly than usual",
+            Harm(Delay, 0.5, 60.0, 3.0, Some(Sign::Overload));
+        Restarts: "restarts", "restarts", Count("restarts"),
+            "Restarts of containers",
+            Harm(Containers, 0.5, 3.0, 1.0, None);
+        OomKills: "oom_kills", "OOM kills", Count("kills"),
+            "Containers that were killed for lack of memory",
+            Harm(OomKills, 0.5, 3.0, 1.0, None);
+        Evictions: "evictions", "evictions", Count("pods"),
+            "Pods that kubelets have evicted",
+            Harm(Containers, 1.0, 2.0, 1.0, None);
+        Preemptions: "preemptions", "preemptions", Count("pods"),
+            "Pods that the scheduler has preempted",
+            Harm(Containers, 0.5, 3.0, 1.0, None);
+        WaitingPodSeconds: "waiting_pod_seconds", "waiting pods", PodSeconds,
+            "Time for which pods without a controller were not ready",
+            Harm(Pods, 1.5, 60.0, 5.0, Some(Sign::Lack));
+        LostPods: "lost_pods", "lost pods", Count("pods"),
+            "Pods without a controller that failed, or that a fault or a drain has ended",
+            Harm(Work, 1.5, 1.0, 1.0, None);
+        UnfinishedJobs: "unfinished_jobs", "incomplete Jobs", Count("Jobs"),
+            "Jobs that failed, or were late and did not complete",
+            Harm(Work, 2.0, 1.0, 1.0, Some(Sign::Job));
+        JobSeconds: "job_seconds", "Job", Seconds,
+            "Mean time until a Job was complete, or the run ended",
+            Harm(Delay, 1.0, 60.0, 5.0, Some(Sign::Job));
+        MissedRuns: "missed_runs", "missed runs", Count("runs"),
+            "Runs of a CronJob that never got a Job",
+            Harm(Work, 2.0, 1.0, 1.0, Some(Sign::Cron));
+        LateRuns: "late_runs", "late runs", Count("runs"),
+            "Runs of a CronJob that began more than a minute late",
+            Harm(Delay, 0.5, 1.0, 1.0, Some(Sign::Cron));
+        LeaderlessSeconds: "leaderless_seconds", "without a leader", Seconds,
+            "Time in which a component had no leader",
+            Harm(ControlPlane, 1.5, 60.0, 2.0, Some(Sign::Leader));
+        LeaderChanges: "leader_changes", "new leaders", Count("elections"),
+            "Leaders of etcd after the first, if there were several",
+            Harm(Delay, 0.5, 3.0, 1.0, Some(Sign::Leader));
+        FullSeconds: "full_seconds", "full database", Seconds,
+            "Time in which the database of etcd was full",
+            Harm(Store, 2.0, 10.0, 1.0, Some(Sign::Etcd));
+        UnfinishedRollout: "unfinished_rollout", "unfinished rollout", Count("rollouts"),
+            "A rollout that had not finished at the end",
+            UnlistedHarm(Change, 2.0, 1.0, 1.0, Some(Sign::Rollout));
+        FailedStep: "failed_step", "failed step", Count("steps"),
+            "A step that failed, or had not ended",
+            UnlistedHarm(Change, 4.0, 0.1, 1.0, Some(Sign::Step));
+        FailedExpectation: "failed_expectation", "failed expectation", Count("expectations"),
+            "An expectation that failed",
+            UnlistedHarm(Risk, 4.0, 1.0, 1.0, Some(Sign::Lack));
+        StalledSeconds: "stalled_seconds", "stalled rollout", Seconds,
+            "Time in which a rollout stood still before it went on",
+            Harm(Delay, 1.0, 60.0, 10.0, Some(Sign::Rollout));
+        DeletedPods: "deleted_pods", "deleted pods", Count("pods"),
+            "Ready pods of a workload that was deleted or scaled to 0",
+            Harm(Work, 1.5, 1.0, 1.0, None);
+        NeedlessPods: "needless_pods", "needless pods", Count("pods"),
+            "Pods that a HorizontalPodAutoscaler added during a rollout, without more load",
+            Harm(Delay, 0.5, 3.0, 1.0, Some(Sign::Autoscaled));
+
+        // The price of a remedy.
+        PendingPods: "pending_pods", "Pending pods", Count("pods"),
+            "Pods that were Pending at the end",
+            UnlistedHarm(Risk, 0.0, 1.0, 1.0, None);
+        WantedPods: "wanted_pods", "desired pods", Count("pods"),
+            "The most pods that a workload wanted",
+            UnlistedHarm(Risk, 0.0, 1.0, 1.0, None);
+        Nodes: "nodes", "nodes", Count("nodes"),
+            "The most nodes at one time",
+            UnlistedHarm(Risk, 0.0, 1.0, 1.0, None);
+        Dollars: "dollars", "cost", Dollars,
+            "Cost of the nodes",
+            UnlistedHarm(Risk, 0.0, 1.0, 0.001, None);
+        StepSeconds: "step_seconds", "step", Seconds,
+            "Time until a drain or the run ended",
+            UnlistedHarm(Risk, 0.0, 1.0, 10.0, None);
+    }
+}
+
+impl HarmKind {
+    pub fn row(self) -> Row {
+        Metric::Harm(self).row()
+    }
+
+    /// The name under which records save it.
+    pub fn name(self) -> HarmName {
+        HarmName(self.row().name.to_owned())
+    }
+
+    /// `None` for a kind of a later version.
+    pub fn named(name: &HarmName) -> Option<HarmKind> {
+        HarmKind::ALL.iter().copied().find(|kind| kind.row().name == name.0)
+    }
+}

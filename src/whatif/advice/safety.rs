@@ -1,0 +1,58 @@
+//! The conditions under which a row of the table is safe. A trial can't show these dangers: it
+//! knows nothing about the data of a program, or about what its hooks do.
+
+use clustersim_objects::{Container, Kind, Object};
+use serde::Deserialize;
+
+use crate::run::state;
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Condition {
+    /// A further pod would not be the first to share a claim with another.
+    OwnVolumes,
+    /// It is a Deployment without any claim.
+    Stateless,
+    /// A new template is no outage. Recreate also suggests that two pods must not run at a time.
+    RollsOut,
+    SeveralPods,
+    /// Its servers have no preStop hook that does more than sleep.
+    OnlySleeps,
+}
+
+/// Whether a person judges a change before it is made.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Review {
+    Read,
+    /// All patches of a check-up may be applied at once.
+    Unread,
+}
+
+impl Condition {
+    pub(super) fn holds_for(self, workload: &Object) -> bool {
+        let has_claims = workload.pod_spec().is_some_and(|spec| spec.uses_claims());
+        match self {
+            Condition::OwnVolumes => !has_claims || workload.pods() > 1 || workload.kind().has_stable_identity(),
+            Condition::Stateless => workload.kind() == Kind::Deployment && !has_claims,
+            Condition::RollsOut => !state::recreates(workload),
+            Condition::SeveralPods => workload.pods() > 1,
+            Condition::OnlySleeps => servers(workload).all(|server| {
+                let hook = server.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref());
+                hook.is_none_or(|hook| hook.sleep_seconds().is_some())
+            }),
+        }
+    }
+}
+
+/// The containers that may get requests: those with a port, or all if none has one.
+pub fn servers(workload: &Object) -> impl Iterator<Item = &Container> {
+    let all = workload.pod_spec().into_iter().flat_map(|spec| &spec.containers);
+    let has_ports = all.clone().any(|container| !container.ports.is_empty());
+    all.filter(move |container| !has_ports || !container.ports.is_empty())
+}
+
+/// The longest preStop sleep of a workload's servers, in seconds. 0 if they have none.
+pub fn sleep_of(workload: &Object) -> u64 {
+    let sleep = |server: &Container| server.lifecycle.as_ref()?.pre_stop.as_ref()?.sleep_seconds();
+    servers(workload).filter_map(sleep).max().unwrap_or(0)
+}
