@@ -1,5 +1,6 @@
 # The pods of a new DaemonSet find the nodes full.
-# advice a higher priority
+# A higher priority would only take the room from other pods.
+# advice cluster.nodes[0]
 version: 1
 name: daemon-without-room
 duration: 4m

@@ -1,5 +1,6 @@
 # A pod without a memory limit leaks, and its neighbours are evicted.
-# advice memory of deployment/|a higher priority
+# A limit or a priority would only move the harm to that pod.
+# advice capacity.memory
 version: 1
 name: noisy-neighbour
 duration: 5m
