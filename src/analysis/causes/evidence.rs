@@ -82,9 +82,9 @@ pub(super) fn is_soft(model: &Model, origin: Origin) -> bool {
     fault.delay.is_some() || softly.into_iter().any(|impact| fault.variant.has(impact))
 }
 
-/// Whether the origin of failed or slow requests adds so little time that it may be a bystander.
-fn is_weak(model: &Model, harm: &Harm) -> bool {
-    let Origin::Fault(position) = harm.origin else { return false };
+/// Whether an origin of failed or slow requests adds so little time that it may be a bystander.
+fn is_weak(model: &Model, harm: &Harm, origin: Origin) -> bool {
+    let Origin::Fault(position) = origin else { return false };
     let is_small =
         |delay: Delay| delay.added() < NOTICEABLE && (delay.usual == Duration::ZERO || delay.added() < delay.usual);
     [HarmKind::FailedRequests, HarmKind::SlowSeconds].contains(&harm.kind)
@@ -110,33 +110,34 @@ pub(crate) fn weigh(model: &Model, harms: &mut [Harm]) {
         }
         let onset = onsets[&(harm.kind, harm.subject.clone())];
         let was_there_before = is_soft(model, harm.origin) && onset.is_some_and(|at| at < model.began(harm.origin));
-        if before_end(model, &suspects, harm).len() > 1 || was_there_before || is_weak(model, harm) {
+        if before_end(model, &suspects, harm).len() > 1 || was_there_before || is_weak(model, harm, harm.origin) {
             harm.evidence = Evidence::Probable;
         }
     }
 }
 
 fn apply(model: &Model, harm: &mut Harm, found: &Attribution) {
-    let is_known = |origin: &Origin| !matches!(origin, Origin::Fault(position) if *position >= model.faults().len());
-    let origins = Vec::from_iter(found.causes.iter().map(|cause| origin_of(model, cause.suspect)));
-    harm.evidence = match (found.causes.first(), origins.iter().all(is_known)) {
-        (_, false) => Evidence::Probable,
-        (None, _) => {
-            if matches!(harm.origin, Origin::Fault(_) | Origin::Step(_)) {
-                harm.origin = Origin::Unknown;
-            }
-            Evidence::ByItself
+    let mut causes = Vec::from_iter(found.causes.iter().map(|cause| (origin_of(model, cause.suspect), cause.without)));
+    if causes.iter().any(|(origin, _)| matches!(origin, Origin::Fault(position) if *position >= model.faults().len())) {
+        harm.evidence = Evidence::Probable;
+        return;
+    }
+    // A millisecond may tip requests over their timeout, but what brought them so near is the
+    // cause.
+    let has_strong_cause = causes.iter().any(|(origin, _)| !is_weak(model, harm, *origin));
+    causes.retain(|(origin, _)| !has_strong_cause || !is_weak(model, harm, *origin));
+    let Some(((origin, without), others)) = causes.split_first() else {
+        if matches!(harm.origin, Origin::Fault(_) | Origin::Step(_)) {
+            harm.origin = Origin::Unknown;
         }
-        (Some(main), _) => {
-            harm.origin = origins[0];
-            match found.is_proven {
-                true => Evidence::Measured {
-                    without: main.without,
-                    partners: origins[1..].to_vec(),
-                    is_joint: found.is_joint,
-                },
-                false => Evidence::Probable,
-            }
-        }
+        harm.evidence = Evidence::ByItself;
+        return;
+    };
+    let partners = Vec::from_iter(others.iter().map(|(partner, _)| *partner));
+    let is_joint = found.is_joint && !partners.is_empty();
+    harm.origin = *origin;
+    harm.evidence = match found.is_proven && has_strong_cause {
+        true => Evidence::Measured { without: *without, partners, is_joint },
+        false => Evidence::Probable,
     };
 }

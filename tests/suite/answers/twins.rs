@@ -121,6 +121,11 @@ fn a_fault_that_begins_while_requests_wait_is_not_their_cause() {
 }
 
 #[test]
+fn a_delay_of_a_millisecond_that_tips_requests_over_is_not_their_cause() {
+    assert_eq!([5041, 5181].map(is_unsure_despite_harmless_fault), [Some(false); 2]);
+}
+
+#[test]
 fn the_measured_causes_are_the_same_on_any_number_of_threads_and_are_saved() {
     let text = std::fs::read("tests/answers/crash-while-manager-is-down.json").unwrap();
     let plan = super::plan(&serde_json::from_slice(&text).unwrap());
