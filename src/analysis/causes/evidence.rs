@@ -48,7 +48,7 @@ pub(super) fn suspects(model: &Model) -> Vec<(Time, Origin, Suspect)> {
     all.into_iter().map(|((at, origin), suspect)| (at, origin, suspect)).collect()
 }
 
-/// Those of the `suspects` that had begun before a harm was over.
+/// Returns the suspects that began before a harm ended.
 pub(super) fn before_end<'s>(
     model: &Model,
     suspects: &'s [(Time, Origin, Suspect)],

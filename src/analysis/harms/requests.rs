@@ -137,7 +137,7 @@ fn describe(measure: &mut Measure, buckets: &[Bucket]) {
     }
 }
 
-/// Whether so many of a minute's requests are harm, if `most` is the share that may fail.
+/// Returns true if more than one request has failed, and their share exceeds `most`.
 pub fn are_too_many(failed: u64, sent: u64, most: f64) -> bool {
     failed > 1 && failed as f64 > most * sent as f64
 }

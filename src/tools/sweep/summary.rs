@@ -83,7 +83,7 @@ pub struct Statistics {
     pub p95: Option<f64>,
     pub p99: Option<f64>,
     pub max: Option<f64>,
-    /// Those of them in which it was due. A workload that a fault has spared need not recover.
+    /// The number of runs that lack the figure although the fault has hit its workload.
     #[serde(skip)]
     pub never: usize,
     #[serde(skip)]
