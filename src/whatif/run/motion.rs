@@ -60,12 +60,21 @@ impl Restless {
         if lost.iter().any(|name| state::node(observer, name).is_some_and(Node::is_ready)) {
             return Motion::Moving;
         }
-        if !std::mem::replace(&mut self.is_complete, true) {
-            self.pods = state::pods(observer).map(|(key, _)| key.clone()).collect();
-            self.workloads = state::workloads(observer).map(|(key, _)| key.clone()).collect();
-            let nodes = state::all(observer, Kind::Node);
-            self.nodes = nodes.filter_map(|(key, it)| Some((key.clone(), state_of(it.as_node()?)))).collect();
+        // One moving object decides, so the whole cluster is only read again when none is known.
+        let known = self.motion_of_known(observer, ignored);
+        if known == Motion::Moving || self.is_complete {
+            return known;
         }
+        self.pods = state::pods(observer).map(|(key, _)| key.clone()).collect();
+        self.workloads = state::workloads(observer).map(|(key, _)| key.clone()).collect();
+        let nodes = state::all(observer, Kind::Node);
+        self.nodes = nodes.filter_map(|(key, it)| Some((key.clone(), state_of(it.as_node()?)))).collect();
+        self.is_complete = true;
+        self.motion_of_known(observer, ignored)
+    }
+
+    /// The motion of the listed objects. Those that are still leave the lists.
+    fn motion_of_known(&mut self, observer: &Observer, ignored: &SortedSet<Uid>) -> Motion {
         self.workloads.retain(|key| {
             let tally = observer.tally(key);
             tally.available < tally.ready && state::get(observer, key).is_some_and(state::keeps_pods_running)
