@@ -4,7 +4,7 @@
 //! A *shortage* lasts while there are fewer pods than wanted. It may be a start or a growth. Its
 //! *loss* is the part from the first moment at which a pod went away, however brief that is.
 //!
-//! The reports count available pods as the control plane sees them. `whatif` counts ready pods, and
+//! The tables count available pods as the control plane sees them. Harms count ready pods, and
 //! none on a lost node. `tests/suite/shortages.rs` compares all four.
 
 use clustersim_base::{Duration, Time};

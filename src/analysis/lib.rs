@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! Record -> metrics -> harms -> causes
+//! two of these -> a difference
 //! ```
 //!
 //! | module | finds |
@@ -9,10 +10,12 @@
 //! | [`model`] | the timelines of pods, nodes, workloads and requests |
 //! | [`jobs`], [`fleet`], [`clients`], [`containers`] | those of Jobs, machines, etcd's clients and Docker containers |
 //! | [`availability`], [`recovery`], [`failures`], [`waiting`] | what was missing or failed, and for how long |
+//! | [`levels`] | the pods that each workload, Service and PodDisruptionBudget really had |
 //! | [`metrics`] | the figures of a run, from one table |
 //! | [`harms`] | the verdict, and the harms in their order |
 //! | [`causes`], [`origin`], [`chains`] | the chain of causes of a fact, and its beginning |
 //! | [`deciding`] | the settings that decided about a harm |
+//! | [`difference`] | the harms of one run that another run lacks |
 //!
 //! The crate has no sentences, files or pictures: `report` makes those. It only names faults, steps
 //! and objects.
@@ -23,10 +26,12 @@ pub mod chains;
 pub mod clients;
 pub mod containers;
 pub mod deciding;
+pub mod difference;
 pub mod failures;
 pub mod fleet;
 pub mod harms;
 pub mod jobs;
+pub mod levels;
 pub mod metrics;
 pub mod model;
 pub mod origin;

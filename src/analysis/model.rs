@@ -3,7 +3,7 @@
 //!
 //! Invariant: every series is in order of time, because the facts are.
 
-use clustersim_base::{Duration, Map, Name, Order, SortedMap, Time};
+use clustersim_base::{Duration, FactId, Map, Name, Order, SortedMap, Time};
 use clustersim_clients::operator::WORKLOAD;
 use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::Address;
@@ -43,6 +43,8 @@ pub struct Model<'r> {
     pub(crate) first_removal: Time,
     pub(crate) answer: std::sync::OnceLock<crate::harms::Answer>,
     pub(crate) blames: std::sync::OnceLock<crate::failures::Blames>,
+    pub(crate) levels: std::sync::OnceLock<crate::levels::Levels>,
+    pub(crate) measures: std::sync::OnceLock<crate::harms::Measures>,
     /// For each workload, the indexes of its pods.
     pods_by_workload: Vec<Vec<usize>>,
     /// For each workload, the times with fewer available pods than wanted.
@@ -74,6 +76,8 @@ pub struct Pod<'r> {
     pub states: Vec<(Time, PodState)>,
     /// Indexes of the facts about containers that exited.
     pub exits: Vec<usize>,
+    /// The position of its labels in the statuses of the record.
+    pub(crate) labels: Option<usize>,
 }
 
 /// When a pod was deleted, and the index of the fact that says so.
@@ -171,6 +175,14 @@ impl Bucket {
         self.refused + self.reset + self.timeout
     }
 
+    /// Adds the bucket to a list in order of time. It usually belongs at the end.
+    fn add_to(self, all: &mut Vec<Bucket>) {
+        match all.iter().rposition(|other| other.at <= self.at) {
+            Some(same) if all[same].at == self.at => all[same].join(&self),
+            earlier => all.insert(earlier.map_or(0, |position| position + 1), self),
+        }
+    }
+
     /// Adds the requests of another client in the same second.
     pub fn join(&mut self, other: &Bucket) {
         self.sent += other.sent;
@@ -214,6 +226,12 @@ impl Pod<'_> {
             (None, Some(_)) => "Terminating",
             (None, None) => self.phase.name(),
         }
+    }
+
+    /// The times in which the pod has one of some states.
+    pub(crate) fn times_in(&self, end: Time, is: fn(PodState) -> bool) -> impl Iterator<Item = (Time, Time)> {
+        let ends = self.states.iter().skip(1).map(|(at, _)| *at).chain([end]);
+        self.states.iter().zip(ends).filter(move |((_, state), _)| is(*state)).map(|((from, _), until)| (*from, until))
     }
 
     fn state(&self) -> PodState {
@@ -307,6 +325,8 @@ impl<'r> Model<'r> {
             loads: loads(record),
             blames: Default::default(),
             answer: Default::default(),
+            levels: Default::default(),
+            measures: Default::default(),
             first_removal: record
                 .rentals
                 .first()
@@ -321,6 +341,10 @@ impl<'r> Model<'r> {
             |workload: &Workload| Vec::from_iter(workload.steps.iter().map(|it| (it.at, it.available, it.wanted)));
         model.shortages = model.workloads.iter().map(|workload| shortages(&counts(workload), model.end)).collect();
         model
+    }
+
+    pub(crate) fn position(&self, id: FactId) -> Option<usize> {
+        self.record.facts.binary_search_by_key(&id, |entry| entry.id).ok()
     }
 
     /// The first fact in the chain of causes of a fact.
@@ -411,7 +435,9 @@ impl<'r> Model<'r> {
         let mut pod_of: Map<&'r Key, usize> = Map::default();
         let workload_of: Map<&'r Key, usize> =
             self.workloads.iter().enumerate().map(|(at, workload)| (workload.key, at)).collect();
-        let mut traffic: SortedMap<&'r Key, SortedMap<Time, Bucket>> = SortedMap::new();
+        let mut traffic: Map<&'r Key, Vec<Bucket>> = Map::default();
+        let mut new_labels = record.inventory.statuses.pod_labels.iter().enumerate().peekable();
+        let mut labels_of: Map<Option<&'r Key>, usize> = Map::default();
         for (index, entry) in record.facts.iter().enumerate() {
             let at = entry.at;
             let what = &entry.fact.what;
@@ -435,8 +461,7 @@ impl<'r> Model<'r> {
                         if requests > 0 {
                             self.failed_requests.push(FailedRequests { service, at, requests, fact: index });
                         }
-                        let buckets = traffic.entry(service).or_default();
-                        buckets.entry(at).and_modify(|sum| sum.join(&bucket)).or_insert(bucket);
+                        bucket.add_to(traffic.entry(service).or_default());
                     }
                 }
                 _ => {}
@@ -460,7 +485,11 @@ impl<'r> Model<'r> {
                         if let Some(workload) = workload {
                             self.pods_by_workload[workload].push(self.pods.len());
                         }
-                        self.pods.push(Pod::new(key, uid, workload, at));
+                        if let Some((position, _)) = new_labels.next_if(|(_, (created, _))| *created <= entry.id) {
+                            labels_of.insert(owner.as_ref(), position);
+                        }
+                        let labels = labels_of.get(&owner.as_ref()).copied();
+                        self.pods.push(Pod { labels, ..Pod::new(key, uid, workload, at) });
                     } else if let Some(&pod) = pod_of.get(key) {
                         self.pod_fact(pod, index, at, what);
                     }
@@ -478,11 +507,8 @@ impl<'r> Model<'r> {
                 }
             }
         }
-        let of_service = |(service, buckets): (_, SortedMap<Time, Bucket>)| Traffic {
-            service,
-            buckets: buckets.into_values().collect(),
-        };
-        self.traffic = traffic.into_iter().map(of_service).collect();
+        self.traffic = traffic.into_iter().map(|(service, buckets)| Traffic { service, buckets }).collect();
+        self.traffic.order_by_key(|traffic| traffic.service);
     }
 
     fn pod_fact(&mut self, pod: usize, index: usize, at: Time, what: &'r What) {
@@ -559,6 +585,7 @@ impl<'r> Pod<'r> {
             is_ready: false,
             states: vec![(created, PodState::Pending)],
             exits: Vec::new(),
+            labels: None,
         }
     }
 }

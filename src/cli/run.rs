@@ -147,12 +147,10 @@ impl Run {
         }
 
         let stop_after = plan.stop_after;
-        let assumed = clustersim_whatif::judge::open_connections::assumption(&plan);
         let is_read = output.is_some() || self.json || !self.quiet;
         let repeated = (is_read && causes::may_be_needed(&plan)).then(|| plan.clone());
         let (mut record, logged) = self.simulate(plan)?;
         record.inventory.unsimulated = unsimulated;
-        record.assumptions.extend(assumed);
         if let Some(plan) = repeated {
             record.attributions = causes::measure(&plan, &record, super::memory::parallel_runs(&plan, 1));
         }

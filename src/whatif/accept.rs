@@ -44,7 +44,7 @@ impl Pattern {
         let (what, about) = text.split_once(':').unwrap_or((text, ""));
         let (risk, detail) = what.split_once('.').unwrap_or((what, "*"));
         let (kind, object) = about.split_once('/').unwrap_or((about, "*"));
-        if kind.is_empty() || !(risk == PROGRAM || Risk::WORDS.contains(&risk.strip_prefix(MAYBE).unwrap_or(risk))) {
+        if kind.is_empty() || !(risk == PROGRAM || Risk::words().contains(&risk.strip_prefix(MAYBE).unwrap_or(risk))) {
             return Err(risk);
         }
         Ok(Pattern { risk: risk.into(), detail: detail.into(), kind: kind.to_lowercase(), object: object.into() })
@@ -100,7 +100,7 @@ impl Acceptance {
         let pattern = Pattern::parse(name).map_err(|word| {
             let (place, message) = (node.get("name").and_then(|it| it.place), "is not the name of a finding");
             let error = InputError::new(file, place, &format!("{path}.name"), format!("\"{}\" {message}", short(name)));
-            let risks = Risk::WORDS.iter().copied().filter(|_| !Risk::WORDS.contains(&word));
+            let risks = Risk::words().into_iter().filter(|_| !Risk::words().contains(&word));
             error.suggesting(word, risks).expecting(FORM)
         })?;
         let place = node.place.map_or_else(|| file.to_owned(), |place| format!("{file}:{}", place.line));
@@ -128,9 +128,7 @@ impl Acceptance {
         let is_pointer = || clustersim_scenario::custom_kinds::is_pointer_kind(own_kind);
         let is_named = match &self.pattern {
             Some(Pattern { risk, kind, object, .. }) => {
-                risk == Risk::WORDS[Risk::CustomResource as usize]
-                    && fits(kind, &own_kind.to_lowercase())
-                    && fits(object, own_object)
+                risk == Risk::CustomResource.word() && fits(kind, &own_kind.to_lowercase()) && fits(object, own_object)
             }
             None => self.text == own_object,
         };

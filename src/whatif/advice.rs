@@ -1,7 +1,7 @@
 //! Simulates advice before it is given. Advice that does not help is removed.
 //!
-//! This file follows the [`Remedy`] of a judge. The modules search for remedies that no judge has
-//! foreseen, for "Instead" and for `sim run --advise`:
+//! This file applies the [`Remedy`] of a judge, and `foreseen` tries it. The other modules search
+//! for remedies that no judge has foreseen, for "Instead" and for `sim run --advise`:
 //!
 //! | module | job |
 //! | --- | --- |
@@ -11,38 +11,38 @@
 //! | [`fix`] | one of its rows, applied to one object |
 //! | [`site`] | the manifests and settings of an input, and changes of them as `--set` |
 //! | [`search`] | which changes are simulated, within a budget |
+//! | [`trial`] | what any remedy must pass; `question` lets it simulate a what-if |
 
 pub mod fix;
+mod foreseen;
 pub(crate) mod patch;
+pub(crate) mod question;
 pub mod safety;
 pub mod search;
 pub mod site;
 pub mod suspects;
 pub mod table;
+pub mod trial;
 mod unforeseen;
 
 use std::sync::Arc;
 
-use clustersim_analysis::model::path_name;
 use clustersim_base::SortedMap;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
 use fix::Fix;
+pub use foreseen::{try_all, try_first};
 use safety::Review;
 use serde_json::json;
 pub use unforeseen::try_table;
 
-use crate::NoAnswer;
-use crate::answer::{Answer, Verdict};
+use crate::answer::Verdict;
 use crate::change::experiment::Experiment;
 use crate::change::made;
-use crate::judge::{Class, Finding};
+use crate::judge::Finding;
 use crate::run::state;
-
-/// How many pieces of advice may be needed for one finding, as when several budgets block a drain.
-const MOST_STEPS: usize = 3;
 
 /// The seconds of a preStop sleep. Endpoints usually reach all clients within a few seconds.
 pub const SLEEP: u64 = 5;
@@ -50,83 +50,20 @@ pub const SLEEP: u64 = 5;
 /// By how much the maximum size of a node group is raised.
 const MORE_NODES: usize = 1000;
 
-/// Tries the advice for the gravest finding by itself.
-pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoAnswer> {
-    let Some(finding) = answer.findings.first().filter(|it| it.class.verdict() <= Verdict::Harm) else { return Ok(()) };
-    let mut trial = experiment.asked_again();
-    let mut remedies = Vec::new();
-    let mut next = finding.remedy.clone();
-    while let Some(remedy) = next.take().filter(|it| !remedies.contains(it) && remedies.len() < MOST_STEPS) {
-        if is_refused(&mut trial.plan, &remedy) {
-            break;
-        }
-        if !follow(&mut trial, &remedy) {
-            // Advice that can't be simulated stays, also as the last of several steps.
-            if !remedies.is_empty() {
-                remedies.push(remedy);
-                answer.findings[0].instead = Some(joined(&remedies));
-            }
-            return Ok(());
-        }
-        // A volume for one node allows no other roll-out, and the words of the remedy name its
-        // price.
-        let paused = if let Remedy::Recreate { workload } = &remedy { Some(path_name(workload)) } else { None };
-        remedies.push(remedy);
-        let mut after = trial.in_one_seed(finding.seeds[0])?;
-        if remaining(finding, &after).is_none() {
-            after = in_all_seeds(&trial, answer, after)?;
-        }
-        if let Some(workload) = paused {
-            after
-                .findings
-                .retain(|it| it.may_last() || it.class == Class::Blocked || !it.workloads.contains(&workload));
-        }
-        match remaining(finding, &after).or_else(|| new_harm(answer, &after)) {
-            // What goes on after a blockage may meet the next trouble, which has its own advice.
-            Some(rest) => next = rest.remedy.clone(),
-            None if is_made_worse(answer, &after) => {}
-            None => {
-                answer.findings[0].instead = Some(joined(&remedies));
-                answer.findings[0].verdict_with_advice = Some(after.verdict);
-                answer.findings[0].patch = patch(&experiment.plan, &trial.plan, &remedies);
-                return Ok(());
-            }
-        }
-    }
-    answer.findings[0].instead = None;
-    Ok(())
+/// A remedy as a finding shows it.
+#[derive(Default)]
+struct Advice {
+    instead: Option<String>,
+    patch: String,
+    verdict: Option<Verdict>,
 }
 
-/// Tries the advice for all further findings, together in one run.
-pub fn try_others(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoAnswer> {
-    let mut trial = experiment.asked_again();
-    let mut followed = Vec::new();
-    let seed = answer.shown_seed;
-    for finding in answer.findings.iter_mut().skip(1) {
-        if finding.remedy.as_ref().is_some_and(|remedy| is_refused(&mut trial.plan, remedy)) {
-            finding.instead = None;
-        }
+impl Advice {
+    fn give_to(self, finding: &mut Finding) {
+        finding.instead = self.instead;
+        finding.patch = self.patch;
+        finding.verdict_with_advice = self.verdict;
     }
-    let is_harm = |finding: &&Finding| finding.class.verdict() <= Verdict::Harm && finding.seeds.contains(&seed);
-    for remedy in answer.findings.iter().filter(is_harm).filter_map(|finding| finding.remedy.as_ref()) {
-        if !followed.contains(remedy) && follow(&mut trial, remedy) {
-            followed.push(remedy.clone());
-        }
-    }
-    let is_followed =
-        |finding: &Finding| is_harm(&finding) && finding.remedy.as_ref().is_some_and(|it| followed.contains(it));
-    if answer.findings.iter().skip(1).any(is_followed) {
-        let after = trial.in_one_seed(seed)?;
-        let unhelped = |finding: &&mut Finding| is_followed(finding) && remaining(finding, &after).is_some();
-        answer.findings.iter_mut().skip(1).filter(unhelped).for_each(|finding| finding.instead = None);
-    }
-    Ok(())
-}
-
-/// The answer that the user gets after following a remedy. A large cluster keeps the `first` one.
-fn in_all_seeds(trial: &Experiment, original: &Answer, first: Answer) -> Result<Answer, NoAnswer> {
-    let seeds = Vec::from_iter(original.seeds.iter().map(|it| it.seed));
-    if seeds.len() == 1 || !is_small(trial) { Ok(first) } else { crate::answer(trial, &seeds, 1) }
 }
 
 /// A larger cluster has no time for many trials.
@@ -149,31 +86,6 @@ fn patch(before: &Plan, after: &Plan, remedies: &[Remedy]) -> String {
     patch::yaml(&Vec::from_iter(
         changed.map(|(key, object)| (old.get(key).map(|it| it.to_json()).unwrap_or_default(), object.to_json())),
     ))
-}
-
-fn joined(remedies: &[Remedy]) -> String {
-    remedies.iter().map(Remedy::to_string).collect::<Vec<_>>().join("; then ")
-}
-
-/// What is left of a finding in the run with the advice.
-fn remaining<'a>(finding: &Finding, after: &'a Answer) -> Option<&'a Finding> {
-    after.findings.iter().find(|it| it.subject == finding.subject && it.would_be.verdict() <= finding.class.verdict())
-}
-
-/// A harm or blockage that only the run with the advice has. One that replaces a graver harm of the
-/// same object is what is left of that.
-fn new_harm<'a>(before: &Answer, after: &'a Answer) -> Option<&'a Finding> {
-    let is_known = |new: &Finding| {
-        let is_rest = |old: &Finding| old.class.verdict() == Verdict::Harm && old.class < new.class;
-        before.findings.iter().any(|old| old.subject == new.subject && (old.class == new.class || is_rest(old)))
-    };
-    after.findings.iter().find(|new| new.class.verdict() <= Verdict::Harm && !is_known(new))
-}
-
-/// Whether advice creates a new harm. Advice that breaks a workload before the change would only
-/// hide its findings.
-fn is_made_worse(before: &Answer, after: &Answer) -> bool {
-    after.unhealthy_before.len() > before.unhealthy_before.len() || new_harm(before, after).is_some()
 }
 
 /// Changes an experiment as the advice says. Returns false if it can't be simulated.
@@ -223,7 +135,8 @@ pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
     let Some(fix) = Fix::of(remedy) else { return false };
     let mut has_changed = false;
     for object in objects_mut(plan) {
-        if let Some(new) = fix.edited(object, Review::Read) {
+        let of_autoscaler = fix.for_autoscaler(object);
+        if let Some(new) = of_autoscaler.as_ref().unwrap_or(&fix).edited(object, Review::Read) {
             *object = Arc::new(new);
             has_changed = true;
         }
@@ -234,6 +147,14 @@ pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
 /// Whether a remedy is not safe for its object, or an API server would refuse the object with it.
 fn is_refused(plan: &mut Plan, remedy: &Remedy) -> bool {
     let Some(fix) = Fix::of(remedy) else { return false };
+    // An operator writes its autoscaler back.
+    let undoes_it = |object: &Object| {
+        fix.for_autoscaler(object)
+            .is_some_and(|raise| object.meta().controller().is_some() || raise.edited(object, Review::Read).is_none())
+    };
+    if plan.manifests().any(undoes_it) {
+        return true;
+    }
     objects_mut(plan).filter(|object| fix.is_about(object)).any(|object| {
         let is_invalid = || !fix.edits(object, Review::Read).is_empty() && fix.edited(object, Review::Read).is_none();
         !fix.is_safe_for(object, Review::Read) || is_invalid()

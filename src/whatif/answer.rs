@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Map, Order, SortedSet};
+use clustersim_analysis::difference::Course;
+use clustersim_base::{Duration, Map, Order, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::record::Record;
@@ -12,7 +13,6 @@ use crate::Assumption;
 use crate::accept::{Acceptance, Accepted};
 use crate::change::experiment::Experiment;
 use crate::judge::{About, Class, Finding, SharedGraph};
-use crate::run::Measured;
 use crate::run::fleet::FleetChange;
 
 pub use clustersim_analysis::harms::Verdict;
@@ -29,7 +29,9 @@ pub(crate) struct SeedResult {
     pub took: Duration,
     pub is_steady: bool,
     /// Without the changes, and with them.
-    pub runs: [Measured; 2],
+    pub runs: [Course; 2],
+    pub marks: Vec<Time>,
+    pub unsettled: Vec<Key>,
     pub record: Option<Arc<Record>>,
 }
 
@@ -101,11 +103,14 @@ pub struct Answer {
     /// The parts of `assumptions`, to join those of several answers.
     #[serde(skip)]
     pub(crate) assumed: Vec<Assumption>,
-    /// [`Measured::unsettled`], which a survey keeps without the runs.
+    /// When each change began.
+    #[serde(skip)]
+    pub(crate) marks: Vec<Time>,
+    /// The workloads that lack pods or are still rolling out before the first change.
     #[serde(skip)]
     pub(crate) unsettled: Vec<Key>,
     #[serde(skip)]
-    pub(crate) runs: [Measured; 2],
+    pub(crate) runs: [Course; 2],
     /// The run with the changes in the shown seed, if the experiment has asked for it.
     #[serde(skip)]
     pub(crate) record: Option<Arc<Record>>,
@@ -175,7 +180,8 @@ impl Answer {
             limit_seconds: experiment.question.limit.as_secs(),
             seeds,
             shown_seed: shown.seed,
-            unsettled: shown.runs[1].unsettled.clone(),
+            marks: shown.marks,
+            unsettled: shown.unsettled,
             runs: shown.runs,
             record: shown.record,
         }

@@ -6,9 +6,9 @@
 //! 1. [`change`] turns the cluster and the changes into an `Experiment`: one plan in which the
 //!    changes are steps and faults without a time.
 //! 2. `run` simulates each seed twice. It begins each change when the cluster is steady, follows
-//!    its effects through the causes of facts, and measures the pods and requests of both runs.
-//! 3. [`judge`] has functions that read the runs and return findings. Some of them simulate a
-//!    variant of the experiment, a *trial*, to learn what the next pod or drain would meet.
+//!    its effects through the causes of facts, and passes both records to the analysis.
+//! 3. [`judge`] words the difference of the two analyses, and checks the inputs. Some judges
+//!    simulate a variant of the experiment, to learn what the next pod or drain would meet.
 //! 4. [`mod@answer`] joins the findings of all seeds into a verdict, and [`advice`] tries their
 //!    remedies in further trials. [`each`] asks many questions, and ranks the answers.
 //!    [`check_up`] joins several surveys, and tries their fixes. [`savings`] tries measures that

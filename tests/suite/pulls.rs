@@ -272,6 +272,6 @@ fn test_requests_to_a_lost_node_come_with_advice_that_works() {
 #[test]
 fn the_reference_describes_each_risk() {
     let page = fs::read_to_string("docs/reference/findings.md").unwrap();
-    let lacking: Vec<_> = Risk::WORDS.iter().filter(|word| !page.contains(&format!("`{word}`"))).collect();
+    let lacking: Vec<_> = Risk::words().into_iter().filter(|word| !page.contains(&format!("`{word}`"))).collect();
     assert!(lacking.is_empty(), "{lacking:?}");
 }

@@ -155,7 +155,7 @@ fn whatif_agrees_with_the_reports_of_its_run() {
         assert_eq!(finding.class == Class::NoReadyPod, lacked.down > Duration::ZERO, "{all}");
         let short = lacked.periods.iter().fold(Duration::ZERO, |sum, (from, until)| sum + until.since(*from));
         let time = if finding.class == Class::NoReadyPod { lacked.down } else { short };
-        // whatif reads its gauges four times a second, and rounds up.
+        // A what-if rounds up, and the status of a pod follows that of its node a moment later.
         let (error, tick) =
             (seconds_in(finding) - unnoticed - time.nanos() as f64 / 1e9, lacked.periods.len() as f64 / 4.0);
         assert!(lacked.is_open || (-tick..=1.0 + tick).contains(&error), "{error}: {all}");

@@ -121,5 +121,5 @@
 - { ask: --scale shop/deploy/web=2 --scale shop/deploy/web=3, verdict: noHarmFound, never: [2 of 3 pods ready] }
 
 # Advice.
-- { in: one-volume, ask: --restart shop/deploy/web, verdict: blocked, says: [Recreate, verdictWithAdvice], never: [--until] }
+- { in: one-volume, ask: --restart shop/deploy/web, verdict: blocked, says: [Recreate, without an outage], never: [--until, verdictWithAdvice] }
 - { ask: --apply cases/unknown-class.yaml, verdict: blocked, says: [create the StorageClass], never: [maxUnavailable] }

@@ -13,7 +13,7 @@ use clustersim_simulator::engine::record::attribution::{Attribution, Contributio
 
 use super::evidence::{before_end, is_soft, origin_of, suspects};
 use crate::Analysis;
-use crate::harms::{Harm, Measure, Measures};
+use crate::harms::{Damage, Harm, Measure, Measures};
 use crate::metrics::HarmKind;
 use crate::model::Model;
 use crate::origin::Origin;
@@ -27,6 +27,9 @@ const MOST_SUSPECTS: usize = 8;
 /// So many other seeds must confirm a suspect. Those without the harm don't count.
 const CONFIRMATIONS: usize = 4;
 const MOST_SEEDS: u64 = 6;
+/// A restart or two may vanish by chance in several seeds in a row. So a suspect that the record
+/// does not name must account for this many in the other seeds together.
+const TELLING_COUNT: f64 = 12.0;
 /// Causes are joint if no more than this share of the harm remains without any one of them.
 const REMNANT: f64 = 0.2;
 /// The harm in a repetition is the same one if it comes at most this much earlier or later.
@@ -107,8 +110,10 @@ impl Inquiry<'_> {
         let mut needed = Vec::new();
         for &suspect in &tried {
             let twin = Twin::without(&[suspect]);
+            // No chain of causes leads to a slow response, so its origin is only a guess.
+            let is_traced = self.is_origin(harm, suspect) && harm.kind != HarmKind::SlowSeconds;
             if let Some(without) = self.left_in(&twin, harm).filter(|left| is_mostly_gone(harm, *left))
-                && (self.is_origin(harm, suspect) || (self.has_subject(&twin, harm) && !self.is_worse_in(&twin, harm)))
+                && (is_traced || (self.has_subject(&twin, harm) && !self.is_worse_in(&twin, harm)))
             {
                 needed.push(Contribution { suspect, without });
             }
@@ -159,7 +164,10 @@ impl Inquiry<'_> {
         if is_only_origin || (is_accused && !is_soft(self.model, origin)) {
             return Finding::Confirmed;
         }
+        let is_counted = matches!(harm.kind.weighing().damage, Damage::Containers | Damage::OomKills);
+        let least_removed = if is_counted && !is_accused { TELLING_COUNT } else { 0.0 };
         let mut confirmations = 0;
+        let mut removed = 0.0;
         for seed_offset in 1..=MOST_SEEDS {
             let pair = [Vec::new(), vec![suspect]].map(|without| Twin { without, seed_offset });
             self.run(pair.to_vec());
@@ -168,7 +176,8 @@ impl Inquiry<'_> {
                 return Finding::Refuted;
             }
             confirmations += usize::from(with.value > 0.0);
-            if confirmations == CONFIRMATIONS {
+            removed += with.value - without.value;
+            if confirmations >= CONFIRMATIONS && removed >= least_removed {
                 return Finding::Confirmed;
             }
         }
@@ -220,7 +229,9 @@ impl Inquiry<'_> {
         let mut graver = HarmKind::ALL.iter().filter(|kind| kind.weighing().damage < harm.kind.weighing().damage);
         graver.any(|kind| {
             let [with, without] = [&self.original, measures].map(|run| amount_of(*kind, run, harm).value);
+            let lasts = |run: &Measures| run.all.get(&(*kind, harm.subject.clone())).is_some_and(|it| it.lasts);
             without > 2.0 * with + kind.weighing().least
+                || (without > with && lasts(measures) && !lasts(&self.original))
         })
     }
 

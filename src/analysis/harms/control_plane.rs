@@ -15,9 +15,12 @@ use super::Measure;
 use super::measures::{BRIEF, Measures};
 use HarmKind::*;
 
-pub(super) const ETCD: &str = "etcd";
+pub const ETCD: &str = "etcd";
 pub const CONTROLLER_MANAGER: &str = "the controller manager";
 pub const SCHEDULER: &str = "the scheduler";
+
+/// A standby may have to give up its connection to a lost API server, and then waits for the Lease.
+const FAILOVER: Duration = Duration::from_secs(90);
 
 /// The position of the fact that begins the fault of the control plane at about this time.
 pub(super) fn fault_near(model: &Model, at: Time) -> Option<usize> {
@@ -47,6 +50,13 @@ fn last_worked(model: &Model, fact: usize) -> Time {
     });
     let fault = model.fault_of(fact).and_then(|number| model.faults().get(number)).map(|fault| fault.at);
     silence.max(fault.filter(|at| entry.at.since(*at) <= SLOW)).unwrap_or(entry.at)
+}
+
+/// Whether the remaining machines have got a leader in the usual time, after others were lost.
+fn is_failover(model: &Model, fact: usize, from: Time, until: Time) -> bool {
+    let fault = model.fault_of(fact).and_then(|number| model.faults().get(number));
+    until.since(from) <= FAILOVER
+        && fault.is_some_and(|it| it.variant.has(Impact::StopsMachine) && until < it.end(Time::NEVER))
 }
 
 impl Measures {
@@ -120,7 +130,10 @@ impl Measures {
                 let seconds = until.min(model.end).since(from.max(counted)).as_secs_f64();
                 let measure = self.count(LeaderlessSeconds, name, seconds).shown_by(model, Some(fact));
                 measure.lasts = until > model.end;
-                measure.add_period(from.max(counted), until.min(model.end), Some(fact)).lasts = until > model.end;
+                let period = measure.add_period(from.max(counted), until.min(model.end), Some(fact));
+                period.lasts = until > model.end;
+                period.is_dip = is_failover(model, fact, from, until);
+                measure.is_dip = measure.periods.iter().all(|period| period.is_dip);
                 counted = until;
             }
         }

@@ -9,8 +9,9 @@ use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::Impact;
 
 use super::measures::Measures;
-use super::pods::PodFacts;
-use crate::model::Model;
+use super::pod_facts::PodFacts;
+use super::pods::is_only_starting;
+use crate::model::{Model, Pod};
 use crate::origin::Origin;
 use crate::waiting;
 
@@ -19,7 +20,7 @@ const USUAL: Duration = Duration::from_secs(30);
 /// A roll-out stands still if no pod comes or goes for this long.
 const STANDSTILL: Duration = Duration::from_secs(120);
 
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub enum HoldUp {
     Refused(Obstacle),
     Volume { lasted: Duration, why: Obstacle },
@@ -67,7 +68,7 @@ pub(super) fn holding_fault(model: &Model, workload: usize, time: RangeInclusive
             let gone = pod.removed.unwrap_or(model.end);
             match pod.bound {
                 _ if is_of_cloud => is_long((pod.created, pod.bound.map_or(gone, |(at, _)| at))),
-                Some((bound, node)) if hit.contains(&node) => {
+                Some((bound, node)) if hit.binary_search(&node).is_ok() => {
                     is_long((bound, pod.started.unwrap_or(gone)))
                         || pod.deleted.is_some_and(|deleted| is_long((deleted.at, gone)))
                 }
@@ -93,6 +94,24 @@ fn longest_pause(model: &Model, workload: usize, changed: Time) -> Option<(Time,
 }
 
 impl Measures {
+    /// The status of a StatefulSet or DaemonSet shows no rollout once all its pods are new, even if
+    /// these never get ready.
+    pub(super) fn rollout_without_pods(&mut self, model: &Model, workload: usize, facts: &PodFacts) {
+        let key = model.workloads[workload].key;
+        let Some(&change) = facts.template_changes(key).last() else { return };
+        let changed = model.record.facts[change].at;
+        let is_stuck = |pod: &Pod| pod.created >= changed && pod.ready.is_none() && pod.alive_at(model.end);
+        let lack = &self.all[&self.place_of(HarmKind::MissingPodSeconds, key)];
+        let is_own = lack
+            .periods
+            .last()
+            .is_some_and(|last| last.lasts && last.is_felt() && last.origin(model) == model.origin(change));
+        let is_known = model.record.ending.rollouts.iter().any(|rollout| rollout.workload == *key);
+        if is_own && !is_known && !is_only_starting(model, key) && model.pods_of(workload).any(is_stuck) {
+            self.count_of(HarmKind::UnfinishedRollout, key, 1.0).shown_by(model, Some(change)).lasts = true;
+        }
+    }
+
     /// A pause counts only with its reason, because a roll-out may be slow by design.
     pub(super) fn standstills(&mut self, model: &Model, workload: usize, facts: &PodFacts) {
         let key = model.workloads[workload].key;

@@ -5,10 +5,11 @@ use clustersim_objects::Key;
 use clustersim_simulator::engine::record::advice::Amount;
 
 use super::hold_ups::HoldUp;
+use crate::metrics::{HarmKind, Unit};
 use crate::model::Model;
 use crate::origin::Origin;
 
-#[derive(Clone, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Measure {
     pub amount: Amount,
     pub is_harm: bool,
@@ -19,6 +20,14 @@ pub struct Measure {
     pub lasts: bool,
     /// Users hardly notice it, as a roll-out within its budget.
     pub is_dip: bool,
+    /// Another harm of the run says the same, as the outage of a workload does for its Service.
+    pub is_implied: bool,
+    /// It is harm only because a Service has kept sending requests to stopped pods.
+    pub stands_for_requests: bool,
+    /// The pods that are missing at the end were never there: a step has asked for them in vain.
+    pub is_unmet_growth: bool,
+    /// The pods that are missing at the end are placeholders, or daemons of lost nodes.
+    pub is_spare_at_end: bool,
     pub object: Option<Key>,
     pub from: Option<Time>,
     /// When its last period ended. `None` if it has no periods.
@@ -46,9 +55,22 @@ pub struct Measure {
     pub share_at_end: Option<f64>,
     /// Its parts, between which all was well. Empty if it is only counted.
     pub periods: Vec<Measure>,
+    /// If it is counted: when each case happened, and to which object. A Job that is only late
+    /// has the time [`Time::NEVER`].
+    pub cases: Vec<(Time, Key)>,
 }
 
 impl Measure {
+    /// Whether it counts for a verdict.
+    pub fn is_felt(&self) -> bool {
+        self.is_harm && !self.is_dip
+    }
+
+    pub(super) fn make_dip(&mut self) {
+        self.is_dip = true;
+        self.periods.iter_mut().for_each(Measure::make_dip);
+    }
+
     /// Keeps the first fact that shows the harm.
     pub(super) fn shown_by(&mut self, model: &Model, fact: Option<usize>) -> &mut Measure {
         self.fact = self.fact.or(fact);
@@ -106,7 +128,7 @@ impl Measure {
         }
     }
 
-    pub(super) fn origin(&self, model: &Model) -> Origin {
+    pub fn origin(&self, model: &Model) -> Origin {
         self.fact.map_or(Origin::Unknown, |fact| model.origin(fact))
     }
 
@@ -117,6 +139,18 @@ impl Measure {
             measure.share_at_end.or(of_pods).filter(|_| measure.lasts)
         };
         at_end(self).zip(at_end(other)).is_some_and(|(own, other)| own >= 0.75 * other)
+    }
+
+    pub(super) fn seconds(&self, kind: HarmKind) -> Option<f64> {
+        self.amount.seconds.or((kind.row().unit == Unit::Seconds).then_some(self.amount.value))
+    }
+
+    /// The longest time for which users have had this harm without a break.
+    pub fn longest_outage(&self, kind: HarmKind) -> Duration {
+        if kind == HarmKind::FailedRequests {
+            return self.outage;
+        }
+        Duration::from_secs(self.longest_period().or(self.seconds(kind)).unwrap_or(0.0) as u64)
     }
 
     /// The seconds of its longest period, if it has several.

@@ -3,37 +3,45 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `measures` | counts everything that can be harm, with `pods`, `sizes`, `requests`, `control_plane` and `docker` |
+//! | `measures` | counts everything that can be harm, with `pods`, `floors`, `sizes`, `work`, `requests`, `control_plane` and `docker` |
 //! | `measure` | the size of one harm, and its episodes |
 //! | `hold_ups` | what has kept pods and roll-outs waiting |
-//! | `gravity` | the verdicts, and the order of harms |
+//! | `minutes`, `installation`, `tolerance` | when failed requests, slow starts and missing pods are harm |
+//! | `gravity`, `class` | the verdicts, the order of harms, and their classes in a what-if |
 
+mod class;
 mod control_plane;
 mod docker;
+mod floors;
 mod gravity;
 mod hold_ups;
 mod installation;
 mod measure;
 mod measures;
+pub(crate) mod minutes;
+mod pod_facts;
 mod pods;
 mod requests;
 mod sizes;
+mod tolerance;
+mod work;
 
+pub use class::Class;
 use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::{FaultInfo, UnfinishedStep};
-pub use control_plane::{CONTROLLER_MANAGER, SCHEDULER};
+pub use control_plane::{CONTROLLER_MANAGER, ETCD, SCHEDULER};
 pub use gravity::{Damage, Gravity, Urgency, Verdict};
 pub use hold_ups::HoldUp;
 pub use measure::Measure;
 pub use measures::Measures;
-pub use requests::are_too_many;
+pub use minutes::{MAX_FAILED, Requests};
 
 use crate::Analysis;
 use crate::causes::evidence::{self, Evidence};
 use crate::deciding::{self, Setting};
-use crate::metrics::{HarmKind, Unit};
+use crate::metrics::HarmKind;
 use crate::origin::Origin;
 
 /// The control plane notices a silent node within this time, with the usual settings.
@@ -99,6 +107,12 @@ impl Analysis<'_> {
         self.model.answer.get_or_init(|| Answer::new(self, Scope::default()))
     }
 
+    /// All that was measured in the whole run.
+    #[doc(hidden)]
+    pub fn measures(&self) -> &Measures {
+        self.model.measures.get_or_init(|| Measures::within(self, Scope::default(), None))
+    }
+
     /// The harm whose chain of causes leads to `traced`, if repetitions of the run have found
     /// another origin for it.
     pub fn corrected(&self, kind: HarmKind, subject: &str, traced: Origin) -> Option<&Harm> {
@@ -111,24 +125,34 @@ impl Analysis<'_> {
 
 impl Answer {
     pub fn new(analysis: &Analysis, scope: Scope) -> Answer {
-        let measures = Measures::within(analysis, scope, None);
+        let of_part = (scope != Scope::default()).then(|| Measures::within(analysis, scope, None));
+        let measures = of_part.as_ref().unwrap_or_else(|| analysis.measures());
         let mut all = Vec::new();
-        for ((kind, subject), total) in measures.all.into_iter().filter(|(_, measure)| measure.is_harm) {
-            let episodes = total.into_episodes(&analysis.model);
+        for ((kind, subject), total) in
+            measures.all.iter().filter(|(_, measure)| measure.is_harm && !measure.is_implied)
+        {
+            let episodes = total.clone().into_episodes(&analysis.model);
             let is_one_of_several = episodes.iter().filter(|episode| !episode.is_dip).count() > 1;
             for measure in episodes {
                 let (subject, origin) = (subject.clone(), measure.origin(&analysis.model));
-                all.push(Harm { kind, subject, measure, origin, evidence: Evidence::Recorded, is_one_of_several });
+                all.push(Harm {
+                    kind: *kind,
+                    subject,
+                    measure,
+                    origin,
+                    evidence: Evidence::Recorded,
+                    is_one_of_several,
+                });
             }
         }
         all.order_by_key(Harm::gravity);
         evidence::weigh(&analysis.model, &mut all);
         let (dips, harms): (Vec<Harm>, Vec<Harm>) = all.into_iter().partition(|harm| harm.measure.is_dip);
-        let mut doubts = doubts(analysis, measures.starting);
-        doubts.extend(measures.step_under_way.map(Doubt::UnderWay));
+        let mut doubts = doubts(analysis, measures.starting.clone());
+        doubts.extend(measures.step_under_way.clone().map(Doubt::UnderWay));
         let verdict = match (harms.first(), doubts.first()) {
             (_, Some(Doubt::BrokenInvariant(_))) | (None, Some(_)) => Verdict::Unsure,
-            (Some(harm), _) if harm.damage() == Damage::Change => Verdict::Blocked,
+            (Some(_), _) if harms.iter().any(Harm::is_blockage) => Verdict::Blocked,
             (Some(_), _) => Verdict::Harm,
             (None, None) => Verdict::NoHarmFound,
         };
@@ -176,6 +200,11 @@ impl Harm {
         }
     }
 
+    /// Whether the harm is that a change has not finished.
+    pub fn is_blockage(&self) -> bool {
+        self.kind.class() == Class::Blocked || self.measure.is_unmet_growth
+    }
+
     /// Whether the harm is that this very step has failed.
     pub fn is_failure_of(&self, origin: Origin) -> bool {
         let Origin::Step(number) = origin else { return false };
@@ -184,15 +213,11 @@ impl Harm {
 
     /// How long it took, if it has a duration.
     pub fn seconds(&self) -> Option<f64> {
-        let amount = self.measure.amount;
-        amount.seconds.or((self.kind.row().unit == Unit::Seconds).then_some(amount.value))
+        self.measure.seconds(self.kind)
     }
 
     fn gravity(&self) -> Gravity {
-        let outage = match self.kind {
-            HarmKind::FailedRequests => self.measure.outage,
-            _ => Duration::from_secs(self.measure.longest_period().or(self.seconds()).unwrap_or(0.0) as u64),
-        };
+        let outage = self.measure.longest_outage(self.kind);
         Gravity::new(self.measure.lasts, self.damage(), outage, (self.measure.amount.value * 1000.0) as u64)
     }
 }

@@ -12,18 +12,19 @@ use crate::model::{Bucket, Model, Traffic};
 use clustersim_base::{Duration, Map, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::StepRole;
 
 use super::Measure;
 use super::measures::{BRIEF, Measures};
-use super::pods::PodFacts;
+use super::minutes::{MAX_FAILED, by_second, worst_minute};
+use super::pod_facts::PodFacts;
 use crate::origin::Origin;
 use HarmKind::*;
 
 /// Failures with at most this time between them are one period.
 const PAUSE: Duration = Duration::from_secs(10);
-/// Fewer failures are stray, if their share of all requests is also below the next constant.
+/// Fewer failures are stray, if their share of all requests is also below [`MAX_FAILED`].
 const STRAY: f64 = 10.0;
-const STRAY_SHARE: f64 = 0.001;
 
 impl Measures {
     pub(super) fn requests(&mut self, model: &Model, pods: &PodFacts, base: Option<&Measures>) {
@@ -39,9 +40,10 @@ impl Measures {
             let counted = &buckets[buckets.partition_point(|bucket| bucket.at <= since)..];
             let measure = self.count_of(FailedRequests, service, counted.iter().map(|it| f64::from(it.failed())).sum());
             describe(measure, counted);
-            if measure.is_stray && !has_harmful_minute(counted) {
-                measure.is_dip = true;
-                measure.periods.iter_mut().for_each(|period| period.is_dip = true);
+            if measure.is_harm
+                && !worst_minute(&by_second(counted, since.max(model.start)), &[], MAX_FAILED).are_too_many(MAX_FAILED)
+            {
+                measure.make_dip();
             }
             let own = Vec::from_iter(failures.get(service).into_iter().flatten().filter(|failed| failed.at > since));
             blame(measure, model, &own);
@@ -93,11 +95,24 @@ fn yardsticks(model: &Model, buckets: &[Bucket], installed: &dyn Fn() -> Option<
     };
     let first = buckets.iter().find(|it| it.ok > 0).map(|it| it.at).filter(is_in_time);
     let is_early = first.is_some_and(|first| buckets.iter().any(|it| it.at <= first && it.failed() > 0));
-    let mut times = Vec::from_iter(buckets.iter().filter(|it| it.ok > 0).map(|it| it.p99));
-    times.order();
-    let usual = times.get(times.len() / 4).copied().unwrap_or_default();
-    let slow = (usual * 5).max(Duration::from_millis(250));
+    let slow = (usual_time(model, buckets) * 5).max(Duration::from_millis(250));
     (first.filter(|_| is_early).unwrap_or(Time::ZERO), slow)
+}
+
+/// The usual p99 of a second. Responses may be slow for most of a run, so the time before its first
+/// fault or step counts too.
+fn usual_time(model: &Model, buckets: &[Bucket]) -> Duration {
+    let sorted_until = |end: Time| {
+        let mut times = Vec::from_iter(buckets.iter().filter(|it| it.ok > 0 && it.at <= end).map(|it| it.p99));
+        times.order();
+        times
+    };
+    let steps = model.steps.iter().filter(|step| step.role != StepRole::Workload).map(|step| step.began);
+    let first_answer = buckets.iter().find(|it| it.ok > 0).map_or(Time::NEVER, |it| it.at);
+    let disturbed =
+        steps.chain(model.faults().iter().map(|fault| fault.at)).filter(|at| at.since(first_answer) >= BRIEF).min();
+    let [all, before] = [Time::NEVER, disturbed.unwrap_or(Time::ZERO)].map(sorted_until);
+    [all.get(all.len() / 4), before.get(before.len() * 3 / 4)].into_iter().flatten().copied().min().unwrap_or_default()
 }
 
 /// Fills in the periods in which requests failed, and whether they still do.
@@ -105,7 +120,7 @@ fn describe(measure: &mut Measure, buckets: &[Bucket]) {
     let second = Duration::from_secs(1);
     let is_considerable = |failed: u64, sent: u64| 20 * failed >= sent;
     measure.due = buckets.iter().map(|bucket| f64::from(bucket.sent)).sum();
-    let (due, is_stray) = (measure.due, |failed: f64, due: f64| failed < STRAY && failed < STRAY_SHARE * due);
+    let (due, is_stray) = (measure.due, |failed: f64, due: f64| failed < STRAY && failed < MAX_FAILED * due);
     let failing = Vec::from_iter(buckets.iter().filter(|bucket| bucket.failed() > 0));
     for seconds in failing.chunk_by(|one, next| next.at.since(one.at) <= PAUSE) {
         let period = measure.add_period(seconds[0].at - second, seconds[seconds.len() - 1].at, None);
@@ -135,20 +150,6 @@ fn describe(measure: &mut Measure, buckets: &[Bucket]) {
     if let Some(last) = measure.periods.last_mut() {
         last.lasts = measure.lasts;
     }
-}
-
-/// Returns true if more than one request has failed, and their share exceeds `most`.
-pub fn are_too_many(failed: u64, sent: u64, most: f64) -> bool {
-    failed > 1 && failed as f64 > most * sent as f64
-}
-
-fn has_harmful_minute(buckets: &[Bucket]) -> bool {
-    let mut first_failures = (0..buckets.len()).filter(|first| buckets[*first].failed() > 0);
-    first_failures.any(|first| {
-        let minute = || buckets[first..].iter().take_while(|bucket| bucket.at < buckets[first].at + SLOW);
-        let failed = minute().map(|bucket| u64::from(bucket.failed())).sum();
-        are_too_many(failed, minute().map(|bucket| u64::from(bucket.sent)).sum(), STRAY_SHARE)
-    })
 }
 
 /// Finds the origins of most of these failures.

@@ -1,14 +1,17 @@
 //! Measures workloads whose desired size went wrong: they were deleted, scaled to 0, or grew
 //! without need.
 
-use clustersim_base::{Duration, Map, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, Map, SortedSet, Time};
 use clustersim_objects::{Key, Object};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Detail, StepRole};
 use clustersim_simulator::engine::plan::Impact;
+use clustersim_simulator::engine::record::Entry;
 
 use super::measures::Measures;
+use super::pod_facts::PodFacts;
 use crate::availability::SLOW;
+use crate::causes::chain;
 use crate::metrics::{HarmKind, rollouts};
 use crate::model::{Model, Pod, PodState, Workload};
 use crate::origin::Origin;
@@ -18,22 +21,11 @@ const REACTION: Duration = Duration::from_secs(300);
 
 impl Measures {
     /// A workload that is deleted or scaled to 0 wants no pods, so it lacks none.
-    pub(super) fn deletions(&mut self, model: &Model) {
-        let mut removals: SortedMap<&Key, usize> = SortedMap::new();
-        for (position, entry) in model.record.facts.iter().enumerate() {
-            let Subject::Object(key) = &entry.fact.subject else { continue };
-            match entry.fact.what {
-                What::Removed { .. } | What::DeletionMarked { .. } if key.kind().always_restarts() => {
-                    removals.entry(key).or_insert(position);
-                }
-                What::Created { .. } if key.kind().always_restarts() => _ = removals.remove(key),
-                _ => {}
-            }
-        }
+    pub(super) fn deletions(&mut self, facts: &PodFacts) {
+        let model = facts.model;
         for (number, workload) in model.workloads.iter().enumerate() {
-            let Some(fact) = removals.get(workload.key).copied().or_else(|| scaled_to_zero(model, workload)) else {
-                continue;
-            };
+            let removal = facts.removals.get(workload.key).copied();
+            let Some(fact) = removal.or_else(|| emptied(facts, workload, self.scope.since)) else { continue };
             // A status follows the deletions of the pods.
             let origin = model.origin(fact);
             let at = if let Origin::Step(_) = origin { model.began(origin) } else { model.record.facts[fact].at };
@@ -46,7 +38,10 @@ impl Measures {
                 continue;
             }
             // What a step has brought, a step may take away again.
-            let was_brought = is_brought_by_step(model, number);
+            let was_brought = model
+                .pods_of(number)
+                .next()
+                .is_some_and(|first| first.created >= self.scope.since && is_brought_by_step(model, first));
             let is_meant = matches!(origin, Origin::Client(_)) || was_brought || has_successor(model, &pods, at);
             let measure = self.count_of(HarmKind::DeletedPods, workload.key, pods.len() as f64);
             measure.shown_by(model, Some(fact)).is_dip = is_meant;
@@ -78,17 +73,28 @@ impl Measures {
 }
 
 /// The position of the first fact with which a step takes all replicas from a workload.
-fn scaled_to_zero(model: &Model, workload: &Workload) -> Option<usize> {
-    let changes = workload.steps.windows(2).filter(|pair| pair[0].wanted > 0 && pair[1].wanted == 0);
-    let mut facts = changes.map(|pair| pair[1].fact).filter(|_| workload.key.kind().is_scalable());
-    facts.find(|fact| matches!(model.origin(*fact), Origin::Step(_)))
+fn emptied(facts: &PodFacts, workload: &Workload, since: Time) -> Option<usize> {
+    let model = facts.model;
+    // An unchanged DaemonSet only follows its nodes.
+    let is_changed = |fact: usize| {
+        let is_own = |cause: &Entry| matches!(&cause.fact.subject, Subject::Object(key) if key == workload.key);
+        let is_removal = |cause: &Entry| is_own(cause) && matches!(cause.fact.what, What::Removed { .. });
+        !facts.template_changes(workload.key).is_empty()
+            || chain(model.record, &model.record.facts[fact]).any(is_removal)
+    };
+    let kind = workload.key.kind();
+    let changes =
+        workload.steps.windows(2).filter(|pair| pair[0].wanted > 0 && pair[1].wanted == 0 && pair[1].at >= since);
+    changes.map(|pair| pair[1].fact).find(|fact| {
+        matches!(model.origin(*fact), Origin::Step(_))
+            && (kind.is_scalable() || (kind.has_pod_per_node() && is_changed(*fact)))
+    })
 }
 
-/// Whether a workload had no pod before the first step.
-fn is_brought_by_step(model: &Model, workload: usize) -> bool {
-    let first_step = model.steps.iter().find(|step| step.role != StepRole::Workload).map(|step| step.began);
-    let first_pod = model.pods_of(workload).next();
-    first_step.zip(first_pod).is_some_and(|(began, pod)| began <= pod.created && pod.created > model.start)
+/// Whether a pod came only after the first step.
+pub(super) fn is_brought_by_step(model: &Model, pod: &Pod) -> bool {
+    let first_step = model.steps.iter().find(|step| step.role != StepRole::Workload);
+    first_step.is_some_and(|step| step.began <= pod.created && pod.created > model.start)
 }
 
 /// Whether other pods have taken over: a Service of these pods still has some, or a workload in
@@ -104,6 +110,9 @@ fn has_successor(model: &Model, pods: &[&Pod], deleted: Time) -> bool {
         }
     }
     let is_new = |number: usize| {
+        if model.workloads[number].key.kind().is_finite() {
+            return false;
+        }
         let first = model.pods_of(number).next();
         let is_near = |pod: &Pod| pod.created > model.start + SLOW && pod.created + REACTION > deleted;
         first

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{HarmKind, Metric, Millionths, Rule, Source};
 use crate::Analysis;
-use crate::harms::Measures;
 use crate::origin::Origin;
 use crate::recovery::Recovery;
 
@@ -135,11 +134,11 @@ fn values(analysis: &Analysis) -> SortedMap<String, SortedMap<String, Option<Mil
             }
         }
     }
-    for ((kind, subject), measure) in Measures::new(analysis, None).all {
+    for (&(kind, ref subject), measure) in &analysis.measures().all {
         // The duration of a Job is of interest even if it is no harm.
         let counts = (measure.is_harm || kind == HarmKind::JobSeconds) && measure.amount.value > 0.0;
         if counts && matches!(kind.row().rule, Rule::Harm) {
-            add(Metric::Harm(kind), subject, Some((measure.amount.value * 1e6).round() as Millionths));
+            add(Metric::Harm(kind), subject.clone(), Some((measure.amount.value * 1e6).round() as Millionths));
         }
     }
     values

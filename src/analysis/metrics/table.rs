@@ -6,7 +6,7 @@ use clustersim_simulator::engine::record::advice::HarmName;
 use super::Rule::{Detail, Detection, FailedRequests, Fleet, Loss, Result, SinceFault, Total};
 use super::Unit::{Count, Dollars, Milliseconds, NodeHours, PerCent, PodSeconds, Seconds};
 use super::{Better, ONE, Row, Rule, Weighing, measured};
-use crate::harms::Damage;
+use crate::harms::{Class, Damage};
 use crate::signs::Sign;
 
 macro_rules! table {
@@ -14,7 +14,7 @@ macro_rules! table {
         metrics { $($Metric:ident: $name:tt, $label:tt, $unit:expr, $better:ident, $definition:tt, $rule:expr;)* }
         harms {
             $($Kind:ident: $kind:tt, $kind_label:tt, $kind_unit:expr, $kind_definition:tt,
-            $Listing:ident($damage:ident, $weight:tt, $scale:tt, $least:tt, $sign:expr);)*
+            $Listing:ident($damage:ident, $weight:tt, $scale:tt, $least:tt, $sign:expr) $(as $class:ident)?;)*
         }
     ) => {
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -48,6 +48,12 @@ macro_rules! table {
 
         impl HarmKind {
             pub const ALL: &[HarmKind] = &[$(HarmKind::$Kind,)*];
+
+            pub fn class(self) -> Class {
+                match self {
+                    $(HarmKind::$Kind => [$(Class::$class,)? Class::OtherHarm][0],)*
+                }
+            }
 
             pub fn weighing(self) -> Weighing {
                 match self {
@@ -183,17 +189,17 @@ table! {
     }
 
     // Less is better for all of these. `harms/` measures them. The columns in brackets are those of
-    // `Weighing`.
+    // `Weighing`. A what-if reports each of them, in the class after `as` or else as other harm.
     harms {
         MissingPodSeconds: "missing_pod_seconds", "missing pods", PodSeconds,
             "Pods that were not ready or whose machine was down, added up over time",
-            Harm(Pods, 1.5, 60.0, 1.0, Some(Sign::Lack));
+            Harm(Pods, 1.5, 60.0, 1.0, Some(Sign::Lack)) as MissingReplicas;
         SecondsWithoutPods: "seconds_without_pods", "without a ready pod", Seconds,
             "Time without any ready pod on a running machine",
-            Harm(Outage, 1.5, 30.0, 1.0, Some(Sign::Lack));
+            Harm(Outage, 1.5, 30.0, 1.0, Some(Sign::Lack)) as NoReadyPod;
         FailedRequests: "failed_requests", "failed requests", Count("requests"),
             "Requests that failed after the first installation",
-            UnlistedHarm(Requests, 3.0, 100.0, 3.0, Some(Sign::Requests));
+            UnlistedHarm(Requests, 3.0, 100.0, 3.0, Some(Sign::Requests)) as FailedRequests;
         SlowSeconds: "slow_seconds", "slow responses", Seconds,
             "Time in which a Service responded much more slowly than usual",
             Harm(Delay, 0.5, 60.0, 3.0, Some(Sign::Overload));
@@ -213,11 +219,11 @@ table! {
             "Time for which pods without a controller were not ready",
             Harm(Pods, 1.5, 60.0, 5.0, Some(Sign::Lack));
         LostPods: "lost_pods", "lost pods", Count("pods"),
-            "Pods without a controller that failed, or that a fault or a drain has ended",
-            Harm(Work, 1.5, 1.0, 1.0, None);
+            "Pods without a controller that failed, or were ended before their work was done",
+            Harm(Work, 1.5, 1.0, 1.0, None) as LostPod;
         UnfinishedJobs: "unfinished_jobs", "incomplete Jobs", Count("Jobs"),
             "Jobs that failed, or were late and did not complete",
-            Harm(Work, 2.0, 1.0, 1.0, Some(Sign::Job));
+            Harm(Work, 2.0, 1.0, 1.0, Some(Sign::Job)) as LostPod;
         JobSeconds: "job_seconds", "Job", Seconds,
             "Mean time until a Job was complete, or the run ended",
             Harm(Delay, 1.0, 60.0, 5.0, Some(Sign::Job));
@@ -238,10 +244,10 @@ table! {
             Harm(Store, 2.0, 10.0, 1.0, Some(Sign::Etcd));
         UnfinishedRollout: "unfinished_rollout", "unfinished rollout", Count("rollouts"),
             "A rollout that had not finished at the end",
-            UnlistedHarm(Change, 2.0, 1.0, 1.0, Some(Sign::Rollout));
+            UnlistedHarm(Change, 2.0, 1.0, 1.0, Some(Sign::Rollout)) as Blocked;
         FailedStep: "failed_step", "failed step", Count("steps"),
             "A step that failed, or had not ended",
-            UnlistedHarm(Change, 4.0, 0.1, 1.0, Some(Sign::Step));
+            UnlistedHarm(Change, 4.0, 0.1, 1.0, Some(Sign::Step)) as Blocked;
         FailedExpectation: "failed_expectation", "failed expectation", Count("expectations"),
             "An expectation that failed",
             UnlistedHarm(Risk, 4.0, 1.0, 1.0, Some(Sign::Lack));
@@ -250,10 +256,25 @@ table! {
             Harm(Delay, 1.0, 60.0, 10.0, Some(Sign::Rollout));
         DeletedPods: "deleted_pods", "deleted pods", Count("pods"),
             "Ready pods of a workload that was deleted or scaled to 0",
-            Harm(Work, 1.5, 1.0, 1.0, None);
+            Harm(Work, 1.5, 1.0, 1.0, None) as NoReadyPod;
         NeedlessPods: "needless_pods", "needless pods", Count("pods"),
             "Pods that a HorizontalPodAutoscaler added during a rollout, without more load",
             Harm(Delay, 0.5, 3.0, 1.0, Some(Sign::Autoscaled));
+        SecondsWithoutEndpoints: "seconds_without_endpoints", "without an endpoint", Seconds,
+            "Time in which a Service had no ready endpoint on a running machine",
+            Harm(Outage, 1.5, 30.0, 1.0, Some(Sign::Lack)) as NoEndpoint;
+        DeadEndpointSeconds: "dead_endpoint_seconds", "dead endpoint", Seconds,
+            "Longest time in which a Service without traffic led to a stopped pod of a DaemonSet",
+            Harm(Blip, 0.5, 60.0, 5.0, Some(Sign::Requests));
+        BelowBudgetSeconds: "below_budget_seconds", "below the budget", Seconds,
+            "Time in which a PodDisruptionBudget had fewer healthy pods than it requires",
+            Harm(Pods, 1.0, 60.0, 1.0, Some(Sign::Lack)) as BelowBudget;
+        BelowStrategySeconds: "below_strategy_seconds", "below the strategy", Seconds,
+            "Time in which a rollout lacked more pods than its maxUnavailable",
+            Harm(Pods, 1.0, 60.0, 1.0, Some(Sign::Lack)) as BelowStrategy;
+        DeniedCalls: "denied_calls", "denied calls", Count("calls"),
+            "Calls whose next connection a NetworkPolicy drops, since a change",
+            Harm(Risk, 1.5, 1.0, 1.0, Some(Sign::Requests)) as CutCall;
 
         // The price of a remedy.
         PendingPods: "pending_pods", "Pending pods", Count("pods"),

@@ -1,5 +1,6 @@
 //! Words the cause of a harm: what began it, and by which means.
 
+use clustersim_analysis::availability::SLOW;
 use clustersim_analysis::causes::evidence::Evidence;
 use clustersim_analysis::harms::HoldUp;
 use clustersim_analysis::metrics::HarmKind;
@@ -12,7 +13,7 @@ use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::Entry;
 
 use super::{Answer, Harm};
-use crate::causes::chain;
+use crate::causes::{chain, ran_for};
 use crate::deciding::{self, Effect, Setting};
 use crate::model::Model;
 use crate::model::path_name;
@@ -149,11 +150,29 @@ fn own_means(report: &Report, harm: &Harm) -> Option<String> {
             verdict.map(|verdict| verdict.seen.to_string())
         }
         MissingPodSeconds | SecondsWithoutPods | StalledSeconds | UnfinishedRollout | UnfinishedJobs | JobSeconds
-        | WaitingPodSeconds | LostPods | Restarts | OomKills | Evictions | Preemptions => of_pods(model, harm, entry),
+        | WaitingPodSeconds | LostPods | Restarts | Evictions | Preemptions => of_pods(model, harm, entry),
+        OomKills => Some(of_pods(model, harm, entry)? + &growth(model, harm).unwrap_or_default()),
+        DeniedCalls => {
+            let call =
+                record.ending.denied_calls.iter().find(|it| it.caller == harm.measure.object && !it.is_optional)?;
+            Some(format!("a new connection to {} is dropped, because {}", call.host, call.blockage))
+        }
+        SecondsWithoutEndpoints if harm.measure.has_never_served => Some("it selects no ready pod".to_owned()),
+        SecondsWithoutEndpoints | DeadEndpointSeconds | BelowBudgetSeconds | BelowStrategySeconds => None,
         LeaderlessSeconds => failures::refusal(model, entry?),
         SlowSeconds | MissedRuns | LateRuns | LeaderChanges | FullSeconds | PendingPods | WantedPods | Nodes
         | Dollars | StepSeconds | DeletedPods | NeedlessPods => None,
     }
+}
+
+/// A container that reaches its limit only after minutes, and by itself, has not just started too
+/// large.
+fn growth(model: &Model, harm: &Harm) -> Option<String> {
+    let killed = &model.record.facts[harm.measure.fact?];
+    let What::ContainerExited { out_of_memory: Some(limit), .. } = &killed.fact.what else { return None };
+    let ran = ran_for(model.record, killed)?;
+    let is_own = harm.origin == Origin::Behaviour && !limit.is_empty() && ran > SLOW;
+    is_own.then(|| format!("; it reached the limit only after {} s, as with a leak", ran.as_secs()))
 }
 
 fn of_pods(model: &Model, harm: &Harm, entry: Option<&Entry>) -> Option<String> {

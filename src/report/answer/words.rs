@@ -21,10 +21,19 @@ const MOST: usize = 100;
 /// The sentence that follows the verdict.
 pub fn headline(report: &Report, answer: &Answer) -> String {
     match answer.verdict {
-        Verdict::Blocked | Verdict::Harm => sentence(report, &answer.harms[0]),
+        Verdict::Blocked | Verdict::Harm => match later_blockage(answer) {
+            Some(blockage) => format!("{}; {}", sentence(report, &answer.harms[0]), sentence(report, blockage)),
+            None => sentence(report, &answer.harms[0]),
+        },
         Verdict::Unsure => doubt_sentence(report, &answer.doubts[0]),
         Verdict::NoHarmFound => without_harm(report, answer),
     }
+}
+
+/// The unfinished change that decides the verdict, if another harm is graver.
+fn later_blockage(answer: &Answer) -> Option<&Harm> {
+    let position = answer.harms.iter().position(Harm::is_blockage)?;
+    (position > 0 && answer.verdict == Verdict::Blocked).then(|| &answer.harms[position])
 }
 
 fn without_harm(report: &Report, answer: &Answer) -> String {
@@ -56,7 +65,8 @@ pub fn details(report: &Report, answer: &Answer) -> Vec<String> {
     let mut lines =
         Vec::from_iter(first.and_then(|harm| cause(report, answer, harm)).map(|cause| format!("Cause: {cause}")));
     let others = answer.harms.iter().skip(usize::from(first.is_some()));
-    for harm in others.filter(|harm| !is_repetition(answer, harm)).take(FEW) {
+    let is_in_headline = |harm: &Harm| later_blockage(answer).is_some_and(|it| std::ptr::eq(it, harm));
+    for harm in others.filter(|harm| !is_repetition(answer, harm) && !is_in_headline(harm)).take(FEW) {
         let origin = origin_words(report, harm)
             .filter(|_| harm.origin != Origin::Behaviour)
             .filter(|origin| first.is_none_or(|it| origin_words(report, it).as_ref() != Some(origin)));
@@ -236,6 +246,25 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
             format!("the autoscaler of {of} added {} during a roll-out, without more load", some("pod")),
             format!("needless pods of {of}"),
         ),
+        SecondsWithoutEndpoints => {
+            (format!("the Service {of} had no ready endpoint for {n}"), format!("the Service {of} has no endpoint"))
+        }
+        DeadEndpointSeconds => (
+            format!("the Service {of} led to a stopped pod for {n}"),
+            format!("the Service {of} leads to a stopped pod"),
+        ),
+        BelowBudgetSeconds => (
+            format!("the PodDisruptionBudget {of} had too few healthy pods for {n}"),
+            format!("the PodDisruptionBudget {of} has too few pods"),
+        ),
+        BelowStrategySeconds => (
+            format!("{of} lacked more pods than its strategy allows for {n}"),
+            format!("{of} lacks more pods than its strategy allows"),
+        ),
+        DeniedCalls => {
+            let of = if of.is_empty() { "the clients" } else { of };
+            (format!("{} of {of} will fail with the next connection", some("call")), format!("denied calls of {of}"))
+        }
         PendingPods => (n, "Pending pods at the end".to_owned()),
         WantedPods => (n, format!("the most pods that {of} wants")),
         Nodes => (n, "the most nodes".to_owned()),

@@ -14,6 +14,7 @@ mod conclusion;
 mod considered;
 mod containers;
 mod facts;
+mod measured;
 mod narrator;
 mod object;
 mod pulls;
@@ -88,15 +89,18 @@ pub fn explain<'r>(
     let topics = object::find(record, name, namespace)?;
     let world = World::new(record, at.unwrap_or(record.scenario.end));
     let outages = conclusion::outages(&world);
+    let report = (!record.attributions.is_empty()).then(|| crate::Report::new(record));
     let stories = topics
         .into_iter()
         .map(|topic| {
             let facts = facts::about(record, &topic);
             let state = at.map_or_else(Vec::new, |at| state(record, &topic, &facts, at));
             let waiting = waiting::latest(record, &topic, &facts, at.unwrap_or(record.scenario.end));
+            let mut conclusion = conclusion::sentences(&world, &topic, &outages);
+            conclusion.extend(report.as_ref().and_then(|report| measured::conclusion(report, &topic, world.at)));
             Story {
                 title: object::title(record, &topic),
-                conclusion: conclusion::sentences(&world, &topic, &outages),
+                conclusion,
                 lines: facts::lines(record, &topic, &facts),
                 state,
                 topic,

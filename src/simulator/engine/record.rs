@@ -23,6 +23,8 @@ pub(crate) mod job_runs;
 pub mod recorder;
 pub(crate) mod service_level;
 #[doc(hidden)]
+pub mod statuses;
+#[doc(hidden)]
 pub mod steps;
 
 use std::sync::{Arc, OnceLock};
@@ -30,6 +32,7 @@ use std::sync::{Arc, OnceLock};
 pub use clustersim_base::{Digest, Duration, FactId, Index, Name, Revision, Term, Time};
 pub use clustersim_containers::docker::results::HostResults;
 pub use clustersim_objects::{Key, Kind, Object, Phase};
+use clustersim_protocol::wire::blockage::Blockage;
 pub use clustersim_protocol::wire::fact::{Fact, Subject, What};
 pub use clustersim_protocol::wire::history::HistoryEvent;
 pub use clustersim_protocol::wire::{Address, InvolvedObject, Member, NodeId, Replica, Server};
@@ -167,6 +170,22 @@ pub struct Ending {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub largest_pods: Vec<LargestPod>,
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub denied_calls: Vec<DeniedCall>,
+}
+
+/// A call whose next connection a NetworkPolicy would drop. Open connections may still carry it.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeniedCall {
+    /// The calling workload, or pod without one. `None` for a client of `traffic`.
+    pub caller: Option<Key>,
+    /// The name that the caller dials.
+    pub host: Name,
+    pub is_optional: bool,
+    pub blockage: Blockage,
+    pub cause: Option<FactId>,
 }
 
 /// The pod that held the most memory on a starving node. Another pod may have tipped the node over.

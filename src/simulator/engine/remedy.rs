@@ -20,10 +20,6 @@ pub enum Remedy {
     SurgeFirst {
         workload: Key,
     },
-    /// The strategy Recreate, for a Deployment whose volume only one node can use.
-    Recreate {
-        workload: Key,
-    },
     RollingUpdate {
         workload: Key,
     },
@@ -134,7 +130,6 @@ impl fmt::Display for Remedy {
             }
             Remedy::RaiseLimits { pool } => return write!(f, "raise the limits of the NodePool {} first", pool.name()),
             Remedy::SurgeFirst { .. } => "set maxUnavailable: 0 and maxSurge: 1, so that the new pod comes first",
-            Remedy::Recreate { .. } => "use the strategy Recreate, so that the old pod releases the volume first",
             Remedy::RollingUpdate { .. } => "use the strategy RollingUpdate, if two versions may run at the same time",
             Remedy::RelaxBudget { .. } => "relax the PodDisruptionBudget, so that it allows one eviction",
             Remedy::AddBudget { .. } => "add a PodDisruptionBudget",

@@ -3,9 +3,9 @@
 use clustersim_analysis::metrics::{HarmKind, Weighing};
 use clustersim_base::Order;
 use clustersim_simulator::engine::record::advice::Difference;
-use clustersim_whatif::advice::search::Outcome;
+use clustersim_whatif::advice::trial::{Benefit, Setup};
 
-use clustersim_analysis::harms::{Damage, Measure, Measures};
+use clustersim_analysis::harms::{Measure, Measures};
 
 use HarmKind::*;
 
@@ -17,26 +17,17 @@ const LEAST: f64 = 0.05;
 /// What gets better and what gets worse, the gravest first.
 pub type Differences = [Vec<Difference>; 2];
 
-/// Which two runs are compared.
-#[derive(Clone, Copy)]
-pub struct Setup {
-    pub seed: u64,
-    /// They go on after the scenario's end, to show whether a change has only put the harm off.
-    pub is_longer: bool,
-}
-
 /// Compares a run with one of the same setup that has a change. If the change `may_hide`
-/// trouble from the control plane, what the control plane reports can only get worse. A change
-/// that creates a new harm does not help, whatever it removes.
+/// trouble from the control plane, what the control plane reports can only get worse.
 pub fn compare(
     base: &Measures,
     changed: &Measures,
     may_hide: bool,
     Setup { seed, is_longer }: Setup,
-) -> Outcome<Differences> {
+) -> Benefit<Differences> {
     let none = Measure::default();
     let mut totals = clustersim_base::SortedMap::<HarmKind, f64>::new();
-    for ((kind, _), it) in base.all.iter().filter(|(_, it)| it.is_harm) {
+    for ((kind, _), it) in base.all.iter().filter(|(_, it)| it.is_harm && !it.is_implied) {
         *totals.entry(*kind).or_default() += it.amount.value;
     }
     let total = |kind: HarmKind| totals.get(&kind).copied().unwrap_or(0.0);
@@ -49,9 +40,11 @@ pub fn compare(
         })
     };
     let mut found: [Vec<(f64, Difference)>; 2] = Default::default();
-    let mut has_new_harm = false;
     for key @ (kind, subject) in base.all.keys().chain(changed.all.keys().filter(|it| !base.all.contains_key(*it))) {
         let [before, after] = [base, changed].map(|run| run.all.get(key).unwrap_or(&none));
+        if before.is_implied || after.is_implied {
+            continue;
+        }
         let Weighing { weight, scale, least, .. } = kind.weighing();
         let old = before.amount.value;
         let new = after.amount.value;
@@ -76,8 +69,6 @@ pub fn compare(
         } else if (after.is_harm || weight == 0.0) && loss >= least.max(NOISE * old) {
             // Where all expectations hold, some may describe the harm itself.
             let weight = if *kind == FailedExpectation && total(*kind) == 0.0 { 0.0 } else { weight };
-            let is_new = is_felt(after) && !after.is_stray && !is_felt(before);
-            has_new_harm |= weight > 0.0 && is_new && !is_rest_of_graver_harm(base, *kind, subject);
             found[1].push((weight * loss / (total(*kind) + scale + loss), difference()));
         }
     }
@@ -90,20 +81,5 @@ pub fn compare(
         side.into_iter().map(|(_, difference)| difference).collect()
     });
     let is_enough = share >= if gravity > 0.0 { LEAST } else { 1.0 - LEAST };
-    Outcome { helps: is_enough && !has_new_harm, share, detail }
-}
-
-fn is_felt(measure: &Measure) -> bool {
-    measure.is_harm && !measure.is_dip
-}
-
-/// Whether the subject had a graver harm without the change. Slow answers instead of none, or a
-/// restart instead of an outage, are what is left of that. A change that stops has cost no pod.
-fn is_rest_of_graver_harm(base: &Measures, kind: HarmKind, subject: &str) -> bool {
-    let is_graver = |other: &&HarmKind| {
-        let damage = other.weighing().damage;
-        damage != Damage::Change && damage < kind.weighing().damage
-    };
-    let mut graver = HarmKind::ALL.iter().filter(is_graver);
-    graver.any(|other| base.all.get(&(*other, subject.to_owned())).is_some_and(is_felt))
+    Benefit { helps: is_enough, share, detail }
 }

@@ -321,6 +321,7 @@ impl Trials<'_, '_> {
     fn with_fixes(&mut self, more: u64, without: usize) -> Loads<Option<usize>> {
         let plan = clustersim_scenario::load(self.search.source, &self.search.sets)?.plan;
         let (mut best, mut kept) = (without, Vec::new());
+        let mut better = Vec::new();
         loop {
             let before = best;
             for fix in remedy::candidates(&plan, &self.trials[before]) {
@@ -334,6 +335,7 @@ impl Trials<'_, '_> {
                 let Ok(trial) = self.try_more(more, &fixes) else { continue };
                 if self.trials[trial].failures() < self.trials[best].failures() {
                     (best, kept) = (trial, fixes);
+                    better.push(trial);
                 }
             }
             // One change may uncover what another one helps against: a drain that goes on ends
@@ -342,7 +344,17 @@ impl Trials<'_, '_> {
                 break;
             }
         }
-        Ok(Some(best).filter(|best| *best != without))
+        Ok(better.into_iter().rev().find(|trial| self.are_remedies(&self.trials[*trial])))
+    }
+
+    /// Whether the other changes of a trial pass what `sim run --advise` requires of a remedy.
+    fn are_remedies(&self, trial: &Trial) -> bool {
+        let Search { source, sets, groups, seeds, .. } = self.search;
+        let mut common = sets.clone();
+        common.extend(groups.settings(&trial.added));
+        common.push(format!("seed={}", seeds.first));
+        let load = |more: &[String]| clustersim_scenario::load(source, &[&common[..], more].concat()).ok();
+        crate::advise::passes_trial(&load, trial.fixes.iter().flat_map(|fix| fix.sets.clone()).collect())
     }
 }
 

@@ -35,7 +35,6 @@ impl Fix {
             Remedy::MaxUnavailable { workload, n } => Fix::new(RowName::OldPodFirst, workload, *n),
             Remedy::SurgeFirst { workload } => Fix::new(RowName::SurgeFirst, workload, 1),
             Remedy::RollingUpdate { workload } => Fix::new(RowName::RollingUpdate, workload, 0),
-            Remedy::Recreate { workload } => Fix::new(RowName::Recreate, workload, 0),
             Remedy::Scale { workload, n } => Fix::new(RowName::Scale, workload, *n),
             Remedy::RaiseQuota { quota: key } | Remedy::RaiseLimits { pool: key } => {
                 Fix::new(RowName::NoLimits, key, 0)
@@ -54,8 +53,24 @@ impl Fix {
         })
     }
 
+    pub fn adds_pods(&self) -> bool {
+        matches!(self.row, RowName::TwoReplicas | RowName::Scale)
+    }
+
     pub fn is_about(&self, object: &Object) -> bool {
         object.kind() == self.object.kind() && object.key() == self.object
+    }
+
+    /// The same fix for a HorizontalPodAutoscaler that would take the added pods away again. `None`
+    /// for any other object.
+    pub fn for_autoscaler(&self, object: &Object) -> Option<Fix> {
+        let target = &object.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
+        let Setting::Number(pods) = self.to else { return None };
+        let scales_it = *object.meta().namespace == *self.object.namespace()
+            && target.name == self.object.name()
+            && target.kind == self.object.kind().name();
+        let least = || object.to_json()["spec"]["minReplicas"].as_u64().unwrap_or(1);
+        (self.adds_pods() && scales_it && least() < pods).then(|| Fix::new(RowName::Scale, &object.key(), pods))
     }
 
     /// Whether the conditions of a row with this name allow it for an object.

@@ -3,7 +3,7 @@
 //! 1. It screens changes with the first seed, the most promising first. A setting whose change has
 //!    helped in part gets its next value early.
 //! 2. If harm remains, it combines the best change with others.
-//! 3. It confirms the best ones with the other seeds.
+//! 3. It confirms the best ones in the other setups of the trial.
 //!
 //! The trials of a batch run on rayon's threads. Batches depend only on earlier results, so the
 //! number of threads changes nothing.
@@ -15,6 +15,7 @@ use rayon::prelude::*;
 use super::site::Change;
 use super::site::Place;
 use super::table::Knob;
+use super::trial::Outcome;
 
 /// A change that removes this share of the harm leaves nothing to look for.
 const CURE: f64 = 0.9;
@@ -23,30 +24,21 @@ const MARGIN: f64 = 0.05;
 /// What a last resort or a combination loses of its share when changes are compared.
 const DRAWBACK: f64 = 0.15;
 
-/// The result of a run with a change.
-#[derive(Clone)]
-pub struct Outcome<T> {
-    pub helps: bool,
-    /// The share of the harm that is gone, less what got worse: at most 1.
-    pub share: f64,
-    pub detail: T,
-}
-
-/// Simulates a change with the seed of this number. `None` if the change is not valid.
-pub type Trial<'t, T> = dyn Fn(&Change, usize) -> Option<Outcome<T>> + Sync + 't;
+/// Tries a change in the setup of a trial with this number. `None` if the change is not valid.
+pub type Attempt<'t, T> = dyn Fn(&Change, usize) -> Option<Outcome<T>> + Sync + 't;
 
 /// A change that has helped so far.
 #[derive(Clone)]
 pub struct Helper<T> {
     pub change: Change,
-    /// By the number of the seed.
+    /// By the number of the setup.
     pub outcomes: Vec<Outcome<T>>,
     /// The numbers of its knob and of the knob's change. `None` for a combination.
     source: Option<(usize, usize)>,
 }
 
 pub struct Found<T> {
-    /// The changes that help with all seeds, the best first.
+    /// The changes that help in all setups, the best first.
     pub helpers: Vec<Helper<T>>,
     pub tried: usize,
     /// The number of changes that the budget had no room for.
@@ -61,13 +53,13 @@ pub fn cost(record: &Record, input_bytes: usize) -> u64 {
 
 impl<T> Helper<T> {
     fn share(&self) -> f64 {
-        self.outcomes.iter().map(|it| it.share).sum::<f64>() / self.outcomes.len().max(1) as f64
+        self.outcomes.iter().map(|it| it.benefit.share).sum::<f64>() / self.outcomes.len().max(1) as f64
     }
 
     /// Whether the other one changes the same field, and is no better.
     fn outdoes(&self, other: &Helper<T>) -> bool {
         let is_rival = self.source.is_some() && self.change.and(&other.change).is_none();
-        is_rival && other.outcomes[0].share < self.outcomes[0].share + MARGIN
+        is_rival && other.outcomes[0].benefit.share < self.outcomes[0].benefit.share + MARGIN
     }
 
     /// Of two changes that help about as much, the one of the more suspect setting comes first.
@@ -78,28 +70,22 @@ impl<T> Helper<T> {
     }
 }
 
-/// Tries one change with each seed. `None` unless it helps with all.
-pub fn confirmed<T>(change: Change, seeds: usize, trial: &Trial<T>) -> Option<Helper<T>> {
-    let outcomes: Option<Vec<_>> = (0..seeds).map(|seed| trial(&change, seed).filter(|it| it.helps)).collect();
-    Some(Helper { change, outcomes: outcomes?, source: None })
-}
-
 /// Returns at most `wanted` helpers, after at most `runs` trials.
 pub fn search<T: Clone + Send + Sync>(
     knobs: &[Knob],
-    seeds: usize,
+    setups: usize,
     runs: usize,
     wanted: usize,
-    trial: &Trial<T>,
+    attempt: &Attempt<T>,
 ) -> Found<T> {
-    let confirming = (wanted * (seeds - 1)).min(runs / 2);
+    let confirming = (wanted * (setups - 1)).min(runs / 2);
     let (mut left, mut tried, batch) = (runs, 0, (runs / 12).clamp(2, 32));
     let screen = |changes: Vec<(Change, Option<(usize, usize)>)>, left: &mut usize, tried: &mut usize| {
-        let outcomes: Vec<_> = changes.par_iter().with_max_len(1).map(|(change, _)| trial(change, 0)).collect();
+        let outcomes: Vec<_> = changes.par_iter().with_max_len(1).map(|(change, _)| attempt(change, 0)).collect();
         let valid = outcomes.iter().flatten().count();
         (*left, *tried) = (*left - valid, *tried + valid);
         let helps = |((change, source), outcome): (_, Option<Outcome<T>>)| {
-            outcome.filter(|it| it.helps).map(|outcome| Helper { change, outcomes: vec![outcome], source })
+            outcome.filter(|it| it.passes()).map(|outcome| Helper { change, outcomes: vec![outcome], source })
         };
         Vec::from_iter(changes.into_iter().zip(outcomes).filter_map(helps))
     };
@@ -147,7 +133,7 @@ pub fn search<T: Clone + Send + Sync>(
 
     let mut helpers: Vec<Helper<T>> = Vec::new();
     loop {
-        let room = (wanted - helpers.len()).min(left.checked_div(seeds - 1).unwrap_or(wanted));
+        let room = (wanted - helpers.len()).min(left.checked_div(setups - 1).unwrap_or(wanted));
         let mut batch: Vec<Helper<T>> = Vec::new();
         while batch.len() < room
             && let Some(next) = queue.iter().position(|it| !helpers.iter().chain(&batch).any(|other| other.outdoes(it)))
@@ -158,18 +144,18 @@ pub fn search<T: Clone + Send + Sync>(
             break;
         }
         batch.par_iter_mut().with_max_len(1).for_each(|helper| {
-            let outcomes = (1..seeds).map_while(|seed| trial(&helper.change, seed).filter(|it| it.helps));
+            let outcomes = (1..setups).map_while(|setup| attempt(&helper.change, setup).filter(|it| it.passes()));
             helper.outcomes.extend(outcomes);
         });
-        left -= batch.iter().map(|it| it.outcomes.len().min(seeds - 1)).sum::<usize>();
-        let (confirmed, failed): (Vec<_>, Vec<_>) = batch.into_iter().partition(|it| it.outcomes.len() == seeds);
+        left -= batch.iter().map(|it| it.outcomes.len().min(setups - 1)).sum::<usize>();
+        let (confirmed, failed): (Vec<_>, Vec<_>) = batch.into_iter().partition(|it| it.outcomes.len() == setups);
         helpers.extend(confirmed);
         // The first seed may have been lucky with a value that is too weak.
         let stronger = failed.iter().filter_map(|it| {
             let (knob, number) = it.source?;
             Some((knobs[knob].changes.get(number + 1)?.clone(), Some((knob, number + 1))))
         });
-        queue.extend(screen(stronger.take(left / seeds).collect(), &mut left, &mut tried));
+        queue.extend(screen(stronger.take(left / setups).collect(), &mut left, &mut tried));
         queue.order_by_key(Helper::order);
     }
     helpers.order_by_key(Helper::order);

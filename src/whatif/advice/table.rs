@@ -96,7 +96,6 @@ pub enum RowName {
     OldPodFirst,
     PreStopSleep,
     NoLimits,
-    Recreate,
     RollingUpdate,
     Scale,
 }

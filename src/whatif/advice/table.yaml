@@ -53,7 +53,6 @@
         with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: $to, maxUnavailable: 0 } } } }
     - { name: rollingUpdate, safe: [ownVolumes],
         with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: 25% } } } }
-    - { name: recreate, with: { spec.strategy: { type: Recreate } } }
     - { when: [rollout], vary: { spec.paused: false }, to: [false] }
 
 - of: StatefulSet
@@ -252,6 +251,7 @@
 
 - of: HorizontalPodAutoscaler
   rows:
+    - { name: scale, vary: { spec.minReplicas: 1 } }
     - { when: [overload, autoscaled], vary: { spec.maxReplicas: null }, to: [x2, x4] }
     - { when: [overload, autoscaled, lost, budget], vary: { spec.minReplicas: 1 }, to: [x2, x4, $own.spec.maxReplicas] }
     - when: [overload]

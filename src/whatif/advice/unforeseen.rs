@@ -9,10 +9,12 @@ use clustersim_base::random::Seed;
 use clustersim_objects::{Kind, Object};
 use clustersim_simulator::engine::plan::{Initial, Plan};
 
-use super::search::{Outcome, cost, search};
+use super::question::AskedAgain;
+use super::search::{cost, search};
 use super::site::{Change, Edit, Site, edited};
 use super::suspects::{Sign, Suspects};
-use super::{add_to_cluster, is_made_worse, objects_mut, remaining, table};
+use super::trial::Outcome;
+use super::{Advice, add_to_cluster, objects_mut, table};
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
@@ -57,30 +59,31 @@ pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> R
     let sites = Vec::from_iter(experiment.plan.manifests().enumerate().map(site));
     let mut knobs = table::knobs(&sites, &suspects);
     knobs.retain(|knob| !knob.changes[0].may_hide);
-    let simulate = |edits: &[Edit], seed: usize| {
-        let trial =
-            Experiment { most_events: MOST_EFFORT * record.counts.events, ..changed(experiment, &sites, edits)? };
-        let after = trial.in_one_seed(finding.seeds[seed]).ok()?;
-        Some((remaining(finding, &after).is_none() && !is_made_worse(answer, &after), after))
+    let trial = AskedAgain::trial(experiment, answer, finding);
+    let with_edits = |edits: &[Edit], setup: usize| {
+        let most_events = MOST_EFFORT * record.counts.events;
+        trial.attempt(&Experiment { most_events, ..changed(experiment, &sites, edits)? }, setup).ok()
     };
-    let trial = |change: &Change, seed: usize| {
-        let (mut helps, after) = simulate(&change.edits, seed)?;
-        let control = Vec::from_iter(change.restarts(&sites).filter_map(|site| sites[site].restart(site)));
-        helps = helps && (seed > 0 || control.is_empty() || !simulate(&control, seed)?.0);
-        Some(Outcome { helps, share: if after.verdict > Verdict::Harm { 1.0 } else { 0.9 }, detail: after })
+    let attempt = |change: &Change, setup: usize| {
+        let mut outcome = with_edits(&change.edits, setup)?;
+        let restart = Vec::from_iter(change.restarts(&sites).filter_map(|site| sites[site].restart(site)));
+        if setup == 0 && outcome.passes() && !restart.is_empty() {
+            outcome.benefit.helps = !with_edits(&restart, setup)?.passes();
+        }
+        Some(outcome)
     };
     let runs = (BUDGET / (2 * cost(&record, 0))).min(MOST_TRIALS) as usize;
-    let seeds = finding.seeds.len().min(2);
-    let found = crate::threads(jobs).install(|| search(&knobs, seeds, runs, 1, &trial));
+    // The budget is for the search, so only the best change gets the remaining setups.
+    let searched = finding.seeds.len().min(2);
+    let found = crate::threads(jobs).install(|| search(&knobs, searched, runs, 1, &attempt));
     let Some(mut best) = found.helpers.into_iter().next() else { return Ok(()) };
-    let Some(trial) = changed(experiment, &sites, &best.change.edits) else { return Ok(()) };
-    let after = super::in_all_seeds(&trial, answer, best.outcomes.swap_remove(0).detail)?;
-    if remaining(finding, &after).is_none() && !is_made_worse(answer, &after) {
-        let finding = &mut answer.findings[0];
-        finding.patch = best.change.patch(&sites);
-        finding.instead = Some(best.change.what);
-        finding.verdict_with_advice = Some(after.verdict);
+    for setup in searched..trial.setups().len() {
+        let Some(outcome) = attempt(&best.change, setup).filter(Outcome::passes) else { return Ok(()) };
+        best.outcomes.push(outcome);
     }
+    let verdict = trial.bench.verdict(&best.outcomes);
+    Advice { patch: best.change.patch(&sites), instead: Some(best.change.what), verdict }
+        .give_to(&mut answer.findings[0]);
     Ok(())
 }
 

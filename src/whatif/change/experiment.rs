@@ -29,7 +29,7 @@ use crate::judge::{About, KnownGraph};
 use crate::progress::Progress;
 use crate::run::alone::Alone;
 use crate::run::requests;
-use crate::run::simulation::WARM_UP;
+use crate::run::simulation::{SHORTEST, WARM_UP};
 use crate::run::warm_up::SharedPlan;
 
 /// What the user asks.
@@ -143,10 +143,12 @@ pub struct Experiment {
     pub(crate) stated_graph: Arc<Graph>,
     /// The first run sets it.
     pub(crate) known_graph: Arc<OnceLock<Arc<KnownGraph>>>,
-    /// Whether it is a variant of the user's question: see `run/trial.rs`.
+    /// Whether it is a variant of the user's question: see `run/variants.rs`.
     pub(crate) is_trial: bool,
     /// A run is given up after this many events. Only the search for advice has a limit.
     pub(crate) most_events: u64,
+    /// A run goes on for this long after the first change, even if the cluster is steady.
+    pub(crate) shortest: Duration,
     /// Set for the questions of a survey. Whatever changes `plan` must remove it.
     pub(crate) shared_plan: Option<SharedPlan>,
     /// If it has entries, all changes begin at once: the description of the one for each workload.
@@ -268,6 +270,7 @@ impl Experiment {
             known_graph: Arc::default(),
             is_trial: false,
             most_events: u64::MAX,
+            shortest: SHORTEST,
             shared_plan: None,
             side_by_side: SortedMap::new(),
             excuses_budgets: false,

@@ -9,14 +9,12 @@ use clustersim_analysis::model::path_name;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::node::labels::{HOSTNAME, ZONE};
 use clustersim_objects::{Key, Kind, Object};
-use serde_json::json;
 
 use crate::advice::SLEEP;
 use crate::advice::fix::{Fix, Setting, budget_for};
 use crate::advice::safety::{Review, sleep_of};
 use crate::advice::table::RowName;
 use crate::change::experiment::Experiment;
-use crate::change::made;
 use crate::each::By;
 use crate::judge::{Class, Finding};
 use crate::run::state;
@@ -100,11 +98,20 @@ impl Manifests {
             RowName::PreStopSleep
             | RowName::OldPodFirst
             | RowName::NoLimits
-            | RowName::Recreate
             | RowName::RollingUpdate
             | RowName::Scale => fix.edited(object, Review::Unread)?,
         };
         (new != *object).then(|| vec![new])
+    }
+
+    /// The names of the objects that a fix changes, and of the workloads of a changed budget.
+    pub fn concerned_by(&self, fix: &Fix) -> SortedSet<String> {
+        let mut names = SortedSet::from([path_name(&fix.object)]);
+        for object in self.changed_by(fix).into_iter().flatten() {
+            names.insert(path_name(&object.key()));
+            names.extend(self.covered_by(&object).into_iter().map(|workload| path_name(&workload.key())));
+        }
+        names
     }
 
     fn is_the_users(&self, object: &Object) -> bool {
@@ -149,16 +156,11 @@ impl Manifests {
             if other.kind() == Kind::PodDisruptionBudget && state::covers(other, workload) {
                 changed.extend(self.relaxed(other, 1));
             }
-            let Some(target) = other.as_horizontal_pod_autoscaler().map(|it| &it.spec.scale_target_ref) else {
-                continue;
-            };
-            if target.name == workload.meta().name && target.kind == "Deployment" {
+            if let Some(raise) = fix.for_autoscaler(other) {
                 if !self.is_the_users(other) {
                     return None;
                 }
-                let mut manifest = other.to_json();
-                manifest["spec"]["minReplicas"] = json!(manifest["spec"]["minReplicas"].as_u64().unwrap_or(1).max(2));
-                changed.push(made::edited(other, manifest)?);
+                changed.push(raise.edited(other, Review::Unread)?);
             }
         }
         Some(changed)

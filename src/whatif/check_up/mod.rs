@@ -1,11 +1,12 @@
 //! The check-up: drains and loses each node, loses each zone, and restarts each workload. Then it
 //! applies the fixes for all findings, and asks all questions again.
 //!
-//! `round` asks the questions, `fixes` edits manifests, `rows` folds the findings, and [`patches`]
-//! makes the files. [`CheckUp`] is also the format of `--json`.
+//! `round` asks the questions, `fixes` edits manifests, `bench` tries them, `rows` folds the
+//! findings, and [`patches`] makes the files. [`CheckUp`] is also the format of `--json`.
 //!
 //! Invariant: the figures with the fixes come from runs with exactly the patches that are written.
 
+mod bench;
 mod fixes;
 pub mod patches;
 mod round;
@@ -19,9 +20,11 @@ use clustersim_objects::Object;
 use serde::Serialize;
 
 use crate::advice::table::RowName;
+use crate::advice::trial::Trial;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
 use crate::{Assumption, NoAnswer, advice};
+use bench::{Asked, Rounds};
 use fixes::Manifests;
 use patches::Patch;
 pub(crate) use round::CaseId;
@@ -29,8 +32,10 @@ pub use round::{Round, Topic, TopicResult};
 use rows::Proposals;
 pub use rows::{FixRow, LeftRow};
 
-/// How often the fixes are tried. A trial may show that one is useless, or uncover further harm.
-const MOST_TRIALS: usize = 3;
+/// A fix that proves useless only after so many rounds stays. A harmful one never does.
+const REVISIONS: usize = 2;
+/// The most cases that are asked again with another seed.
+const SAMPLE: usize = 3;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -77,25 +82,8 @@ impl CheckUp {
         let manifests = Manifests::new(cluster);
         let mut proposals = Proposals::default();
         proposals.add(&now, &manifests, true);
-        let mut with_fixes = None;
-        for trial in 1..=MOST_TRIALS {
-            if proposals.is_empty() {
-                break;
-            }
-            let fixed = proposals.applied_to(&manifests);
-            let round = threads.install(|| Round::ask(&with_manifests(cluster, &manifests, &fixed), seeds, &|_| {}))?;
-            let broken = round.unsettled().difference(&now.unsettled()).cloned().collect();
-            let mut is_revised = trial < MOST_TRIALS && proposals.withdraw_for(&broken);
-            if trial < MOST_TRIALS && advice::is_small(cluster) {
-                is_revised |= proposals.withdraw_useless(&round);
-                // A later addition could not be withdrawn any more.
-                is_revised |= trial == 1 && proposals.add(&round, &fixed, false);
-            }
-            if !is_revised {
-                with_fixes = Some(round);
-                break;
-            }
-        }
+        let trial = Rounds::trial(cluster, seeds, &now, proposals.gravest_cases(SAMPLE));
+        let with_fixes = threads.install(|| revise(cluster, &trial, &now, &manifests, &mut proposals))?;
         Ok(Some(CheckUp::new(now, with_fixes, &proposals, &manifests)))
     }
 
@@ -123,6 +111,40 @@ impl CheckUp {
             with_fixes,
         }
     }
+}
+
+/// Withdraws fixes until the rest passes the trial, and returns the round with those. The first
+/// round may also uncover harm that needs further fixes.
+fn revise(
+    cluster: &Experiment,
+    trial: &Trial<Rounds>,
+    now: &Round,
+    manifests: &Manifests,
+    proposals: &mut Proposals,
+) -> Result<Option<Round>, NoAnswer> {
+    let mut rounds = 0;
+    while !proposals.is_empty() {
+        rounds += 1;
+        let fixed = proposals.applied_to(manifests);
+        let changed = with_manifests(cluster, manifests, &fixed);
+        let outcome = trial.attempt(&changed, 0)?;
+        let Asked::All(round) = outcome.benefit.detail else { unreachable!("the first setup has the user's seeds") };
+        let mut is_revised = proposals.withdraw_for(&round.unsettled().difference(&now.unsettled()).cloned().collect());
+        if rounds <= REVISIONS && advice::is_small(cluster) {
+            is_revised |= proposals.withdraw_useless(&round);
+            is_revised |= rounds == 1 && proposals.add(&round, &fixed, false);
+        }
+        if is_revised || proposals.withdraw_harmful(&outcome.new_harms, now, manifests) {
+            continue;
+        }
+        let outcome = trial.attempt(&changed, 1)?;
+        let Asked::Sample(answers) = outcome.benefit.detail else { unreachable!("the second setup has another seed") };
+        let was_lucky = proposals.withdraw_lucky(&round, &answers);
+        if !proposals.withdraw_harmful(&outcome.new_harms, now, manifests) && !was_lucky {
+            return Ok(Some(round));
+        }
+    }
+    Ok(None)
 }
 
 /// The cluster in which the changed manifests roll out before the first question.

@@ -43,7 +43,7 @@ impl Topic {
     }
 
     /// `None` if the cluster has no nodes, zones or workloads.
-    fn survey(self, cluster: &Experiment) -> Option<Survey> {
+    pub(super) fn survey(self, cluster: &Experiment) -> Option<Survey> {
         let mut common = cluster.clone();
         if self.by() == By::Loss {
             // Each loss fails requests until it is noticed, and ignores budgets. No manifest helps.
@@ -131,6 +131,10 @@ impl Round {
 
     pub(crate) fn topic(&self, topic: Topic) -> Option<&TopicResult> {
         self.topics.iter().find(|it| it.topic == topic)
+    }
+
+    pub(super) fn answer(&self, case: CaseId) -> &Answer {
+        &self.topic(case.topic).expect("all rounds have the same topics").answers[case.number]
     }
 
     pub(crate) fn survey(&self, case: CaseId) -> &Survey {

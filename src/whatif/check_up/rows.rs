@@ -15,7 +15,8 @@ use super::patches::Patch;
 use super::{CaseId, Round, Topic};
 use crate::advice::fix::Fix;
 use crate::advice::table::RowName;
-use crate::answer::Verdict;
+use crate::advice::trial::Suffering;
+use crate::answer::{Answer, Verdict};
 use crate::each::ranking::{about, main_findings};
 use crate::judge::{About, Class, Finding};
 
@@ -133,13 +134,12 @@ impl Proposals {
     /// that others take, in its namespace or else anywhere. Returns whether any is withdrawn.
     pub fn withdraw_for(&mut self, workloads: &SortedSet<Key>) -> bool {
         let known = self.fixes.len();
-        let adds_pods = |fix: &Fix| fix.row == RowName::TwoReplicas;
-        let keeps_size = |key: &&Key| self.fixes.keys().all(|fix| fix.object != **key || !adds_pods(fix));
+        let keeps_size = |key: &&Key| self.fixes.keys().all(|fix| fix.object != **key || !fix.adds_pods());
         let crowded: SortedSet<&str> = workloads.iter().filter(keeps_size).map(Key::namespace).collect();
         self.fixes.retain(|fix, _| !workloads.contains(&fix.object));
-        self.fixes.retain(|fix, _| !adds_pods(fix) || !crowded.contains(fix.object.namespace()));
+        self.fixes.retain(|fix, _| !fix.adds_pods() || !crowded.contains(fix.object.namespace()));
         if self.fixes.len() == known && !crowded.is_empty() {
-            self.fixes.retain(|fix, _| !adds_pods(fix));
+            self.fixes.retain(|fix, _| !fix.adds_pods());
         }
         self.fixes.len() < known
     }
@@ -151,6 +151,58 @@ impl Proposals {
 
         self.fixes.retain(|_, reasons| reasons.iter().any(|(harm, reason)| reason.removed(harm, &left) > 0));
         self.fixes.len() < known
+    }
+
+    /// The same for the fixes that have created these harms. `now` is the round without them.
+    pub fn withdraw_harmful(&mut self, new_harms: &[Suffering], now: &Round, manifests: &Manifests) -> bool {
+        let known = self.fixes.len();
+        if new_harms.is_empty() {
+            return false;
+        }
+        self.fixes.retain(|fix, _| {
+            let names = manifests.concerned_by(fix);
+            // A relaxed budget only lets drains go on. Any other difference is chance.
+            let may_cause =
+                |new: &&Suffering| fix.row != RowName::RelaxBudget || new.occasion == Topic::NodeDrain as usize;
+            !new_harms.iter().filter(may_cause).any(|new| names.contains(&new.subject))
+        });
+        // Where room was short before, chance decides which workload lacks it.
+        let earlier = count_harms(now);
+        let is_crowded_out = |new: &Suffering| {
+            let is_alike = |old: &HarmId| old.class == new.class && old.topic as usize == new.occasion;
+            new.class == Class::MissingReplicas && !earlier.keys().any(is_alike)
+        };
+        if self.fixes.len() == known && new_harms.iter().any(is_crowded_out) {
+            self.fixes.retain(|fix, _| !fix.adds_pods());
+        }
+        self.fixes.len() < known
+    }
+
+    /// The same for the fixes whose removed findings all return in the answers of another seed.
+    pub fn withdraw_lucky(&mut self, round: &Round, other_seed: &[(CaseId, Answer)]) -> bool {
+        let known = self.fixes.len();
+        let left = count_harms(round);
+        let mut returned = SortedSet::new();
+        for (case, answer) in other_seed {
+            returned.extend(answer.judged_and_dips().0.iter().flat_map(|finding| harms(case.topic, finding)));
+        }
+        self.fixes.retain(|_, reasons| {
+            let mut removed = reasons.keys().filter(|harm| !left.contains_key(*harm)).peekable();
+            removed.peek().is_none() || removed.any(|harm| !returned.contains(harm))
+        });
+        self.fixes.len() < known
+    }
+
+    /// The cases with the gravest finding of each kind of fix.
+    pub fn gravest_cases(&self, most: usize) -> Vec<CaseId> {
+        let mut all = Vec::new();
+        for (fix, reasons) in &self.fixes {
+            all.extend(reasons.values().map(|reason| (fix.row, reason)));
+        }
+        all.order_by_key(|(_, reason)| reason.gravest.gravity());
+        let mut rows = SortedSet::new();
+        let gravest = all.into_iter().filter(|(row, _)| rows.insert(*row)).map(|(_, reason)| reason.case);
+        SortedSet::from_iter(gravest.take(most)).into_iter().collect()
     }
 
     pub fn applied_to(&self, manifests: &Manifests) -> Manifests {

@@ -172,7 +172,9 @@ impl Survey {
         let gravest = points.first().map_or(0, |first| first.question);
         if answers[gravest].runs[1].gauges.is_empty() {
             let again = || self.experiment(gravest).in_one_seed(answers[gravest].shown_seed);
-            answers[gravest].runs = threads.install(again)?.runs;
+            let Answer { runs, marks, .. } = threads.install(again)?;
+            answers[gravest].runs = runs;
+            answers[gravest].marks = marks;
         }
         let mut ranking = Ranking::new(self, points, answers, cases);
         ranking.assumptions.extend(shortcuts);

@@ -189,8 +189,8 @@ pub(crate) fn main_findings(answer: &Answer) -> impl Iterator<Item = (usize, &Fi
     let judged = answer.judged_and_dips().0;
     judged.iter().enumerate().filter(move |(_, finding)| {
         // An entry is no weak point by itself, unless the user has accepted what takes it down.
-        if finding.name.risk == Risk::Entry {
-            let mut others = judged.iter().filter(|it| it.name.risk != Risk::Entry).flat_map(|it| &it.entries);
+        if finding.name.risk == Risk::ENTRY {
+            let mut others = judged.iter().filter(|it| it.name.risk != Risk::ENTRY).flat_map(|it| &it.entries);
             return !others.any(|it| it.chain == finding.entries[0].chain);
         }
         let is_harm = finding.class.verdict() == Verdict::Harm && !finding.workloads.is_empty();

@@ -189,9 +189,9 @@ impl<'s> SideBySide<'s> {
     /// Whether a question leads to one of `all` findings.
     fn is_behind(&self, number: usize, finding: &Finding, all: &[Finding]) -> bool {
         let footprint = &self.footprints[number];
-        if finding.name.risk == Risk::Entry {
+        if finding.name.risk == Risk::ENTRY {
             let has_its_chain = |other: &Finding| other.entries.iter().any(|it| it.chain == finding.entries[0].chain);
-            let mut causes = all.iter().filter(|other| other.name.risk != Risk::Entry && has_its_chain(other));
+            let mut causes = all.iter().filter(|other| other.name.risk != Risk::ENTRY && has_its_chain(other));
             return causes.any(|cause| self.is_behind(number, cause, all));
         }
         match &finding.subject {
@@ -273,5 +273,5 @@ fn may_be_due_to_others(finding: &Finding) -> bool {
             finding.remedy,
             Some(Remedy::Scale { .. } | Remedy::RelaxBudget { .. } | Remedy::DeleteNode { .. } | Remedy::DrainForce)
         );
-    (finding.may_last() || finding.would_be == Class::Blocked) && finding.name.risk != Risk::Entry && !is_own
+    (finding.may_last() || finding.would_be == Class::Blocked) && finding.name.risk != Risk::ENTRY && !is_own
 }

@@ -1,5 +1,6 @@
 //! Judges what the roll-out strategy protects when an image does not start.
 
+use clustersim_analysis::difference::Course;
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::count;
 use clustersim_objects::{Container, Kind, Object};
@@ -10,11 +11,11 @@ use super::unknown::STILL_CHANGING;
 use super::{Class, Explanation, FOR_GOOD, Finding, Risk};
 use crate::answer::Verdict;
 use crate::change::bad_image::{BadImage, Flaw};
-use crate::run::{Measured, ObservedRun, state};
+use crate::run::{ObservedRun, state};
 
 /// Replaces the findings about the roll-outs of bad images. Such a roll-out should stop, so the
 /// verdict is "blocked" only if it does no harm.
-pub fn replace_findings(run: &ObservedRun, without: &Measured, findings: &mut Vec<Finding>) {
+pub fn replace_findings(run: &ObservedRun, without: &Course, findings: &mut Vec<Finding>) {
     for bad in &run.experiment.bad_images {
         let key = &bad.workload;
         let Some(object) = run.get(key).filter(|_| run.written.contains(key)) else { continue };
@@ -23,7 +24,7 @@ pub fn replace_findings(run: &ObservedRun, without: &Measured, findings: &mut Ve
         // Otherwise something else has stopped the roll-out, and its finding stands.
         let Some(container) = pods().filter(|pod| pod.node.is_some()).find_map(|pod| bad.in_pod(pod)) else {
             let why = Explanation::new("no pod with the bad image gets a node, or none is created");
-            findings.push(Finding::unknown(Risk::Untested, key, format!("the bad image of {name} is not tested"), why));
+            findings.push(Finding::unknown(Risk::UNTESTED, key, format!("the bad image of {name} is not tested"), why));
             continue;
         };
         let old = pods().filter(|pod| pod.is_ready() && bad.in_pod(pod).is_none()).count() as u64;

@@ -1,5 +1,6 @@
 //! Finds the changes that miss their own goal.
 
+use clustersim_analysis::difference::Course;
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::{count, span_rounded_up as span};
 use clustersim_objects::{Key, Kind, PodDisruptionBudget};
@@ -14,9 +15,9 @@ use super::inputs::is_refused;
 use super::{Class, Explanation, Finding};
 use crate::change::Change;
 use crate::change::experiment::{PlannedChange, targets};
-use crate::run::{Measured, ObservedRun, StepFailure, gauges, state};
+use crate::run::{ObservedRun, StepFailure, drains, state};
 
-pub fn judge(run: &ObservedRun, without: &Measured) -> Vec<Finding> {
+pub fn judge(run: &ObservedRun, without: &Course) -> Vec<Finding> {
     let mut found = Vec::new();
     for change in &run.begun {
         for (step, result) in change.steps.iter().filter_map(|step| Some((step, run.steps.get(step)?))) {
@@ -131,7 +132,7 @@ fn undone_scaling(run: &ObservedRun, action: &Action) -> Option<Finding> {
 }
 
 /// A workload that a change has written, and that has not got its pods.
-fn missed_goal(run: &ObservedRun, without: &Measured, key: &Key) -> Option<Finding> {
+fn missed_goal(run: &ObservedRun, without: &Course, key: &Key) -> Option<Finding> {
     let (object, tally, name) = (run.get(key)?, run.tally(key), path_name(key));
     let is_updated = run.old(key).is_some_and(|old| !state::same_template(old, object));
     let summary = match object.rollout().filter(|_| is_updated) {
@@ -155,7 +156,7 @@ fn missed_goal(run: &ObservedRun, without: &Measured, key: &Key) -> Option<Findi
 fn holding_drains(run: &ObservedRun, action: &Action) -> Vec<Key> {
     let is_cordoned = |name: &str| run.node(name).is_some_and(|node| node.spec.unschedulable);
     let keys = |drain| steps::pods_left(drain, run.observer()).0.into_keys();
-    let begun = gauges::drains(action).into_iter().filter(|drain| is_cordoned(&drain.node));
+    let begun = drains::drains(action).into_iter().filter(|drain| is_cordoned(&drain.node));
     begun.flat_map(|drain| std::iter::once(Key::node(&drain.node)).chain(keys(drain))).collect()
 }
 

@@ -59,7 +59,7 @@ pub fn why_missing(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
     let why = Explanation::new(waiting::words(groups.iter().copied(), run.measured.begin)).due_to(&obstacle, workload);
     Some(match obstacle {
         Obstacle::VolumeInUse { holder: Some(holder), .. } => without_overlap(run, workload, &holder, why),
-        _ if lacks_dump(run) && run.measured.unsettled.contains(workload) => {
+        _ if lacks_dump(run) && run.unsettled.contains(workload) => {
             why.unsure("the old pods don't get ready in the assumed cluster either")
         }
         _ if lacks_dump(run) && super::commands::may_await_the_cluster(run, workload) => {
@@ -85,11 +85,13 @@ pub fn has_given_up(run: &ObservedRun, workload: &Key) -> bool {
     run.get(workload).and_then(Object::rollout).is_some_and(|it| it.state == RolloutState::Failed)
 }
 
-/// Adds the remedy for a new pod whose volume the pod that it replaces still uses.
+/// Explains the choice for a new pod whose volume the pod that it replaces still uses. Recreate is
+/// no remedy, since it creates a harm.
 fn without_overlap(run: &ObservedRun, workload: &Key, holder: &Key, why: Explanation) -> Explanation {
     let is_own = workload.kind() == Kind::Deployment && run.observer().workload_of_pod(holder) == Some(workload);
     let helps = is_own && run.tally(workload).wanted == 1;
-    if helps { why.instead(Remedy::Recreate { workload: workload.clone() }) } else { why }
+    let choice = "no rollout of it finishes without an outage: if you accept a short one, use the strategy Recreate";
+    if helps { Explanation { cause: format!("{}; {choice}", why.cause), instead: None, ..why } } else { why }
 }
 
 /// `None` unless the pod is deleted, and something keeps it from ending.

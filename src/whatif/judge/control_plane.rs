@@ -50,5 +50,5 @@ pub fn replaced(run: &ObservedRun) -> Option<Finding> {
     let why = "it stops unless etcd and the API server move to the new nodes first, which is not modelled";
     let summary = format!("the control plane loses {}", share(gone, all, "node"));
     lacks_majority(gone, all)
-        .then(|| Finding::unknown(Risk::Untested, "control-plane", summary, why).detailed("control-plane"))
+        .then(|| Finding::unknown(Risk::UNTESTED, "control-plane", summary, why).detailed("control-plane"))
 }

@@ -1,9 +1,10 @@
-//! Finds the requests that fail although their Service has ready endpoints, and their causes.
+//! Explains the requests that fail although their Service has ready endpoints.
 
 use std::cell::LazyCell;
 
 use clustersim_analysis::chains::{self, Chain};
-use clustersim_analysis::harms::{Answer, Scope, are_too_many};
+use clustersim_analysis::difference::Course;
+use clustersim_analysis::harms::{Answer, Requests};
 use clustersim_analysis::metrics::HarmKind;
 use clustersim_analysis::model::{path_name, service_of};
 use clustersim_analysis::origin::Origin;
@@ -17,12 +18,11 @@ use clustersim_simulator::engine::remedy::Remedy;
 
 use super::Risk;
 use super::causes::why_fewer;
+use super::other_harm::Told;
 use super::{About, Class, Explanation, Finding};
 use crate::advice::SLEEP;
 use crate::change::experiment::Experiment;
-use crate::run::gauges::is_worse;
-use crate::run::requests::{self, Requests};
-use crate::run::{Measured, ObservedRun};
+use crate::run::ObservedRun;
 
 const RETRIES: &str = "let clients repeat failed requests, as test traffic does not; if they do, add --max-failed 100%";
 
@@ -43,17 +43,15 @@ struct Failing<'c> {
     is_harm: bool,
 }
 
-/// One finding for each of these Services. Those that only lack a `preStop` sleep share one.
-pub fn judge(run: &ObservedRun, without: &Measured, services: &[&Key]) -> Vec<Finding> {
+/// One finding for each of these Services, with its worst minute. Those that only lack a `preStop`
+/// sleep share one.
+pub fn judge(run: &ObservedRun, without: &Course, services: &[(&Key, Requests)], told: &Told) -> Vec<Finding> {
     let (mut found, mut without_hook, mut with_hook) = (Vec::new(), Vec::new(), Vec::new());
     let chains =
         LazyCell::new(|| if run.experiment.plan.has_calls() { chains::failed(run.record()) } else { Vec::new() });
-    let report = LazyCell::new(|| {
-        let report = Report::new(run.record());
-        let answer = Answer::new(&report, Scope { since: run.measured.begin, is_live: false });
-        (report, answer)
-    });
-    for mut failing in services.iter().filter_map(|service| worst_minute(run, without, service)) {
+    for &(service, requests) in services {
+        let is_harm = requests.are_too_many(run.experiment.question.max_failed);
+        let mut failing = Failing { service, workloads: run.behind(service), requests, is_harm };
         if let Some(why) = blocked(run, &failing) {
             found.push(of_one_service(run, &failing, why));
             continue;
@@ -61,7 +59,7 @@ pub fn judge(run: &ObservedRun, without: &Measured, services: &[&Key]) -> Vec<Fi
         let may_be_unwell = |workload: &&Key| run.behaviour(workload).is_some();
         if (!run.experiment.has_test_traffic
             || (run.experiment.plan.imported.is_none() && failing.workloads.iter().any(may_be_unwell)))
-            && let Some(why) = by_running_pods(&report, failing.service)
+            && let Some(why) = by_running_pods(told.get(), failing.service)
         {
             found.push(of_one_service(run, &failing, why));
             continue;
@@ -83,7 +81,7 @@ pub fn judge(run: &ObservedRun, without: &Measured, services: &[&Key]) -> Vec<Fi
     }
     let fails_mostly = |all: Requests| all.failed > all.sent / 2;
     let is_unmended = |service: &Key| {
-        run.measured.requests.get(service).is_some_and(|all| fails_mostly(requests::sum(&all[all.len() / 2..])))
+        run.measured.requests.get(service).is_some_and(|all| fails_mostly(Requests::sum(&all[all.len() / 2..])))
     };
     found.extend(
         failing_anyway(run, without).filter(|(service, all)| fails_mostly(*all) && is_unmended(service)).map(untested),
@@ -110,20 +108,20 @@ fn by_running_pods((report, answer): &(Report, Answer), service: &Key) -> Option
 }
 
 /// The Services to which too many of the scenario's requests fail even without the changes.
-pub fn failing_anyway<'m>(run: &ObservedRun, without: &'m Measured) -> impl Iterator<Item = (&'m Key, Requests)> {
+pub fn failing_anyway<'m>(run: &ObservedRun, without: &'m Course) -> impl Iterator<Item = (&'m Key, Requests)> {
     let sums = without
         .requests
         .iter()
         .filter(|_| !run.experiment.has_test_traffic)
-        .map(|(service, seconds)| (service, requests::sum(seconds)));
-    sums.filter(|(_, all)| are_too_many(all.failed.into(), all.sent.into(), run.experiment.question.max_failed))
+        .map(|(service, seconds)| (service, Requests::sum(seconds)));
+    sums.filter(|(_, all)| all.are_too_many(run.experiment.question.max_failed))
 }
 
 fn untested((service, Requests { sent, failed }): (&Key, Requests)) -> Finding {
     let summary = format!("{failed} of {sent} requests to {} fail even without the change", path_name(service));
     let why =
         Explanation::new("so the run can't show what the change does to them").instead("find their cause with sim run");
-    Finding::unknown(Risk::Untested, service, summary, why)
+    Finding::unknown(Risk::UNTESTED, service, summary, why)
 }
 
 /// What stops most of the failing requests on their way to the Service, such as its load balancer.
@@ -173,16 +171,6 @@ fn why_call_fails<'r>(run: &'r ObservedRun, chain: &Chain, failing: &mut Failing
     }
 }
 
-fn worst_minute<'r>(run: &'r ObservedRun, without: &Measured, service: &'r Key) -> Option<Failing<'r>> {
-    let with = run.measured.requests.get(service)?;
-    let without = without.requests.get(service).map_or(&[][..], Vec::as_slice);
-    if !is_worse(requests::sum(with).failed.into(), requests::sum(without).failed.into()) {
-        return None;
-    }
-    let (is_harm, requests) = requests::worst_minute(with, without, run.experiment.question.max_failed)?;
-    Some(Failing { service, workloads: run.behind(service), requests, is_harm })
-}
-
 fn of_one_service(run: &ObservedRun, failing: &Failing, why: Explanation) -> Finding {
     let (Requests { sent, failed }, key) = (failing.requests, failing.service);
     let test = if run.experiment.has_test_traffic { "test " } else { "" };
@@ -201,7 +189,7 @@ fn of_one_service(run: &ObservedRun, failing: &Failing, why: Explanation) -> Fin
 /// Whether a real program exits at once is not known, so test traffic gives only a note.
 fn early_exits(experiment: &Experiment, all: &[Failing], has_hooks: bool) -> Option<Finding> {
     let (first, is_test) = (all.first()?, experiment.has_test_traffic);
-    let Requests { sent, failed } = requests::sum(&all.iter().map(|it| it.requests).collect::<Vec<_>>());
+    let Requests { sent, failed } = Requests::sum(&all.iter().map(|it| it.requests).collect::<Vec<_>>());
     let services = some_of(all.iter().map(|it| path_name(it.service)));
     let mut workloads: Vec<&Key> = all.iter().flat_map(|it| it.workloads.iter().copied()).collect();
     workloads.dedup();

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::fmt::Display;
 
-use clustersim_analysis::harms::{Damage, Gravity};
+use clustersim_analysis::harms::{Class, Damage, Gravity};
 use clustersim_analysis::model::path_name;
 use clustersim_base::Duration;
 use clustersim_objects::Key;
@@ -15,51 +15,6 @@ use serde::Serialize;
 use super::{FailedEntry, FindingName, Risk};
 use crate::answer::Verdict;
 use crate::change::inputs::Location;
-
-/// The kinds of findings. The gravest comes first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Class {
-    ControlPlane,
-    Blocked,
-    SystemComponent,
-    FailedEntry,
-    LostPod,
-    MissingReplicas,
-    CutCall,
-    NoEndpoint,
-    NoReadyPod,
-    BelowBudget,
-    BelowStrategy,
-    FailedRequests,
-    /// Nothing fails now, but the next drain or the next pod does.
-    Latent,
-    Unknown,
-    /// Listed, but not judged.
-    Dip,
-}
-
-impl Class {
-    pub fn verdict(self) -> Verdict {
-        match self {
-            Class::Blocked => Verdict::Blocked,
-            Class::ControlPlane
-            | Class::SystemComponent
-            | Class::NoReadyPod
-            | Class::Latent
-            | Class::FailedEntry
-            | Class::CutCall
-            | Class::LostPod
-            | Class::MissingReplicas
-            | Class::NoEndpoint
-            | Class::BelowBudget
-            | Class::BelowStrategy
-            | Class::FailedRequests => Verdict::Harm,
-            Class::Unknown => Verdict::Unsure,
-            Class::Dip => Verdict::NoHarmFound,
-        }
-    }
-}
 
 /// What a finding is about. Findings of two runs correspond if their subjects are equal.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -167,7 +122,7 @@ impl Finding {
         };
         Finding {
             class,
-            name: FindingName { is_maybe: class != would_be, ..FindingName::new(Risk::of_class(would_be), &subject) },
+            name: FindingName { is_maybe: class != would_be, ..FindingName::new(Risk::Of(would_be), &subject) },
             accept: None,
             only_program_knows: false,
             released_name: (class == Class::Unknown).then_some(name),
@@ -280,7 +235,7 @@ impl Finding {
         (self.class != Class::ControlPlane, self.class.verdict(), self.harm_gravity().urgency)
     }
 
-    fn harm_gravity(&self) -> Gravity {
+    pub(crate) fn harm_gravity(&self) -> Gravity {
         let outage = if self.class.verdict() == Verdict::Harm { self.outage } else { Duration::ZERO };
         Gravity::new(self.lasts(), self.damage(), outage, outage.nanos())
     }
@@ -296,20 +251,12 @@ impl Finding {
                 || matches!(self.would_be, Class::LostPod | Class::MissingReplicas | Class::SystemComponent))
     }
 
-    fn damage(&self) -> Damage {
-        match self.class {
-            Class::Blocked => Damage::Change,
-            Class::Unknown | Class::Dip => Damage::Risk,
-            Class::FailedEntry | Class::SystemComponent => Damage::Requests,
-            Class::LostPod => Damage::Work,
-            _ if self.outage > Duration::ZERO => Damage::Outage,
-            Class::CutCall | Class::NoEndpoint | Class::NoReadyPod => Damage::Outage,
-            // Its Service still has endpoints, so it follows the outages. Test traffic only stands
-            // for the missing pods.
-            Class::FailedRequests if self.has_real_requests => Damage::Outage,
-            Class::MissingReplicas | Class::BelowBudget | Class::BelowStrategy | Class::FailedRequests => Damage::Pods,
-            Class::ControlPlane => Damage::ControlPlane,
-            Class::Latent => Damage::Risk,
+    pub(crate) fn damage(&self) -> Damage {
+        // A Service that still has endpoints follows the outages, even if real requests fail.
+        let is_outage = self.outage > Duration::ZERO || (self.class == Class::FailedRequests && self.has_real_requests);
+        match self.class.damage() {
+            damage if is_outage && damage >= Damage::Pods && self.class.verdict() == Verdict::Harm => Damage::Outage,
+            damage => damage,
         }
     }
 }

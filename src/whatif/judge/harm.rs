@@ -1,16 +1,20 @@
-//! Finds the harm that the run with the change has and the other one lacks, and smaller dips.
+//! Words and explains the difference of the two analyses, in the classes that have released names.
+//! [`super::other_harm`] reports the rest.
 
+use clustersim_analysis::difference::{Course, Extent, Worsening};
+use clustersim_analysis::levels::{Dip, Gauge, Level};
+use clustersim_analysis::metrics::HarmKind;
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::{count, span_rounded_up as span};
-use clustersim_base::{Duration, Order, Set};
-use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
+use clustersim_base::{Duration, Map, Order, Set};
+use clustersim_manifest::selection::{pod_labels, wanted};
 use clustersim_objects::{Key, Kind, Object, Pod};
 
 use super::causes::{why_fewer, why_missing};
 use super::inputs::lacks_dump;
-use super::{Class, Explanation, FOR_GOOD, Finding, control_plane, failures, system};
-use crate::run::gauges::{Dip, Gauge, Level, is_worse};
-use crate::run::{Measured, ObservedRun, state};
+use super::other_harm::Told;
+use super::{About, Class, Explanation, FOR_GOOD, Finding, control_plane, failures, ports, system};
+use crate::run::{ObservedRun, state};
 
 /// A single lost pod ranks below a workload that is down for good, and above any shorter outage.
 const LOST_POD: Duration = Duration::from_secs(FOR_GOOD.as_secs() - 1);
@@ -24,60 +28,106 @@ fn how_long(dip: Dip) -> String {
 
 /// The time without a ready pod: in words, and as a number for the ranking.
 fn outage(dip: Dip) -> (String, Duration) {
-    let times = if dip.times > 1 { format!(" in all, in {} outages", dip.times) } else { String::new() };
-    if dip.is_over { (how_long(dip) + &times, dip.lasts) } else { ("any more".to_owned(), FOR_GOOD) }
+    if !dip.is_over {
+        ("any more".to_owned(), FOR_GOOD)
+    } else if dip.times > 1 {
+        (format!("{} in all, in {} outages of up to {}", how_long(dip), dip.times, span(dip.longest)), dip.longest)
+    } else {
+        (how_long(dip), dip.lasts)
+    }
 }
 
-pub fn judge(run: &ObservedRun, without: &Measured) -> Vec<Finding> {
-    let (mut found, mut failing) = (Vec::from_iter(control_plane::stopped(run)), Vec::new());
-    for pod in run.measured.lost_pods.difference(&without.lost_pods) {
-        let why = why_fewer(run, pod).unwrap_or_else(|| Explanation::new("no controller creates it again"));
-        let summary = format!("the pod {} is lost permanently", path_name(pod));
-        found.push(Finding::new(Class::LostPod, pod, summary, why).affecting(pod, &[]).down_for(LOST_POD));
-    }
+pub fn judge(run: &ObservedRun, without: &Course, difference: &[Worsening], told: &Told) -> Vec<Finding> {
+    let mut found = Vec::from_iter(control_plane::stopped(run));
+    let mut by_object = Vec::from_iter(difference.iter().filter_map(|worse| Some((worse.object?, worse))));
     // The smallest share of ready pods comes first. Among equal shares, StatefulSets come first.
-    let mut gauges: Vec<(&Key, &Gauge)> = run.measured.gauges.iter().collect();
-    gauges
-        .order_by_key(|(key, it)| (it.last().ready * 100 / it.last().wanted.max(1), !key.kind().has_stable_identity()));
-    for (key, gauge) in gauges {
-        if key.kind() == Kind::Service {
-            let outage = without_endpoints(run, without, key, gauge);
-            let port = without_port(run, key).filter(|_| outage.as_ref().is_none_or(|it| it.outage != FOR_GOOD));
-            failing.extend((outage.is_none() && port.is_none()).then_some(key));
-            found.extend(outage.into_iter().chain(port));
-        } else if key.kind() == Kind::PodDisruptionBudget {
-            found.extend(below_budget(run, without, key, gauge));
-        } else if key.kind() != Kind::Node {
-            let missing = missing_replicas(run, without, key, gauge);
-            let has_outage = missing.as_ref().is_some_and(|finding| finding.outage > Duration::ZERO);
-            let outage = without_pods(run, without, key, gauge).filter(|_| !has_outage);
-            let dip = (missing.is_none() && outage.is_none()).then(|| below_replicas(run, without, key, gauge));
-            found.extend([missing, outage, dip.flatten()].into_iter().flatten());
+    by_object.order_by_key(|(key, _)| {
+        let last = run.measured.gauges.get(*key).map(Gauge::last).unwrap_or_default();
+        (last.ready * 100 / last.wanted.max(1), !key.kind().has_stable_identity(), *key)
+    });
+    for own in by_object.chunk_by(|one, next| one.0 == next.0) {
+        found.extend(most_telling(own.iter().filter_map(|(key, worse)| worded(run, without, key, worse)).collect()));
+    }
+
+    let without_endpoints = found.iter().filter(|finding| finding.would_be == Class::NoEndpoint);
+    let mut down: Map<About, Duration> = without_endpoints.map(|it| (it.subject.clone(), it.outage)).collect();
+    drop_outages_behind_services(run, &mut found);
+    for (service, _) in run.all(Kind::Service) {
+        if let Some(finding) = ports::without_port(run, service)
+            && down.insert(service.into(), FOR_GOOD) != Some(FOR_GOOD)
+        {
+            found.push(finding);
         }
     }
-    found.extend(failures::judge(run, without, &failing));
+    let mut failing = Vec::new();
+    for (service, worse) in by_object {
+        if let Extent::Minute(requests) = worse.extent
+            && !down.contains_key(&service.into())
+        {
+            failing.push((service, requests));
+        }
+    }
+    found.extend(failures::judge(run, without, &failing, told));
     found.extend(system::judge(run));
-    let jobs = run.touched.keys().filter(|key| key.kind().is_finite());
-    found.extend(jobs.filter_map(|key| stopped_job(run, key)));
+    found.extend(run.touched.keys().filter(|key| key.kind().is_finite()).filter_map(|key| interrupted_job(run, key)));
+
     let harm = found.iter().filter(|finding| finding.class < Class::FailedRequests);
     let harmed: Set<String> = harm.flat_map(|finding| finding.workloads.clone()).collect();
     found.retain(|it| it.class != Class::Dip || !it.workloads.iter().all(|name| harmed.contains(name)));
     found
 }
 
-/// The dip of an object, unless it has much the same without the change.
-fn new_dip(without: &Measured, key: &Key, gauge: &Gauge, least: fn(&Level) -> u64) -> Option<Dip> {
-    let dip = gauge.dip(without.end, least)?;
-    let anyway = without.gauges.get(key).and_then(|gauge| gauge.dip(without.end, least));
-    let is_new = anyway.is_none_or(|anyway| {
-        dip.lowest.ready < anyway.lowest.ready || is_worse(dip.lasts.as_millis(), anyway.lasts.as_millis())
-    });
-    is_new.then_some(dip)
+/// `None` if the harm has no released class, or if the change has asked for it.
+fn worded(run: &ObservedRun, without: &Course, key: &Key, worse: &Worsening) -> Option<Finding> {
+    match (worse.kind.class(), worse.extent) {
+        (Class::MissingReplicas, Extent::AtEnd) if !worse.measure.is_spare_at_end => {
+            missing_replicas(run, without, key)
+        }
+        (Class::MissingReplicas, Extent::Dip(dip)) => fewer_replicas(run, key, dip),
+        (Class::NoReadyPod, Extent::Dip(dip)) => without_pods(run, key, worse, dip),
+        (Class::NoEndpoint, Extent::Dip(dip)) => without_endpoints(run, key, outage(dip)),
+        (Class::NoEndpoint, Extent::AtEnd) => without_endpoints(run, key, ("at any time".to_owned(), FOR_GOOD)),
+        (Class::BelowBudget, Extent::Dip(dip)) => below_budget(run, key, dip),
+        (Class::BelowStrategy, Extent::Dip(dip)) => Some(below_strategy(run, key, dip)),
+        (Class::LostPod, Extent::Amount) if key.kind().is_finite() => stopped_job(run, key),
+        (Class::LostPod, Extent::Amount) => lost_pod(run, key),
+        (_, Extent::Dip(_) | Extent::AtEnd | Extent::Minute(_) | Extent::Amount) => None,
+    }
+}
+
+/// The gravest of the findings about one object, and an outage that it does not mention.
+fn most_telling(mut own: Vec<Finding>) -> Vec<Finding> {
+    own.order_by_key(|finding| finding.would_be);
+    own.dedup_by(|later, first| first.outage > Duration::ZERO || later.outage == Duration::ZERO);
+    own
+}
+
+/// A Service without endpoints stands for its workloads without pods, unless it is deleted itself.
+fn drop_outages_behind_services(run: &ObservedRun, found: &mut Vec<Finding>) {
+    let exists = |subject: &About| matches!(subject, About::Object(key) if run.get(key).is_some());
+    let of_services = found.iter().filter(|finding| finding.would_be == Class::NoEndpoint && exists(&finding.subject));
+    let served: Set<String> = of_services.flat_map(|finding| finding.workloads.clone()).collect();
+    found.retain(|it| it.would_be != Class::NoReadyPod || !it.workloads.iter().all(|name| served.contains(name)));
+}
+
+/// Whether a pod ran before the changes, and neither a kubelet nor a custom controller manages it.
+pub fn ran_unmanaged(run: &ObservedRun, pod: &Key) -> bool {
+    let old = run.old(pod).and_then(Object::as_pod);
+    old.is_some_and(|old| old.meta.controller().is_none() && !old.is_mirror() && old.is_active() && old.node.is_some())
+}
+
+fn lost_pod(run: &ObservedRun, pod: &Key) -> Option<Finding> {
+    if !ran_unmanaged(run, pod) {
+        return None;
+    }
+    let why = why_fewer(run, pod).unwrap_or_else(|| Explanation::new("no controller creates it again"));
+    let summary = format!("the pod {} is lost permanently", path_name(pod));
+    Some(Finding::new(Class::LostPod, pod, summary, why).affecting(pod, &[]).down_for(LOST_POD))
 }
 
 /// The pods that a workload lacks at the end of the run without the change, apart from those
 /// that a scale-down removes. A StatefulSet removes its last pods, others their unready ones.
-pub fn missing_anyway(run: &ObservedRun, without: &Measured, key: &Key) -> u64 {
+pub fn missing_anyway(run: &ObservedRun, without: &Course, key: &Key) -> u64 {
     let Some(last) = without.gauges.get(key).map(Gauge::last) else { return 0 };
     let sets = [run.old(key), run.get(key)].map(|it| it.and_then(Object::as_stateful_set));
     let removed = if let [Some(old), Some(new)] = sets {
@@ -92,25 +142,15 @@ pub fn missing_anyway(run: &ObservedRun, without: &Measured, key: &Key) -> u64 {
     last.wanted.saturating_sub(last.ready + removed)
 }
 
-fn missing_replicas(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Gauge) -> Option<Finding> {
-    let Level { ready, wanted, peak, .. } = gauge.last();
+fn missing_replicas(run: &ObservedRun, without: &Course, key: &Key) -> Option<Finding> {
+    let Level { ready, wanted, peak, .. } = run.measured.gauges.get(key)?.last();
     let unnoticed = |pod: &&Pod| pod.is_active() && pod.is_ready() && run.is_on_lost_node(pod);
     let unnoticed = run.pods(key).filter(unnoticed).count();
     // Pods that a change asks for in vain block it. Only those that ran before are harm.
     let expected = wanted.saturating_sub(missing_anyway(run, without, key));
     let expected = if run.goals.contains(key) { expected.min(peak) } else { expected };
-    // A lost node needs no pod of a DaemonSet, and neither does one that was dead before.
-    let was_on_dead_node = |pod: &Pod| {
-        let node = pod.node.as_ref().and_then(|name| run.old(&Key::node(name))?.as_node());
-        node.is_some_and(|node| !node.is_ready())
-    };
-    let is_needless = key.kind().has_pod_per_node()
-        && run.tally(key).current >= wanted
-        && run
-            .pods(key)
-            .all(|pod| pod.is_ready() || !pod.is_active() || run.is_on_lost_node(pod) || was_on_dead_node(pod));
     let flaps = !run.touched.contains_key(key) && without.gauges.get(key).is_some_and(|it| it.levels.len() > 1);
-    if ready >= expected || is_needless || flaps {
+    if ready >= expected || flaps {
         return None;
     }
     let why = match unnoticed {
@@ -122,13 +162,10 @@ fn missing_replicas(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Ga
     Some(Finding::of_workload(Class::MissingReplicas, key, summary, why).down_for(outage))
 }
 
-/// A workload that has no ready pod. If a Service selects it, the endpoints count.
-fn without_pods(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Gauge) -> Option<Finding> {
-    let dip = new_dip(without, key, gauge, |_| 1)?;
-    let is_served = run.coverage().has(Kind::Service, run.object(key)?);
-    // The pods of a DaemonSet come and go with their nodes.
-    let is_unchanged = !run.written.contains(key) && run.get(key).is_some();
-    if is_served || (key.kind().has_pod_per_node() && is_unchanged) {
+fn without_pods(run: &ObservedRun, key: &Key, worse: &Worsening, dip: Dip) -> Option<Finding> {
+    // A new workload is no evidence that it does the work of a removed one. A shared Service is.
+    let is_removed = worse.kind == HarmKind::DeletedPods && !run.coverage().has(Kind::Service, run.object(key)?);
+    if worse.measure.is_dip && !is_removed {
         return None;
     }
     let (when, outage) = outage(dip);
@@ -136,41 +173,53 @@ fn without_pods(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Gauge)
     Some(Finding::of_workload(Class::NoReadyPod, key, summary, why_dip(run, &[key])).down_for(outage))
 }
 
+/// `None` unless a Job that still exists has lost a pod to the changes.
+fn why_interrupted(run: &ObservedRun, job: &Key) -> Option<Explanation> {
+    run.get(job)?;
+    Some(Explanation { instead: None, ..why_fewer(run, job)? })
+}
+
+fn interrupted_job(run: &ObservedRun, key: &Key) -> Option<Finding> {
+    let summary = format!("the Job {} is interrupted", path_name(key));
+    Some(Finding::of_workload(Class::Dip, key, summary, why_interrupted(run, key)?))
+}
+
 /// A Job that has lost a pod, and fails or can't start another one.
 fn stopped_job(run: &ObservedRun, key: &Key) -> Option<Finding> {
-    let why = why_fewer(run, key).filter(|_| run.get(key).is_some())?;
-    let (name, why) = (path_name(key), Explanation { instead: None, ..why });
-    let has_failed = run.failed_jobs.contains(key);
-    let finding = if run.pods(key).any(|pod| pod.is_active() && pod.node.is_none()) {
-        Finding::new(Class::MissingReplicas, key, format!("the Job {name} lacks a pod"), why_missing(run, key)?)
-    } else if has_failed {
-        Finding::new(Class::LostPod, key, format!("the Job {name} fails"), why).down_for(LOST_POD)
+    let why = why_interrupted(run, key)?;
+    let name = path_name(key);
+    if run.pods(key).any(|pod| pod.is_active() && pod.node.is_none()) {
+        Some(Finding::of_workload(
+            Class::MissingReplicas,
+            key,
+            format!("the Job {name} lacks a pod"),
+            why_missing(run, key)?,
+        ))
+    } else if run.failed_jobs.contains(key) {
+        Some(Finding::of_workload(Class::LostPod, key, format!("the Job {name} fails"), why).down_for(LOST_POD))
     } else {
-        Finding::new(Class::Dip, key, format!("the Job {name} is interrupted"), why)
-    };
-    Some(finding.affecting(key, &[key]))
+        None
+    }
 }
 
-fn below_replicas(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Gauge) -> Option<Finding> {
-    let dip = new_dip(without, key, gauge, |level| level.wanted)?;
-    let (name, why) = (path_name(key), why_fewer(run, key).unwrap_or_default());
-    let has =
-        |dip: Dip| format!("{name} has {} of {} pods ready {}", dip.lowest.ready, dip.lowest.wanted, how_long(dip));
-    let below = new_dip(without, key, gauge, |level| level.needed);
-    let finding = match below.filter(|_| !run.object(key).is_some_and(|workload| run.has_budget(workload))) {
-        Some(dip) => {
-            let summary = format!("{}, and its roll-out strategy needs {}", has(dip), dip.lowest.needed);
-            Finding::new(Class::BelowStrategy, key, summary, why)
-        }
-        // Its pods come and go with their nodes.
-        None if key.kind().has_pod_per_node() && !run.written.contains(key) => return None,
-        None => Finding::new(Class::Dip, key, has(dip), why),
-    };
-    Some(finding.affecting(key, &[key]))
+fn has_ready(key: &Key, dip: Dip) -> String {
+    format!("{} has {} of {} pods ready {}", path_name(key), dip.lowest.ready, dip.lowest.wanted, how_long(dip))
 }
 
-fn below_budget(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Gauge) -> Option<Finding> {
-    let dip = new_dip(without, key, gauge, |level| level.needed)?;
+fn fewer_replicas(run: &ObservedRun, key: &Key, dip: Dip) -> Option<Finding> {
+    // The pods of a DaemonSet come and go with their nodes.
+    if key.kind().has_pod_per_node() && !run.written.contains(key) {
+        return None;
+    }
+    Some(Finding::of_workload(Class::Dip, key, has_ready(key, dip), why_fewer(run, key).unwrap_or_default()))
+}
+
+fn below_strategy(run: &ObservedRun, key: &Key, dip: Dip) -> Finding {
+    let summary = format!("{}, and its roll-out strategy needs {}", has_ready(key, dip), dip.lowest.needed);
+    Finding::of_workload(Class::BelowStrategy, key, summary, why_fewer(run, key).unwrap_or_default())
+}
+
+fn below_budget(run: &ObservedRun, key: &Key, dip: Dip) -> Option<Finding> {
     let mut workloads = run.behind(key);
     workloads.retain(|workload| run.get(workload).is_some());
     let name = match workloads[..] {
@@ -191,13 +240,8 @@ fn why_dip(run: &ObservedRun, workloads: &[&Key]) -> Explanation {
     why.or_else(|| workloads.iter().find_map(|workload| why_missing(run, workload))).unwrap_or_default()
 }
 
-fn without_endpoints(run: &ObservedRun, without: &Measured, key: &Key, gauge: &Gauge) -> Option<Finding> {
+fn without_endpoints(run: &ObservedRun, key: &Key, (when, outage): (String, Duration)) -> Option<Finding> {
     let is_new = run.old(key).is_none() && run.written.contains(key);
-    let (when, outage) = match new_dip(without, key, gauge, |level| level.needed) {
-        Some(dip) => outage(dip),
-        None if is_new && gauge.last().peak < gauge.last().needed => ("at any time".to_owned(), FOR_GOOD),
-        None => return None,
-    };
     let mut workloads = run.behind(key);
     if let Some(service) = run.get(key).filter(|_| workloads.is_empty()) {
         // A new workload may never have had a pod.
@@ -238,26 +282,4 @@ fn is_label_of_operator(run: &ObservedRun, label: &str) -> bool {
     let Some((domain, _)) = label.split_once('/') else { return false };
     let mut kinds = run.observer().objects().iter().map(|(key, _)| key.kind());
     kinds.any(|kind| kind.is_custom() && (kind.group().ends_with(domain) || domain.ends_with(kind.group())))
-}
-
-/// A Service whose target port no container has any more. Simulated requests ignore ports.
-fn without_port(run: &ObservedRun, key: &Key) -> Option<Finding> {
-    run.written.iter().find(|written| written.namespace() == key.namespace())?;
-    let service = run.get(key)?.as_service()?;
-    let candidates = run.coverage().candidates(run.get(key)?);
-    let port = missing_port(service, candidates.into_iter().filter_map(|workload| run.get(workload)))?;
-    if !port.is_named && run.experiment.plan.networking.has_open_ports {
-        return None;
-    }
-    // A workload may have had no pods.
-    let lacked = |of_kind: fn(Kind) -> bool| {
-        let old = run.before.values().map(|stored| &*stored.object).filter(|it| of_kind(it.kind()));
-        missing_port(run.old(key)?.as_service()?, old)
-    };
-    if lacked(|kind| kind == Kind::Pod).or_else(|| lacked(Kind::has_rollouts)).is_some() {
-        return None;
-    }
-    let why = Explanation { is_unsure: !port.is_named, ..Explanation::new(port.to_string()) };
-    let summary = format!("the Service {} leads to a port that its pods don't declare", path_name(key));
-    Some(Finding::new(Class::NoEndpoint, key, summary, why).affecting(key, &run.behind(key)).down_for(FOR_GOOD))
 }

@@ -151,7 +151,7 @@ pub fn follow_up(
         Err(NoAnswer::Violation(error)) => error,
     };
     let summary = format!("whether the workloads can {what} after the change is not known");
-    Err(Box::new(Finding::unknown(Risk::Untested, "next-pod", summary, cause).detailed("next-pod")))
+    Err(Box::new(Finding::unknown(Risk::UNTESTED, "next-pod", summary, cause).detailed("next-pod")))
 }
 
 /// The workloads that run now, but can't create another pod. A roll-out needs more of a quota
@@ -189,7 +189,7 @@ pub fn failed_separate_tests(run: &ObservedRun, what: &str, mut tests: Vec<(&Key
     let untried = tests.get(MOST_RUNS).map(|(key, _)| {
         let why = Explanation::new(format!("they don't all fit at once, and only {MOST_RUNS} were tried alone"));
         let summary = format!("whether idle workloads such as {} can {what} is not known", path_name(key));
-        Finding::unknown(Risk::Untested, "next-pod", summary, why).detailed("next-pod")
+        Finding::unknown(Risk::UNTESTED, "next-pod", summary, why).detailed("next-pod")
     });
     tests.into_iter().take(MOST_RUNS).flat_map(|test| failed_tests(run, what, vec![test])).chain(untried).collect()
 }
@@ -219,7 +219,7 @@ fn failed_tests(run: &ObservedRun, what: &str, tests: Vec<(&Key, (Action, Key))>
         let class = finding.class.max(Class::Latent);
         let remedy = finding.remedy.as_ref().map(|it| Remedy::Other(it.to_string()));
         let finding = Finding { class, summary, remedy, subject: key.into(), ..finding.clone() };
-        Some(finding.called(Risk::NextPod).about(key).affecting(key, &[key]))
+        Some(finding.called(Risk::NEXT_POD).about(key).affecting(key, &[key]))
     });
     found.collect()
 }

@@ -57,7 +57,9 @@ fn despite_autoscaler(run: &ObservedRun, found: Vec<(&Key, Finding)>, closed: &S
         let lacking = later.iter().find(|it| it.lacks_pods_of(&shown_by))?.clone();
         let (class, remedy) = (lacking.class.max(Class::Latent), lacking.instead.clone().map(Into::into));
         let Finding { cause, instead, name, released_name, .. } = lacking;
-        Some(Finding { class, remedy, cause, instead, name, released_name, ..finding }.called(Risk::NextPod).about(key))
+        Some(
+            Finding { class, remedy, cause, instead, name, released_name, ..finding }.called(Risk::NEXT_POD).about(key),
+        )
     };
     found.into_iter().filter_map(judged).collect()
 }

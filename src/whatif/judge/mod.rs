@@ -6,7 +6,8 @@
 //! | module | finds |
 //! | --- | --- |
 //! | `blocked`, `bad_image` | changes that miss their goal |
-//! | `harm`, `failures`, `control_plane`, `system` | missing pods, failed requests, lost components |
+//! | `harm`, `failures`, `other_harm` | the words and causes for the difference of the two analyses |
+//! | `control_plane`, `system`, `ports` | lost components and ports, whose effects a run shows only in part |
 //! | `calls` | cut calls, the entries that fail, and cycles that never start cold |
 //! | `later`, `later_pods`, `policies` | harm to the next drain or pod |
 //! | `removals`, `premises` | what is removed, and what contradicts an assumption |
@@ -40,9 +41,10 @@ mod later;
 mod later_pods;
 mod masked;
 mod names;
-pub mod open_connections;
+mod other_harm;
 mod own_outage;
 mod policies;
+mod ports;
 mod premises;
 mod references;
 mod removals;
@@ -53,23 +55,29 @@ mod system;
 mod unknown;
 mod webhooks;
 
+use clustersim_analysis::difference::Course;
+
 use crate::Assumption;
 use crate::answer::Verdict;
+use crate::run::ObservedRun;
 use crate::run::alone::Alone;
-use crate::run::{Measured, ObservedRun};
 
 pub(crate) use calls::KnownGraph;
 pub use calls::{FailedEntry, SharedGraph};
+pub use clustersim_analysis::harms::Class;
 pub(crate) use failures::failing_anyway;
-pub use finding::{About, Class, Finding};
+pub use finding::{About, Finding};
 pub(crate) use finding::{Explanation, FOR_GOOD};
 pub use names::{FindingName, Risk};
 pub(crate) use names::{MAYBE, PROGRAM};
 
 /// The findings of all judges, and the assumptions that the inputs don't contradict.
-pub(crate) fn judge(run: &ObservedRun, without: &Measured, alone: Option<&Alone>) -> (Vec<Finding>, Vec<Assumption>) {
+pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) -> (Vec<Finding>, Vec<Assumption>) {
+    let difference = run.measured.worse_than(without, run.experiment.question.max_failed);
+    let told = other_harm::Told::new(run);
     let mut found = blocked::judge(run, without);
-    found.extend(harm::judge(run, without));
+    found.extend(harm::judge(run, without, &difference, &told));
+    other_harm::blame_crashes(run, &difference, &told, &mut found);
     found.extend(later::blocking_budgets(run));
     found.extend(later_pods::judge(run));
     found.extend(unknown::judge(run, alone));
@@ -91,6 +99,7 @@ pub(crate) fn judge(run: &ObservedRun, without: &Measured, alone: Option<&Alone>
     found.extend(start_ups::less_patience(run));
     found.extend(premises::storage::lucky_attachments(run));
     calls::add_findings(run, &mut found);
+    other_harm::add_findings(run, &difference, &told, &mut found);
     start_ups::check_both_ends(run, &mut found);
     assumed.extend(start_ups::shorter_timeouts(run));
     // These judges simulate trials, which are not worth their cost if there is harm already.

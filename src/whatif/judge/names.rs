@@ -19,38 +19,35 @@ macro_rules! risks {
         /// Which doubt or harm a finding is. `docs/reference/findings.md` describes each.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         pub enum Risk {
+            /// The finding has no closer name than that of its class.
+            Of(Class),
             $($risk,)*
         }
 
         impl Risk {
-            /// The words of all risks, in the order of the variants.
-            pub const WORDS: &[&str] = &[$($word,)*];
+            pub fn word(self) -> &'static str {
+                match self {
+                    Risk::Of(class) => class.word(),
+                    $(Risk::$risk => $word,)*
+                }
+            }
+
+            /// The words of all risks.
+            pub fn words() -> Vec<&'static str> {
+                Class::ALL.iter().map(|class| class.word()).chain([$($word,)*]).collect()
+            }
         }
     };
 }
 
 risks! {
-    // What the runs show.
-    Blocked "blocked",
-    ControlPlane "control-plane",
-    SystemComponent "system-component",
-    LostPod "lost-pod",
-    MissingReplicas "missing-replicas",
-    NoEndpoint "no-endpoint",
-    NoReadyPod "no-ready-pod",
+    // Outages that end by themselves.
     Outage "outage",
     OwnOutage "own-outage",
-    BelowBudget "below-budget",
-    BelowStrategy "below-strategy",
-    FailedRequests "failed-requests",
-    Dip "dip",
     // What follows from calls.
-    Entry "entry",
-    CutCall "cut-call",
     ColdStart "cold-start",
     // What comes later.
     BlockedDrains "blocked-drains",
-    NextPod "next-pod",
     NextRollOut "next-roll-out",
     FailingCommand "failing-command",
     NoGrowth "no-growth",
@@ -97,11 +94,14 @@ risks! {
     Masked "masked",
     Skipped "skipped",
     AbsentKinds "absent-kinds",
-    Untested "untested",
     StillChanging "still-changing",
 }
 
 impl Risk {
+    pub(crate) const ENTRY: Risk = Risk::Of(Class::FailedEntry);
+    pub(crate) const NEXT_POD: Risk = Risk::Of(Class::Latent);
+    pub(crate) const UNTESTED: Risk = Risk::Of(Class::Unknown);
+
     /// Whether it only says that something has changed which a program reads.
     pub(super) fn needs_the_program(self) -> bool {
         [
@@ -116,27 +116,6 @@ impl Risk {
             Risk::SystemSettings,
         ]
         .contains(&self)
-    }
-
-    /// The risk of a finding whose judge names no other.
-    pub(super) fn of_class(class: Class) -> Risk {
-        match class {
-            Class::ControlPlane => Risk::ControlPlane,
-            Class::Blocked => Risk::Blocked,
-            Class::SystemComponent => Risk::SystemComponent,
-            Class::FailedEntry => Risk::Entry,
-            Class::CutCall => Risk::CutCall,
-            Class::LostPod => Risk::LostPod,
-            Class::MissingReplicas => Risk::MissingReplicas,
-            Class::NoEndpoint => Risk::NoEndpoint,
-            Class::NoReadyPod => Risk::NoReadyPod,
-            Class::BelowBudget => Risk::BelowBudget,
-            Class::BelowStrategy => Risk::BelowStrategy,
-            Class::FailedRequests => Risk::FailedRequests,
-            Class::Latent => Risk::NextPod,
-            Class::Unknown => Risk::Untested,
-            Class::Dip => Risk::Dip,
-        }
     }
 }
 
@@ -166,7 +145,7 @@ impl FindingName {
 
     /// The part before the detail.
     pub(crate) fn word(&self) -> String {
-        format!("{}{}", if self.is_maybe { MAYBE } else { "" }, Risk::WORDS[self.risk as usize])
+        format!("{}{}", if self.is_maybe { MAYBE } else { "" }, self.risk.word())
     }
 }
 

@@ -4,28 +4,25 @@
 
 use std::cell::OnceCell;
 
+use clustersim_analysis::difference::{Course, floor_of};
+use clustersim_analysis::levels::Dip;
 use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::{Key, Kind};
 use clustersim_simulator::engine::plan::Action;
 
 use super::{About, Class, FOR_GOOD, Finding, Risk};
-use crate::run::gauges::Dip;
-use crate::run::{Measured, ObservedRun, state};
+use crate::run::{ObservedRun, state};
 
 /// How much longer than after a restart an outage may be, besides a quarter. A restart pulls no
 /// image.
 const PULL: Duration = Duration::from_secs(60);
 
 /// The dip that a finding is about, if it has ended.
-fn passing_dip(finding: &Finding, measured: &Measured) -> Option<Dip> {
+fn passing_dip(finding: &Finding, measured: &Course) -> Option<Dip> {
     let About::Object(key) = &finding.subject else { return None };
     let gauge = measured.gauges.get(key).filter(|_| finding.outage != FOR_GOOD)?;
-    let dip = match finding.class {
-        Class::NoReadyPod => gauge.dip(measured.end, |_| 1),
-        Class::NoEndpoint | Class::BelowBudget => gauge.dip(measured.end, |level| level.needed),
-        _ => None,
-    };
-    dip.filter(|dip| dip.is_over)
+    let is_outage = matches!(finding.class, Class::NoReadyPod | Class::NoEndpoint | Class::BelowBudget);
+    gauge.dip(measured.end, floor_of(finding.class)?).filter(|dip| is_outage && dip.is_over)
 }
 
 /// The workloads of a finding that have lost pods. `None` unless only their roll-outs ended those.

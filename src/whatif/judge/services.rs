@@ -36,7 +36,9 @@ fn redirected_service(run: &ObservedRun, key: &Key, old: &Object, new: &Object) 
     if new.as_service()?.spec.selector.is_empty() {
         let why = Explanation::new("its endpoints no longer follow its pods").instead("keep the selector");
         let summary = format!("the Service {} loses its selector", path_name(key));
-        return Some(Finding::new(Class::Latent, key, summary, why).called(Risk::NoEndpoint).affecting(key, &before));
+        return Some(
+            Finding::new(Class::Latent, key, summary, why).called(Risk::Of(Class::NoEndpoint)).affecting(key, &before),
+        );
     }
     let gained: Vec<String> = after.iter().filter(|it| !before.contains(it)).map(|it| path_name(it)).collect();
     gained.first()?;

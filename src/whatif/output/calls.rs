@@ -10,7 +10,7 @@ use crate::judge::{About, Class, Finding, Risk};
 
 /// Whether a finding is listed among the entries.
 pub(crate) fn is_about_entry(finding: &Finding) -> bool {
-    finding.name.risk == Risk::Entry
+    finding.name.risk == Risk::ENTRY
 }
 
 /// The entries that fail: by themselves, or because of a call.

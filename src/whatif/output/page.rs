@@ -1,6 +1,8 @@
 //! `report.html` of a question: the run with the change, under the verdict, and the gauges of both
 //! runs on one axis.
 
+use clustersim_analysis::difference::Course;
+use clustersim_analysis::levels::Level;
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Time};
@@ -13,8 +15,6 @@ use crate::NoAnswer;
 use crate::answer::Answer;
 use crate::change::experiment::Experiment;
 use crate::judge::{Class, Finding};
-use crate::run::Measured;
-use crate::run::gauges::Level;
 
 /// The most moved workloads, and reasons of staying nodes.
 const MOST_LISTED: usize = 200;
@@ -112,7 +112,7 @@ fn sections(answer: &Answer) -> Vec<Section> {
 }
 
 fn gauges(page: &Page, answer: &Answer, key: &Key, start: Time) -> Lane {
-    let points = |run: &Measured, of: &dyn Fn(&Level) -> u64| {
+    let points = |run: &Course, of: &dyn Fn(&Level) -> u64| {
         let levels = run.gauges.get(key).into_iter().flat_map(|gauge| &gauge.levels);
         levels.map(|(at, level)| (Millis::between(start, *at), of(level) as f64)).collect()
     };

@@ -1,5 +1,7 @@
 //! `whatif.png`: both runs of one seed side by side, with one row for each object that differs.
 
+use clustersim_analysis::difference::Course;
+use clustersim_analysis::levels::{Gauge, Level};
 use clustersim_base::text::shorten;
 use clustersim_base::words::grouped;
 use clustersim_base::{Duration, SortedMap, SortedSet, Time};
@@ -11,8 +13,6 @@ use clustersim_simulator::engine::cloud::bill::Bill;
 
 use super::text::headline;
 use crate::answer::Answer;
-use crate::run::Measured;
-use crate::run::gauges::{Gauge, Level};
 use crate::savings::HOURS_PER_MONTH;
 
 const MOST_ROWS: usize = 6;
@@ -73,7 +73,7 @@ fn totals(answer: &Answer) -> Vec<Row> {
 }
 
 /// The sums over all workloads of the ready and wanted numbers that `of` returns.
-fn total(run: &Measured, of: fn(&Level) -> [u64; 2]) -> Gauge {
+fn total(run: &Course, of: fn(&Level) -> [u64; 2]) -> Gauge {
     let mut steps: SortedMap<Time, [i64; 2]> = SortedMap::new();
     for (_, gauge) in run.gauges.iter().filter(|(key, _)| key.kind().is_workload()) {
         let mut last = [0; 2];
@@ -149,7 +149,8 @@ pub fn draw(answer: &Answer) -> Canvas {
             canvas.rect(from, last.y(*failed as f64, most), until.max(from + 1.5), last.bottom, palette::VERMILLION);
         }
         for panel in (0..=rows.len()).map(panel) {
-            for at in &run.marks {
+            let marks = if column == 1 { &answer.marks[..] } else { &[] };
+            for at in marks {
                 canvas.line(&[(panel.x(*at), panel.top), (panel.x(*at), panel.bottom)], palette::STEP, 2.0);
             }
         }
@@ -176,7 +177,7 @@ pub(crate) fn target(kind: Kind, level: &Level) -> u64 {
 }
 
 /// The failed requests of each second. A Service that never has an endpoint would hide the others.
-pub(crate) fn failures(run: &Measured) -> Vec<u64> {
+pub(crate) fn failures(run: &Course) -> Vec<u64> {
     let served = run.requests.iter().filter(|(key, _)| run.gauges.get(*key).is_some_and(|it| it.last().peak > 0));
     let served: Vec<_> = served.map(|(_, seconds)| seconds).collect();
     let failed = |second: usize| served.iter().filter_map(|all| all.get(second)).map(|it| u64::from(it.failed)).sum();

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use clustersim_analysis::difference::Course;
 use clustersim_base::{Name, Order, Set, stable_hash};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::MachineId;
@@ -12,7 +13,7 @@ use clustersim_simulator::engine::plan::{FaultPlan, NodePlan};
 
 use super::simulation::Simulation;
 use super::unchanged::Start;
-use super::{Measured, ObservedRun, judged, requests};
+use super::{ObservedRun, judged, requests};
 use crate::NoAnswer;
 use crate::answer::Answer;
 use crate::change::Change;
@@ -138,7 +139,7 @@ impl Experiment {
 /// What is known about the run without the changes when they begin.
 enum Baseline {
     /// Without requests and faults, it is not simulated. It could only excuse harm.
-    Constant(Measured),
+    Constant,
     Simulated(Start),
 }
 
@@ -146,14 +147,14 @@ impl Baseline {
     fn new(run: &ObservedRun) -> Baseline {
         let Experiment { plan, own_end, question, .. } = run.experiment;
         match plan.traffic.is_empty() && own_end.is_none() && !question.exact {
-            true => Baseline::Constant(run.measured.clone()),
+            true => Baseline::Constant,
             false => Baseline::Simulated(Start::new(run)),
         }
     }
 
-    fn measure(self, experiment: &Experiment, with: &Measured) -> Result<Measured, NoAnswer> {
+    fn measure(self, experiment: &Experiment, with: &Course) -> Result<Course, NoAnswer> {
         match self {
-            Baseline::Constant(measured) => Ok(Measured { end: with.end, ..measured }),
+            Baseline::Constant => Ok(with.at_rest()),
             Baseline::Simulated(start) => {
                 start.measure(experiment, experiment.plan.clone(), with, &super::SharedRun::new(1))
             }

@@ -4,18 +4,19 @@
 //! with it until it has settled. So their moves never excuse the harm of the change itself. The
 //! moves that follow count as harm only if the change has brought them about or made them worse.
 
+use clustersim_analysis::difference::{Course, is_worse};
+use clustersim_analysis::levels::Gauge;
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_simulator::engine::plan::Plan;
 
 use super::fleet::{self, FleetChange};
-use super::gauges::{Gauge, is_worse};
 use super::observed::Touched;
 use super::simulation::Simulation;
 use super::unchanged::is_idle;
 use super::watch::{Drains, Move, Watch, group_of, pool_of};
-use super::{Measured, ObservedRun, requests, state};
+use super::{ObservedRun, requests, state};
 use crate::NoAnswer;
 use crate::change::experiment::Experiment;
 
@@ -24,7 +25,7 @@ const WATCHED: Duration = Duration::from_secs(1800);
 
 /// A run without the changes, in which the autoscalers are free.
 pub struct Alone {
-    pub measured: Measured,
+    pub measured: Course,
     pub rentals: Vec<Rental>,
     watch: Watch,
     drains: Drains,
@@ -89,18 +90,11 @@ impl Alone {
         };
         let selecting = [Kind::Service, Kind::PodDisruptionBudget].map(|kind| with.all(kind));
         let selecting: Vec<Key> = selecting.into_iter().flatten().filter(is_excused).map(|it| it.0.clone()).collect();
-        let measured = &mut with.measured;
-        for key in own.iter().chain(&selecting) {
-            if let Some(gauge) = measured.gauges.get_mut(key) {
-                gauge.level_out(release.at);
-            }
-            let seconds = measured.requests.get_mut(key).into_iter().flatten();
-            seconds.skip(release.at.since(measured.begin).as_secs() as usize).for_each(|second| second.failed = 0);
-        }
+        with.measured.forget(&own.iter().cloned().chain(selecting).collect(), release.at);
         for key in &own {
             match release.touched.get(key) {
                 Some(touched) => drop(with.touched.insert(key.clone(), touched.clone())),
-                None => drop((with.touched.remove(key), measured.lost_pods.remove(key))),
+                None => drop(with.touched.remove(key)),
             }
         }
         if blamed.is_empty() {
@@ -112,7 +106,7 @@ impl Alone {
     /// Whether the autoscalers would have done as much to a workload without the changes.
     fn is_own(&self, workload: &Key, with: &ObservedRun, release: Time, unusual: &Drains) -> bool {
         let (gauge, usual) = (with.measured.gauges.get(workload), self.measured.gauges.get(workload));
-        let lacking = |it: Option<&Gauge>| it.map_or(0, |it| it.last().wanted.saturating_sub(it.last().ready));
+        let lacking = |it: Option<&Gauge>| it.map_or(0, |it| it.last().missing());
         if lacking(gauge).max(lacking(gauge.and_then(|it| it.until(release)).as_ref())) > lacking(usual) {
             return false;
         }

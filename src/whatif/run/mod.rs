@@ -2,37 +2,39 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `simulation`, `motion` | begins each change when the cluster is steady, and ends the run |
+//! | `simulation`, `motion`, `ageing` | begins each change when the cluster is steady, and ends the run |
 //! | `warm_up` | the steady cluster that the questions of a survey share |
 //! | `observed`, `state`, `coverage`, `troubles` | the objects of a run, and the effects of the changes on them |
-//! | `gauges`, `requests` | what is measured in both runs |
-//! | `unchanged`, `trial` | the run without the changes, and variants of an experiment |
+//! | `requests`, `drains` | test traffic, and the pods that drains have to evict |
+//! | `unchanged`, `variants` | the run without the changes, and variants of an experiment |
 //! | `watch`, `alone`, `fleet` | what node autoscalers do, with and without the changes |
 //! | `keepers` | the causes for which nodes stay |
 //! | `after` | the cluster that a run leaves, as the start of further runs |
 
 pub(crate) mod after;
+mod ageing;
 pub(crate) mod alone;
 pub(crate) mod coverage;
+pub(crate) mod drains;
 pub(crate) mod fleet;
-pub(crate) mod gauges;
 pub(crate) mod keepers;
 mod motion;
 mod observed;
 pub(crate) mod requests;
 pub(crate) mod simulation;
 pub(crate) mod state;
-mod trial;
 pub(crate) mod troubles;
 mod unchanged;
+mod variants;
 pub(crate) mod warm_up;
 pub(crate) mod watch;
 
-pub(crate) use observed::{Measured, ObservedRun};
+pub(crate) use observed::ObservedRun;
 
 use std::sync::Arc;
 
 use alone::Alone;
+use clustersim_analysis::difference::Course;
 use clustersim_analysis::model::path_name;
 use clustersim_base::Name;
 use clustersim_objects::Key;
@@ -117,7 +119,7 @@ fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<See
     Ok(judged(with, without, alone))
 }
 
-fn judged(with: ObservedRun, without: Measured, alone: Option<&Alone>) -> SeedResult {
+fn judged(with: ObservedRun, without: Course, alone: Option<&Alone>) -> SeedResult {
     let (findings, assumptions) = judge::judge(&with, &without, alone);
     let mut unhealthy = with.unhealthy.clone();
     for (service, all) in judge::failing_anyway(&with, &without) {
@@ -134,6 +136,8 @@ fn judged(with: ObservedRun, without: Measured, alone: Option<&Alone>) -> SeedRe
         took: with.last_effect.since(with.measured.begin),
         is_steady: with.is_steady,
         record: (with.experiment.keeps_record_of == Some(with.seed())).then(|| Arc::new(with.simulator.finish())),
+        marks: with.marks,
+        unsettled: with.unsettled,
         runs: [without, with.measured],
     }
 }

@@ -3,9 +3,11 @@
 
 use std::cell::OnceCell;
 
+use clustersim_analysis::Analysis;
+use clustersim_analysis::difference::Course;
 use clustersim_analysis::model::path_name;
 use clustersim_base::{FactId, Name, Set, SortedMap, SortedSet, Time};
-use clustersim_objects::{Key, Kind, Node, Object, Phase, Pod, Stored};
+use clustersim_objects::{Key, Kind, Node, Object, Pod, Stored};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::Scaling;
@@ -13,35 +15,17 @@ use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_simulator::engine::obstacle::Finder;
 use clustersim_simulator::engine::plan::{Action, Behaviour};
 use clustersim_simulator::engine::record::recorder::Recorder;
-use clustersim_simulator::engine::record::{Ending, Record, ending};
+use clustersim_simulator::engine::record::{Ending, Record};
 use clustersim_simulator::engine::run::observer::{Observer, Tally};
 use clustersim_simulator::host::sim::Run;
 
 use super::alone::Release;
 use super::coverage::Coverage;
 use super::fleet::{self, Moved};
-use super::gauges::Gauges;
-use super::requests::{self, RequestLog, Requests};
 use super::troubles::Troubles;
 use super::watch::Watch;
-use super::{StepFailure, state};
+use super::{StepFailure, drains, state};
 use crate::change::experiment::{Experiment, PlannedChange};
-
-/// What is measured in both runs.
-#[derive(Clone, Debug, Default)]
-pub struct Measured {
-    /// When the first change began, or would have.
-    pub begin: Time,
-    pub end: Time,
-    pub gauges: Gauges,
-    pub requests: RequestLog,
-    /// The pods without a controller that ran before the first change, and not at the end.
-    pub lost_pods: SortedSet<Key>,
-    /// When each change began.
-    pub marks: Vec<Time>,
-    /// The workloads that lack pods or are still rolling out before the first change.
-    pub unsettled: Vec<Key>,
-}
 
 /// The pods of one workload that the changes have touched.
 #[derive(Clone, Default, PartialEq)]
@@ -60,8 +44,6 @@ pub struct Touched {
 pub struct ObservedRun<'e> {
     pub experiment: &'e Experiment,
     pub(super) simulator: Run,
-    /// The requests of each client, in each second since the first change.
-    requests: Vec<Vec<Requests>>,
     /// The end of the last second in which a request has failed.
     pub(super) last_failure: Option<Time>,
     /// The number of facts that were read.
@@ -70,7 +52,12 @@ pub struct ObservedRun<'e> {
     effects: Set<FactId>,
     /// When something was last under way.
     pub(super) last_motion: Time,
-    pub measured: Measured,
+    /// The analysis of the run since the first change. Until the end, it has only that time.
+    pub measured: Course,
+    /// When each change began.
+    pub marks: Vec<Time>,
+    /// The workloads that lack pods or are still rolling out before the first change.
+    pub unsettled: Vec<Key>,
     /// The objects before the first change.
     pub before: SortedMap<Key, Stored>,
     /// For each pod that has existed since the first change: its workload, or the pod itself.
@@ -105,7 +92,6 @@ pub struct ObservedRun<'e> {
     /// The workloads for whose moves the changes are not blamed.
     pub excused: SortedSet<Key>,
     coverage: OnceCell<Coverage>,
-    ending: OnceCell<Ending>,
     troubles: OnceCell<Troubles>,
     record: OnceCell<Record>,
     /// The cache of `judge/masked.rs`.
@@ -120,13 +106,14 @@ impl<'e> ObservedRun<'e> {
     pub(super) fn new(experiment: &'e Experiment, simulator: Run) -> ObservedRun<'e> {
         ObservedRun {
             experiment,
-            requests: vec![Vec::new(); simulator.plan.traffic.len()],
             last_failure: None,
             simulator,
             read: 0,
             effects: Set::default(),
             last_motion: experiment.ready_at,
-            measured: Measured { begin: Time::NEVER, ..Measured::default() },
+            measured: Course::starting(Time::NEVER),
+            marks: Vec::new(),
+            unsettled: Vec::new(),
             before: SortedMap::new(),
             owners: SortedMap::new(),
             unhealthy: Vec::new(),
@@ -148,7 +135,6 @@ impl<'e> ObservedRun<'e> {
             moved: Vec::new(),
             excused: SortedSet::new(),
             coverage: OnceCell::new(),
-            ending: OnceCell::new(),
             troubles: OnceCell::new(),
             record: OnceCell::new(),
             helped_by_growth: OnceCell::new(),
@@ -277,8 +263,7 @@ impl<'e> ObservedRun<'e> {
 
     /// Only for a run that has ended.
     pub fn ending(&self) -> &Ending {
-        let (facts, events) = (self.recorder().facts(), &self.recorder().event_objects);
-        self.ending.get_or_init(|| ending::of(self.now(), self.observer(), facts, events.all()))
+        &self.record().ending
     }
 
     /// Only for a run that has ended.
@@ -288,7 +273,7 @@ impl<'e> ObservedRun<'e> {
 
     /// The record that reports read. Only for a run that has ended.
     pub fn record(&self) -> &Record {
-        self.record.get_or_init(|| self.simulator.snapshot(0))
+        self.record.get_or_init(|| self.simulator.snapshot(usize::MAX))
     }
 
     /// Reads the facts that are new since the last call.
@@ -311,7 +296,7 @@ impl<'e> ObservedRun<'e> {
         for (key, object) in state::workloads(observer) {
             let tally = observer.tally(key);
             if tally.ready < tally.wanted || state::is_rolling(object) {
-                self.measured.unsettled.push(key.clone());
+                self.unsettled.push(key.clone());
             }
             if tally.ready < tally.wanted {
                 self.unhealthy.push(format!("{} ({} of {} ready)", path_name(key), tally.ready, tally.wanted));
@@ -337,40 +322,21 @@ impl<'e> ObservedRun<'e> {
         }
     }
 
+    /// Analyses the run, which has ended.
     pub(super) fn end_measuring(&mut self) {
-        let (now, observer) = (self.now(), self.simulator.engine.actors.observer());
-        self.measured.end = now;
+        let analysis = Analysis::new(self.record());
+        let mut measured = Course::new(&analysis, self.measured.begin);
+        measured.gauges.extend(drains::gauges(self, &analysis.model));
+        self.measured = measured;
         self.moved = fleet::moved(self);
-        for (service, requests) in self.simulator.engine.actors.traffic_services().into_iter().zip(&self.requests) {
-            if !requests.is_empty() {
-                requests::add(self.measured.requests.entry(service).or_default(), requests);
-            }
-        }
-        for (key, stored) in &self.before {
-            let is_bare = stored.object.meta().controller().is_none();
-            let Some(old) = stored.object.as_pod().filter(|pod| is_bare && pod.is_active()) else { continue };
-            let Some(node) = old.node.as_ref().filter(|_| !old.is_mirror()) else { continue };
-            let pod = state::get(observer, key).and_then(Object::as_pod);
-            let lives = pod.is_some_and(|pod| pod.is_active() || pod.status.phase == Phase::Succeeded);
-            if !lives || self.lost_nodes.contains(node) {
-                self.measured.lost_pods.insert(key.clone());
-            }
-        }
     }
 
     fn read_fact(&mut self) {
         let entry = &self.simulator.engine.recorder.facts()[self.read];
         let (subject, what, begin) = (&entry.fact.subject, &entry.fact.what, self.measured.begin);
-        if let (Subject::Actor(Address::Traffic(client)), What::Traffic { until, sent, ok, .. }) = (subject, what) {
+        if let (Subject::Actor(Address::Traffic(_)), What::Traffic { until, sent, ok, .. }) = (subject, what) {
             if ok < sent {
                 self.last_failure = Some(*until);
-            }
-            if *until > begin {
-                let seconds = &mut self.requests[*client as usize];
-                let second = (until.since(begin).as_secs() as usize).saturating_sub(1);
-                seconds.resize(seconds.len().max(second + 1), Default::default());
-                seconds[second].sent += sent;
-                seconds[second].failed += sent - ok;
             }
             return;
         }

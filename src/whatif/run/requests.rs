@@ -1,12 +1,13 @@
-//! Test traffic, and the requests to a Service that failed in its worst minute.
+//! Test traffic, for a cluster whose real clients are not known.
 
+use clustersim_analysis::difference::Course;
+use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::{Duration, SortedMap};
 use clustersim_objects::{Key, Object, Service};
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::usage::Level;
 use clustersim_simulator::engine::plan::{Balancer, Behaviour, Machine, Plan, Traffic};
 
-use super::Measured;
 use crate::change::experiment::Experiment;
 
 /// Test requests per second to each Service, in thousandths.
@@ -42,11 +43,12 @@ pub fn add_test_traffic(plan: &mut Plan) -> bool {
 
 /// Ends the test traffic to each Service a minute after its last failure in the run `with` the
 /// change. Later requests of the other run could excuse nothing, and are most of its cost.
-pub fn end_after_failures(plan: &mut Plan, with: &Measured) {
+pub fn end_after_failures(plan: &mut Plan, with: &Course) {
     if plan.behaviours.values().any(needs_all_requests) {
         return;
     }
-    for source in &mut plan.traffic {
+    // A Service may be slow without the change too.
+    for source in plan.traffic.iter_mut().filter(|it| !with.has_harm(HarmKind::SlowSeconds, &it.service)) {
         let last = with.requests.get(&source.service).and_then(|all| all.iter().rposition(|it| it.failed > 0));
         source.end = with.begin + Duration::from_secs(last.map_or(0, |last| last as u64 + 62));
     }
@@ -69,45 +71,4 @@ fn needs_all_requests(behaviour: &Behaviour) -> bool {
         || behaviour.error_rate > 0.0
         || behaviour.calls.is_some()
         || behaviour.containers.values().any(needs_all_requests)
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Requests {
-    pub sent: u32,
-    pub failed: u32,
-}
-
-/// The requests to each Service, in each second since the first change.
-pub type RequestLog = SortedMap<Key, Vec<Requests>>;
-
-/// Adds the requests of one more client, second by second.
-pub fn add(all: &mut Vec<Requests>, more: &[Requests]) {
-    all.iter_mut().zip(more).for_each(|(all, more)| *all = sum(&[*all, *more]));
-    all.extend_from_slice(more.get(all.len()..).unwrap_or_default());
-}
-
-pub fn sum(seconds: &[Requests]) -> Requests {
-    let add = |sum: Requests, more: &Requests| Requests {
-        sent: sum.sent.saturating_add(more.sent),
-        failed: sum.failed.saturating_add(more.failed),
-    };
-    seconds.iter().fold(Requests::default(), add)
-}
-
-/// The requests of the 60 seconds with the most failures that the run without the change lacks.
-/// Minutes in which they are harm come first. Also returns whether they are.
-pub fn worst_minute(with: &[Requests], without: &[Requests], max_failed: f64) -> Option<(bool, Requests)> {
-    let length = with.len().clamp(1, 60);
-    // The sums up to each second: sent, failed, and failed without the change.
-    let mut sums = vec![[0; 3]];
-    for (second, requests) in with.iter().enumerate() {
-        let ([sent, failed, anyway], more) = (sums[second], without.get(second).map_or(0, |it| it.failed));
-        sums.push([sent + u64::from(requests.sent), failed + u64::from(requests.failed), anyway + u64::from(more)]);
-    }
-    let minutes = sums.iter().zip(sums.iter().skip(length)).map(|(from, until)| {
-        let count = |index: usize| u32::try_from(until[index] - from[index]).unwrap_or(u32::MAX);
-        let (sent, failed) = (count(0), count(1).saturating_sub(count(2)));
-        (clustersim_analysis::harms::are_too_many(failed.into(), sent.into(), max_failed), Requests { sent, failed })
-    });
-    minutes.max_by_key(|(is_harm, minute)| (*is_harm, minute.failed))
 }

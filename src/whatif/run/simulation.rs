@@ -8,22 +8,21 @@ use clustersim_objects::{Key, Kind, Object, Phase, Pod, PodDisruptionBudget, Uid
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::{Action, Drain, Plan};
 use clustersim_simulator::engine::record::steps::pods_left;
-use clustersim_simulator::engine::run::observer::{Changes, Observer};
+use clustersim_simulator::engine::run::observer::Observer;
 use clustersim_simulator::host::sim::Run;
 
 use super::alone::Release;
-use super::gauges::Readings;
 use super::motion::{self, Motion, Restless};
 use super::observed::Touched;
 use super::warm_up::{self, Observations, WarmUpKey};
-use super::{ObservedRun, state};
+use super::{ObservedRun, ageing, state};
 use crate::NoAnswer;
 use crate::change::control_plane;
 use crate::change::experiment::{Experiment, PlannedChange, targets};
 
 /// The longest wait for a steady cluster before the first change.
 pub const WARM_UP: Duration = Duration::from_secs(600);
-/// The interval between readings of the gauges. No pod is replaced faster.
+/// The interval at which the facts are read. No pod is replaced faster.
 const TICK: Duration = Duration::from_millis(250);
 /// The interval between checks of all pods.
 const CHECK: Duration = Duration::from_secs(5);
@@ -33,7 +32,7 @@ pub const CALM: Duration = Duration::from_secs(20);
 /// scheduler's retry and an autoscaler's stabilization window each take up to five minutes.
 const CALM_WITH_RETRIES: Duration = Duration::from_secs(330);
 /// The shortest run with the changes. Failed requests are judged by the minute.
-const SHORTEST: Duration = Duration::from_secs(60);
+pub const SHORTEST: Duration = Duration::from_secs(60);
 
 /// A run in progress.
 pub struct Simulation<'e> {
@@ -43,7 +42,6 @@ pub struct Simulation<'e> {
     restless: Restless,
     /// The losses with a time of their own that have not begun.
     timed: Vec<(Time, &'e PlannedChange)>,
-    readings: Readings,
 }
 
 impl<'e> Simulation<'e> {
@@ -87,8 +85,7 @@ impl<'e> Simulation<'e> {
     }
 
     fn new(run: ObservedRun<'e>, restless: Restless) -> Simulation<'e> {
-        let readings = Readings::new(run.experiment);
-        Simulation { run, ignored: SortedSet::new(), restless, timed: Vec::new(), readings }
+        Simulation { run, ignored: SortedSet::new(), restless, timed: Vec::new() }
     }
 
     /// A copy of the steady cluster of an earlier question, or else a new one.
@@ -151,10 +148,9 @@ impl<'e> Simulation<'e> {
 
     fn begin_measuring(&mut self) {
         self.run.begin_measuring();
-        let (now, observer) = (self.run.now(), self.run.simulator.engine.actors.observer());
+        let observer = self.run.observer();
         let moving = state::pods(observer).filter(|(key, pod)| motion::of_pod(observer, key, pod) != Motion::Still);
         self.ignored = moving.map(|(_, pod)| pod.meta.uid.clone()).collect();
-        self.readings.read(&mut self.run.measured.gauges, &Changes::default(), now, observer, &self.run.before);
     }
 
     /// Simulates the run without the changes.
@@ -195,7 +191,7 @@ impl<'e> Simulation<'e> {
         let time = |change: &PlannedChange| Some(begin + change.loss.as_ref()?.0.at?);
         self.timed = experiment.changes.iter().filter_map(|change| Some((time(change)?, change))).collect();
         let earliest_end = self.timed.iter().map(|(at, _)| *at + TICK).chain(experiment.own_end);
-        let earliest_end = earliest_end.fold(begin + SHORTEST, Time::max).min(limit);
+        let earliest_end = earliest_end.fold(begin + experiment.shortest, Time::max).min(limit);
         if !postpones {
             self.free_autoscalers();
         }
@@ -215,6 +211,9 @@ impl<'e> Simulation<'e> {
             self.free_autoscalers();
         }
         self.run_until(earliest_end)?;
+        while self.run.now() + CALM < limit && ageing::is_pending(&self.run) {
+            self.run_until(self.run.now() + CHECK)?;
+        }
         self.run.is_steady = self.settle_with_autoscalers(limit)?;
         self.run.end_measuring();
         Ok(())
@@ -273,7 +272,7 @@ impl<'e> Simulation<'e> {
 
     fn begin_change(&mut self, change: &'e PlannedChange) {
         self.run.last_motion = self.run.now();
-        self.run.measured.marks.push(self.run.last_motion);
+        self.run.marks.push(self.run.last_motion);
         self.run.begun.push(change);
         let Some((_, fault)) = &change.loss else { return };
         let resolved = fault.resolved(&self.run.simulator.plan, &self.run.simulator.engine.actors);
@@ -284,7 +283,6 @@ impl<'e> Simulation<'e> {
         if self.run.begun.iter().filter(|change| change.loss.is_some()).count() == self.run.experiment.losses() {
             self.run.simulator.engine.counting.expect_no_further_faults();
         }
-        self.readings.lose(&self.run.lost_nodes, self.run.simulator.engine.actors.observer());
         for (key, pod) in state::pods(self.run.simulator.engine.actors.observer()) {
             if pod.node.as_ref().is_some_and(|node| self.run.lost_nodes.contains(node)) {
                 let new = || Touched { by: Name::new(&change.description), ..Touched::default() };
@@ -472,9 +470,6 @@ impl<'e> Simulation<'e> {
         let (changes, observer) =
             (self.run.simulator.engine.actors.observer.take_changes(), self.run.simulator.engine.actors.observer());
         self.restless.note(&changes, observer);
-        if now > self.run.measured.begin {
-            self.readings.read(&mut self.run.measured.gauges, &changes, now, observer, &self.run.before);
-        }
         Ok(())
     }
 }

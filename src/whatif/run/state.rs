@@ -3,10 +3,10 @@
 use std::ops::Bound;
 
 use clustersim_base::SortedMap;
-use clustersim_controllers::deployment;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::selects;
-use clustersim_objects::{Container, IntOrPercent, Key, Kind, Node, Object, Pod, RolloutState, Stored};
+use clustersim_objects::{Container, Key, Kind, Node, Object, Pod, RolloutState, Stored};
+pub use clustersim_simulator::engine::record::statuses::max_unavailable;
 use clustersim_simulator::engine::run::observer::Observer;
 
 pub fn all(observer: &Observer, kind: Kind) -> impl Iterator<Item = (&Key, &Object)> {
@@ -87,18 +87,4 @@ pub fn has_other_strategy(old: &Object, new: &Object) -> bool {
 /// Whether a workload ends all its old pods before it starts new ones.
 pub fn recreates(workload: &Object) -> bool {
     workload.as_deployment().is_some_and(|it| it.spec.strategy.kind == StrategyKind::Recreate)
-}
-
-/// How many pods the strategy of a workload allows to be missing in a roll-out.
-pub fn max_unavailable(workload: &Object, wanted: u64) -> u64 {
-    let of = |most: Option<&IntOrPercent>, up: bool| most.and_then(|most| most.of(wanted, up)).unwrap_or(1);
-    if let Some(it) = workload.as_deployment().filter(|_| !recreates(workload)) {
-        deployment::scaling::max_unavailable(it)
-    } else if let Some(set) = workload.as_stateful_set() {
-        of(set.spec.update_strategy.rolling_update.as_ref().and_then(|it| it.max_unavailable.as_ref()), false).max(1)
-    } else if let Some(set) = workload.as_daemon_set() {
-        of(set.spec.update_strategy.rolling_update.as_ref().and_then(|it| it.max_unavailable.as_ref()), true)
-    } else {
-        wanted
-    }
 }

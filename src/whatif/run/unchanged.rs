@@ -11,17 +11,17 @@
 
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use clustersim_analysis::difference::Course;
 use clustersim_base::{Duration, SortedMap, Time};
 use clustersim_objects::pod::environment::Instance;
-use clustersim_objects::{Key, Kind, Object, Phase, Pod, TaintEffect};
-use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_objects::{Key, Kind, Object, Pod, TaintEffect};
 use clustersim_protocol::wire::usage::{Level, Usage};
 use clustersim_simulator::engine::plan::{Behaviour, Network, Plan};
 
 use super::alone::Alone;
 use super::motion::{self, Motion};
 use super::simulation::{CALM, Simulation};
-use super::{Measured, ObservedRun, requests, state};
+use super::{ObservedRun, requests, state};
 use crate::NoAnswer;
 use crate::change::experiment::Experiment;
 
@@ -39,14 +39,7 @@ pub struct SharedRun {
 }
 
 /// The first question that needs the run simulates it, and the others wait.
-type Slot = Arc<OnceLock<Option<Unchanged>>>;
-
-/// A run without changes, which may be longer than a question needs.
-struct Unchanged {
-    measured: Measured,
-    /// When each of its lost pods ended.
-    losses: SortedMap<Key, Time>,
-}
+type Slot = Arc<OnceLock<Option<Course>>>;
 
 impl SharedRun {
     pub fn new(questions: usize) -> SharedRun {
@@ -58,7 +51,7 @@ impl SharedRun {
     }
 
     /// The shortest shared run that covers the run `with` the changes, and the traffic of `plan`.
-    fn covering(&self, experiment: &Experiment, plan: &Plan, with: &Measured) -> Option<Slot> {
+    fn covering(&self, experiment: &Experiment, plan: &Plan, with: &Course) -> Option<Slot> {
         let rounded = |end: Time| {
             let mut lengths = std::iter::successors(Some(SHORTEST_SHARED), |length| Some(*length * 2));
             let length = lengths.find(|length| with.begin + *length >= end.min(with.end))?;
@@ -71,36 +64,20 @@ impl SharedRun {
             let mut plan = Plan { seed: plan.seed, ..experiment.plan.clone() };
             plan.traffic.iter_mut().for_each(|source| source.end = source.end.min(with.begin + traffic));
             let run = Simulation::run(experiment, &plan, &|simulation| simulation.leave_alone(with.begin + length));
-            run.ok().map(|(run, ())| Unchanged { losses: losses(&run), measured: run.measured })
+            run.ok().map(|(run, ())| run.measured)
         });
         Some(slot)
     }
 }
 
-/// When each pod that the run has lost ended.
-fn losses(run: &ObservedRun) -> SortedMap<Key, Time> {
-    let mut losses = SortedMap::new();
-    for entry in run.recorder().facts().iter().filter(|entry| entry.at >= run.measured.begin) {
-        if let Subject::Object(pod) = &entry.fact.subject
-            && let What::DeletionMarked { .. } | What::Removed { .. } | What::PodPhase { phase: Phase::Failed, .. } =
-                entry.fact.what
-            && run.measured.lost_pods.contains(pod)
-        {
-            losses.entry(pod.clone()).or_insert(entry.at);
-        }
-    }
-    losses
-}
-
 /// A cluster just before the first change.
 pub struct Start {
-    measured: Measured,
     is_idle: bool,
 }
 
 impl Start {
     pub fn new(run: &ObservedRun) -> Start {
-        Start { measured: run.measured.clone(), is_idle: is_idle(run) }
+        Start { is_idle: is_idle(run) }
     }
 
     /// Measures the run without the changes, for as long as the run `with` them has lasted.
@@ -108,39 +85,38 @@ impl Start {
         self,
         experiment: &Experiment,
         mut plan: Plan,
-        with: &Measured,
+        with: &Course,
         shared: &SharedRun,
-    ) -> Result<Measured, NoAnswer> {
-        let mut measured = Measured { end: with.end, ..self.measured };
+    ) -> Result<Course, NoAnswer> {
         let may_save = !experiment.question.exact;
         if self.is_idle && may_save {
-            return Ok(measured);
+            let at_rest = with.at_rest();
+            if at_rest.gauges.values().all(|gauge| gauge.last().ready >= gauge.last().needed) {
+                return Ok(at_rest);
+            }
         }
         if has_only_test_traffic(experiment) && experiment.own_end.is_none() {
             requests::end_after_failures(&mut plan, with);
         }
         let slot = may_save.then(|| shared.covering(experiment, &plan, with)).flatten();
         let unchanged = slot.as_ref().and_then(|slot| slot.get()?.as_ref());
-        let Some(Unchanged { measured: shared, losses }) = unchanged.filter(|it| it.measured.begin == with.begin)
-        else {
+        let Some(longer) = unchanged.filter(|longer| longer.begin == with.begin) else {
             return simulate(experiment, &plan, with.end);
         };
-        measured.lost_pods = losses.iter().filter(|(_, at)| **at <= with.end).map(|(pod, _)| pod.clone()).collect();
+        let mut measured = longer.until(with.end);
         // Each question has the gauges of its own drained nodes.
-        let gauges = shared.gauges.iter().filter(|(key, _)| key.kind() != Kind::Node);
-        measured.gauges.extend(gauges.filter_map(|(key, gauge)| Some((key.clone(), gauge.until(with.end)?))));
-        for source in &plan.traffic {
-            // The scenario's own clients may share a Service, and end before the first change.
-            let end = if has_only_test_traffic(experiment) { source.end.min(with.end) } else { with.end };
-            let seconds = end.since(with.begin).as_secs() as usize;
-            let all = shared.requests.get(&source.service).into_iter().flatten();
-            measured.requests.insert(source.service.clone(), all.take(seconds).copied().collect());
+        measured.gauges.extend(with.at_rest().gauges.into_iter().filter(|(key, _)| key.kind() == Kind::Node));
+        if has_only_test_traffic(experiment) {
+            for source in &plan.traffic {
+                let seconds = source.end.min(with.end).since(with.begin).as_secs() as usize;
+                measured.requests.entry(source.service.clone()).or_default().truncate(seconds);
+            }
         }
         Ok(measured)
     }
 }
 
-fn simulate(experiment: &Experiment, plan: &Plan, end: Time) -> Result<Measured, NoAnswer> {
+fn simulate(experiment: &Experiment, plan: &Plan, end: Time) -> Result<Course, NoAnswer> {
     Ok(Simulation::run(experiment, plan, &|simulation| simulation.leave_alone(end))?.0.measured)
 }
 
@@ -182,7 +158,6 @@ pub fn is_idle(run: &ObservedRun) -> bool {
         && !state::all(observer, Kind::Job).any(is_running)
         && !state::all(observer, Kind::Node).any(evicts)
         && state::pods(observer).all(|(key, pod)| stays(pod) || rests_on_dead_node(run, key, pod))
-        && run.measured.gauges.values().all(|gauge| gauge.last().ready >= gauge.last().needed)
 }
 
 /// Whether dead nodes of a dump explain each workload that is unhealthy. These nodes never return,

@@ -1,16 +1,21 @@
 //! `sim run` and `sim whatif` give the same verdict about the same change.
 
+use clustersim_analysis::harms::MAX_FAILED;
+use clustersim_base::Duration;
+use clustersim_report::Report;
+use clustersim_scenario::loss::Loss;
+use clustersim_whatif::change::Change;
+use clustersim_whatif::change::experiment::{Experiment, Question};
 use serde_json::{Value, json};
 
 use super::{ask, items, save};
 use crate::convergence::generator::Dice;
 use crate::runs::{effort, for_seeds};
 
-/// The random draws of the two differ, so this many failed requests may be in only one.
+/// The change comes at another instant in each run, so this many requests may fail in only one.
 const CHANCE: f64 = 9.0;
 
-/// Requires equal verdicts. A what-if is blocked whenever a change does not finish, and a run only
-/// if that is its gravest harm.
+/// Requires equal verdicts.
 pub fn assert_agree(what_if: &Value, summary: &Value, about: &str) {
     let run = &summary["answer"];
     // A what-if judges only the difference, and a run also what was wrong before.
@@ -18,8 +23,6 @@ pub fn assert_agree(what_if: &Value, summary: &Value, about: &str) {
         return;
     }
     let (harms, findings) = (items(&run["harms"]), items(&what_if["findings"]));
-    let is_unfinished = |harm: &Value| harm["kind"] == "unfinished_rollout" || harm["kind"] == "failed_step";
-    let of_run = if harms.iter().any(is_unfinished) { &json!("blocked") } else { &run["verdict"] };
     let is_stray = |harm: &Value| harm["kind"] == "failed_requests" && harm["value"].as_f64() <= Some(CHANCE);
     let is_few = |finding: &Value| {
         let failed = finding["summary"].as_str().unwrap().split(' ').next().unwrap().parse::<f64>();
@@ -28,14 +31,23 @@ pub fn assert_agree(what_if: &Value, summary: &Value, about: &str) {
     let is_chance = harms.iter().all(is_stray) && findings.iter().all(is_few);
     // A what-if also doubts that the scenario has all calls of the real cluster.
     let is_doubt = what_if["verdict"] == "unsure" && harms.is_empty();
-    // A call that a policy cuts fails only with its next connection, and the run says so.
-    let is_bridged = findings.iter().any(|finding| finding["class"] == "cutCall")
-        && summary["assumptions"].to_string().contains("open connections outlive");
-    assert!(
-        what_if["verdict"] == *of_run || is_chance || is_doubt || is_bridged,
-        "{about}:\n{}\n{run}",
-        what_if["findings"]
-    );
+    assert!(what_if["verdict"] == run["verdict"] || is_chance || is_doubt, "{about}:\n{}\n{run}", what_if["findings"]);
+}
+
+/// Requires that a what-if has the verdict that `sim run` gives to its own run with the change.
+/// Nothing differs by chance here, so there is no exception.
+fn assert_one_verdict(file: &str, change: Change) {
+    let about = format!("{file} {change:?}");
+    let limit = Duration::from_secs(720);
+    let question = Question { changes: vec![change], limit, max_failed: MAX_FAILED, ..Question::default() };
+    let experiment = Experiment::new(&clustersim_scenario::find(file).unwrap(), question).unwrap();
+    let what_if = clustersim_whatif::answer(&experiment, &[1], 1).unwrap();
+    let record = clustersim_whatif::record(&experiment, 1).unwrap();
+    let report = Report::new(&record);
+    if what_if.unhealthy_before.is_empty() {
+        let headline = clustersim_report::answer::headline(&report, report.answer());
+        assert_eq!(what_if.verdict, report.answer().verdict, "{about}: {headline}\n{:?}", what_if.findings);
+    }
 }
 
 /// The manifests of one workload, with its Service and its budget if it gets those.
@@ -43,7 +55,7 @@ fn manifests(dice: &mut Dice, kind: &str, name: &str) -> Vec<Value> {
     let (labels, replicas) = (json!({ "app": name }), dice.between(1, 4));
     let mut container = json!({
         "name": "main", "image": "app:1", "readinessProbe": { "tcpSocket": { "port": 80 } },
-        "resources": { "requests": { "cpu": dice.pick(&["100m", "100m", "900m"]), "memory": "128Mi" } },
+        "resources": { "requests": { "cpu": dice.pick(&["100m", "100m", "900m"]), "memory": "128Mi" }, "limits": { "memory": "256Mi" } },
     });
     if !dice.one_in(3) {
         container["lifecycle"] = json!({ "preStop": { "sleep": { "seconds": 5 } } });
@@ -87,8 +99,14 @@ fn ask_both(seed: u64) -> Value {
         let own = manifests(&mut dice, kind, name);
         let is_served = own.iter().any(|entry| entry["manifest"]["kind"] == "Service");
         traffic.extend(is_served.then(|| json!({ "service": name, "rate": "10/s" })));
-        let images = json!({ "app:crashing": { "exitsAfter": "500ms", "exitCode": 1 } });
-        scenario["behaviours"][name] = json!({ "readyAfter": dice.pick(&["1s", "10s"]), "images": images });
+        let images = json!({
+            "app:crashing": { "exitsAfter": "500ms", "exitCode": 1 },
+            "app:crashing-later": { "exitsAfter": "200s", "exitCode": 1 },
+            "app:slow": { "serviceTime": "600ms" },
+            "app:leaking": { "memory": { "leak": { "from": "100Mi", "growth": "40Mi", "per": "1m" } } },
+        });
+        scenario["behaviours"][name] =
+            json!({ "readyAfter": dice.pick(&["1s", "10s", "10s", "70s"]), "images": images });
         workload.extend(own);
         workloads.push((kind, *name));
     }
@@ -96,26 +114,36 @@ fn ask_both(seed: u64) -> Value {
 
     let (kind, name) = dice.pick(&workloads);
     let (object, node) = (format!("{}/{name}", kind.to_lowercase()), format!("worker-{}", dice.between(1, nodes)));
-    let replicas = dice.pick(&[0, 1, 6]);
+    let loss = |place: String, targets: Value| {
+        (Change::Lose(Loss::parse(&place).unwrap()), place, json!({ "powerLoss": targets }))
+    };
     let mut changes = vec![
-        ("--lose", format!("node/{node}"), json!({ "powerLoss": { "nodes": [node] } })),
-        ("--drain", node.clone(), json!({ "drain": node })),
-        ("--restart", object.clone(), json!({ "restart": { "workload": name } })),
-        ("--delete", object.clone(), json!({ "delete": { "kind": kind, "name": name } })),
-        (
-            "--set-image",
-            format!("{object}=app:crashing"),
-            json!({ "setImage": { "workload": name, "image": "app:crashing" } }),
-        ),
+        loss(format!("node/{node}"), json!({ "nodes": [node] })),
+        (Change::Drain(node.clone()), node.clone(), json!({ "drain": node })),
+        loss("zone/b".to_owned(), json!({ "zones": ["b"] })),
+        (Change::Restart(object.clone()), object.clone(), json!({ "restart": { "workload": name } })),
+        (Change::Delete(object.clone()), object.clone(), json!({ "delete": { "kind": kind, "name": name } })),
     ];
     changes.extend_from_within(..2);
-    if kind != "DaemonSet" {
-        let step = json!({ "scale": { "workload": name, "replicas": replicas } });
-        changes.push(("--scale", format!("{object}={replicas}"), step));
+    for image in ["app:crashing", "app:crashing-later", "app:slow", "app:leaking"] {
+        let change = Change::SetImage { object: object.clone(), container: None, image: image.to_owned() };
+        changes.push((
+            change,
+            format!("{object}={image}"),
+            json!({ "setImage": { "workload": name, "image": image } }),
+        ));
     }
-    let (flag, value, mut entry) = dice.pick(&changes);
+    if kind != "DaemonSet" {
+        for replicas in [dice.between(0, 1), dice.pick(&[6, 6, 30])] {
+            let step = json!({ "scale": { "workload": name, "replicas": replicas } });
+            changes.push((Change::Scale { object: object.clone(), replicas }, format!("{object}={replicas}"), step));
+        }
+    }
+    let (change, value, mut entry) = dice.pick(&changes);
+    let flag = change.flag();
     let file = save(&scenario, "agreement");
-    let what_if = ask(&["whatif", &file, flag, &value, "--seed", "1"]);
+    assert_one_verdict(&file, change);
+    let what_if = ask(&["whatif", &file, flag, &value, "--seed", "1", "--until", "700s"]);
     entry["at"] = "20s".into();
     scenario[if flag == "--lose" { "faults" } else { "steps" }] = json!([entry]);
     let run = ask(&["run", &save(&scenario, "agreement-changed")]);
@@ -127,4 +155,9 @@ fn ask_both(seed: u64) -> Value {
 fn a_run_and_a_what_if_have_the_same_verdict() {
     let verdicts = for_seeds(effort(16, 60), ask_both);
     assert!(verdicts.contains(&json!("harm")) && verdicts.contains(&json!("noHarmFound")), "{verdicts:?}");
+}
+
+#[test]
+fn a_scale_up_that_is_still_under_way_at_the_end_is_blocked_for_both() {
+    assert_eq!(ask_both(7020), "blocked");
 }

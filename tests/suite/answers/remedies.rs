@@ -61,7 +61,21 @@ fn a_what_if_finds_the_harm_of_a_run_and_its_advice_removes_that() {
 
 #[test]
 fn the_advice_to_add_a_budget_or_to_change_an_old_autoscaler_gives_what_it_promises() {
-    assert!(follow_what_if(810007) && follow_what_if(810020));
+    assert!(follow_what_if(810007));
+
+    let mut scenario = Application::new(810020).scenario;
+    scenario["name"] = "one-autoscaled-pod".into();
+    scenario["workload"][0]["manifest"]["spec"]["replicas"] = 1.into();
+    scenario["workload"][6]["manifest"]["spec"]["minReplicas"] = 1.into();
+    let question = ["--drain", "worker-1"].map(str::to_owned);
+    let before = what_if(&scenario, &question, "what-if");
+    assert!(before["findings"][0]["patch"].as_str().unwrap().contains("minReplicas: 2"), "{before}");
+    assert!(follow_advice(&scenario, &question, &Value::Null, &before));
+}
+
+#[test]
+fn more_callers_are_not_advised_for_a_callee_without_a_probe_although_they_help_in_one_seed() {
+    assert!(!follow_what_if(810020));
 }
 
 #[test]

@@ -121,6 +121,11 @@ fn a_fault_that_begins_while_requests_wait_is_not_their_cause() {
 }
 
 #[test]
+fn a_few_restarts_that_vanish_by_chance_in_several_seeds_prove_no_cause() {
+    assert_eq!(is_unsure_despite_harmless_fault(41751), Some(false));
+}
+
+#[test]
 fn a_delay_of_a_millisecond_that_tips_requests_over_is_not_their_cause() {
     assert_eq!([5041, 5181].map(is_unsure_despite_harmless_fault), [Some(false); 2]);
 }
@@ -138,6 +143,8 @@ fn the_measured_causes_are_the_same_on_any_number_of_threads_and_are_saved() {
     crate::program::sim("tests/answers", &["run", "crash-while-manager-is-down.json", "--no-plots", "--out", out]);
     let again = crate::program::sim(".", &["report", out, "--no-plots"]);
     assert!(crate::program::printed(&again).contains("only together with"), "{again:?}");
+    let story = crate::program::sim(".", &["explain", out, "deployment/web"]);
+    assert!(crate::program::printed(&story).contains("only together with"), "{story:?}");
 }
 
 fn disturbed(seed: u64) -> Value {

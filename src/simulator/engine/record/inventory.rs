@@ -1,4 +1,4 @@
-//! The parts of a cluster that no fact lists. The page of a run shows them.
+//! The parts of a cluster that no fact lists. The page and the analysis of a run read them.
 
 use std::sync::Arc;
 
@@ -8,6 +8,7 @@ use clustersim_protocol::wire::{Address, Member, Replica, Server};
 use serde::{Deserialize, Serialize};
 
 use super::FinalObject;
+use super::statuses::Statuses;
 use crate::engine::plan::Plan;
 use crate::engine::run::observer::Observer;
 
@@ -23,6 +24,7 @@ pub struct Inventory {
     /// Sentences about workloads of the input that were not simulated. The command that has read
     /// the input adds them.
     pub unsimulated: Vec<Name>,
+    pub statuses: Statuses,
 }
 
 impl Inventory {
@@ -41,7 +43,8 @@ impl Inventory {
         let is_small = observer.truth().unordered().filter(|it| is_kept(it)).nth(Inventory::MOST_OBJECTS).is_none();
         let objects = if is_small { observer.truth().select(is_kept) } else { Vec::new() };
         let objects = objects.into_iter().map(without_heartbeats).collect();
-        Inventory { processes: processes.collect(), objects, unsimulated: Vec::new() }
+        let statuses = observer.statuses.all.clone();
+        Inventory { processes: processes.collect(), objects, unsimulated: Vec::new(), statuses }
     }
 }
 

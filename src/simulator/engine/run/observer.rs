@@ -24,6 +24,7 @@ use crate::engine::checks::{Breach, breach};
 use crate::engine::record::FinalObject;
 use crate::engine::record::job_runs::{JobRuns, Runs};
 use crate::engine::record::recorder::Recorder;
+use crate::engine::record::statuses::{StatusLog, Write};
 
 /// The numbers of a workload's pods, as the API shows them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -122,6 +123,7 @@ pub struct Observer {
     /// Empty between changes. It is kept to reuse its allocation.
     transitions: Vec<Transition>,
     runs: JobRuns,
+    pub(crate) statuses: StatusLog,
     /// The restarts of containers since the start, by workload or pod without a controller.
     restarts: Map<Key, u64>,
     violations: Vec<Breach>,
@@ -367,6 +369,8 @@ impl Observer {
         let workload = object.or(old).and_then(|object| self.workload_of(key, object.meta()));
         let facts = describe(old, object, commit.revision, workload.as_ref(), &mut self.transitions);
         record(commit, key, facts, recorder, out);
+        let cause = recorder.resolve(Cause::revision(commit.revision));
+        self.statuses.note(Write { at: commit.at, cause, key, old, new: object });
         if matches!(key.kind(), Kind::Job | Kind::CronJob) {
             let top = workload.as_ref().unwrap_or(key);
             let cron_job = self.truth.get(top).and_then(|stored| stored.object.as_cron_job());
@@ -406,7 +410,11 @@ impl Observer {
         };
         let workload = number.map(|number| &self.workloads[number as usize].key);
         let facts = describe(old, new, commit.revision, workload, &mut self.transitions);
+        let first_fact = recorder.facts().len();
         record(commit, key, facts, recorder, out);
+        if let (None, Some(pod)) = (was, is) {
+            self.statuses.note_new_pod(recorder.facts()[first_fact].id, number, pod);
+        }
 
         if let Some((was, is)) = was.zip(is) {
             // Most pods never restart, and then the old statuses needn't be read.

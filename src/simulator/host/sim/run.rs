@@ -202,6 +202,7 @@ impl Run {
         let events = engine.recorder.event_objects.all();
         let mut ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events);
         ending.unanswered = unanswered;
+        ending.denied_calls = engine.host.denied_calls(now, engine.actors.observer(), &engine.recorder);
         ending.response_times = engine.actors.response_times();
         ending.largest_pods = engine.host.starvations.largest_pods.clone();
         ending.overloads = engine.host.overloads.values().cloned().collect();

@@ -41,6 +41,7 @@ impl Run {
             rentals: recorder.ledger.rentals.clone(),
             ..Record::default()
         };
+        record.ending.denied_calls = self.engine.host.denied_calls(now, observer, recorder);
         Run::add_delays(&self.plan, &self.engine.host, &mut record);
         if let Some(hosts) = self.hosts() {
             super::world::join(&mut record, hosts.snapshot());

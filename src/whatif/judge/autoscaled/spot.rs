@@ -37,7 +37,7 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
         Ok(found) => found.into_iter().map(later).collect(),
         Err(NoAnswer::Violation(error)) => {
             vec![Finding::unknown(
-                Risk::Untested,
+                Risk::UNTESTED,
                 "interruptions",
                 "what interruptions do is not known".to_owned(),
                 error,
@@ -73,5 +73,5 @@ pub fn without_machines(run: &ObservedRun) -> Option<Finding> {
     let mut facts = run.recorder().facts().iter().filter(|entry| entry.at >= run.measured.begin);
     let has_hit = facts.any(|entry| matches!(entry.fact.what.scaling(), Some(Scaling::Interrupted { .. })));
     let summary = "no node is interrupted".to_owned();
-    (!has_hit).then(|| Finding::unknown(Risk::Untested, change.subject(), summary, "the cluster has no spot nodes"))
+    (!has_hit).then(|| Finding::unknown(Risk::UNTESTED, change.subject(), summary, "the cluster has no spot nodes"))
 }

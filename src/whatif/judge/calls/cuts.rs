@@ -327,8 +327,8 @@ impl Comparison<'_> {
             Necessity::Unknown => (Class::CutCall, summary, why.unsure("whether it needs this call is not known")),
             Necessity::Optional | Necessity::None => (Class::Dip, format!("{summary}, which is optional"), why),
         };
-        let finding =
-            Finding::contradiction(class, Risk::CutCall, caller, summary, why).detailed(callee.replace('/', "."));
+        let finding = Finding::contradiction(class, Risk::Of(Class::CutCall), caller, summary, why)
+            .detailed(callee.replace('/', "."));
         finding.affecting(&culprit, &[caller]).down_for(FOR_GOOD)
     }
 
@@ -354,7 +354,7 @@ impl Comparison<'_> {
             (false, false) => why,
         };
         let summary = format!("users can't reach {}", path_name(service));
-        let finding = Finding::contradiction(Class::CutCall, Risk::CutCall, service, summary, why);
+        let finding = Finding::contradiction(Class::CutCall, Risk::Of(Class::CutCall), service, summary, why);
         Some(finding.affecting(&culprit, &self.new.application.behind(service)).down_for(FOR_GOOD))
     }
 

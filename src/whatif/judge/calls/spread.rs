@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use clustersim_analysis::difference::is_worse;
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::span_rounded_up;
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
@@ -12,7 +13,6 @@ use serde::Serialize;
 use super::{Break, is_accepted};
 use crate::judge::{Class, Explanation, FOR_GOOD, Finding, Risk};
 use crate::run::ObservedRun;
-use crate::run::gauges::is_worse;
 
 /// An entry that a finding takes down, or may take down.
 #[derive(Clone, Debug, Serialize)]
@@ -226,6 +226,6 @@ fn of_entry(graph: &Graph, entry: &Key, way: &Way, lasts: Duration, first: &Find
     };
     let workloads: Vec<&Key> = graph.servers.get(entry).into_iter().flatten().collect();
     let finding =
-        Finding::contradiction(Class::FailedEntry, Risk::Entry, entry, summary, why).affecting(entry, &workloads);
+        Finding::contradiction(Class::FailedEntry, Risk::ENTRY, entry, summary, why).affecting(entry, &workloads);
     Finding { gauges: first.gauges.clone(), entries: vec![failure], ..finding.down_for(lasts) }
 }

@@ -9,6 +9,7 @@
 //! step that stops a connection names a `Blockage`.
 
 mod balancer;
+mod denials;
 mod dns;
 mod ingress;
 mod limits;

@@ -1,5 +1,6 @@
 //! Variants of an experiment, which test advice or what follows a change.
 
+use clustersim_base::Duration;
 use clustersim_simulator::engine::plan::Action;
 
 use crate::NoAnswer;
@@ -23,6 +24,20 @@ impl Experiment {
     /// finding can't vanish because no judge has looked for it.
     pub(crate) fn asked_again(&self) -> Experiment {
         Experiment { keeps_record_of: None, shared_plan: None, ..self.clone() }
+    }
+
+    /// A copy whose runs last at least this long after the first change.
+    pub(crate) fn lasting(&self, shortest: Duration) -> Experiment {
+        let mut longer = Experiment { shortest, ..self.asked_again() };
+        longer.question.limit = longer.question.limit.max(shortest);
+        longer.plan.duration += shortest;
+        longer.most_events = longer.most_events.saturating_mul(2);
+        longer
+    }
+
+    /// Whether containers may fail, or use more, while the cluster looks steady.
+    pub(crate) fn may_change_when_steady(&self) -> bool {
+        self.plan.behaviours.values().any(super::ageing::may_worsen)
     }
 
     /// Adds a change at this position among the others. Returns the subject of findings about it.

@@ -1,0 +1,128 @@
+//! Measures the harm to Jobs, and to pods that no controller creates again.
+
+use clustersim_base::{Set, Time};
+use clustersim_objects::{Key, Phase};
+use clustersim_protocol::wire::reasons::StepRole;
+
+use super::measures::{BRIEF, Measures};
+use super::pod_facts::PodFacts;
+use super::sizes::is_brought_by_step;
+use crate::availability::SLOW;
+use crate::jobs::{Job, JobResult};
+use crate::metrics::HarmKind::*;
+use crate::model::{Model, Pod, PodState};
+use crate::origin::Origin;
+
+impl Measures {
+    pub(super) fn jobs(&mut self, model: &Model, workload: usize, jobs: &[&Job], facts: &PodFacts) {
+        let key = model.workloads[workload].key;
+        let completed = |job: &Job| job.end.filter(|end| end.result == JobResult::Complete).map(|end| end.at);
+        let took: f64 =
+            jobs.iter().map(|job| completed(job).unwrap_or(model.end).since(job.created).as_secs_f64()).sum();
+
+        // The Jobs are late if they take much longer than the work of their pods.
+        let pods = Vec::from_iter(model.pods_of(workload).filter(|pod| pod.phase != Phase::Failed));
+        let ended = |pod: &Pod| pod.exits.last().map_or(model.end, |exit| model.record.facts[*exit].at);
+        let longest = pods.iter().filter_map(|pod| Some(ended(pod).since(pod.started?))).max().unwrap_or_default();
+        let first_end = pods.iter().map(|pod| ended(pod)).min();
+        let at_once = pods.iter().filter(|pod| Some(pod.created) <= first_end).count().max(1);
+        let work = longest.as_secs_f64() * pods.len().div_ceil(at_once) as f64;
+        let is_late = took > 1.5 * work && took - work > SLOW.as_secs_f64() * jobs.len() as f64;
+
+        let has_failed = |job: &&&Job| completed(job).is_none() && (job.end.is_some() || job.exit_code.is_some());
+        let failed = jobs.iter().filter(has_failed).count();
+        // A Job that has lost a pod gets no further if the next one finds no node.
+        let has_no_node =
+            |pod: &Pod| pod.bound.is_none() && pod.alive_at(model.end) && model.end.since(pod.created) > BRIEF;
+        let losses = model.pods_of(workload).filter(|pod| !has_ended_by_itself(pod)).filter_map(|pod| pod.deleted);
+        let last_loss = losses.map(|deleted| deleted.at).max();
+        let is_stranded = last_loss.is_some() && model.pods_of(workload).any(has_no_node);
+        let is_unfinished = |job: &&&Job| has_failed(job) || ((is_late || is_stranded) && completed(job).is_none());
+        let open_since = if is_stranded { last_loss } else { None };
+        let case = |job: &&Job| (job.end.map_or(open_since.unwrap_or(Time::NEVER), |end| end.at), key.clone());
+        let unfinished = jobs.iter().filter(is_unfinished).count();
+        let failures = model.pods_of(workload).filter(|pod| pod.phase != Phase::Succeeded);
+        let failure = failures.filter_map(|pod| pod.exits.last().copied().or(pod.deleted.map(|it| it.fact))).last();
+        let trouble = failure.or(facts.obstacles(key).first().copied());
+        let measure = self.count_of(UnfinishedJobs, key, unfinished as f64).shown_by(model, trouble);
+        let is_retried = jobs.iter().filter(has_failed).all(|job| job.end.is_none())
+            && model.pods_of(workload).any(|pod| pod.alive_at(model.end) && pod.is_ready);
+        measure.due = jobs.len() as f64;
+        measure.lasts = unfinished > 0 && (is_stranded || !is_retried);
+        measure.cases = jobs.iter().filter(is_unfinished).map(case).collect();
+        self.count_of(JobSeconds, key, took / jobs.len().max(1) as f64).shown_by(model, trouble).is_harm =
+            is_late && failed == 0;
+        let late = jobs.iter().filter(|job| job.scheduled.is_some_and(|at| job.created.since(at) > SLOW)).count();
+        let missed = model.record.ending.missed_runs.iter().find(|it| it.cron_job == *key).map_or(0, |it| it.runs);
+        self.count_of(MissedRuns, key, missed.saturating_sub(late as u64) as f64);
+        self.count_of(LateRuns, key, late as f64);
+    }
+
+    pub(super) fn bare_pods(&mut self, facts: &PodFacts) {
+        let model = facts.model;
+        let bare = || model.pods.iter().filter(|pod| pod.workload.is_none());
+        let living: Set<&Key> = bare().filter(|pod| pod.alive_at(model.end)).map(|pod| pod.key).collect();
+        let mirrors: Set<&str> = model.record.inventory.statuses.mirror_pods.iter().map(|uid| uid.as_str()).collect();
+        for pod in bare() {
+            // A static pod belongs to its node, as the pod of a DaemonSet does.
+            if mirrors.contains(pod.uid) && (pod.deleted.is_some() || model.levels().stops.last_of(pod).is_some()) {
+                continue;
+            }
+            self.wait_of(facts, pod);
+            let is_replaced = pod.deleted.is_some() && living.contains(pod.key);
+            if !is_replaced && let Some((at, fact)) = self.loss_of(model, pod) {
+                let lost = self.count(LostPods, "", 1.0).shown_by(model, fact);
+                lost.object.get_or_insert_with(|| pod.key.clone());
+                lost.cases.push((at, pod.key.clone()));
+                lost.lasts = true;
+            }
+        }
+    }
+
+    fn wait_of(&mut self, facts: &PodFacts, pod: &Pod) {
+        let model = facts.model;
+        let waits = |state| matches!(state, PodState::Pending | PodState::Starting | PodState::NotReady);
+        let waited: f64 = pod.times_in(model.end, waits).map(|it| it.1.since(it.0).as_secs_f64()).sum();
+        let still_waits = pod.alive_at(model.end) && !pod.is_ready;
+        let is_long = waited > SLOW.as_secs_f64()
+            || (still_waits && !facts.obstacles(pod.key).is_empty())
+            || (still_waits && pod.ready.is_none() && waited > 30.0);
+        let waiting = self.count(WaitingPodSeconds, "", waited);
+        if is_long {
+            let longest = pod.times_in(model.end, waits).max_by_key(|(from, until)| until.since(*from));
+            waiting.cases.push((longest.map_or(pod.created, |(from, _)| from), pod.key.clone()));
+            waiting.shown_by(model, facts.obstacles(pod.key).first().or(pod.exits.first()).copied());
+            waiting.lasts |= still_waits;
+            waiting.object.get_or_insert_with(|| pod.key.clone());
+        }
+        waiting.is_harm = !waiting.cases.is_empty();
+    }
+
+    /// When a pod without a controller was lost, and the fact that shows it.
+    fn loss_of(&self, model: &Model, pod: &Pod) -> Option<(Time, Option<usize>)> {
+        if pod.phase == Phase::Succeeded && has_ended_by_itself(pod) {
+            return None;
+        }
+        let Some(deleted) = pod.deleted else {
+            if pod.phase == Phase::Failed {
+                return Some((pod.states.last()?.0, pod.exits.last().copied()));
+            }
+            return model.levels().stops.last_of(pod).map(|stop| (stop.from, Some(stop.fact)));
+        };
+        let was_there = pod.created < self.scope.since;
+        let is_lost = match model.origin(deleted.fact) {
+            Origin::Fault(_) | Origin::Autoscaler => true,
+            Origin::Step(_) if model.root(deleted.fact).step_role() == StepRole::Drain => true,
+            Origin::Step(_) => was_there || (pod.ready.is_some() && !is_brought_by_step(model, pod)),
+            Origin::Client(_) => false,
+            // A trace deletes its own pods.
+            Origin::Start | Origin::Load(_) | Origin::Behaviour | Origin::Unknown => was_there,
+        };
+        is_lost.then_some((deleted.at, Some(deleted.fact)))
+    }
+}
+
+/// A pod that is deleted may still exit with 0, and get the phase Succeeded.
+fn has_ended_by_itself(pod: &Pod) -> bool {
+    pod.states.iter().any(|(_, state)| *state == PodState::Finished)
+}
