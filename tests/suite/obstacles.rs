@@ -28,8 +28,16 @@ fn assert_blocked(question: &str, cause: &str, instead: &str) {
 #[test]
 fn a_roll_out_that_waits_for_its_own_volume_needs_recreate() {
     let question = "one-volume.yaml --complete --restart shop/deploy/web";
-    assert_blocked(question, "Multi-Attach error", "use the strategy Recreate");
-    assert_eq!(ask(question), ask(question));
+    let text = ask(question);
+    let answer: Value = serde_json::from_str(&text).unwrap();
+    let finding = &answer["findings"][0];
+    for words in ["Multi-Attach error", "without an outage", "use the strategy Recreate"] {
+        assert!(finding["cause"].as_str().unwrap().contains(words), "{answer:#}");
+    }
+    // Recreate brings an outage, so it is the user's choice, and no remedy.
+    assert!(answer["verdict"] == "blocked" && finding["instead"].is_null(), "{answer:#}");
+    assert!(!text.contains("more time") && answer["seeds"][0]["steady"] == true, "{answer:#}");
+    assert_eq!(text, ask(question));
 }
 
 #[test]
