@@ -157,7 +157,7 @@ impl<B: Bench> Trial<B> {
     }
 }
 
-/// Those of some harms that none of the `known` ones accounts for.
+/// Returns the harms that are new: no `known` harm accounts for them.
 fn unknown(mut harms: Vec<Suffering>, known: &[Suffering]) -> Vec<Suffering> {
     let mut by_subject: Map<&str, Vec<&Suffering>> = Map::default();
     for old in known {
