@@ -17,6 +17,9 @@ const BEFORE: usize = usize::MAX;
 /// The share of the harm that counts as gone if the finding is, but others remain.
 const IN_PART: f64 = 0.9;
 
+/// A few failed requests can vanish by chance in two seeds, so their remedy needs this many.
+const SEEDS_FOR_REQUESTS: usize = 5;
+
 pub(super) struct AskedAgain<'a> {
     experiment: &'a Experiment,
     original: &'a Answer,
@@ -33,6 +36,11 @@ impl<'a> AskedAgain<'a> {
         }
         let mut seeds = target.seeds.clone();
         seeds.extend(original.seeds.iter().map(|it| it.seed).filter(|seed| !target.seeds.contains(seed)));
+        if target.class == Class::FailedRequests {
+            let last = original.seeds.last().map_or(0, |it| it.seed);
+            let lacking = SEEDS_FOR_REQUESTS.saturating_sub(seeds.len()) as u64;
+            seeds.extend((1..=lacking).map(|offset| last.wrapping_add(offset)));
+        }
         Trial::new(AskedAgain { experiment, original, target }, original.clone(), &seeds)
     }
 

@@ -79,6 +79,17 @@ fn more_callers_are_not_advised_for_a_callee_without_a_probe_although_they_help_
 }
 
 #[test]
+fn advice_against_a_few_failed_requests_does_not_pass_by_luck_in_two_seeds() {
+    let mut scenario = Application::new(810020).scenario;
+    scenario["name"] = "four-autoscaled-pods".into();
+    scenario["workload"][6]["manifest"]["spec"]["minReplicas"] = 4.into();
+    let answer = ask(&["whatif", &save(&scenario, "what-if"), "--drain", "worker-2", "--seed", "2"]);
+    let finding = &answer["findings"][0];
+    assert_eq!(finding["class"], "failedRequests");
+    assert!(!finding["patch"].to_string().contains("minReplicas"), "{finding}");
+}
+
+#[test]
 fn the_advice_for_an_imported_cluster_gives_what_it_promises() {
     let follow = |seed| {
         let mut application = Application::new(seed);
