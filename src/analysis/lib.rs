@@ -16,6 +16,7 @@
 //! | [`causes`], [`origin`], [`chains`] | the chain of causes of a fact, and its beginning |
 //! | [`deciding`] | the settings that decided about a harm |
 //! | [`difference`] | the harms of one run that another run lacks |
+//! | [`chance`] | the metrics that differ between two sets of runs, beyond chance |
 //!
 //! The crate has no sentences, files or pictures: `report` makes those. It only names faults, steps
 //! and objects.
@@ -23,6 +24,7 @@
 pub mod availability;
 pub mod causes;
 pub mod chains;
+pub mod chance;
 pub mod clients;
 pub mod containers;
 pub mod deciding;

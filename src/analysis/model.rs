@@ -10,6 +10,7 @@ use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_protocol::wire::scaling::{Removal, Scaling};
+use clustersim_simulator::engine::record::statuses::PodRequests;
 use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 
 use crate::availability::{Shortage, shortages};
@@ -76,6 +77,8 @@ pub struct Pod<'r> {
     pub states: Vec<(Time, PodState)>,
     /// Indexes of the facts about containers that exited.
     pub exits: Vec<usize>,
+    /// The requests with which it was created. `None` in real runs, and in records up to 0.5.0.
+    pub requests: Option<&'r PodRequests>,
     /// The position of its labels in the statuses of the record.
     pub(crate) labels: Option<usize>,
 }
@@ -209,6 +212,13 @@ impl Replicas {
     }
 }
 
+impl PodState {
+    /// Whether a pod in this state should be ready, and is not.
+    pub fn waits(self) -> bool {
+        matches!(self, PodState::Pending | PodState::Starting | PodState::NotReady)
+    }
+}
+
 impl Pod<'_> {
     /// Whether the pod existed at this time, had not finished and was not marked for deletion.
     pub fn alive_at(&self, at: Time) -> bool {
@@ -228,8 +238,13 @@ impl Pod<'_> {
         }
     }
 
+    /// When its containers had all ended by themselves.
+    pub fn finished(&self) -> Option<Time> {
+        self.states.iter().find(|(_, state)| *state == PodState::Finished).map(|(at, _)| *at)
+    }
+
     /// The times in which the pod has one of some states.
-    pub(crate) fn times_in(&self, end: Time, is: fn(PodState) -> bool) -> impl Iterator<Item = (Time, Time)> {
+    pub fn times_in(&self, end: Time, is: fn(PodState) -> bool) -> impl Iterator<Item = (Time, Time)> {
         let ends = self.states.iter().skip(1).map(|(at, _)| *at).chain([end]);
         self.states.iter().zip(ends).filter(move |((_, state), _)| is(*state)).map(|((from, _), until)| (*from, until))
     }
@@ -437,6 +452,8 @@ impl<'r> Model<'r> {
             self.workloads.iter().enumerate().map(|(at, workload)| (workload.key, at)).collect();
         let mut traffic: Map<&'r Key, Vec<Bucket>> = Map::default();
         let mut new_labels = record.inventory.statuses.pod_labels.iter().enumerate().peekable();
+        let mut new_requests = record.inventory.statuses.pod_requests.iter().peekable();
+        let mut requests = None;
         let mut labels_of: Map<Option<&'r Key>, usize> = Map::default();
         for (index, entry) in record.facts.iter().enumerate() {
             let at = entry.at;
@@ -489,7 +506,10 @@ impl<'r> Model<'r> {
                             labels_of.insert(owner.as_ref(), position);
                         }
                         let labels = labels_of.get(&owner.as_ref()).copied();
-                        self.pods.push(Pod { labels, ..Pod::new(key, uid, workload, at) });
+                        if let Some((_, own)) = new_requests.next_if(|(created, _)| *created <= entry.id) {
+                            requests = Some(own);
+                        }
+                        self.pods.push(Pod { labels, requests, ..Pod::new(key, uid, workload, at) });
                     } else if let Some(&pod) = pod_of.get(key) {
                         self.pod_fact(pod, index, at, what);
                     }
@@ -585,6 +605,7 @@ impl<'r> Pod<'r> {
             is_ready: false,
             states: vec![(created, PodState::Pending)],
             exits: Vec::new(),
+            requests: None,
             labels: None,
         }
     }

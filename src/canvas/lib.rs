@@ -1,7 +1,9 @@
 //! A canvas for rectangles, lines, hatching and text. It uses the bitmap backend of plotters and an
-//! embedded font. Coordinates are pixels of the final picture.
+//! embedded font, and keeps each shape as SVG too. Coordinates are pixels of the final picture.
 //!
 //! All loops over pixels are in this crate, because it is optimised and the reports are not.
+
+mod svg;
 
 use std::io;
 use std::path::Path;
@@ -10,6 +12,7 @@ use std::sync::Once;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use plotters::style::{FontStyle, register_font};
+pub use svg::SVG_SIGNATURE;
 
 /// The width of every picture.
 pub const WIDTH: f64 = 1600.0;
@@ -42,6 +45,8 @@ pub mod palette {
     pub const FAULT_BAND: Colour = Colour(253, 240, 232);
     /// The time of a fault in the lane of a node. It is stronger because bars cover most of it.
     pub const FAULT_LANE: Colour = Colour(248, 212, 192);
+    /// Pods that the control plane counts as ready although they are down.
+    pub const UNNOTICED: Colour = Colour(140, 58, 10);
     pub const TERMINATING: Colour = Colour(176, 184, 193);
     pub const BLUE: Colour = Colour(0, 114, 178);
     pub const ORANGE: Colour = Colour(230, 159, 0);
@@ -94,6 +99,7 @@ pub struct Canvas {
     height: usize,
     /// Three bytes per pixel, at `SCALE` times the final size.
     pixels: Vec<u8>,
+    svg: svg::Svg,
 }
 
 impl Canvas {
@@ -105,7 +111,13 @@ impl Canvas {
             assert!(regular.is_ok() && bold.is_ok(), "the embedded font is readable");
         });
         let (width, height) = (width.ceil() as usize, height.ceil() as usize);
-        Canvas { origin: None, width, height, pixels: vec![255; width * height * 3 * SCALE * SCALE] }
+        Canvas {
+            origin: None,
+            width,
+            height,
+            pixels: vec![255; width * height * 3 * SCALE * SCALE],
+            svg: svg::Svg::default(),
+        }
     }
 
     /// The width and height of the file in pixels.
@@ -114,6 +126,7 @@ impl Canvas {
     }
 
     pub fn rect(&mut self, left: f64, top: f64, right: f64, bottom: f64, colour: Colour) {
+        self.svg.rect([left, top, right, bottom], colour);
         let scaled =
             |value: f64, limit: usize| (value * SCALE as f64).round().clamp(0.0, (limit * SCALE) as f64) as usize;
         let (left, right) = (scaled(left, self.width), scaled(right, self.width));
@@ -130,6 +143,7 @@ impl Canvas {
     /// other.
     pub fn hatch(&mut self, left: f64, top: f64, right: f64, bottom: f64, ground: Colour, strokes: Colour) {
         self.rect(left, top, right, bottom, ground);
+        self.svg.hatch([left, top, right, bottom], strokes);
         let scaled =
             |value: f64, limit: usize| (value * SCALE as f64).round().clamp(0.0, (limit * SCALE) as f64) as usize;
         let (left, right) = (scaled(left, self.width), scaled(right, self.width));
@@ -147,6 +161,7 @@ impl Canvas {
     }
 
     pub fn line(&mut self, points: &[(f64, f64)], colour: Colour, width: f64) {
+        self.svg.line(points, colour, width);
         let scaled: Vec<(i32, i32)> = points
             .iter()
             .map(|&(x, y)| ((x * SCALE as f64).round() as i32, (y * SCALE as f64).round() as i32))
@@ -226,6 +241,10 @@ impl Canvas {
         std::fs::write(path, bytes)
     }
 
+    pub fn svg(&self) -> String {
+        self.svg.document(self.size())
+    }
+
     fn with_area<T>(&mut self, draw: impl FnOnce(&DrawingArea<BitMapBackend, plotters::coord::Shift>) -> T) -> T {
         let size = ((self.width * SCALE) as u32, (self.height * SCALE) as u32);
         let area = BitMapBackend::with_buffer(&mut self.pixels, size).into_drawing_area();
@@ -279,7 +298,8 @@ impl Label<'_> {
     }
 
     /// Draws the text and returns its width.
-    pub fn draw(self) -> f64 {
+    pub fn draw(mut self) -> f64 {
+        self.add_to_svg();
         let width = self.width();
         let style = TextStyle {
             font: self.font(),

@@ -1,5 +1,6 @@
 //! The options of `sim run` and `sim report` that choose the files of a run.
 
+use std::io::Write;
 use std::path::Path;
 
 use clap::Args;
@@ -76,4 +77,13 @@ pub fn refuse_input(option: &str, output: Option<&Path>) -> Result<(), super::Ou
 pub fn write_named(path: &Path, bytes: &[u8]) -> Result<(), super::Outcome> {
     refuse_input("--out", Some(path))?;
     clustersim_report::files::write_to(path, |file| file.write_all(bytes)).map_err(super::unwritten)
+}
+
+/// Appends a report to the file of `--markdown`, if there is one.
+pub fn append_markdown(path: Option<&Path>, report: &dyn Fn() -> String) -> Result<(), super::Outcome> {
+    let Some(path) = path else { return Ok(()) };
+    refuse_input("--markdown", Some(path))?;
+    let file = std::fs::OpenOptions::new().append(true).create(true).open(path);
+    file.and_then(|mut file| file.write_all(report().as_bytes()))
+        .map_err(|error| super::lacking(format_args!("{}: cannot be written: {error}", path.display())))
 }

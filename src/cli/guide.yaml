@@ -116,6 +116,7 @@ expectations:
   #- { atEnd: true, etcdLeaderChanges: { atMost: 1 } }
   #- { atEnd: true, failedRequests: { traffic: 0, atMost: 20% } }
   #- { atEnd: true, slo: { service: web, availability: 99.9%, p99: 250ms } }
+  #- { atEnd: true, metric: { name: default/web.latency_p99, atMost: 250ms } }
   #- { always: { from: 3m }, etcdLeader: {} }
   #- { atEnd: true, etcdMembers: { voters: [etcd-1, etcd-2, etcd-3] } }
   # With a cloud; a cost needs nodes with an instanceType:

@@ -3,8 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clustersim_manifest::InputError;
 use clustersim_tools::regress::baseline::Baseline;
 use clustersim_tools::regress::{self, Bless, Check};
+use clustersim_tools::sweep::SweepError;
+use clustersim_tools::sweep::plan::Seeds;
 
 use super::input::kinds::{InputKind, misfit};
 use super::interrupt::{Lines, watched};
@@ -14,16 +17,15 @@ use super::{Outcome, lacking, print_errors, print_out};
 
 /// Simulate scenarios and compare the results with recorded baselines.
 ///
-/// A baseline holds the results of a scenario with one seed: the result of each expectation, the
-/// key figures of recovery and traffic, and the facts. If something changed, the command prints the
-/// changed expectations and figures, and then the first second that differs, with the facts of both
-/// runs and their causes. --bless records the new results as the baseline.
+/// A baseline holds every metric and expectation of a scenario for several seeds. A metric differs
+/// if it has moved beyond chance and beyond its tolerance. The command prints each such metric as
+/// worse or better, and then the first second in which the runs of the first seed differ. An
+/// unchanged scenario needs only one run. --bless records the new results as the baseline.
 ///
-/// A baseline consists of two files, NAME.json and NAME.facts.zst. Three fields of NAME.json can be
-/// edited, and --bless keeps them: "seed"; "tolerance", for example {"traffic.*": "2%",
-/// "fault1.*.ready_again_after": 5}, which allows figures to differ by a percentage or by a number
-/// in their own unit; and "digest", which is "ignore" unless the baseline was recorded with
-/// --digest.
+/// A baseline consists of two files, NAME.json and NAME.facts.zst. The default tolerance of most
+/// metrics is 2 %. "tolerance" in NAME.json sets others, as a percentage or in the metric's unit,
+/// and --bless keeps them: {"traffic.*": "10%", "fault1.*.ready_again_after": 5}. It also keeps
+/// "seed", which is the first seed, and whether "digest" is "ignore".
 #[derive(Args)]
 #[command(after_help = "\
 Exit status: 0 all results match their baselines, or were recorded; 1 some differ, or have no baseline; 2 a \
@@ -47,10 +49,21 @@ pub struct Regress {
     /// Record the results as the new baselines.
     #[arg(long)]
     bless: bool,
-    /// With --bless: also record the digest of the whole run. Then any change of the results counts
-    /// as a difference, even if no figure changes.
+    /// With --bless: record one seed, with the digest of its whole run. Then any change of the
+    /// results counts as a difference, even if no figure changes.
     #[arg(long, requires = "bless")]
     digest: bool,
+    /// With --bless: the seeds to record, where 0..100 means 0 to 99. More seeds find smaller and
+    /// rarer changes. Default: those of the baseline, or else 60, and down to 10 for large runs.
+    #[arg(long, value_name = "A..B", requires = "bless", conflicts_with = "digest")]
+    seeds: Option<String>,
+    /// Let a scenario pass if all its differences are improvements. Its baseline needs several
+    /// seeds.
+    #[arg(long, conflicts_with = "bless")]
+    allow_better: bool,
+    /// Append the results to this file, as Markdown.
+    #[arg(long, value_name = "FILE")]
+    markdown: Option<PathBuf>,
     /// Also write the results to this file, as JUnit XML.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
@@ -71,7 +84,7 @@ pub struct Regress {
 
 impl Regress {
     pub fn run(self) -> Outcome {
-        let cases = match regress::cases(&self.scenarios, &self.baselines, &self.set) {
+        let cases = match self.cases() {
             Ok(cases) => cases,
             Err(errors) => {
                 // A folder of scenarios may also have their manifests.
@@ -88,8 +101,10 @@ impl Regress {
                 return print_errors(&misfit.map_or(errors, |error| vec![error]));
             }
         };
-        if let Err(outcome) = super::files::refuse_input("--junit", self.junit.as_deref()) {
-            return outcome;
+        for (option, file) in [("--junit", &self.junit), ("--markdown", &self.markdown)] {
+            if let Err(outcome) = super::files::refuse_input(option, file.as_deref()) {
+                return outcome;
+            }
         }
         if self.bless
             && let Err(error) =
@@ -100,8 +115,11 @@ impl Regress {
         let bless = self.bless.then_some(Bless { with_digest: self.digest });
         let runs = || cases.iter().filter(|case| case.needs_run(bless));
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
-        let jobs = self.jobs.map_or_else(cores, usize::from).min(runs().count().max(1));
-        let needed = runs().map(|case| case.memory).max().unwrap_or(0).saturating_mul(jobs as u64);
+        let each = runs().map(|case| case.memory).max().unwrap_or(0);
+        let fitting = memory::available().map_or(usize::MAX, |available| (available / each.max(1)) as usize);
+        // The seeds of one scenario use further threads only as far as the memory allows.
+        let jobs = self.jobs.map_or_else(cores, usize::from).min(runs().count().max(fitting).max(1));
+        let needed = each.saturating_mul(jobs as u64);
         if let Some(available) = memory::available().filter(|available| needed > *available) {
             let (needed, available) = (mebibytes(needed), mebibytes(available));
             fail!("{jobs} runs at once need about {needed}, and {available} are available (run fewer with --jobs)");
@@ -115,6 +133,13 @@ impl Regress {
                 for warning in &case.warnings {
                     eprintln!("warning: {warning}");
                 }
+                if !self.bless && case.has_weak_baseline() {
+                    eprintln!(
+                        "warning: the baseline of {} has one seed, and lacks rollouts, latencies and waits: bless the \
+                         unchanged scenario again",
+                        case.name
+                    );
+                }
             }
         }
         let bar = crate::run_progress::bar(runs().count(), "{pos}/{len} scenarios  {eta} left").filter(|_| !self.quiet);
@@ -127,7 +152,9 @@ impl Regress {
         let checks =
             watched(bar.as_ref(), &|_| {}, &known, || regress::run(&cases, &self.baselines, bless, jobs, &watch));
         let checks = match checks {
+            Ok(checks) if self.allow_better => checks.into_iter().map(Check::allowing_better).collect(),
             Ok(checks) => checks,
+            Err(SweepError::Input(errors)) => return print_errors(&errors),
             Err(error) => return lacking(error),
         };
         if self.json {
@@ -140,7 +167,18 @@ impl Regress {
         {
             return lacking(error);
         }
+        let markdown = || regress::markdown::report(&cases, &checks, &self.bless_line());
+        if let Err(outcome) = super::files::append_markdown(self.markdown.as_deref(), &markdown) {
+            return outcome;
+        }
         if checks.iter().all(Check::held) { Outcome::Held } else { Outcome::Failed }
+    }
+
+    fn cases(&self) -> Result<Vec<regress::Case>, Vec<InputError>> {
+        let seeds = self.seeds.as_deref().map(Seeds::of_comparison).transpose().map_err(|error| vec![error])?;
+        let cases = regress::cases(&self.scenarios, &self.baselines, &self.set)?;
+        let Some(seeds) = seeds else { return Ok(cases) };
+        cases.into_iter().map(|case| case.with_seeds(seeds)).collect()
     }
 
     /// The command that records these results as baselines.
@@ -159,15 +197,21 @@ fn json(cases: &[regress::Case], checks: &[Check]) -> serde_json::Value {
     let mut scenarios = Vec::new();
     for (case, check) in cases.iter().zip(checks) {
         let result = match check {
-            Check::Same => "same",
+            Check::Same | Check::Alike(_) => "same",
+            Check::Better(_) => "better",
             Check::Differs(_) => "differs",
             Check::Missing => "missing",
             Check::Panicked(_) => "panicked",
             Check::Blessed { .. } => "recorded",
         };
-        let details = regress::text::details(check);
-        scenarios
-            .push(serde_json::json!({ "name": case.name, "seed": case.seed, "result": result, "details": details }));
+        scenarios.push(serde_json::json!({
+            "name": case.name,
+            "seed": case.seed,
+            "seeds": check.seeds(),
+            "result": result,
+            "details": regress::text::details(check),
+            "differences": check.differences().map_or_else(Vec::new, |differences| differences.json()),
+        }));
     }
     serde_json::json!({ "format": 1, "held": checks.iter().all(Check::held), "scenarios": scenarios })
 }

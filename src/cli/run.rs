@@ -255,7 +255,7 @@ impl Run {
     /// Takes the folder before the run, and warns of what it will lose and hold.
     fn reserve<'a>(&self, folder: &'a Path, resolved: &str) -> Result<Output<'a>, Outcome> {
         let mut files = self.output.files();
-        files.extend(slide::file(self.figure.is_some()));
+        files.extend(slide::files(self.figure.is_some()));
         let repeated = repeated_scenario(folder, resolved);
         if repeated.is_some() {
             files.retain(|file| file != SCENARIO_FILE);

@@ -21,6 +21,9 @@ use super::{Outcome, lacking, print_errors, print_out, saved};
 /// p99 and confidence interval of each recovery figure, how often each expectation held, and for
 /// each failing seed the command that repeats its run. If a sweep is interrupted, the same command
 /// continues it.
+///
+/// With --vary, it begins with the metrics in which each variation is better or worse than the
+/// first one, and also writes differences.csv and differences.png.
 #[derive(Args)]
 #[command(after_help = "\
 Exit status: 0 all expectations and invariants held with every seed; 1 some seed failed; 2 the scenario or the \
@@ -81,7 +84,7 @@ pub struct Reporting {
 impl Reporting {
     /// The names of all files that [`Reporting::write`] may change.
     pub fn files(&self) -> Vec<String> {
-        sweep::files(!self.no_plots).into_iter().chain(slide::file(self.figure.is_some())).collect()
+        sweep::files(!self.no_plots).into_iter().chain(slide::files(self.figure.is_some())).collect()
     }
 
     pub fn figure(&self) -> Result<Option<WantedFigure>, Outcome> {

@@ -1,5 +1,5 @@
-//! Reports: turns a [`Record`] into CSV, JSON, PNG and text. Reports depend on nothing but the
-//! record, so they can be written again from a saved one (`sim report`).
+//! Reports: turns a [`Record`] into CSV, JSON, PNG, SVG and text. Reports depend on nothing but
+//! the record, so they can be written again from a saved one (`sim report`).
 //!
 //! [`write_all`] writes all files of a run into a folder. Each file is written completely or not at
 //! all ([`files`]). It contains no wall-clock time, host name or path, so the same record always
@@ -109,6 +109,18 @@ pub trait Exporter {
 
     /// Writes the file to `path`, where no file exists yet.
     fn export(&self, report: &Report, path: &Path) -> io::Result<()>;
+
+    /// The names of the file, and of its copies in other formats.
+    #[doc(hidden)]
+    fn files(&self) -> Vec<String> {
+        vec![self.file().to_owned()]
+    }
+
+    /// Writes all these files into a folder.
+    #[doc(hidden)]
+    fn write(&self, report: &Report, dir: &Path) -> Result<(), ReportError> {
+        folder::write(dir, self.file(), |path| self.export(report, path))
+    }
 }
 
 /// `6 nodes`, or `3 to 9 nodes` if a cloud changed their number.

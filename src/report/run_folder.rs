@@ -58,7 +58,7 @@ impl Selection {
     fn names(self, exporters: &[Box<dyn Exporter>]) -> Vec<String> {
         let mut names = Vec::new();
         for exporter in exporters {
-            names.push(exporter.file().to_owned());
+            names.extend(exporter.files());
             names.extend(self.parquet_file(exporter.file()));
         }
         names
@@ -123,8 +123,8 @@ fn export_all(report: &Report, dir: &Path, exporters: &[Box<dyn Exporter>]) -> R
     let mut result = Ok(());
     for exporter in exporters {
         result = result.and(match files::without_panic(|| exporter.applies(report)) {
-            Ok(true) => folder::write(dir, exporter.file(), |path| exporter.export(report, path)),
-            Ok(false) => folder::remove(dir, exporter.file()),
+            Ok(true) => exporter.write(report, dir),
+            Ok(false) => exporter.files().iter().try_for_each(|name| folder::remove(dir, name)),
             Err(bug) => Err(ReportError::of_write(&dir.join(exporter.file()), bug)),
         });
     }

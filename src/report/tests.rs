@@ -25,7 +25,8 @@ fn the_headers_are_the_contract() {
     let header = |file| lines(dir.path(), file).remove(0);
     assert_eq!(
         header("pods.csv"),
-        "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end"
+        "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end,finished,removed,kind,\
+         cpu_requested,memory_requested,gpus_requested"
     );
     assert_eq!(header("placement.csv"), "time,namespace,pod,node,event");
     assert_eq!(
@@ -33,8 +34,11 @@ fn the_headers_are_the_contract() {
         "fault,target,at,workload,detected,evicted,evicted_last,replaced,ready_again,unavailable_seconds,down_seconds,\
          service,failed_requests,first_failed,last_failed,worst_second,failed_in_worst_second"
     );
-    assert_eq!(header("nodes.csv"), "time,node,ready,pods,cpu_requested,memory_requested");
-    assert_eq!(header("etcd.csv"), "time,member,role,term,commit,applied,revision,db_bytes");
+    assert_eq!(
+        header("nodes.csv"),
+        "time,node,ready,pods,cpu_requested,memory_requested,zone,cpu_allocatable,memory_allocatable,gpus_allocatable"
+    );
+    assert_eq!(header("etcd.csv"), "time,member,role,term,commit,applied,revision,db_bytes,commit_latency_p99");
     assert_eq!(header("traffic.csv"), "time,service,sent,ok,refused,reset,timeout,p50,p99");
     assert_eq!(header("events.csv"), "time,kind,object,what,cause");
 }
@@ -63,11 +67,11 @@ fn a_lost_node_is_one_row_with_the_times_counted_by_hand() {
     assert_eq!(pods.len(), 13);
     assert_eq!(
         pods[3],
-        "default,web-5d78c-2,uid-web-5d78c-2,default/web,worker-3,1.400000,1.420000,3.400000,4.400000,468.000000,0,Terminating"
+        "default,web-5d78c-2,uid-web-5d78c-2,default/web,worker-3,1.400000,1.420000,3.400000,4.400000,468.000000,0,Terminating,,,Deployment,,,"
     );
     assert_eq!(
         pods[11],
-        "default,web-5d78c-new1,uid-web-5d78c-new1,default/web,worker-6,468.020000,468.040000,470.020000,471.020000,,0,Running"
+        "default,web-5d78c-new1,uid-web-5d78c-new1,default/web,worker-6,468.020000,468.040000,470.020000,471.020000,,0,Running,,,Deployment,,,"
     );
     let placement = lines(dir.path(), "placement.csv");
     let of_lost: Vec<_> = placement.iter().filter(|line| line.contains("web-5d78c-2,")).collect();
@@ -85,11 +89,11 @@ fn a_lost_node_is_one_row_with_the_times_counted_by_hand() {
     assert_eq!(
         worker,
         [
-            "0.000000,worker-3,,0,0.000,0",
-            "1.000000,worker-3,True,0,0.000,0",
-            "2.000000,worker-3,True,1,0.500,1073741824",
-            "3.000000,worker-3,True,2,1.000,2147483648",
-            "168.000000,worker-3,Unknown,2,1.000,2147483648",
+            "0.000000,worker-3,,0,0.000,0,zone-c,4.000,17179869184,",
+            "1.000000,worker-3,True,0,0.000,0,zone-c,4.000,17179869184,",
+            "2.000000,worker-3,True,1,0.500,1073741824,zone-c,4.000,17179869184,",
+            "3.000000,worker-3,True,2,1.000,2147483648,zone-c,4.000,17179869184,",
+            "168.000000,worker-3,Unknown,2,1.000,2147483648,zone-c,4.000,17179869184,",
         ]
     );
 }
@@ -277,20 +281,26 @@ fn the_same_record_gives_the_same_bytes_and_leaves_nothing_half_written() {
             "disruptions.csv",
             "etcd.csv",
             "etcd.png",
+            "etcd.svg",
             "events.csv",
             "nodes.csv",
             "placement.csv",
             "placement.png",
+            "placement.svg",
             "pods.csv",
             "record.bin.zst",
             "recovery.csv",
             "recovery.png",
+            "recovery.svg",
+            "replicas.csv",
             "report.html",
             "scenario.json",
             "summary.json",
             "traffic.csv",
             "traffic.png",
+            "traffic.svg",
             "utilisation.png",
+            "utilisation.svg",
         ]
     );
     for name in names(first.path()) {
@@ -369,7 +379,7 @@ fn clients_of_one_service_are_one_row_a_second() {
 fn a_run_without_anything_still_has_all_its_files() {
     let dir = tempfile::tempdir().unwrap();
     write_all(&Record::default(), "{}\n", dir.path(), true).unwrap();
-    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 17);
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 22);
 }
 
 #[test]

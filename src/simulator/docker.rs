@@ -126,7 +126,7 @@ fn record(plan: &Plan, docker: &DockerPlan, hosts: HostsRecord) -> Record {
     });
     let expectations = plan.expectations.iter().map(|it| judge(it, plan, &results)).chain(implied).collect();
     results.compose = compose;
-    Record {
+    plan.judged(Record {
         scenario: ScenarioInfo {
             name: plan.name.clone(),
             description: plan.description.clone(),
@@ -145,7 +145,7 @@ fn record(plan: &Plan, docker: &DockerPlan, hosts: HostsRecord) -> Record {
         images,
         assumptions,
         ..Record::default()
-    }
+    })
 }
 
 /// A command or fault in words, with its host if that has a name.
@@ -215,7 +215,14 @@ fn judge(expectation: &Expectation, plan: &Plan, results: &HostResults) -> Verdi
     };
     let (description, formerly) = (expectation.description.clone(), expectation.formerly.clone());
     let Predicate::Docker(claim) = &expectation.predicate else {
-        return Verdict { description, held: false, reached: true, seen: "there is no cluster".into(), formerly };
+        // `Plan::judged` replaces this result, if the run has reached its end.
+        return Verdict {
+            description,
+            held: false,
+            reached: until <= end,
+            seen: "the run ended before".into(),
+            formerly,
+        };
     };
     let changes = results.changes();
     let between = changes.iter().copied().filter(|at| *at > relative(from) && *at <= relative(until.min(end)));

@@ -7,7 +7,7 @@ use crate::engine::record::{Counts, Record, Results, ScenarioInfo, Verdict};
 /// Places all pods of the trace.
 pub fn simulate(plan: &Plan, study: &Study) -> Record {
     let (results, digest) = study.run(plan.seed);
-    Record {
+    plan.judged(Record {
         scenario: ScenarioInfo {
             name: plan.name.clone(),
             description: plan.description.clone(),
@@ -22,7 +22,7 @@ pub fn simulate(plan: &Plan, study: &Study) -> Record {
         trace_digest: digest,
         study: Some(results),
         ..Record::default()
-    }
+    })
 }
 
 fn judge(expectation: &Expectation, results: &Results) -> Verdict {

@@ -11,6 +11,7 @@
 //!
 //! Each module varies a scenario, loads it, simulates the plans on several threads, and reduces
 //! each record to the figures that it needs. It returns data or text, which `cli` prints.
+//! [`differences`] words and draws the comparisons over seeds, which three verbs share.
 //!
 //! Invariants: results don't depend on the number of threads, and a simulated run can be repeated
 //! with `sim run` from its scenario, settings and seed.
@@ -19,6 +20,7 @@
 
 pub mod advise;
 pub mod causes;
+pub mod differences;
 mod layout;
 pub mod minimize;
 pub mod regress;

@@ -60,9 +60,9 @@ fn a_run_a_sweep_a_comparison_and_a_baseline_have_the_same_figures() {
     for figure in figures {
         assert_eq!(figure["median"], metrics[figure["figure"].as_str().unwrap()], "{figure}");
     }
-    sim(".", &["regress", file, "--baselines", &out("baselines"), "--bless"]);
+    sim(".", &["regress", file, "--baselines", &out("baselines"), "--bless", "--seeds=1..6"]);
     let baseline: Value = serde_json::from_slice(&fs::read(out("baselines/every-metric.json")).unwrap()).unwrap();
-    for (name, value) in metrics.iter().filter(|(name, _)| !name.ends_with(".failed_requests")) {
+    for (name, value) in metrics {
         assert_eq!(baseline["figures"][name].as_f64(), value.as_f64(), "{name}");
     }
 }

@@ -13,6 +13,8 @@ use crate::program::{sim, text};
 /// default is 50 s.
 const PLANTED: &str = "cluster.timings.controllerManager.nodeMonitorGracePeriod=40s";
 
+const FEW_SEEDS: &str = "--seeds=1..11";
+
 /// Runs `sim` and returns its exit status and standard output.
 fn seen(arguments: &[&str], folder: &Path) -> (Option<i32>, String) {
     let output = sim(folder, arguments);
@@ -86,7 +88,7 @@ fn differences_within_the_tolerances_pass_and_blessing_keeps_the_tolerances() {
     scenario["expectations"] = json!([]);
     fs::write(folder.path().join("mine.json"), scenario.to_string()).unwrap();
     let bless = |folder: &Path| {
-        assert_eq!(seen(&["regress", "mine.json", "--baselines", "base", "--bless"], folder).0, Some(0))
+        assert_eq!(seen(&["regress", "mine.json", "--baselines", "base", "--bless", FEW_SEEDS], folder).0, Some(0))
     };
     bless(folder.path());
     let planted = ["regress", "mine.json", "--baselines", "base", "--set", PLANTED];
@@ -100,7 +102,7 @@ fn differences_within_the_tolerances_pass_and_blessing_keeps_the_tolerances() {
     edit(folder.path(), |baseline| baseline["tolerance"]["fault1.detected_after"] = json!(9));
     let (status, told) = seen(&planted, folder.path());
     assert_eq!(status, Some(1));
-    assert!(told.contains("in 1 figure\n") && told.contains("tolerated"), "{told}");
+    assert!(told.contains("1 metric is better (") && told.contains("fault1.detected_after"), "{told}");
     let kept = |folder: &Path| -> Value {
         serde_json::from_slice(&fs::read(folder.join("base/node-failure.json")).unwrap()).unwrap()
     };
@@ -113,7 +115,7 @@ fn differences_within_the_tolerances_pass_and_blessing_keeps_the_tolerances() {
 #[test]
 fn a_new_baseline_ignores_the_digest_and_still_explains_differences() {
     let folder = tempfile::tempdir().unwrap();
-    assert_eq!(seen(&[&CHECK[..], &["--bless"]].concat(), folder.path()).0, Some(0));
+    assert_eq!(seen(&[&CHECK[..], &["--bless", FEW_SEEDS]].concat(), folder.path()).0, Some(0));
     let file = folder.path().join("base/node-failure.json");
     let baseline: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
     assert_eq!(baseline["digest"], json!("ignore"));
@@ -293,7 +295,7 @@ fn a_baseline_with_the_former_descriptions_of_a_shipped_scenario_holds() {
     }
     assert!(scenario.contains("40 to 57 s"));
     fs::write(folder.path().join("old.json"), scenario).unwrap();
-    assert_eq!(seen(&["regress", "old.json", "--bless"], folder.path()).0, Some(0));
+    assert_eq!(seen(&["regress", "old.json", "--bless", FEW_SEEDS], folder.path()).0, Some(0));
     let (status, told) = seen(&["regress", "node-failure"], folder.path());
     assert_eq!(status, Some(0), "{told}");
     for runs in [["old.json", "node-failure"], ["node-failure", "old.json"]] {
@@ -318,7 +320,7 @@ fn golden(name: &str, is: &str) {
 fn a_slower_recovery_from_a_step_is_found_without_the_digest() {
     let folder = tempfile::tempdir().unwrap();
     let regress = |more: &str| seen(&["regress", "drain", "--baselines=base", more], folder.path());
-    assert_eq!(regress("--bless").0, Some(0));
+    assert_eq!(seen(&["regress", "drain", "--baselines=base", "--bless", FEW_SEEDS], folder.path()).0, Some(0));
     assert_eq!(regress("--quiet").0, Some(0));
     let (status, told) = regress(r#"--set=behaviours={"web":{"readyAfter":{"constant":"15s"}}}"#);
     assert!(status == Some(1) && told.contains(".default/web.ready_again_after"), "{told}");

@@ -20,7 +20,7 @@ const SHORT: [&str; 5] = [
 /// An expectation that never holds.
 const FAILS: &str =
     r#"expectations=[{"description":"no node is lost","atEnd":true,"nodeReady":{"node":"worker-3","ready":true}}]"#;
-const FILES: [&str; 3] = ["summary.json", "sweep.csv", "sweep.png"];
+const FILES: [&str; 4] = ["summary.json", "sweep.csv", "sweep.png", "sweep.svg"];
 
 fn planned(vary: &[&str], more: &[&str]) -> Sweep {
     let owned = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
@@ -35,8 +35,10 @@ fn whole(plan: &Sweep, folder: &Path, jobs: usize) -> Vec<Vec<u8>> {
     let mut names: Vec<String> =
         fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     names.sort();
-    assert_eq!(names, [&[".sim-files"][..], &FILES].concat());
-    FILES.iter().map(|name| fs::read(folder.join(name)).unwrap()).collect()
+    let differences =
+        if plan.vary.is_empty() { &[][..] } else { &["differences.csv", "differences.png", "differences.svg"] };
+    assert_eq!(names, [&[".sim-files"][..], differences, &FILES].concat());
+    FILES.iter().chain(differences).map(|name| fs::read(folder.join(name)).unwrap()).collect()
 }
 
 #[test]

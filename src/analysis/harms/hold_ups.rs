@@ -8,6 +8,7 @@ use clustersim_objects::Key;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::Impact;
 
+use super::Measure;
 use super::measures::Measures;
 use super::pod_facts::PodFacts;
 use super::pods::is_only_starting;
@@ -128,9 +129,13 @@ impl Measures {
             if hold_up.is_some() || obstacle.is_some() || fault.is_some() {
                 let measure = self.count_of(HarmKind::StalledSeconds, key, until.since(from).as_secs_f64());
                 measure.shown_by(model, Some(change));
-                measure.hold_up = hold_up;
-                measure.obstacle = obstacle;
-                measure.second_origin = fault;
+                let explain = |part: &mut Measure| {
+                    part.hold_up = hold_up.clone();
+                    part.obstacle = obstacle;
+                    part.second_origin = fault;
+                };
+                explain(measure);
+                explain(measure.add_period(from, until, Some(change)));
                 counted = until;
             }
         }

@@ -81,15 +81,14 @@ impl Measures {
 
     fn wait_of(&mut self, facts: &PodFacts, pod: &Pod) {
         let model = facts.model;
-        let waits = |state| matches!(state, PodState::Pending | PodState::Starting | PodState::NotReady);
-        let waited: f64 = pod.times_in(model.end, waits).map(|it| it.1.since(it.0).as_secs_f64()).sum();
+        let waited: f64 = pod.times_in(model.end, PodState::waits).map(|it| it.1.since(it.0).as_secs_f64()).sum();
         let still_waits = pod.alive_at(model.end) && !pod.is_ready;
         let is_long = waited > SLOW.as_secs_f64()
             || (still_waits && !facts.obstacles(pod.key).is_empty())
             || (still_waits && pod.ready.is_none() && waited > 30.0);
         let waiting = self.count(WaitingPodSeconds, "", waited);
         if is_long {
-            let longest = pod.times_in(model.end, waits).max_by_key(|(from, until)| until.since(*from));
+            let longest = pod.times_in(model.end, PodState::waits).max_by_key(|(from, until)| until.since(*from));
             waiting.cases.push((longest.map_or(pod.created, |(from, _)| from), pod.key.clone()));
             waiting.shown_by(model, facts.obstacles(pod.key).first().or(pod.exits.first()).copied());
             waiting.lasts |= still_waits;
@@ -124,5 +123,5 @@ impl Measures {
 
 /// A pod that is deleted may still exit with 0, and get the phase Succeeded.
 fn has_ended_by_itself(pod: &Pod) -> bool {
-    pod.states.iter().any(|(_, state)| *state == PodState::Finished)
+    pod.finished().is_some()
 }

@@ -59,6 +59,10 @@ impl Gauge {
         self.levels.last().map(|(_, level)| *level).unwrap_or_default()
     }
 
+    pub fn level_at(&self, at: Time) -> Option<Level> {
+        self.levels[..self.levels.partition_point(|(from, _)| *from <= at)].last().map(|(_, level)| *level)
+    }
+
     /// The gauge of a run that ends earlier. `None` if the object does not exist by then.
     pub fn until(&self, end: Time) -> Option<Gauge> {
         let levels: Vec<_> = self.levels.iter().copied().take_while(|(at, _)| *at <= end).collect();

@@ -6,14 +6,14 @@ mod gauge;
 mod selections;
 mod stops;
 
-use clustersim_base::{Map, SortedMap, Time};
+use clustersim_base::{Map, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_simulator::engine::record::statuses::{PodCounts, Version};
 pub use gauge::{Dip, Floor, Gauge, Level};
 use selections::Selections;
 use stops::{Stop, Stops};
 
-use crate::model::{Model, PodState};
+use crate::model::{Model, Pod, PodState, Replicas};
 
 pub(crate) struct Levels {
     pub all: SortedMap<Key, TracedGauge>,
@@ -70,6 +70,54 @@ fn version_at<'v, T>(versions: &[&'v Version<T>], at: Time) -> Option<&'v Versio
 impl Model<'_> {
     pub(crate) fn levels(&self) -> &Levels {
         self.levels.get_or_init(|| Levels::new(self))
+    }
+
+    /// The ready pods of a workload that really run. `None` for a Job or a CronJob.
+    pub fn serving(&self, workload: &Key) -> Option<&Gauge> {
+        self.levels().all.get(workload).map(|traced| &traced.gauge)
+    }
+
+    /// Each change of a workload's counts, with the number of pods that really serve.
+    pub fn replicas_over_time(&self, workload: usize) -> Vec<(Replicas, Option<u64>)> {
+        let steps = &self.workloads[workload].steps;
+        let gauge = self.serving(self.workloads[workload].key);
+        let of_gauge = gauge.iter().flat_map(|gauge| &gauge.levels).map(|(at, _)| *at);
+        let mut changes = Vec::new();
+        let mut last = None;
+        for at in SortedSet::from_iter(steps.iter().map(|step| step.at).chain(of_gauge)) {
+            let Some(step) = steps[..steps.partition_point(|step| step.at <= at)].last() else { continue };
+            let serving = gauge.and_then(|gauge| gauge.level_at(at)).map(|level| level.ready);
+            let counts = (step.wanted, step.ready, step.available, serving);
+            if last.replace(counts) != Some(counts) {
+                changes.push((Replicas { at, ..*step }, serving));
+            }
+        }
+        changes
+    }
+
+    /// The times in which a pod counts as ready although its node is stopped.
+    pub fn unnoticed_stops(&self, pod: &Pod) -> Vec<(Time, Time)> {
+        self.levels().stops.unnoticed(pod).iter().map(|stop| (stop.from, stop.until.min(self.end))).collect()
+    }
+
+    /// The separate times in which a node is stopped, or is not Ready.
+    pub fn failures_of(&self, node: usize) -> Vec<(Time, Time)> {
+        let own = &self.nodes[node];
+        let first_ready = own.ready.iter().find(|(_, status)| *status == "True").map(|(at, _)| *at);
+        let mut times = own.not_ready(self.end);
+        times.retain(|(from, _)| Some(*from) >= first_ready);
+        let end = self.end.min(own.lifetime.end);
+        times.extend(self.levels().stops.of_number(node).iter().map(|stop| (stop.from, stop.until.min(end))));
+        times.retain(|(from, until)| from < until);
+        times.order();
+        let mut joined: Vec<(Time, Time)> = Vec::new();
+        for (from, until) in times {
+            match joined.last_mut() {
+                Some((_, last)) if from <= *last => *last = until.max(*last),
+                _ => joined.push((from, until)),
+            }
+        }
+        joined
     }
 }
 

@@ -64,6 +64,10 @@ impl Stops {
         self.0.iter().all(Vec::is_empty)
     }
 
+    pub fn of_number(&self, node: usize) -> &[Stop] {
+        &self.0[node]
+    }
+
     fn of_node(&self, pod: &Pod) -> &[Stop] {
         pod.bound.map_or(&[], |(_, node)| &self.0[node])
     }

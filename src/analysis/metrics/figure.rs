@@ -58,6 +58,22 @@ pub struct Figure {
     pub metric: Metric,
 }
 
+/// The result of one run for a figure.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Observation {
+    Value(Millionths),
+    /// The figure was due, and did not happen: a rollout got stuck, for example.
+    Never,
+    /// The run has no such figure: a fault has spared the workload, for example.
+    Absent,
+}
+
+impl Observation {
+    pub fn value(self) -> Option<Millionths> {
+        if let Observation::Value(value) = self { Some(value) } else { None }
+    }
+}
+
 impl Figure {
     /// `fault1.default/web.ready_again_after`, `all.default/web.latency_p99`, `counts.pods`.
     pub fn name(&self) -> String {
@@ -112,6 +128,21 @@ impl Figure {
                 found.copied().unwrap_or(is_zero.then_some(0))
             }
         }
+    }
+
+    /// Like [`Figure::value_in`], with the meaning of a missing value. A brief fault needs no
+    /// detection and no eviction, so only the recovery from it is due.
+    pub fn observed_in(&self, run: &Readings) -> Observation {
+        if let Some(value) = self.value_in(run) {
+            return Observation::Value(value);
+        }
+        let is_due = if self.metric == Metric::ReadyAgain {
+            run.recovery.iter().any(|row| self.is_of(row) && row.workload == self.subject && row.unavailable > 0)
+        } else {
+            let subject = self.subject.as_deref().unwrap_or_default();
+            run.values.get(self.metric.name()).is_some_and(|values| values.contains_key(subject))
+        };
+        if is_due { Observation::Never } else { self.metric.if_absent() }
     }
 
     /// Whether the run lacks a value that was due: not if the fault has spared the workload.

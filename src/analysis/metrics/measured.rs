@@ -9,7 +9,8 @@ use clustersim_simulator::engine::record::{Column, NodeInfo, Sample};
 
 use super::{Millionths, ONE};
 use crate::Analysis;
-use crate::model::{Bucket, Model, Pod, PodState, path_name};
+use crate::containers::{self, Condition};
+use crate::model::{Bucket, Model, Pod, path_name};
 
 type Values = Vec<(Option<String>, Option<Millionths>)>;
 
@@ -99,13 +100,18 @@ pub fn drain_durations(run: &Analysis, all: &mut Values) {
     add_numbered(all, durations);
 }
 
-pub fn latency<const PERCENT: u64>(run: &Analysis, all: &mut Values) {
+/// The times of all responses of each Service.
+pub fn response_times<'r>(run: &Analysis<'r>) -> SortedMap<&'r Key, Histogram> {
     let record = run.model.record;
     let mut by_service: SortedMap<&Key, Histogram> = SortedMap::new();
     for (service, times) in record.scenario.traffic.iter().zip(&record.ending.response_times) {
         by_service.entry(service).or_default().join(times);
     }
-    for (service, times) in by_service {
+    by_service
+}
+
+pub fn latency<const PERCENT: u64>(run: &Analysis, all: &mut Values) {
+    for (service, times) in response_times(run) {
         let place = (times.count() * PERCENT).div_ceil(100).saturating_sub(1);
         // A millionth of a millisecond is a nanosecond.
         all.push((Some(path_name(service)), times.nth(place).map(Duration::nanos)));
@@ -124,10 +130,11 @@ pub struct BatchPods {
 }
 
 impl BatchPods {
-    /// `None` if the run had no such pods. Those that it began with don't count.
+    /// `None` if the run had no such pods. Those that had a node at its start don't count.
     pub fn of(model: &Model) -> Option<BatchPods> {
         let is_batch = |pod: &&Pod| {
-            pod.created > model.start && pod.workload.is_none_or(|it| model.workloads[it].key.kind().is_finite())
+            pod.bound.is_none_or(|(at, _)| at > model.start)
+                && pod.workload.is_none_or(|it| model.workloads[it].key.kind().is_finite())
         };
         let first_arrival = model.pods.iter().find(is_batch)?.created;
         let mut found =
@@ -138,8 +145,7 @@ impl BatchPods {
             found.waits.push(until.since(pod.created));
             found.bound += usize::from(pod.bound.is_some());
             found.ended += usize::from(pod.phase.is_terminal());
-            let finished = pod.states.iter().find(|(_, state)| *state == PodState::Finished).map(|(at, _)| *at);
-            found.last_end = found.last_end.zip(finished.or(deleted)).map(|(last, own)| last.max(own));
+            found.last_end = found.last_end.zip(pod.finished().or(deleted)).map(|(last, own)| last.max(own));
         }
         found.waits.order();
         Some(found)
@@ -186,6 +192,8 @@ fn utilisation(run: &Analysis, all: &mut Values, allocatable: fn(&NodeInfo) -> i
     let is_batch_only = model.workloads.iter().all(|workload| workload.key.kind().is_finite());
     let batch = if is_batch_only { BatchPods::of(model) } else { None };
     let (from, until) = batch.and_then(|it| Some((it.first_arrival, it.last_end?))).unwrap_or((model.start, model.end));
+    // Nothing is known about the time before the first sample.
+    let from = model.record.samples.first().map_or(from, |first| first.at.max(from));
     let mut offered = 0.0;
     for (info, node) in model.record.scenario.nodes.iter().zip(&model.nodes) {
         let lifetime = node.lifetime.end.min(until).since(node.lifetime.start.max(from));
@@ -204,6 +212,54 @@ fn utilisation(run: &Analysis, all: &mut Values, allocatable: fn(&NodeInfo) -> i
     if offered > 0.0 && last.is_some() {
         all.push((None, Some((used / offered * 1e8).round() as Millionths)));
     }
+}
+
+pub fn pod_start(run: &Analysis, all: &mut Values) {
+    let model = &run.model;
+    let mut starts = Vec::new();
+    for pod in model.pods.iter().filter(|pod| pod.created > model.start) {
+        if pod.workload.is_some_and(|workload| !model.workloads[workload].key.kind().is_finite()) {
+            starts.extend(pod.ready.map(|ready| seconds(ready.since(pod.created))));
+        }
+    }
+    if !starts.is_empty() {
+        all.push((None, Some(starts.iter().sum::<Millionths>() / starts.len() as u64)));
+    }
+}
+
+pub fn ready_workloads(run: &Analysis, all: &mut Values) {
+    let gauges = Vec::from_iter(run.model.workloads.iter().filter_map(|workload| run.model.serving(workload.key)));
+    if gauges.iter().any(|gauge| gauge.last().peak > 0 || gauge.last().wanted > 0) {
+        all.push((None, Some(gauges.iter().filter(|gauge| gauge.last().ready > 0).count() as u64 * ONE)));
+    }
+}
+
+pub fn containers_up(run: &Analysis, all: &mut Values) {
+    let Some(hosts) = run.docker() else { return };
+    let mut last = None;
+    for lane in containers::lanes(&hosts.record.facts) {
+        last = last.max(lane.changes.iter().find(|(_, it)| *it == Some(Condition::Serving)).map(|(at, _)| *at));
+    }
+    // The clock of a host begins at zero.
+    all.extend(last.map(|at| (None, Some(seconds(at.since(Time::ZERO))))));
+}
+
+pub fn failed_steps(run: &Analysis, all: &mut Values) {
+    let record = run.model.record;
+    let steps = record.failed_steps.len() + record.unfinished.len();
+    if steps > 0 {
+        all.push((None, Some(steps as u64 * ONE)));
+    }
+}
+
+pub fn etcd_operations(run: &Analysis, all: &mut Values, count: fn(&Bucket) -> u32) {
+    if run.has_clients() {
+        all.push((None, Some(run.clients.sum(count) * ONE)));
+    }
+}
+
+pub fn write_gap(run: &Analysis, all: &mut Values) {
+    all.extend(run.clients.longest_write_gap.map(|(_, gap)| (None, Some(seconds(gap)))));
 }
 
 pub fn requests(run: &Analysis, all: &mut Values, count: fn(&Bucket) -> u32) {

@@ -6,14 +6,20 @@
 //! run.
 
 mod figure;
+mod lookup;
 mod measured;
 mod readings;
 mod table;
+mod tolerance;
 
-pub use figure::{Figure, Source, figures};
-pub use measured::{BatchPods, Rollout, rollouts, shown_loads};
+pub use figure::{Figure, Observation, Source, figures};
+pub use lookup::{is_named, possible_figures, unmeasured_figures};
+pub use measured::{BatchPods, Rollout, response_times, rollouts, shown_loads};
 pub use readings::{Failed, FleetFigures, Readings, RecoveryRow, ServiceRequests};
 pub use table::{HarmKind, Metric};
+pub use tolerance::Tolerance;
+
+use clustersim_base::text::fits;
 
 use crate::Analysis;
 use crate::harms::Damage;
@@ -145,6 +151,14 @@ impl Metric {
         Metric::listed().find(|metric| metric.name() == name)
     }
 
+    /// The metric of the figure with this name.
+    pub fn of_figure(name: &str) -> Option<Metric> {
+        let mut totals = Metric::listed().filter(|metric| metric.is_total());
+        totals
+            .find(|total| fits(&total.name().replace("{}", "*"), name))
+            .or_else(|| Metric::named(name.rsplit('.').next()?))
+    }
+
     /// The metrics that can be figures, in the order of reports.
     pub fn listed() -> impl Iterator<Item = Metric> {
         let all = Metric::OWN.iter().copied().chain(HarmKind::ALL.iter().copied().map(Metric::Harm));
@@ -159,7 +173,13 @@ impl Metric {
     /// Whether a run that lacks a figure of this metric has the value 0.
     pub fn is_zero_if_absent(self) -> bool {
         let is_harm = matches!(self, Metric::Harm(kind) if kind != HarmKind::JobSeconds);
-        is_harm || self == Metric::FailedRequests
+        is_harm || self == Metric::FailedRequests || self == Metric::FailedSteps
+    }
+
+    /// The observation of a run that lacks a figure of this metric.
+    pub fn if_absent(self) -> Observation {
+        let is_zero = self.is_zero_if_absent() || matches!(self.row().rule, Rule::Loss(_));
+        if is_zero { Observation::Value(0) } else { Observation::Absent }
     }
 
     /// Whether it is about the machines of a cloud.

@@ -145,7 +145,7 @@ fn values(analysis: &Analysis) -> SortedMap<String, SortedMap<String, Option<Mil
 }
 
 /// What the names of figures call a fault or step.
-fn source(analysis: &Analysis, origin: Origin) -> Source {
+pub(super) fn source(analysis: &Analysis, origin: Origin) -> Source {
     let faults = analysis.model.faults();
     match origin {
         Origin::Fault(fault) => match &faults[fault].drawn {

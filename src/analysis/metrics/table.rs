@@ -143,6 +143,30 @@ table! {
         GpuUtilisation: "gpu_utilisation", "GPU utilisation", PerCent, More,
             "Requested share of the allocatable GPUs",
             Detail(measured::gpu_utilisation);
+        PodStart: "pod_start_seconds", "pod start", Seconds, Less,
+            "Mean time from the creation of a workload's pod until it was ready, without Jobs",
+            Detail(measured::pod_start);
+        ReadyWorkloads: "ready_workloads", "ready workloads", Count("workloads"), More,
+            "Workloads with a pod that was serving at the end, without Jobs",
+            Detail(measured::ready_workloads);
+        ContainersUp: "containers_up_seconds", "containers up", Seconds, Less,
+            "Time until the last Docker container first served, of those that ever did",
+            Detail(measured::containers_up);
+        FailedSteps: "failed_steps", "failed steps", Count("steps"), Less,
+            "Steps that failed, or had not ended",
+            Detail(measured::failed_steps);
+        EtcdOperations: "etcd_operations", "etcd operations", Count("operations"), More,
+            "Operations of etcd clients that succeeded",
+            Detail(|run, all| measured::etcd_operations(run, all, |it| it.ok));
+        FailedEtcdOperations: "failed_etcd_operations", "failed etcd operations", Count("operations"), Less,
+            "Operations of etcd clients that failed, or have an unknown outcome",
+            Detail(|run, all| measured::etcd_operations(run, all, |it| it.failed()));
+        EtcdLatency: "etcd_latency_p50", "median etcd latency", Milliseconds, Less,
+            "Median time of the operations of etcd clients",
+            Detail(|run, all| all.extend(run.clients.p50.map(|time| (None, Some(time.nanos())))));
+        WriteGap: "write_gap_seconds", "longest write gap", Seconds, Less,
+            "Longest time in which etcd acknowledged no write of its clients",
+            Detail(measured::write_gap);
 
         Answered: "traffic.{}.ok", "{} requests answered", Count("requests"), More,
             "Requests that got a response in time",

@@ -104,7 +104,7 @@ impl Whatif {
                 page.title.clone_from(&name);
                 written = written.and(folder::write_bytes(&folder, &page_file(number), page.html().as_bytes()));
                 if number == 0 {
-                    written = written.and(folder::write(&folder, PICTURE, |path| picture::draw(&answer).save(path)));
+                    written = written.and(folder::pictures::write(&folder, PICTURE, || picture::draw(&answer)));
                 }
             }
             written.map_err(unwritten)?;
@@ -131,5 +131,5 @@ fn write_results(dir: &Path, check_up: &CheckUp, json: &str) -> Result<(), Repor
 }
 
 fn pages_and_picture() -> impl Iterator<Item = String> {
-    (0..MOST_PAGES).map(page_file).chain([PICTURE.to_owned()])
+    (0..MOST_PAGES).map(page_file).chain(folder::pictures::files(PICTURE))
 }

@@ -1,27 +1,23 @@
 //! The files that `sim whatif` writes for a change.
 
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use clustersim_canvas::Canvas;
 use clustersim_manifest::inputs;
-use clustersim_report::folder;
+use clustersim_report::folder::{self, pictures};
 use clustersim_report::page::{self, Page};
 use clustersim_whatif::NoAnswer;
 use clustersim_whatif::answer::Answer;
 use clustersim_whatif::output::picture;
 
 use super::{GRAPH_FILE, JSON_FILE, PICTURE, Whatif, no_answer};
-use crate::files::refuse_input;
+use crate::files::append_markdown;
 use crate::{Outcome, lacking, print_out, unwritten};
 
 impl Whatif {
     /// Appends to the file of `--markdown`.
     pub(super) fn append_report(&self, report: &dyn Fn() -> String) -> Result<(), Outcome> {
-        let Some(path) = &self.markdown else { return Ok(()) };
-        refuse_input("--markdown", Some(path))?;
-        let file = std::fs::OpenOptions::new().append(true).create(true).open(path);
-        file.and_then(|mut file| file.write_all(report().as_bytes()))
-            .map_err(|error| lacking(format_args!("{}: cannot be written: {error}", path.display())))
+        append_markdown(self.markdown.as_deref(), report)
     }
 
     fn folder(&self, cluster: &str) -> PathBuf {
@@ -39,7 +35,8 @@ impl Whatif {
             files.push(GRAPH_FILE.to_owned());
         }
         if !self.no_plots {
-            files.extend([PICTURE, page::FILE].map(str::to_owned));
+            files.extend(pictures::files(PICTURE));
+            files.push(page::FILE.to_owned());
         }
         folder::check(&dir, &files).map_err(lacking)
     }
@@ -52,9 +49,7 @@ impl Whatif {
         title: &str,
         page: &dyn Fn() -> Result<Page, NoAnswer>,
     ) -> Result<(), Outcome> {
-        self.write_files((&answer.cluster, answer.graph.file()), json, title, page, &|path| {
-            picture::draw(answer).save(path)
-        })
+        self.write_files((&answer.cluster, answer.graph.file()), json, title, page, &|| picture::draw(answer))
     }
 
     pub(super) fn write_files(
@@ -63,16 +58,14 @@ impl Whatif {
         json: &str,
         title: &str,
         page: &dyn Fn() -> Result<Page, NoAnswer>,
-        draw: &dyn Fn(&Path) -> io::Result<()>,
+        draw: &dyn Fn() -> Canvas,
     ) -> Result<(), Outcome> {
         if self.no_output {
             return Ok(());
         }
         let dir = self.folder(cluster);
         folder::write_bytes(&dir, JSON_FILE, json.as_bytes()).map_err(unwritten)?;
-        for earlier in [PICTURE, page::FILE] {
-            folder::remove(&dir, earlier).map_err(unwritten)?;
-        }
+        pictures::remove(&dir, PICTURE).and(folder::remove(&dir, page::FILE)).map_err(unwritten)?;
         if let Some(graph) = graph
             && !keeps_graph(&dir)
         {
@@ -81,7 +74,7 @@ impl Whatif {
         if self.no_plots {
             return Ok(());
         }
-        let drawn = folder::write(&dir, PICTURE, draw);
+        let drawn = pictures::write(&dir, PICTURE, draw);
         let mut page = page().map_err(no_answer)?;
         page.title = clustersim_scenario::name_from(self.cluster.as_deref().unwrap_or_default(), &page.title);
         drawn.and(folder::write_bytes(&dir, page::FILE, page.html().as_bytes())).map_err(unwritten)?;

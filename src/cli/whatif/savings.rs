@@ -57,9 +57,7 @@ impl Whatif {
         let json = serde_json::to_string_pretty(&savings).expect("the savings are plain data") + "\n";
         print_out(&if self.json { json.clone() } else { savings.text(self.verbose) });
         self.append_report(&|| savings.markdown(&command(words)))?;
-        self.write_files((&savings.cluster, None), &json, "Nodes and cost", &|| savings.page(), &|path| {
-            savings.picture().save(path)
-        })?;
+        self.write_files((&savings.cluster, None), &json, "Nodes and cost", &|| savings.page(), &|| savings.picture())?;
         Ok(if savings.doubts.is_empty() { Verdict::NoHarmFound } else { Verdict::Unsure })
     }
 }

@@ -31,7 +31,7 @@ pub fn headline(report: &Report, answer: &Answer) -> String {
 }
 
 /// The unfinished change that decides the verdict, if another harm is graver.
-fn later_blockage(answer: &Answer) -> Option<&Harm> {
+pub fn later_blockage(answer: &Answer) -> Option<&Harm> {
     let position = answer.harms.iter().position(Harm::is_blockage)?;
     (position > 0 && answer.verdict == Verdict::Blocked).then(|| &answer.harms[position])
 }

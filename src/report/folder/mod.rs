@@ -9,6 +9,7 @@
 
 mod ledger;
 mod owned;
+pub mod pictures;
 mod signatures;
 
 use std::fs::{self, File, OpenOptions, TryLockError};

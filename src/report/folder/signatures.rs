@@ -18,12 +18,13 @@ pub const PROCESSES: &str = "processes";
 const JOURNAL: &str = "journal.jsonl";
 
 /// The columns that the header of each table has had in all versions.
-const TABLES: [(&str, &str); 24] = [
+const TABLES: [(&str, &str); 27] = [
     ("allocation", "workload,sc_policy,tune,seed,total_gpus,0,1,"),
     ("autoscaling", "time,autoscaler,metric,current,target,replicas,wanted,limited_by"),
     ("calls", "time,since,caller,callee,sent,ok,retries,mean,failure"),
     ("compare", "figure,unit,a,b,difference"),
     ("cost", "time,nodes,starting,hourly_cost,cost,node_hours,pods_moved,"),
+    ("differences", "figure,unit,a,b,difference,low,high"),
     ("disruptions", "fault,target,at,workload,detected,evicted,evicted_last,"),
     ("docker-containers", "container,starts,exit_codes,state,restart_count"),
     ("docker-events", "time,container,type,event,attributes"),
@@ -33,12 +34,14 @@ const TABLES: [(&str, &str); 24] = [
     ("history", "called,returned,client,operation,outcome,revision,member"),
     ("images", "time,action,image,node,pod,registry,result,seconds,"),
     ("jobs", "namespace,name,cronjob,scheduled,start,end,result,reason,attempts"),
+    ("latencies", "service,latency,requests"),
     ("machines", "node,group,instance_type,zone,capacity_type,price,ordered,joined,"),
     ("nodes", "time,node,ready,pods,cpu_requested,memory_requested"),
     ("placement", "time,namespace,pod,node,event"),
     ("placements", "number,pod,node,gpus"),
     ("pods", "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end"),
     ("recovery", "fault,target,at,workload,detected,evicted,evicted_last,"),
+    ("replicas", "time,workload,kind,desired,ready,available,serving"),
     ("sweep", "seed,digest,held,expectations_failed,violations"),
     ("traffic", "time,service,sent,ok,refused,reset,timeout,p50,p99"),
     ("unplaced", "cpu_milli,num_gpu,gpu_milli,num_pod"),
@@ -54,8 +57,8 @@ const JSON_RESULTS: [(&str, &[&str]); 5] = [
     ("validation.json", &["scenario", "milestones"]),
 ];
 
-const PICTURES: &str = "allocation clients compare cost docker-containers etcd figure images placement recovery sweep \
-                        traffic utilisation validation whatif";
+const PICTURES: &str = "allocation clients compare cost differences docker-containers etcd figure images placement \
+                        recovery sweep traffic utilisation validation whatif";
 /// Our pictures have no metadata, and their pixels begin with the fixed code table of fdeflate.
 const PIXELS: &[u8] = b"IDAT\x78\x01\xed\xc0\x03\xa0\x24\x59";
 const PIXELS_OFFSET: usize = 37;
@@ -132,6 +135,9 @@ fn is_report(dir: &Path, name: &str) -> bool {
         (stem, "parquet") => is_report(dir, &format!("{stem}.csv")) && is_our_parquet(&path),
         (stem, "png") if PICTURES.split(' ').any(|picture| picture == stem) => {
             first_bytes(&path).get(PIXELS_OFFSET..).is_some_and(|rest| rest.starts_with(PIXELS))
+        }
+        (stem, "svg") => {
+            is_report(dir, &format!("{stem}.png")) && head(&path).starts_with(clustersim_canvas::SVG_SIGNATURE)
         }
         (stem, "html") if stem == "report" || stem.starts_with("case-") => {
             head(&path).contains("<title>clustersim</title>")

@@ -94,7 +94,7 @@ fn workloads(items: &Items, harmed: &SortedSet<&Key>) -> Vec<Lane> {
         };
         let mut curves = vec![
             curve("available", Tone::Good, Stroke::Area, |step| step.available),
-            curve("wanted", Tone::Plain, Stroke::Target, |step| step.wanted),
+            curve("desired", Tone::Plain, Stroke::Target, |step| step.wanted),
             Curve::new(
                 "Ready but not running",
                 Tone::Fault,

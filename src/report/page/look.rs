@@ -93,6 +93,7 @@ looks! {
     Dead           "not running"       Fault  Cross;
     Fault          "fault"             Fault  Bolt;
     Step           "under way"         Busy   Play;
+    Harm           "harm"              Bad    Triangle;
 }
 
 impl Serialize for Look {

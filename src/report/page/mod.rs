@@ -20,6 +20,7 @@ mod describe;
 mod details;
 mod docker;
 mod facts;
+mod harms;
 mod html;
 mod items;
 mod lanes;
@@ -81,6 +82,10 @@ impl Page {
             docker::add(report, results, &mut page);
         }
         answer::add(report, interest, answer, opening, &mut page);
+        // A what-if begins later, and has a headline and lanes of its own.
+        if interest.since <= model.start {
+            harms::add(report, answer, &mut page);
+        }
         page.table = model.record.advice.as_ref().and_then(advice::table);
         page.fold_quiet_time();
         page

@@ -1,11 +1,13 @@
 //! `images.png`: one lane per node with its pulls, divided into phases, and one per built image.
+//! Pulls are brief beside a run, so the slowest ones are drawn again, each from its own beginning.
 
 use clustersim_base::text::shorten;
-use clustersim_base::words::count;
+use clustersim_base::words::{count, tenths};
 use clustersim_base::{SortedMap, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
+use clustersim_simulator::engine::record::ImageTransfer;
 
-use super::axis::Panel;
+use super::axis::{Panel, round_up};
 use super::{header, marks};
 use crate::Report;
 use crate::transfers::PHASES;
@@ -15,6 +17,10 @@ const COLOURS: [Colour; 4] = [palette::TERMINATING, palette::ORANGE, palette::BL
 const LABELS: f64 = 190.0;
 /// The number of lanes in the picture. `images.csv` has all.
 const MOST_LANES: usize = 60;
+
+/// The number of pulls that are drawn to their own scale, and the height of each.
+const SLOWEST: usize = 12;
+const PULL: f64 = 24.0;
 
 /// A beginning, an end and a colour.
 type Bar = (Time, Time, Colour);
@@ -36,7 +42,11 @@ pub fn draw(report: &Report) -> Canvas {
     let labels = marks::labels(report, &panel, &mut Canvas::new(WIDTH, 100.0));
     panel.top += labels.height() + 8.0;
     panel.bottom = panel.top + height * lanes.len().max(1) as f64;
-    let mut canvas = Canvas::new(WIDTH, panel.bottom + 74.0);
+    let pulls = pulls(report);
+    let slowest = &pulls[..pulls.len().min(SLOWEST)];
+    let top_of_slowest = panel.bottom + 100.0;
+    let foot = if pulls.is_empty() { panel.bottom } else { top_of_slowest + PULL * slowest.len() as f64 };
+    let mut canvas = Canvas::new(WIDTH, foot + 74.0);
     let mut legend: Vec<_> = COLOURS.into_iter().zip(PHASES).chain([(palette::VERMILLION, "failed")]).collect();
     if !model.record.images.builds.is_empty() {
         legend.extend([(palette::PURPLE, "building"), (palette::SKY, "pushing")]);
@@ -63,7 +73,56 @@ pub fn draw(report: &Report) -> Canvas {
         }
     }
     panel.time_labels(&mut canvas);
+    if !pulls.is_empty() {
+        let below = Panel { top: top_of_slowest, bottom: foot, right: panel.right - 380.0, ..panel };
+        let which = if slowest.len() < pulls.len() { format!("The {SLOWEST} slowest of ") } else { String::new() };
+        below.caption(&mut canvas, &format!("{which}{}, in seconds since each began", count(pulls.len(), "pull")));
+        draw_pulls(report, &mut canvas, &below, slowest);
+    }
     canvas
+}
+
+/// The pulls in the window with the times between their phases, the slowest first.
+fn pulls<'r>(report: &Report<'r>) -> Vec<(&'r ImageTransfer, [Time; 5])> {
+    let transfers = report.model.record.images.transfers.iter().filter(|transfer| transfer.node.is_some());
+    let mut pulls = Vec::from_iter(transfers.map(|transfer| (transfer, transfer.phases(report.model.end))));
+    pulls.retain(|(_, times)| report.window.overlaps(times[0], times[4]));
+    pulls.sort_by_cached_key(|(_, times)| std::cmp::Reverse(times[4].since(times[0])));
+    pulls
+}
+
+fn draw_pulls(report: &Report, canvas: &mut Canvas, panel: &Panel, pulls: &[(&ImageTransfer, [Time; 5])]) {
+    let (_, slowest) = pulls[0];
+    let step = round_up(slowest[4].since(slowest[0]).as_secs_f64().max(0.01) / 5.0);
+    let x = |seconds: f64| panel.left + (panel.right - panel.left) * seconds / (5.0 * step);
+    panel.ground(canvas);
+    for tick in (0..=5).map(|number| f64::from(number) * step) {
+        canvas.rect(x(tick) - 0.5, panel.top, x(tick) + 0.5, panel.bottom, palette::GRID);
+        canvas
+            .text(x(tick), panel.bottom + 17.0, &format!("{} s", tick as f32))
+            .size(13.0)
+            .colour(palette::SUBTLE)
+            .centre()
+            .draw();
+    }
+    for (number, (pull, times)) in pulls.iter().enumerate() {
+        let middle = panel.top + PULL * (number as f64 + 0.5);
+        let edges = times.map(|at| x(at.since(times[0]).as_secs_f64()));
+        for (span, colour) in edges.windows(2).zip(COLOURS) {
+            canvas.rect(span[0], middle - 8.0, span[1], middle + 8.0, colour);
+        }
+        if pull.error.is_some() {
+            canvas.rect(edges[4], middle - 8.0, edges[4] + 4.0, middle + 8.0, palette::VERMILLION);
+        }
+        canvas
+            .text(panel.left - 10.0, middle, &shorten(pull.node.as_deref().unwrap_or_default(), 30))
+            .size(12.0)
+            .right()
+            .draw();
+        let [took, began] = [times[4].since(times[0]), times[0].since(report.model.start)].map(tenths);
+        let words = format!("{took} s for {}, from {began} s", shorten(&pull.image, 36));
+        canvas.text(panel.right + 12.0, middle, &words).size(13.0).draw();
+    }
 }
 
 /// The lanes of built images, then those of the nodes that pulled, zone by zone.

@@ -11,6 +11,7 @@ mod etcd;
 mod images;
 pub mod marks;
 mod placement;
+mod placement_map;
 mod recovery;
 pub mod study;
 mod traffic;
@@ -20,11 +21,13 @@ use std::io;
 use std::path::Path;
 
 use axis::Panel;
+use clustersim_base::Time;
 use clustersim_base::text::shorten;
 use clustersim_base::words::count;
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
-use super::{Exporter, Report};
+use super::folder::pictures;
+use super::{Exporter, Report, ReportError};
 
 /// A picture: its file name and the function that draws it.
 struct Picture {
@@ -66,6 +69,14 @@ impl Exporter for Picture {
     fn export(&self, report: &Report, path: &Path) -> io::Result<()> {
         (self.draw)(report).save(path)
     }
+
+    fn files(&self) -> Vec<String> {
+        pictures::files(self.file).into()
+    }
+
+    fn write(&self, report: &Report, dir: &Path) -> Result<(), ReportError> {
+        pictures::write(dir, self.file, || (self.draw)(report))
+    }
 }
 
 /// Draws the title, a line about the run, and the legend.
@@ -95,10 +106,13 @@ fn header(canvas: &mut Canvas, report: &Report, title: &str, legend: &[(Swatch, 
 
 /// Draws the legend below the title and subtitle.
 pub fn legend(canvas: &mut Canvas, entries: &[(Swatch, String)]) {
+    let needed: f64 = entries.iter().map(|(_, label)| canvas.text(0.0, 0.0, label).width() + 24.0).sum();
+    // A long legend gets smaller type.
+    let scale = ((WIDTH - 2.0 * MARGIN - 28.0 * entries.len() as f64) / needed).clamp(0.5, 1.0);
     let mut x = MARGIN;
     for (swatch, label) in entries {
         canvas.swatch(x, 90.0, swatch);
-        x += 28.0 + canvas.text(x + 28.0, 90.0, label).size(14.0).colour(palette::SUBTLE).draw() + 24.0;
+        x += 28.0 + canvas.text(x + 28.0, 90.0, label).size(14.0 * scale).colour(palette::SUBTLE).draw() + 24.0 * scale;
     }
 }
 
@@ -124,59 +138,76 @@ fn nothing(report: &Report, title: &str, why: &str) -> Canvas {
     canvas
 }
 
-/// A row of a heat map: one node or several.
+/// A row of a heat map: one node or several. Each node gets the same height.
 struct Band {
     nodes: Vec<usize>,
-    /// The row is the first one of its zone.
-    first_of_zone: bool,
-    zone: usize,
+    /// The number of nodes in the rows above.
+    above: usize,
 }
 
-/// Divides the nodes of each zone into rows of equal size, about `rows` in total.
+impl Band {
+    /// Its top and its bottom in a map of all nodes.
+    fn edges(&self, report: &Report, map: &Panel) -> [f64; 2] {
+        [self.above, self.above + self.nodes.len()].map(|nodes| below_nodes(report, map, nodes))
+    }
+}
+
+fn below_nodes(report: &Report, map: &Panel, nodes: usize) -> f64 {
+    map.top + (map.bottom - map.top) * nodes as f64 / report.model.nodes.len() as f64
+}
+
+/// Divides the nodes of each zone into rows, about `rows` in total. In rows of several nodes, those
+/// that fail stand together, in the order of their failures.
 fn bands(report: &Report, rows: usize) -> Vec<Band> {
-    let zones = zones(report);
     let size = report.model.nodes.len().div_ceil(rows).max(1);
-    let cut = |(zone, (_, nodes)): (usize, &(&str, Vec<usize>))| -> Vec<Band> {
-        nodes
-            .chunks(size)
-            .enumerate()
-            .map(|(at, nodes)| Band { nodes: nodes.to_vec(), first_of_zone: at == 0, zone })
-            .collect()
-    };
-    zones.iter().enumerate().flat_map(cut).collect()
+    let mut bands = Vec::new();
+    let mut above = 0;
+    for (_, mut nodes) in zones(report) {
+        if size > 1 {
+            nodes.sort_by_cached_key(|node| {
+                report.model.failures_of(*node).first().map_or(Time::NEVER, |(from, _)| *from)
+            });
+        }
+        for nodes in nodes.chunks(size) {
+            bands.push(Band { nodes: nodes.to_vec(), above });
+            above += nodes.len();
+        }
+    }
+    bands
 }
 
 /// Writes the zones beside the rows of a heat map, and draws a line between zones.
-fn zone_labels(report: &Report, canvas: &mut Canvas, bands: &[Band], panel: &Panel, band_height: f64) {
-    let zones = zones(report);
-    for (at, band) in bands.iter().enumerate().filter(|(_, band)| band.first_of_zone) {
-        let y = panel.top + at as f64 * band_height;
-        if at > 0 {
-            canvas.rect(panel.left, y - 1.0, panel.right, y + 1.0, palette::BACKGROUND);
+fn zone_labels(report: &Report, canvas: &mut Canvas, bands: &[Band], panel: &Panel) {
+    let has_row_per_node = bands.len() == report.model.nodes.len();
+    let mut above = 0;
+    let mut last_label = f64::MIN;
+    for (name, nodes) in zones(report) {
+        let top = below_nodes(report, panel, above);
+        if above > 0 {
+            canvas.rect(panel.left - 60.0, top - 0.5, panel.right, top + 0.5, palette::BORDER);
         }
-        let (name, nodes) = &zones[band.zone];
-        let height = bands.iter().filter(|other| other.zone == band.zone).count() as f64 * band_height;
+        above += nodes.len();
+        let middle = (top + below_nodes(report, panel, above)) / 2.0;
         let name = shorten(if name.is_empty() { "no zone" } else { name }, 16);
-        if bands.len() == report.model.nodes.len() {
-            // With one row per node, the names of the nodes stand beside the rows and those of the
-            // zones further out.
-            canvas.text(MARGIN, y + height / 2.0, &name).size(14.0).colour(palette::SUBTLE).bold().draw();
-            continue;
+        if has_row_per_node {
+            // The names of the nodes stand beside the rows, and those of the zones further out.
+            canvas.text(MARGIN, middle, &name).size(14.0).colour(palette::SUBTLE).bold().draw();
+        } else if middle - last_label >= 34.0 {
+            canvas.text(panel.left - 12.0, middle - 9.0, &name).size(14.0).right().draw();
+            canvas
+                .text(panel.left - 12.0, middle + 9.0, &count(nodes.len(), "node"))
+                .size(12.0)
+                .colour(palette::SUBTLE)
+                .right()
+                .draw();
+            last_label = middle;
         }
-        let (first, second) = (y + height / 2.0 - 9.0, y + height / 2.0 + 9.0);
-        canvas.text(panel.left - 12.0, first, &name).size(14.0).right().draw();
-        canvas
-            .text(panel.left - 12.0, second, &count(nodes.len(), "node"))
-            .size(12.0)
-            .colour(palette::SUBTLE)
-            .right()
-            .draw();
     }
-    if bands.len() == report.model.nodes.len() {
-        for (at, band) in bands.iter().enumerate() {
-            let y = panel.top + (at as f64 + 0.5) * band_height;
+    if has_row_per_node {
+        for band in bands {
+            let [top, bottom] = band.edges(report, panel);
             let name = shorten(report.model.nodes[band.nodes[0]].name, 14);
-            canvas.text(panel.left - 10.0, y, &name).size(band_height.min(13.0)).right().draw();
+            canvas.text(panel.left - 10.0, (top + bottom) / 2.0, &name).size((bottom - top).min(13.0)).right().draw();
         }
     }
 }

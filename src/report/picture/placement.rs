@@ -6,7 +6,7 @@ use clustersim_base::{Order, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::axis::Panel;
-use super::{Band, bands, colour_bar, header, marks, nothing, zone_labels, zones};
+use super::{header, marks, nothing, placement_map, zones};
 use crate::Report;
 use crate::model::{Pod, PodState};
 
@@ -27,7 +27,7 @@ pub fn draw(report: &Report) -> Canvas {
             return bars(report, &lanes);
         }
     }
-    heat_map(report)
+    placement_map::draw(report, TITLE)
 }
 
 /// The lane of a node.
@@ -149,6 +149,15 @@ fn bars(report: &Report, lanes: &[Lane]) -> Canvas {
                 bar,
                 &colours,
             );
+            if lane.node.is_some() {
+                draw_stops(
+                    &mut canvas,
+                    &panel,
+                    &model.unnoticed_stops(&model.pods[pod]),
+                    top + PAD + row as f64 * bar,
+                    bar,
+                );
+            }
         }
         if let Some(node) = lane.node {
             for (from, until) in model.nodes[node].not_ready(model.end) {
@@ -186,13 +195,25 @@ fn zone_names(report: &Report, canvas: &mut Canvas, lanes: &[Lane], panel: &Pane
     }
 }
 
+fn edges_of_bar(top: f64, bar: f64) -> [f64; 2] {
+    let gap = if bar >= 6.0 { 1.0 } else { 0.5 };
+    [top + gap, top + bar - gap]
+}
+
+/// Covers the times in which a pod only counts as ready.
+fn draw_stops(canvas: &mut Canvas, panel: &Panel, stops: &[(Time, Time)], top: f64, bar: f64) {
+    let [top, bottom] = edges_of_bar(top, bar);
+    for (from, until) in stops {
+        canvas.rect(panel.x(*from), top, panel.x(*until), bottom, palette::UNNOTICED);
+    }
+}
+
 fn draw_pod(canvas: &mut Canvas, panel: &Panel, pod: &Pod, waiting: bool, top: f64, bar: f64, colours: &[Colour]) {
     let bound = pod.bound.map_or(panel.end, |(bound, _)| bound);
     let last = pod.removed.unwrap_or(panel.end);
     let (from, until) = if waiting { (pod.created, bound.min(last)) } else { (bound, last) };
     let colour = pod.workload.map_or(palette::OTHER, |workload| colours[workload]);
-    let gap = if bar >= 6.0 { 1.0 } else { 0.5 };
-    let (top, bottom) = (top + gap, top + bar - gap);
+    let [top, bottom] = edges_of_bar(top, bar);
     for (index, &(since, state)) in pod.states.iter().enumerate() {
         let next = pod.states.get(index + 1).map_or(until, |&(next, _)| next);
         let (since, next) = (since.max(from).max(panel.start), next.min(until).min(panel.end));
@@ -249,6 +270,9 @@ fn legend(report: &Report) -> (Vec<Colour>, Vec<(Swatch, String)>) {
     }
     let first = palette::BLUE;
     legend.push((Swatch::Hatch(first.lighter(0.8), first.lighter(0.35)), "starting".to_string()));
+    if model.pods.iter().any(|pod| !model.unnoticed_stops(pod).is_empty()) {
+        legend.push((Swatch::Fill(palette::UNNOTICED), "Ready but down".to_string()));
+    }
     legend.push((Swatch::Hatch(palette::FAULT_BAND, palette::VERMILLION), "no longer ready".to_string()));
     legend.push((Swatch::Fill(palette::TERMINATING), "terminating".to_string()));
     legend.push((Swatch::Line(palette::VERMILLION), "node not Ready".to_string()));
@@ -256,114 +280,4 @@ fn legend(report: &Report) -> (Vec<Colour>, Vec<(Swatch, String)>) {
         legend.push((Swatch::Fill(palette::FAULT_LANE), "fault".to_string()));
     }
     (colours, legend)
-}
-
-/// Draws the number of ready pods per node for groups of nodes.
-fn heat_map(report: &Report) -> Canvas {
-    const COLUMNS: usize = 600;
-    let bands = bands(report, 48);
-    let height = (720.0 / bands.len() as f64).clamp(8.0, 24.0).floor();
-    let mut scratch = Canvas::new(WIDTH, 100.0);
-    let mut panel = Panel {
-        left: MARGIN + LABELS - 40.0,
-        top: HEADER,
-        right: WIDTH - MARGIN - 90.0,
-        bottom: HEADER,
-        start: report.window.start,
-        end: report.window.end,
-    };
-    let labels = marks::labels(report, &panel, &mut scratch);
-    panel.top += labels.height() + 4.0;
-    panel.bottom = panel.top + bands.len() as f64 * height;
-    let mut canvas = Canvas::new(WIDTH, panel.bottom + 62.0);
-
-    let (ready, not_ready) = heat(report, &bands, COLUMNS);
-    let nodes = |band: usize| bands[band].nodes.len() as f64;
-    let most = (0..bands.len())
-        .flat_map(|band| ready[band].iter().map(move |&pods| (band, pods)))
-        .map(|(band, pods)| pods as f64 / nodes(band));
-    let most = most.fold(1.0, f64::max);
-    let largest = bands.iter().map(|band| band.nodes.len()).max().unwrap_or(1);
-    let what = if largest > 1 {
-        format!("ready pods a node (each row is {} nodes)", largest)
-    } else {
-        "ready pods a node".to_string()
-    };
-    let legend = [
-        (Swatch::Fill(Colour::heat(0.7)), what),
-        (Swatch::Fill(palette::VERMILLION), "nodes not Ready (the stronger, the more of the row)".to_string()),
-    ];
-    header(&mut canvas, report, TITLE, &legend);
-    for (band, (ready, not_ready)) in ready.iter().zip(&not_ready).enumerate() {
-        let top = panel.top + band as f64 * height;
-        // Adjacent cells of the same colour become one rectangle.
-        let colour = |column: usize| {
-            let base = Colour::heat(ready[column] as f64 / nodes(band) / most);
-            match not_ready[column] {
-                0 => base,
-                // A single node in a hundred must be visible.
-                some => base.mix(palette::VERMILLION, 0.45 + 0.55 * some as f64 / nodes(band)),
-            }
-        };
-        let x = |column: usize| panel.left + (panel.right - panel.left) * column as f64 / COLUMNS as f64;
-        let mut from = 0;
-        for column in 1..=COLUMNS {
-            if column == COLUMNS || colour(column) != colour(from) {
-                canvas.rect(x(from), top, x(column), top + height - 1.0, colour(from));
-                from = column;
-            }
-        }
-    }
-    zone_labels(report, &mut canvas, &bands, &panel, height);
-    marks::lines(report, &panel, &mut canvas);
-    labels.draw(&mut canvas, panel.top - 2.0, panel.top);
-    colour_bar(&mut canvas, &panel, "0", &format!("{most:.0} pods"));
-    panel.time_labels(&mut canvas);
-    canvas
-}
-
-/// The number of ready pods and of nodes that are not Ready, for each row and column. Each interval
-/// adds a difference at its ends, and one pass sums them up, so the time is linear in the number of
-/// pods.
-fn heat(report: &Report, bands: &[Band], columns: usize) -> (Vec<Vec<i64>>, Vec<Vec<i64>>) {
-    let model = &report.model;
-    let mut band_of = vec![0; model.nodes.len()];
-    for (band, nodes) in bands.iter().enumerate() {
-        for &node in &nodes.nodes {
-            band_of[node] = band;
-        }
-    }
-    let window = report.window;
-    let whole = u128::from(window.end.since(window.start).nanos().max(1));
-    let column = |at: Time| (u128::from(at.since(window.start).nanos()) * columns as u128 / whole) as usize;
-    let mut ready = vec![vec![0i64; columns + 1]; bands.len()];
-    let mut not_ready = vec![vec![0i64; columns + 1]; bands.len()];
-    let add = |row: &mut Vec<i64>, from: Time, until: Time| {
-        let from = column(from).min(columns);
-        row[from] += 1;
-        // An interval that lasts to the end of the run also covers the last column.
-        row[if until >= window.end { columns } else { column(until).max(from) }] -= 1;
-    };
-    for pod in &model.pods {
-        let Some((_, node)) = pod.bound else { continue };
-        for (index, &(since, state)) in pod.states.iter().enumerate() {
-            if state == PodState::Ready {
-                let until = pod.states.get(index + 1).map_or(model.end, |&(next, _)| next);
-                add(&mut ready[band_of[node]], since, until);
-            }
-        }
-    }
-    for (index, node) in model.nodes.iter().enumerate() {
-        for (from, until) in node.not_ready(model.end) {
-            add(&mut not_ready[band_of[index]], from, until);
-        }
-    }
-    for row in ready.iter_mut().chain(&mut not_ready) {
-        let mut sum = 0;
-        for cell in row.iter_mut() {
-            sum += *cell;
-            *cell = sum;
-        }
-    }
-    (ready, not_ready)
 }

@@ -1,5 +1,5 @@
-//! `recovery.png`: wanted, ready and available replicas over time, and how the cluster reacted to
-//! each fault.
+//! `recovery.png`: desired, ready, available and serving replicas over time, and how the cluster
+//! reacted to each fault.
 
 use clustersim_base::text::shorten;
 use clustersim_base::words::{count, grouped};
@@ -13,7 +13,7 @@ use crate::model::Replicas;
 use crate::recovery::Recovery;
 
 const TITLE: &str = "How the workloads recovered";
-/// The number of workloads in the picture. `recovery.csv` has all.
+/// The number of workloads in the picture. `replicas.csv` has all.
 const MOST_PANELS: usize = 4;
 const LABELS: f64 = 80.0;
 
@@ -47,29 +47,32 @@ pub fn draw(report: &Report) -> Canvas {
         panels.push((workload, panel, marks));
     }
     let mut canvas = Canvas::new(WIDTH, top + 14.0);
-    let legend = [
-        (Swatch::Dashes(palette::TEXT), "wanted".to_string()),
+    let mut legend = vec![
+        (Swatch::Dashes(palette::TEXT), "desired".to_string()),
         (Swatch::Line(palette::ORANGE), "ready".to_string()),
         (Swatch::Fill(palette::BLUE.lighter(0.65)), "available".to_string()),
         (
             Swatch::Hatch(palette::BACKGROUND, palette::VERMILLION.lighter(0.25)),
-            "missing: wanted but not available".to_string(),
+            "missing: desired but not available".to_string(),
         ),
     ];
+    if shown.iter().any(|workload| !unnoticed_losses(report, *workload).is_empty()) {
+        legend
+            .push((Swatch::Fill(palette::UNNOTICED), "Ready but down: the control plane has not noticed".to_string()));
+        legend.push((Swatch::Line(palette::GREEN), "really serving".to_string()));
+    }
     header(&mut canvas, report, TITLE, &legend);
     let last = panels.len() - 1;
     let others = model.workloads.iter().filter(|workload| !workload.steps.is_empty()).count() - panels.len();
     for (index, (workload, panel, marks)) in panels.iter().enumerate() {
+        let unnoticed = unnoticed_losses(report, *workload);
         let workload = &model.workloads[*workload];
         let top_of_marks = panel.top - marks.height() - 8.0;
-        let mut caption = format!(
-            "{} {}, replicas as the control plane sees them",
-            workload.key.kind(),
-            shorten(&super::super::model::path_name(workload.key), 60)
-        );
+        let mut caption =
+            format!("{} {}, replicas", workload.key.kind(), shorten(&super::super::model::path_name(workload.key), 60));
         if index == 0 && others > 0 {
             caption.push_str(&format!(
-                " (of {} workloads, those that lost most; recovery.csv has all)",
+                " (of {} workloads, those that lost most; replicas.csv has all)",
                 grouped((panels.len() + others) as u64)
             ));
         }
@@ -85,7 +88,14 @@ pub fn draw(report: &Report) -> Canvas {
             most,
             |value| if value.fract() == 0.0 { grouped(value as u64) } else { String::new() },
         );
-        replicas(&mut canvas, panel, &workload.steps, most);
+        replicas(&mut canvas, panel, &workload.steps, &unnoticed, most);
+        if let (Some(gauge), false) = (model.serving(workload.key), unnoticed.is_empty()) {
+            canvas.line(
+                &staircase(panel, gauge.levels.iter().map(|(at, level)| (*at, level.ready)), most),
+                palette::GREEN,
+                3.0,
+            );
+        }
         marks::strips(report, panel, &mut canvas);
         marks.draw(&mut canvas, panel.top - 6.0, panel.bottom);
         if index == last {
@@ -101,9 +111,14 @@ pub fn draw(report: &Report) -> Canvas {
 fn shown(report: &Report) -> Vec<usize> {
     let model = &report.model;
     let mut lost = vec![0; model.workloads.len()];
-    for row in &report.recovery {
+    for row in report.losses() {
         if let Some(workload) = row.workload {
             lost[workload] += row.unavailable + row.lost as u128;
+        }
+    }
+    for (workload, lost) in lost.iter_mut().enumerate() {
+        for loss in unnoticed_losses(report, workload) {
+            *lost += u128::from(loss.until.since(loss.from).nanos()) * u128::from(loss.ready - loss.serving);
         }
     }
     let size = |workload: usize| model.workloads[workload].steps.iter().map(|step| step.wanted).max().unwrap_or(0);
@@ -114,7 +129,46 @@ fn shown(report: &Report) -> Vec<usize> {
     order
 }
 
-fn replicas(canvas: &mut Canvas, panel: &Panel, steps: &[Replicas], most: f64) {
+/// A time in which fewer pods serve than the control plane counts as ready.
+struct UnnoticedLoss {
+    from: Time,
+    until: Time,
+    ready: u64,
+    serving: u64,
+}
+
+fn unnoticed_losses(report: &Report, workload: usize) -> Vec<UnnoticedLoss> {
+    let changes = report.model.replicas_over_time(workload);
+    let ends = changes.iter().skip(1).map(|(step, _)| step.at).chain([report.model.end]);
+    let mut found = Vec::new();
+    for ((step, serving), until) in changes.iter().zip(ends) {
+        if let Some(serving) = serving.filter(|serving| *serving < step.ready) {
+            found.push(UnnoticedLoss { from: step.at, until, ready: step.ready, serving });
+        }
+    }
+    found
+}
+
+/// The line of a number that holds from each time until the next.
+fn staircase(panel: &Panel, values: impl Iterator<Item = (Time, u64)>, most: f64) -> Vec<(f64, f64)> {
+    let mut points: Vec<(f64, f64)> = Vec::new();
+    for (at, value) in values.take_while(|(at, _)| *at <= panel.end) {
+        if at <= panel.start {
+            points.clear();
+        }
+        let y = panel.y(value as f64, most);
+        // Points at the same height form one line, so that its dashes stay regular.
+        if points.last().is_none_or(|last| last.1 != y) {
+            if let Some(last) = points.last_mut() {
+                last.0 = panel.x(at);
+            }
+            points.extend([(panel.x(at), y), (panel.right, y)]);
+        }
+    }
+    points
+}
+
+fn replicas(canvas: &mut Canvas, panel: &Panel, steps: &[Replicas], unnoticed: &[UnnoticedLoss], most: f64) {
     let spans = || {
         steps.iter().enumerate().filter_map(|(index, step)| {
             let until = steps.get(index + 1).map_or(panel.end, |next| next.at);
@@ -137,18 +191,11 @@ fn replicas(canvas: &mut Canvas, panel: &Panel, steps: &[Replicas], most: f64) {
             );
         }
     }
-    let line = |value: fn(&Replicas) -> u64| -> Vec<(f64, f64)> {
-        let mut points: Vec<(f64, f64)> = Vec::new();
-        for (from, until, step) in spans() {
-            let y = panel.y(value(step) as f64, most);
-            // Points at the same height form one line, so that its dashes stay regular.
-            match points.last_mut() {
-                Some(last) if last.1 == y => last.0 = until,
-                _ => points.extend([(from, y), (until, y)]),
-            }
-        }
-        points
-    };
+    for loss in unnoticed {
+        let [top, bottom] = [loss.ready, loss.serving].map(|pods| panel.y(pods as f64, most));
+        canvas.rect(panel.x(loss.from), top, panel.x(loss.until), bottom, palette::UNNOTICED);
+    }
+    let line = |value: fn(&Replicas) -> u64| staircase(panel, steps.iter().map(|step| (step.at, value(step))), most);
     canvas.line(&line(|step| step.available), palette::BLUE, 2.0);
     canvas.line(&line(|step| step.ready), palette::ORANGE, 2.0);
     canvas.dashes(&line(|step| step.wanted), palette::TEXT, 1.5);

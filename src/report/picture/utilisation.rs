@@ -87,9 +87,9 @@ pub fn draw(report: &Report) -> Canvas {
         let map = column(index, rows_top, rows_bottom);
         let each = if rows.len() == model.nodes.len() { "of each node" } else { "of groups of nodes" };
         map.caption(&mut canvas, &format!("{} {each}, requested share of allocatable", resource.name));
-        for (row, band) in rows.iter().enumerate() {
-            let row_top = map.top + row as f64 * row_height;
-            heat_row(report, &mut canvas, &map, row_top, row_height, &band.nodes, resource);
+        for band in &rows {
+            let [row_top, row_bottom] = band.edges(report, &map);
+            heat_row(report, &mut canvas, &map, row_top, row_bottom - row_top, &band.nodes, resource);
             if rows.len() == model.nodes.len() {
                 let name = shorten(model.nodes[band.nodes[0]].name, 15);
                 canvas
@@ -100,7 +100,7 @@ pub fn draw(report: &Report) -> Canvas {
             }
         }
         if rows.len() != model.nodes.len() {
-            zone_labels(report, &mut canvas, &rows, &map, row_height);
+            zone_labels(report, &mut canvas, &rows, &map);
         }
         marks::lines(report, &map, &mut canvas);
         colour_bar(&mut canvas, &map, "0 %", "100 %");

@@ -70,7 +70,11 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
         let texts = causes.iter().map(|(why, failed)| because(model, why, failed));
         lines.extend(texts.map(|text| Line { at: None, text: format!("  {text}"), grave: false }));
         if more > 0 {
-            let text = format!("  ... {} in disruptions.csv", count(more, "more cause"));
+            let tables = [(&report.recovery, "recovery.csv"), (&report.other_losses, "disruptions.csv")];
+            let is_own = |row: &crate::Recovery| row.requests.is_some_and(|failed| failed.service == service);
+            let files =
+                Vec::from_iter(tables.iter().filter(|(rows, _)| rows.iter().any(is_own)).map(|(_, file)| *file));
+            let text = format!("  ... {} in {}", count(more, "more cause"), files.join(" and "));
             lines.push(Line { at: None, text, grave: false });
         }
         let own = chains.iter().filter(|chain| chain.entry == traffic.service).take(MOST_CAUSES);

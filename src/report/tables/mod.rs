@@ -11,12 +11,14 @@ mod fleet;
 mod images;
 #[cfg(feature = "parquet")]
 pub(crate) mod parquet;
+mod replicas;
 pub mod study;
 
 use std::fs::File;
 use std::io::{self, BufWriter};
 use std::path::Path;
 
+use clustersim_analysis::metrics::response_times;
 use clustersim_base::{Duration, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -55,10 +57,11 @@ impl Rows {
 const LOSSES: &str = "fault,target,at,workload,detected,evicted,evicted_last,replaced,ready_again,unavailable_seconds,\
                       down_seconds,service,failed_requests,first_failed,last_failed,worst_second,failed_in_worst_second";
 
-const TABLES: [Table; 15] = [
+const TABLES: [Table; 17] = [
     Table {
         file: "pods.csv",
-        header: "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end",
+        header: "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end,finished,removed,\
+                 kind,cpu_requested,memory_requested,gpus_requested",
         applies: |report| report.has_cluster(),
         rows: pods,
     },
@@ -67,6 +70,12 @@ const TABLES: [Table; 15] = [
         header: "time,namespace,pod,node,event",
         applies: |report| report.has_cluster(),
         rows: placement,
+    },
+    Table {
+        file: "replicas.csv",
+        header: replicas::HEADER,
+        applies: |report| report.model.workloads.iter().any(|workload| !workload.steps.is_empty()),
+        rows: replicas::rows,
     },
     Table {
         file: "recovery.csv",
@@ -89,13 +98,14 @@ const TABLES: [Table; 15] = [
     },
     Table {
         file: "nodes.csv",
-        header: "time,node,ready,pods,cpu_requested,memory_requested",
+        header: "time,node,ready,pods,cpu_requested,memory_requested,zone,cpu_allocatable,memory_allocatable,\
+                 gpus_allocatable",
         applies: |report| report.has_cluster(),
         rows: nodes,
     },
     Table {
         file: "etcd.csv",
-        header: "time,member,role,term,commit,applied,revision,db_bytes",
+        header: "time,member,role,term,commit,applied,revision,db_bytes,commit_latency_p99",
         applies: |report| report.has_cluster(),
         rows: etcd,
     },
@@ -104,6 +114,12 @@ const TABLES: [Table; 15] = [
         header: "time,service,sent,ok,refused,reset,timeout,p50,p99",
         applies: |report| report.has_cluster(),
         rows: traffic,
+    },
+    Table {
+        file: "latencies.csv",
+        header: "service,latency,requests",
+        applies: |report| !report.model.record.ending.response_times.is_empty(),
+        rows: latencies,
     },
     Table {
         file: "calls.csv",
@@ -198,15 +214,25 @@ fn perhaps(report: &Report, at: Option<Time>) -> String {
     at.map_or_else(String::new, |at| instant(report, at))
 }
 
+fn cores(milli: i64) -> String {
+    format!("{}.{:03}", milli / 1000, milli % 1000)
+}
+
+fn resources(cpu_milli: i64, memory_bytes: i64, gpus: i64) -> [String; 3] {
+    [cores(cpu_milli), memory_bytes.to_string(), gpus.to_string()]
+}
+
 /// One row per pod, in order of creation. `deleted` is the time at which the pod was marked for
-/// deletion, and `end` is its state at the end of the run.
+/// deletion, and `end` is its state at the end of the run. `kind` is that of its workload.
 fn pods(report: &Report, rows: &mut Rows) -> io::Result<()> {
     let model = &report.model;
     for pod in &model.pods {
-        let finished = pod.states.iter().find(|(_, state)| *state == PodState::Finished).map(|(at, _)| *at);
-        if report.is_part() && !report.window.overlaps(pod.created, finished.or(pod.removed).unwrap_or(model.end)) {
+        if report.is_part() && !report.window.overlaps(pod.created, pod.finished().or(pod.removed).unwrap_or(model.end))
+        {
             continue;
         }
+        let [cpu, memory, gpus] =
+            pod.requests.map(|it| resources(it.cpu_milli, it.memory_bytes, it.gpus)).unwrap_or_default();
         rows.row([
             pod.key.namespace(),
             pod.key.name(),
@@ -220,6 +246,12 @@ fn pods(report: &Report, rows: &mut Rows) -> io::Result<()> {
             &perhaps(report, pod.deleted.map(|deleted| deleted.at)),
             &pod.restarts.to_string(),
             pod.end(),
+            &perhaps(report, pod.finished()),
+            &perhaps(report, pod.removed),
+            pod.workload.map_or("", |workload| model.workloads[workload].key.kind().name()),
+            &cpu,
+            &memory,
+            &gpus,
         ])?;
     }
     Ok(())
@@ -292,18 +324,38 @@ fn losses(report: &Report, losses: &[Recovery], rows: &mut Rows) -> io::Result<(
 }
 
 /// `ready` is the status of the Ready condition: `True`, `False`, `Unknown`, or empty if the node
-/// has none yet. CPU is in cores, memory in bytes.
+/// has none yet. CPU is in cores, memory in bytes. A node that has not joined, or was returned, has
+/// nothing allocatable.
 fn nodes(report: &Report, rows: &mut Rows) -> io::Result<()> {
     let model = &report.model;
-    let mut last: Vec<Option<(&str, u32, i64, i64)>> = vec![None; model.nodes.len()];
+    // Records up to 0.5.0 have the GPUs of neither pods nor nodes.
+    let knows_gpus = model.pods.first().is_none_or(|pod| pod.requests.is_some());
+    let mut last = vec![None; model.nodes.len()];
     for sample in report.samples() {
         let time = instant(report, sample.at);
-        for ((node, last), &(pods, cpu, memory)) in model.nodes.iter().zip(&mut last).zip(sample.nodes.iter()) {
-            let now = (if sample.at < node.lifetime.end { node.status_at(sample.at) } else { "" }, pods, cpu, memory);
-            if last.replace(now) != Some(now) {
-                let cores = format!("{}.{:03}", cpu / 1000, cpu % 1000);
-                rows.row([&time, node.name, now.0, &pods.to_string(), &cores, &memory.to_string()])?;
+        for (number, (node, &(pods, cpu, memory))) in model.nodes.iter().zip(sample.nodes.iter()).enumerate() {
+            let ready = if sample.at < node.lifetime.end { node.status_at(sample.at) } else { "" };
+            let now = (ready, pods, cpu, memory);
+            if last[number].replace(now) == Some(now) {
+                continue;
             }
+            let [cpus, bytes, gpus] = match node.lifetime.contains(&sample.at) {
+                true => resources(node.cpu_milli, node.memory_bytes, model.record.scenario.nodes[number].gpus),
+                false => resources(0, 0, 0),
+            };
+            let gpus = if knows_gpus { &gpus } else { "" };
+            rows.row([
+                &time,
+                node.name,
+                ready,
+                &pods.to_string(),
+                &cores(cpu),
+                &memory.to_string(),
+                node.zone,
+                &cpus,
+                &bytes,
+                gpus,
+            ])?;
         }
     }
     Ok(())
@@ -322,6 +374,7 @@ fn etcd(report: &Report, rows: &mut Rows) -> io::Result<()> {
                 &member.applied.to_string(),
                 &member.revision.to_string(),
                 &member.db_bytes.to_string(),
+                &member.commit_latency_p99.map(elapsed).unwrap_or_default(),
             ])?;
         }
     }
@@ -366,7 +419,18 @@ fn traffic(report: &Report, rows: &mut Rows) -> io::Result<()> {
     Ok(())
 }
 
-/// One row per operation of etcd's clients, in the order in which they were called.
+/// The histogram of each Service's response times in the whole run.
+fn latencies(report: &Report, rows: &mut Rows) -> io::Result<()> {
+    for (service, times) in response_times(report) {
+        let mut faster = 0;
+        for (_, requests) in times.buckets() {
+            rows.row([path_name(service), times.nth(faster).map(elapsed).unwrap_or_default(), requests.to_string()])?;
+            faster += requests;
+        }
+    }
+    Ok(())
+}
+
 fn calls(report: &Report, rows: &mut Rows) -> io::Result<()> {
     let facts = report.model.record.facts.iter().filter_map(|entry| match &entry.fact.what {
         What::Calls(calls) => Some((calls, entry.fact.setback().and_then(|setback| setback.call()))),
@@ -390,6 +454,7 @@ fn calls(report: &Report, rows: &mut Rows) -> io::Result<()> {
     Ok(())
 }
 
+/// One row per operation of etcd's clients, in the order in which they were called.
 fn history(report: &Report, rows: &mut Rows) -> io::Result<()> {
     for one in &report.clients.operations {
         let outcome = one.returned.map(|(_, outcome)| outcome);

@@ -12,6 +12,7 @@ pub mod faults;
 mod graph;
 mod images;
 pub mod maintenance;
+pub mod metric;
 mod node_groups;
 mod node_needs;
 mod node_pools;

@@ -373,6 +373,9 @@ pub struct Expectation {
     /// In a trace without a cluster: the share of GPUs in use.
     #[serde(default)]
     pub gpu_allocation: Option<super::trace::GpuAllocation>,
+    /// With `atEnd`: bounds for any metric of the run.
+    #[serde(default)]
+    pub metric: Option<super::metric::MetricBounds>,
 }
 
 /// A time limit after a fault.

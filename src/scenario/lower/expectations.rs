@@ -25,6 +25,10 @@ impl Lowering<'_> {
                 continue;
             }
             let path = format!("expectations[{index}]");
+            if expectation.metric.is_some() {
+                expectations.extend(self.metric_expectation(expectation, &path));
+                continue;
+            }
             let when = self.when(expectation, first, &path);
             let what = self.predicate(expectation, traffic, &path);
             if let (Some((when, when_text)), Some((predicate, text))) = (when, what) {
@@ -139,6 +143,7 @@ impl Lowering<'_> {
             ("image", written.image.is_some()),
             ("gpuAllocation", written.gpu_allocation.is_some()),
             ("nodes", written.nodes.is_some()),
+            ("metric", written.metric.is_some()),
         ];
         let given = [&given[..], &written.fleet_figures().map(|(name, limits, ..)| (name, limits.is_some()))].concat();
         self.exactly_one(&given, "the subject", path)

@@ -12,6 +12,7 @@ pub(super) mod faults;
 mod gates;
 mod images;
 mod maintenance;
+mod metric_bounds;
 mod profile;
 mod random_faults;
 mod references;

@@ -42,11 +42,11 @@ impl Lowering<'_> {
         let written = scenario.trace.as_ref()?.scheduler_alone.as_ref()?;
         let more = [
             ("cluster.nodes", cluster.nodes.iter().any(|group| !group.static_pods.is_empty())),
-            ("expectations", scenario.expectations.iter().any(|expectation| expectation.pods.is_none())),
+            ("expectations", scenario.expectations.iter().any(|it| it.pods.is_none() && it.metric.is_none())),
         ];
         for (path, _) in of_whole_clusters(scenario).into_iter().chain(more).filter(|(_, given)| *given) {
             self.error(path, "this needs more than the scheduler".to_owned(), |error| {
-                error.expecting("only the pods of the trace and conditions about \"pods\", or no \"schedulerAlone\"")
+                error.expecting("only the pods of the trace and conditions about \"pods\" or a \"metric\", or no \"schedulerAlone\"")
             });
         }
         let delay = |span: Option<Span>, default: Duration| span.map_or(default, |span| span.0);
@@ -206,6 +206,10 @@ impl Lowering<'_> {
         let mut expectations = Vec::new();
         for (index, expectation) in written.iter().enumerate() {
             let path = format!("expectations[{index}]");
+            if expectation.metric.is_some() {
+                expectations.extend(self.metric_expectation(expectation, &path));
+                continue;
+            }
             let (when, what) = (self.one_time(expectation, &path), self.one_observation(expectation, &path));
             if !(when && what) {
                 continue;

@@ -15,6 +15,8 @@ pub(crate) mod metrics;
 pub(crate) mod node_needs;
 #[doc(hidden)]
 pub mod profile;
+#[doc(hidden)]
+pub mod record_condition;
 pub(crate) mod served;
 mod way;
 
@@ -540,6 +542,9 @@ pub enum Predicate {
     Fleet { figure: FleetFigure, at_least: Option<f64>, at_most: Option<f64> },
     /// On a Docker host: a claim about a container or its requests.
     Docker(Claim),
+    /// A condition on the finished record. Its time is the end of the run.
+    #[doc(hidden)]
+    OfRecord(record_condition::SharedCondition),
 }
 
 /// Limits for the requests to a service.

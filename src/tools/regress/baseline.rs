@@ -2,13 +2,17 @@
 //! be edited. `NAME.facts.zst` beside it holds the run's facts ([`super::facts`]), so that a report
 //! of a difference can show both sides.
 //!
-//! A new baseline ignores the digest, which changes with any detail of a run, and allows small
-//! differences in figures.
+//! A new baseline ignores the digest, which changes with any detail of a run. It has the figures
+//! of several seeds instead ([`super::recorded`]). The baselines of versions up to 0.5.0, and those
+//! with a digest, have one seed.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
+use clustersim_analysis::chance::Series;
+use clustersim_analysis::metrics::{Metric, Tolerance};
 use clustersim_base::digest::Digester;
+use clustersim_base::text::fits;
 use clustersim_base::{Duration, SortedMap};
 use clustersim_manifest::InputError;
 use clustersim_report::ReportError;
@@ -20,21 +24,15 @@ use serde_json::{Number, Value};
 
 use super::facts::Facts;
 use super::figures::{self, Coverage, Figure};
+use super::recorded::RecordedSamples;
 
 /// Replaces the digest in `NAME.json`. Only figures, expectations and invariants are compared then.
 pub const IGNORE: &str = "ignore";
-/// The tolerances of a new baseline that ignores the digest, by the names of figures: differences
-/// that another version of the program may cause in any run, as JSON.
-const CALM: [(&str, &str); 8] = [
-    ("*.latency_*", "\"25%\""),
-    ("*_after", "1"),
-    ("*_utilisation", "1"),
-    ("*_seconds", "5"),
-    ("all.*", "0"),
-    ("counts.facts", "\"10%\""),
-    ("counts.revisions", "\"10%\""),
-    ("traffic.*", "\"5%\""),
-];
+/// Internal counts decide nothing among several seeds, but programs may read these tolerances.
+const OF_COUNTS: [(&str, &str); 2] = [("counts.facts", "10%"), ("counts.revisions", "10%")];
+/// The tolerances with which versions up to 0.5.0 allowed for chance, as JSON. They would hide
+/// regressions that several seeds can show.
+const FOR_ONE_SEED: [(&str, &str); 3] = [("*_after", "1"), ("*_seconds", "5"), ("traffic.*", "\"5%\"")];
 /// The maximum number of checkpoints. For a longer run, only every second, fourth, ... one is kept.
 const MOST_CHECKPOINTS: u64 = 1_024;
 /// Checkpoints per line of the file.
@@ -47,7 +45,7 @@ pub struct Baseline {
     pub format: u32,
     /// The scenario's name, and that of the file.
     pub name: String,
-    /// The seed of the run. It replaces the scenario's own. May be edited.
+    /// The seed of the first run. It replaces the scenario's own. May be edited.
     pub seed: u64,
     /// A digest of the scenario with all settings applied. It tells a changed scenario from a
     /// changed program.
@@ -56,13 +54,11 @@ pub struct Baseline {
     pub digest: String,
     pub expectations: Vec<RecordedExpectation>,
     pub violations: Vec<String>,
+    /// The figures of the first seed. They are compared only if there are no `samples`.
     pub figures: SortedMap<String, Option<Number>>,
     /// Whether `figures` includes the recovery from steps.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub with_steps: bool,
-    /// Whether `figures` includes all other metrics too.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub with_metrics: bool,
     /// The tolerance of figures, by name: `2.5` in the figure's unit, or `"5%"`. `*` in a name
     /// matches any text, and the longest matching name applies. May be edited, and is kept when the
     /// baseline is recorded again.
@@ -70,6 +66,8 @@ pub struct Baseline {
     pub tolerance: SortedMap<String, Value>,
     #[serde(default)]
     pub checkpoints: Checkpoints,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub samples: Option<RecordedSamples>,
 }
 
 /// An expectation and whether it held; `null` if the run ended too early to judge it.
@@ -88,64 +86,57 @@ pub struct Checkpoints {
     pub digests: Vec<String>,
 }
 
-/// How far a figure may differ.
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Tolerance {
-    /// In millionths of the figure's unit.
-    Absolute(i64),
-    /// In millionths of the baseline's value.
-    Share(i64),
-}
-
 impl Baseline {
-    /// The baseline that a run gives. Tolerances, and whether the digest counts, are taken from the
-    /// baseline `before`. `with_digest`: the digest counts in any case.
-    pub fn from_record(record: &Record, scenario: String, before: Option<&Baseline>, with_digest: bool) -> Baseline {
+    /// The baseline that one run gives, without tolerances.
+    pub fn from_record(record: &Record, scenario: String, with_digest: bool) -> Baseline {
         let held = |verdict: &clustersim_simulator::engine::record::Verdict| RecordedExpectation {
             description: verdict.description.to_string(),
             held: verdict.reached.then_some(verdict.held),
         };
-        let ignored = !with_digest && before.is_none_or(Baseline::ignores_digest);
-        let coverage = if ignored { Coverage::All } else { Coverage::Faults };
-        let figures: SortedMap<String, Option<Number>> = figures::figures(record, coverage)
-            .into_iter()
-            .map(|figure| (figure.name, figure.value.map(number)))
-            .collect();
-        let is_used = |pattern: &str| figures.keys().any(|name| fits(pattern, name));
-        let mut tolerance = SortedMap::new();
-        // The figures that a baseline gets for the first time need their tolerances too.
-        let is_new = |pattern: &str| {
-            let only_new = figures.keys().filter(|name| fits(pattern, name)).all(|name| figures::needs_tolerance(name));
-            before.is_none_or(|before| !before.with_metrics && only_new)
-        };
-        for (pattern, calm) in CALM.into_iter().filter(|(pattern, _)| ignored && is_new(pattern)) {
-            tolerance.insert(pattern.to_owned(), serde_json::from_str(calm).expect("the tolerances are JSON"));
-        }
-        tolerance.extend(before.into_iter().flat_map(|before| before.tolerance.clone()));
-        // Figures may have gone with a part of the scenario.
-        tolerance.retain(|pattern, _| is_used(pattern));
+        let figures = figures::figures(record, if with_digest { Coverage::Faults } else { Coverage::All });
         Baseline {
             format: 1,
             name: record.scenario.name.to_string(),
             seed: record.scenario.seed,
             scenario,
-            digest: if ignored { IGNORE.to_owned() } else { record.digest.to_string() },
+            digest: if with_digest { record.digest.to_string() } else { IGNORE.to_owned() },
             expectations: record.expectations.iter().map(held).collect(),
             violations: record.violations.iter().map(|violation| violation.to_string()).collect(),
-            tolerance,
-            figures,
-            with_steps: ignored,
-            with_metrics: ignored,
-            checkpoints: if ignored { Checkpoints::default() } else { Checkpoints::from_record(record, None) },
+            tolerance: SortedMap::new(),
+            figures: figures.into_iter().map(|figure| (figure.name, figure.value.map(number))).collect(),
+            with_steps: !with_digest,
+            checkpoints: if with_digest { Checkpoints::from_record(record, None) } else { Checkpoints::default() },
+            samples: None,
         }
     }
 
-    pub fn coverage(&self) -> Coverage {
-        match (self.with_metrics, self.with_steps) {
-            (true, _) => Coverage::All,
-            (false, true) => Coverage::Steps,
-            (false, false) => Coverage::Faults,
+    /// Takes over the user's tolerances from the baseline that this one replaces.
+    pub fn keep_tolerances(&mut self, before: Option<&Baseline>) {
+        let mut kept = match before {
+            Some(before) => before.tolerance.clone(),
+            None if self.ignores_digest() => {
+                OF_COUNTS.into_iter().map(|(name, share)| (name.to_owned(), share.into())).collect()
+            }
+            None => SortedMap::new(),
+        };
+        if self.samples.is_some() && before.is_some_and(|before| before.samples.is_none()) {
+            kept.retain(|pattern, value| !FOR_ONE_SEED.contains(&(pattern, &value.to_string())));
         }
+        // Figures may have gone with a part of the scenario.
+        kept.retain(|pattern, _| self.may_have(pattern));
+        self.tolerance = kept;
+    }
+
+    /// Whether a figure with such a name can be compared. A later run may have a new harm.
+    fn may_have(&self, pattern: &str) -> bool {
+        let of_seeds = self.samples.iter().flat_map(|samples| samples.figures.keys());
+        self.figures.keys().chain(of_seeds).any(|name| fits(pattern, name))
+            || (self.samples.is_some() && Metric::of_figure(pattern).is_some_and(|it| it.if_absent().value().is_some()))
+    }
+
+    /// The figures in which a baseline of one seed is compared.
+    pub fn coverage(&self) -> Coverage {
+        if self.with_steps { Coverage::Steps } else { Coverage::Faults }
     }
 
     pub fn ignores_digest(&self) -> bool {
@@ -158,11 +149,22 @@ impl Baseline {
         self.figures.get(name).map(|value| value.as_ref().map(millionths))
     }
 
-    /// The tolerance of a figure; zero by default.
-    pub fn tolerance(&self, name: &str) -> Tolerance {
-        let fitting =
-            self.tolerance.iter().filter(|(pattern, _)| fits(pattern, name)).max_by_key(|(pattern, _)| pattern.len());
-        fitting.and_then(|(_, value)| Tolerance::read(value)).unwrap_or(Tolerance::Absolute(0))
+    /// The tolerance that the file states for a figure with one of these names.
+    fn tolerance(&self, names: &[&str]) -> Option<Tolerance> {
+        let fitting = self.tolerance.iter().filter(|(pattern, _)| names.iter().any(|name| fits(pattern, name)));
+        fitting.max_by_key(|(pattern, _)| pattern.len()).and_then(|(_, value)| read_tolerance(value))
+    }
+
+    /// The tolerance of a figure over several seeds. That of a Service's traffic also covers its
+    /// failed requests.
+    pub fn tolerance_over_seeds(&self, series: &Series) -> Tolerance {
+        let stated =
+            if let (Metric::FailedRequests, Some((_, of_service))) = (series.metric, series.name.split_once('.')) {
+                self.tolerance(&[&series.name, &format!("traffic.{of_service}")])
+            } else {
+                self.tolerance(&[&series.name])
+            };
+        stated.unwrap_or_else(|| series.metric.tolerance())
     }
 
     pub fn file(folder: &Path, name: &str) -> PathBuf {
@@ -190,14 +192,17 @@ impl Baseline {
             return Err(wrong(format!("it is the baseline of \"{}\" (expected \"{name}\")", baseline.name)));
         }
         for (pattern, value) in &baseline.tolerance {
-            if Tolerance::read(value).is_none() {
+            if read_tolerance(value).is_none() {
                 return Err(wrong(format!(
                     "tolerance: {pattern}: {value} is not a tolerance (expected a number such as 2.5, or a share such as \"5%\")"
                 )));
             }
-            if !baseline.figures.keys().any(|name| fits(pattern, name)) {
+            if !baseline.may_have(pattern) {
                 return Err(wrong(format!("tolerance: {pattern}: no figure has this name")));
             }
+        }
+        if let Some(samples) = &baseline.samples {
+            samples.read().map_err(wrong)?;
         }
         Ok(Some(baseline))
     }
@@ -210,10 +215,10 @@ impl Baseline {
         if path.symlink_metadata().is_err() || is_ours() { Ok(()) } else { Err(Clash::Foreign.error(&path)) }
     }
 
-    /// Writes both files, each completely or not at all.
-    pub fn write(&self, folder: &Path, facts: &Facts) -> Result<(), ReportError> {
+    /// Writes both files, each completely or not at all. `facts` is from [`Facts::pack`].
+    pub fn write(&self, folder: &Path, facts: &[u8]) -> Result<(), ReportError> {
         make_folder(folder)?;
-        write_whole(folder, &facts_file(&self.name), |path| std::fs::write(path, facts.pack()))?;
+        write_whole(folder, &facts_file(&self.name), |path| std::fs::write(path, facts))?;
         let mut text = serde_json::to_string_pretty(self).expect("numbers and text can be serialized");
         text.push('\n');
         write_whole(folder, &format!("{}.json", self.name), |path| std::fs::write(path, text))
@@ -262,36 +267,22 @@ impl Checkpoints {
     }
 }
 
-impl Tolerance {
-    fn read(value: &Value) -> Option<Tolerance> {
-        let of =
-            |number: f64| (number.is_finite() && (0.0..=1e9).contains(&number)).then(|| (number * 1e6).round() as i64);
-        match value {
-            Value::Number(number) => of(number.as_f64()?).map(Tolerance::Absolute),
-            Value::String(text) => {
-                of(text.strip_suffix('%')?.trim().parse::<f64>().ok()? / 100.0).map(Tolerance::Share)
-            }
-            _ => None,
+fn read_tolerance(value: &Value) -> Option<Tolerance> {
+    let of = |number: f64| (0.0..=1e9).contains(&number).then(|| (number * 1e6).round() as u64);
+    match value {
+        Value::Number(number) => Some(Tolerance { share: 0, amount: of(number.as_f64()?)? }),
+        Value::String(text) => {
+            Some(Tolerance { share: of(text.strip_suffix('%')?.trim().parse::<f64>().ok()? / 100.0)?, amount: 0 })
         }
+        _ => None,
     }
+}
 
-    /// No tolerance covers a value that only one of the runs has.
-    pub fn allows(self, was: Option<i64>, is: Option<i64>) -> bool {
-        let (Some(was), Some(is)) = (was, is) else { return was == is };
-        let distance = was.abs_diff(is);
-        match self {
-            Tolerance::Absolute(most) => distance <= most.unsigned_abs(),
-            Tolerance::Share(share) => {
-                u128::from(distance) * 1_000_000 <= u128::from(share.unsigned_abs()) * u128::from(was.unsigned_abs())
-            }
-        }
-    }
-
-    pub fn words(self) -> String {
-        match self {
-            Tolerance::Absolute(most) => figures::shown(Some(most)),
-            Tolerance::Share(share) => format!("{}%", figures::shown(Some(share.saturating_mul(100)))),
-        }
+/// A tolerance as the file states it.
+pub fn tolerance_words(tolerance: Tolerance) -> String {
+    match tolerance.share {
+        0 => figures::shown(Some(tolerance.amount as i64)),
+        share => format!("{}%", figures::shown(Some(share as i64 * 100))),
     }
 }
 
@@ -299,22 +290,8 @@ fn facts_file(name: &str) -> String {
     format!("{name}.facts.zst")
 }
 
-/// Whether `name` matches `pattern`, in which `*` matches anything.
-fn fits(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let first = parts.next().unwrap_or_default();
-    let Some(mut rest) = name.strip_prefix(first) else { return false };
-    let parts: Vec<&str> = parts.collect();
-    let Some((last, middle)) = parts.split_last() else { return rest.is_empty() };
-    for part in middle {
-        let Some(at) = rest.find(part) else { return false };
-        rest = &rest[at + part.len()..];
-    }
-    rest.ends_with(last)
-}
-
 /// Millionths as a JSON number, without a fraction if possible.
-fn number(value: i64) -> Number {
+pub(super) fn number(value: i64) -> Number {
     if value % 1_000_000 == 0 {
         Number::from(value / 1_000_000)
     } else {
@@ -344,22 +321,18 @@ pub struct ChangedFigure {
 /// All figures that differ. Those that only the baseline has come last.
 pub fn changed(baseline: &Baseline, figures: &[Figure]) -> Vec<ChangedFigure> {
     let row = |name: &str, was: Option<i64>, is: Option<i64>, unit: &'static str, known: bool| {
-        let tolerance = baseline.tolerance(name);
-        let is_named = baseline.tolerance.keys().any(|pattern| fits(pattern, name));
-        let tolerated = (known && tolerance.allows(was, is)) || (figures::needs_tolerance(name) && !is_named);
+        let tolerance = baseline.tolerance(&[name]).unwrap_or_default();
+        let tolerated = known && tolerance.allows(was, is);
         ChangedFigure { name: name.to_owned(), was, is, unit, tolerance, tolerated }
     };
     let mut rows: Vec<ChangedFigure> = figures
         .iter()
-        .map(|figure| (figure, baseline.figure(&figure.name).or_else(|| figures::if_absent(&figure.name))))
+        .map(|figure| (figure, baseline.figure(&figure.name)))
         .filter(|(figure, was)| *was != Some(figure.value))
         .map(|(figure, was)| row(&figure.name, was.flatten(), figure.value, figure.metric.unit().name(), was.is_some()))
         .collect();
     let gone = baseline.figures.keys().filter(|name| figures.iter().all(|figure| figure.name != **name));
-    for name in gone {
-        let (was, is) = (baseline.figure(name), figures::if_absent(name));
-        rows.extend((was != is).then(|| row(name, was.flatten(), is.flatten(), "", is.is_some())));
-    }
+    rows.extend(gone.map(|name| row(name, baseline.figure(name).flatten(), None, "", false)));
     rows
 }
 
@@ -391,7 +364,7 @@ mod tests {
 
     #[test]
     fn a_tolerance_is_absolute_or_a_share_of_the_old_value() {
-        let read = |text: &str| Tolerance::read(&serde_json::from_str(text).unwrap());
+        let read = |text: &str| read_tolerance(&serde_json::from_str(text).unwrap());
         let share = read("\"5%\"").unwrap();
         assert!(share.allows(Some(100_000_000), Some(105_000_000)));
         assert!(!share.allows(Some(100_000_000), Some(105_000_001)));
@@ -399,7 +372,7 @@ mod tests {
         assert!(absolute.allows(Some(1_000_000), Some(3_500_000)));
         assert!(!absolute.allows(Some(3_500_001), Some(1_000_000)));
         assert!(!absolute.allows(None, Some(0)), "no tolerance covers a missing value");
-        assert_eq!((share.words(), absolute.words()), ("5%".to_owned(), "2.5".to_owned()));
+        assert_eq!([share, absolute].map(tolerance_words), ["5%", "2.5"]);
         assert_eq!([read("\"5\""), read("-1"), read("null"), read("\"-3%\"")], [None; 4]);
     }
 

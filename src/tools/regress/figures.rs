@@ -33,8 +33,7 @@ pub fn figures(record: &Record, coverage: Coverage) -> Vec<Figure> {
     all.retain(|figure| match coverage {
         Coverage::Faults => figure.metric.is_in_first_baselines() && !matches!(figure.source, Source::Step(_)),
         Coverage::Steps => figure.metric.is_in_first_baselines(),
-        // The totals have the failed requests, whatever a version takes for their cause.
-        Coverage::All => figure.metric != Metric::FailedRequests,
+        Coverage::All => true,
     });
     all.iter().map(|figure| measured(figure, &readings)).collect()
 }
@@ -49,19 +48,9 @@ pub fn measured(figure: &metrics::Figure, run: &Readings) -> Figure {
     }
 }
 
-fn metric_of(name: &str) -> Option<Metric> {
-    Metric::named(name.rsplit('.').next()?)
-}
-
 /// The value that a run without a figure of this name has, if it has one.
 pub fn if_absent(name: &str) -> Option<Option<i64>> {
-    metric_of(name)?.is_zero_if_absent().then_some(Some(0))
-}
-
-/// Whether the figure of this name counts only if a tolerance names it. Tolerances that were
-/// written for the figures of 0.5.0 then keep their effect.
-pub fn needs_tolerance(name: &str) -> bool {
-    metric_of(name).is_some_and(|metric| !metric.is_in_first_baselines())
+    Metric::of_figure(name)?.is_zero_if_absent().then_some(Some(0))
 }
 
 /// A value with up to six decimal places; `-` if it did not happen.

@@ -22,6 +22,9 @@ pub fn xml(cases: &[Case], checks: &[Check]) -> String {
         }
         let mut test = TestCase::new(case.name.as_str(), status);
         test.set_classname("sim.regress");
+        if check.held() && !text::details(check).is_empty() {
+            test.set_system_out(text::details(check));
+        }
         suite.add_test_case(test);
     }
     let mut report = Report::new("sim regress");

@@ -1,47 +1,56 @@
 //! Compares runs with recorded baselines (`sim regress`), and two runs with each other (`sim
 //! compare`).
 //!
-//! A [`baseline`] holds the accepted results of a scenario: the result of each expectation, the key
-//! [`figures`], and the facts. A later run is [`Check::Same`] if the expectations and figures are
-//! equal. Otherwise the report begins with the expectations, then has the figures that changed, and
-//! then the first second in which the facts differ, with the facts of both sides and their causes
-//! ([`difference`]).
+//! A [`baseline`] holds the accepted results of a scenario: each expectation and each figure in
+//! several seeds, and the facts of the first seed. `check` compares new runs with it. Its report
+//! begins with the expectations, then has the figures that differ, and then the first second in
+//! which the facts differ, with the facts of both sides and their causes ([`difference`]).
 //!
-//! A baseline may also hold the digest of the outcome, at the end and at checkpoints. Then another
-//! digest is a difference even if all figures are within their tolerances.
+//! A baseline may instead hold the digest of one run, at the end and at checkpoints. Then another
+//! digest is a difference even if all [`figures`] are within their tolerances.
 //!
-//! [`compare`] uses the same figures and the same search on two records. There are no baselines of
-//! sweeps.
+//! [`compare`] makes the same comparisons between two records, or two scenarios.
 
 pub mod baseline;
+mod check;
 pub mod compare;
 pub mod difference;
 pub mod facts;
 pub mod figures;
 pub mod junit;
+pub mod markdown;
+mod recorded;
+mod start_order;
 pub mod text;
 
 use std::path::{Path, PathBuf};
 
 pub use baseline::Baseline;
-use baseline::{ChangedFigure, Checkpoints, RecordedExpectation, changed, content};
+use baseline::{ChangedFigure, content};
+use clustersim_analysis::chance::Judgement;
 use clustersim_base::Order;
 use clustersim_manifest::{InputError, Warning};
-use clustersim_report::ReportError;
+use clustersim_scenario::Source;
 use clustersim_simulator::engine::plan::Plan;
-use clustersim_simulator::engine::record::Record;
-use difference::{DifferenceSearch, Side};
-use facts::Facts;
+use difference::Side;
 use rayon::prelude::*;
 
-use crate::sweep;
+use crate::differences::Differences;
+use crate::sweep::plan::Seeds;
+use crate::sweep::{self, SweepError};
 
 /// A scenario with its baseline, ready to run.
 pub struct Case {
     /// The name or file that the user gave.
     pub scenario: String,
     pub name: String,
+    /// The first seed.
     pub seed: u64,
+    /// The number of seeds, if the baseline or the user states it.
+    seeds: Option<usize>,
+    source: Source,
+    sets: Vec<String>,
+    /// The plan of the first seed.
     plan: Plan,
     /// The digest of the scenario with all settings applied, and without the values of Secrets.
     content: String,
@@ -54,6 +63,52 @@ pub struct Case {
 }
 
 impl Case {
+    fn load(target: &str, source: Source, sets: &[String], seed: Option<u64>) -> Result<Case, Vec<InputError>> {
+        let with_seed = Vec::from_iter(sets.iter().cloned().chain(seed.map(|seed| format!("seed={seed}"))));
+        let loaded = clustersim_scenario::load(&source, &with_seed)?;
+        Ok(Case {
+            scenario: target.to_owned(),
+            name: loaded.plan.name.to_string(),
+            seed: loaded.plan.seed,
+            seeds: None,
+            source,
+            sets: sets.to_vec(),
+            memory: clustersim_simulator::engine::plan::memory::estimate(&loaded.plan),
+            content: content(&clustersim_scenario::secrets::without_values(&loaded.resolved)),
+            old_content: content(&loaded.resolved),
+            plan: loaded.plan,
+            baseline: None,
+            warnings: loaded.warnings,
+        })
+    }
+
+    fn starting_at(self, seed: u64) -> Result<Case, Vec<InputError>> {
+        if seed == self.seed {
+            return Ok(self);
+        }
+        Ok(Case {
+            seeds: self.seeds,
+            baseline: self.baseline,
+            ..Case::load(&self.scenario, self.source, &self.sets, Some(seed))?
+        })
+    }
+
+    /// The same case, to be recorded with these seeds instead of a digest.
+    pub fn with_seeds(self, seeds: Seeds) -> Result<Case, Vec<InputError>> {
+        Case { seeds: Some(seeds.count as usize), ..self }.starting_at(seeds.first)
+    }
+
+    fn has_changed_since(&self, baseline: &Baseline) -> bool {
+        baseline.scenario != self.content && baseline.scenario != self.old_content
+    }
+
+    /// Whether an edited scenario is judged by a baseline that has one seed, and no digest.
+    pub fn has_weak_baseline(&self) -> bool {
+        self.baseline
+            .as_ref()
+            .is_some_and(|it| it.samples.is_none() && it.ignores_digest() && self.has_changed_since(it))
+    }
+
     /// Whether the case is simulated: its run is either recorded or compared with a baseline.
     pub fn needs_run(&self, bless: Option<Bless>) -> bool {
         bless.is_some() || self.baseline.is_some()
@@ -62,8 +117,13 @@ impl Case {
 
 /// The result of comparing a run with its baseline.
 pub enum Check {
+    /// One run has decided.
     Same,
+    /// All seeds were compared, and no difference counts.
+    Alike(Box<BaselineChanges>),
     Differs(Box<BaselineChanges>),
+    /// All differences are improvements, and the user lets those pass.
+    Better(Box<BaselineChanges>),
     /// There is no baseline.
     Missing,
     /// The simulator panicked with this message, so there is no run.
@@ -72,12 +132,41 @@ pub enum Check {
     Blessed {
         new: bool,
         changed: bool,
+        seeds: usize,
     },
 }
 
 impl Check {
     pub fn held(&self) -> bool {
-        matches!(self, Check::Same | Check::Blessed { .. })
+        matches!(self, Check::Same | Check::Alike(_) | Check::Better(_) | Check::Blessed { .. })
+    }
+
+    pub fn changes(&self) -> Option<&BaselineChanges> {
+        match self {
+            Check::Alike(changes) | Check::Differs(changes) | Check::Better(changes) => Some(changes),
+            Check::Same | Check::Missing | Check::Panicked(_) | Check::Blessed { .. } => None,
+        }
+    }
+
+    /// The comparison over several seeds, if there was one.
+    pub fn differences(&self) -> Option<&Differences> {
+        self.changes()?.differences.as_ref()
+    }
+
+    /// The number of seeds that were simulated.
+    pub fn seeds(&self) -> usize {
+        if let Check::Blessed { seeds, .. } = self {
+            return *seeds;
+        }
+        self.differences().map_or(usize::from(!matches!(self, Check::Missing)), |differences| differences.seeds)
+    }
+
+    /// The result for a user who lets improvements pass.
+    pub fn allowing_better(self) -> Check {
+        match self {
+            Check::Differs(changes) if changes.are_improvements() => Check::Better(changes),
+            other => other,
+        }
     }
 }
 
@@ -93,13 +182,32 @@ pub struct Bless {
 pub struct BaselineChanges {
     /// The scenario has changed, so the program need not be wrong.
     pub other_scenario: bool,
+    /// The figures of a baseline with one seed.
     pub figures: Vec<ChangedFigure>,
+    /// The figures of a baseline with several seeds.
+    pub differences: Option<Differences>,
+    /// They come from runs in which the workloads start in the order of the baseline.
+    pub in_old_order: bool,
+    /// The command that repeats a run with the gravest of these differences.
+    pub example: Option<String>,
     pub expectations: Vec<ChangedExpectation>,
     /// Broken invariants that the baseline doesn't have.
     pub violations: Vec<String>,
     /// The digests of the baseline and of the run, if they differ and count.
     pub digest: Option<(String, String)>,
     pub divergence: Divergence,
+}
+
+impl BaselineChanges {
+    /// One seed can't show that nothing else got worse.
+    fn are_improvements(&self) -> bool {
+        let Some(differences) = &self.differences else { return false };
+        let holds_now = |it: &ChangedExpectation| it.is == Some(Some(true));
+        self.violations.is_empty()
+            && self.digest.is_none()
+            && self.expectations.iter().all(holds_now)
+            && differences.differing().all(|shift| shift.judgement == Judgement::Better)
+    }
 }
 
 /// An expectation with another result. The outer `None`: the expectation is missing on that side.
@@ -182,145 +290,33 @@ fn named(targets: &[String]) -> Result<Vec<String>, Vec<InputError>> {
 
 fn case(target: &str, baselines: &Path, sets: &[String]) -> Result<Case, Vec<InputError>> {
     let source = clustersim_scenario::find(target).map_err(|error| vec![error])?;
-    let mut loaded = clustersim_scenario::load(&source, sets)?;
-    let baseline = Baseline::read(baselines, &loaded.plan.name).map_err(|error| vec![error])?;
-    if let Some(baseline) = baseline.as_ref().filter(|baseline| baseline.seed != loaded.plan.seed) {
-        let mut sets = sets.to_vec();
-        sets.push(format!("seed={}", baseline.seed));
-        loaded = clustersim_scenario::load(&source, &sets)?;
-    }
-    Ok(Case {
-        scenario: target.to_owned(),
-        name: loaded.plan.name.to_string(),
-        seed: loaded.plan.seed,
-        memory: clustersim_simulator::engine::plan::memory::estimate(&loaded.plan),
-        content: content(&clustersim_scenario::secrets::without_values(&loaded.resolved)),
-        old_content: content(&loaded.resolved),
-        plan: loaded.plan,
-        baseline,
-        warnings: loaded.warnings,
-    })
+    let mut case = Case::load(target, source, sets, None)?;
+    case.baseline = Baseline::read(baselines, &case.name).map_err(|error| vec![error])?;
+    let Some(baseline) = &case.baseline else { return Ok(case) };
+    case.seeds = baseline.samples.as_ref().map(|samples| samples.seeds);
+    let seed = baseline.seed;
+    case.starting_at(seed)
 }
 
 /// Runs the cases that need it on `jobs` threads. Results are in case order. With `bless`, the runs
-/// become the baselines. `watch` is called after each run.
+/// become the baselines. `watch` is called after each case.
 pub fn run(
     cases: &[Case],
     baselines: &Path,
     bless: Option<Bless>,
     jobs: usize,
     watch: &(dyn Fn(&Case, &Check) + Sync),
-) -> Result<Vec<Check>, ReportError> {
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs).stack_size(sweep::STACK).build();
-    let pool = pool.expect("the system gives as many threads as it has cores");
+) -> Result<Vec<Check>, SweepError> {
     let check = |case: &Case| {
         if !case.needs_run(bless) {
             return Ok(Check::Missing);
         }
-        let check = match sweep::simulate(case.plan.clone()) {
-            Err(words) => Ok(Check::Panicked(words)),
-            Ok(record) => match bless {
-                Some(bless) => self::bless(case, &record, baselines, bless),
-                None => Ok(check(case, &record, baselines)),
-            },
+        let check = match (sweep::simulate(case.plan.clone()), bless) {
+            (Err(words), _) => Ok(Check::Panicked(words)),
+            (Ok(record), Some(bless)) => check::bless(case, record, baselines, bless),
+            (Ok(record), None) => check::check(case, record, baselines),
         };
         check.inspect(|check| watch(case, check))
     };
-    pool.install(|| cases.par_iter().map(check).collect::<Vec<_>>()).into_iter().collect()
-}
-
-fn bless(case: &Case, record: &Record, baselines: &Path, bless: Bless) -> Result<Check, ReportError> {
-    let baseline = Baseline::from_record(record, case.content.clone(), case.baseline.as_ref(), bless.with_digest);
-    baseline.write(baselines, &Facts::from_record(record))?;
-    Ok(Check::Blessed { new: case.baseline.is_none(), changed: case.baseline.as_ref() != Some(&baseline) })
-}
-
-/// Compares a run with its baseline.
-fn check(case: &Case, record: &Record, baselines: &Path) -> Check {
-    let Some(baseline) = &case.baseline else { return Check::Missing };
-    let now = Baseline::from_record(record, case.content.clone(), Some(baseline), false);
-    let digest = (now.digest != baseline.digest).then(|| (baseline.digest.clone(), now.digest.clone()));
-    let other_scenario = baseline.scenario != case.content && baseline.scenario != case.old_content;
-    let mut changes = BaselineChanges {
-        other_scenario,
-        figures: changed(baseline, &figures::figures(record, baseline.coverage())),
-        expectations: expectations(baseline, &now.expectations, other_scenario, record),
-        violations: now
-            .violations
-            .iter()
-            .filter(|violation| !baseline.violations.contains(violation))
-            .cloned()
-            .collect(),
-        divergence: Divergence::None,
-        digest,
-    };
-    let differs = changes.digest.is_some()
-        || !changes.expectations.is_empty()
-        || now.violations != baseline.violations
-        || changes.figures.iter().any(|figure| !figure.tolerated);
-    if !differs {
-        return Check::Same;
-    }
-    changes.divergence = divergence(baseline, record, baselines);
-    Check::Differs(Box::new(changes))
-}
-
-/// The expectations with another result. While the scenario is the same, they are compared in their
-/// order, since another version of the program may describe them in other words.
-fn expectations(
-    baseline: &Baseline,
-    now: &[RecordedExpectation],
-    other_scenario: bool,
-    record: &Record,
-) -> Vec<ChangedExpectation> {
-    let are_same =
-        baseline.expectations.iter().zip(&record.expectations).all(|(was, is)| is.is_named(&was.description));
-    let in_order = (!other_scenario || are_same) && baseline.expectations.len() == now.len();
-    let mut changed = Vec::new();
-    for (place, is) in now.iter().enumerate() {
-        let is_same = |was: &&RecordedExpectation| record.expectations[place].is_named(&was.description);
-        let was = match in_order {
-            true => baseline.expectations.get(place),
-            false => baseline.expectations.iter().find(is_same),
-        };
-        let was = was.map(|was| was.held);
-        if was != Some(is.held) {
-            let seen = record.expectations[place].seen.to_string();
-            changed.push(ChangedExpectation { description: is.description.clone(), was, is: Some(is.held), seen });
-        }
-    }
-    let is_gone =
-        |was: &&RecordedExpectation| !in_order && !record.expectations.iter().any(|is| is.is_named(&was.description));
-    changed.extend(baseline.expectations.iter().filter(is_gone).map(|was| ChangedExpectation {
-        description: was.description.clone(),
-        was: Some(was.held),
-        is: None,
-        seen: String::new(),
-    }));
-    changed
-}
-
-/// Finds the first difference in facts, or in checkpoints if the baseline doesn't have the facts.
-fn divergence(baseline: &Baseline, record: &Record, baselines: &Path) -> Divergence {
-    let facts = Facts::from_record(record);
-    let why = match baseline.facts(baselines) {
-        // Without the digest, there are no checkpoints either.
-        Err(_) if baseline.ignores_digest() => return Divergence::None,
-        Err(why) => why,
-        Ok(kept) => match difference::first(&kept, &facts) {
-            DifferenceSearch::Difference(difference) => return Divergence::At(difference),
-            DifferenceSearch::Incomplete => format!("the baseline keeps {} facts", kept.len()),
-            DifferenceSearch::Equal => "the facts that it keeps are the same".to_owned(),
-        },
-    };
-    if baseline.ignores_digest() {
-        return Divergence::None;
-    }
-    let now = Checkpoints::from_record(record, Some(baseline.checkpoints.every_seconds));
-    match baseline.checkpoints.first_difference(&now) {
-        None => Divergence::None,
-        Some((from, to)) => {
-            Divergence::Between { from, to, why, is: difference::facts_in(&facts, to.saturating_sub(1).max(from)) }
-        }
-    }
+    clustersim_whatif::threads(jobs).install(|| cases.par_iter().map(check).collect::<Vec<_>>()).into_iter().collect()
 }

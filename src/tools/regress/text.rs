@@ -2,13 +2,15 @@
 //! second that differs, with the facts of both sides and their causes. What matters most to users
 //! comes first.
 
+use clustersim_analysis::chance::{Judgement, Shift};
 use clustersim_base::text::printable;
 use clustersim_base::words::{listed, plain_count};
 use clustersim_base::{Duration, Order};
 
-use super::baseline::ChangedFigure;
+use super::baseline::{ChangedFigure, tolerance_words};
 use super::difference::{FirstDifference, Side};
 use super::{BaselineChanges, Case, ChangedExpectation, Check, Divergence, figures};
+use crate::differences;
 use crate::layout::{columns, indented};
 
 /// The maximum number of figures per scenario in the output. The others are counted.
@@ -19,16 +21,38 @@ pub fn suite(cases: &[Case], checks: &[Check], bless: &str) -> String {
     let mut text = String::new();
     let width = cases.iter().map(|case| case.name.chars().count()).max().unwrap_or(0);
     for (case, check) in cases.iter().zip(checks) {
-        text.push_str(&format!("{} {:width$}  seed {}: {}\n", mark(check), case.name, case.seed, headline(check)));
+        text.push_str(&format!("{} {:width$}  {}\n", mark(check), case.name, result(case, check)));
         text.push_str(&indented(&details(check), 4));
     }
+    text.push_str(&format!("{}\n", totals(checks)));
+    if needs_blessing(checks) {
+        text.push_str(&format!("to accept these results as baselines: {bless}\n"));
+    }
+    text
+}
+
+pub(super) fn needs_blessing(checks: &[Check]) -> bool {
+    checks.iter().any(|check| matches!(check, Check::Missing | Check::Differs(_) | Check::Better(_)))
+}
+
+/// The headline with its seeds.
+pub(super) fn result(case: &Case, check: &Check) -> String {
+    match check.seeds() {
+        0 | 1 => format!("seed {}: {}", case.seed, headline(check)),
+        seeds => format!("{} ({seeds} seeds)", headline(check)),
+    }
+}
+
+/// `3 unchanged, 1 different`.
+pub(super) fn totals(checks: &[Check]) -> String {
     let count = |fits: fn(&Check) -> bool| checks.iter().filter(|check| fits(check)).count();
     let blessed = count(|check| matches!(check, Check::Blessed { .. }));
     let (missing, panicked) =
         (count(|check| matches!(check, Check::Missing)), count(|check| matches!(check, Check::Panicked(_))));
     let mut parts = Vec::new();
     for (number, words) in [
-        (count(|check| matches!(check, Check::Same)), "unchanged"),
+        (count(|check| matches!(check, Check::Same | Check::Alike(_))), "unchanged"),
+        (count(|check| matches!(check, Check::Better(_))), "better"),
         (count(|check| matches!(check, Check::Differs(_))), "different"),
         (missing, "without a baseline"),
         (blessed, "recorded"),
@@ -38,14 +62,10 @@ pub fn suite(cases: &[Case], checks: &[Check], bless: &str) -> String {
             parts.push(format!("{number} {words}"));
         }
     }
-    text.push_str(&format!("{}\n", parts.join(", ")));
-    if checks.iter().any(|check| matches!(check, Check::Missing | Check::Differs(_))) {
-        text.push_str(&format!("to accept these results as baselines: {bless}\n"));
-    }
-    text
+    parts.join(", ")
 }
 
-fn mark(check: &Check) -> &'static str {
+pub(super) fn mark(check: &Check) -> &'static str {
     if check.held() { "✓" } else { "✗" }
 }
 
@@ -53,12 +73,14 @@ fn mark(check: &Check) -> &'static str {
 pub fn headline(check: &Check) -> String {
     match check {
         Check::Same => "unchanged".to_owned(),
+        Check::Alike(changes) if changes.example.is_some() => "unchanged, as far as the seeds can tell".to_owned(),
+        Check::Alike(_) => "unchanged".to_owned(),
         Check::Missing => "there is no baseline".to_owned(),
         Check::Panicked(words) => format!("the simulator panicked: {words}"),
         Check::Blessed { new: true, .. } => "recorded".to_owned(),
         Check::Blessed { changed: true, .. } => "recorded again".to_owned(),
         Check::Blessed { .. } => "recorded again, unchanged".to_owned(),
-        Check::Differs(changes) => {
+        Check::Differs(changes) | Check::Better(changes) => {
             let figures = changes.figures.iter().filter(|figure| !figure.tolerated).count();
             let mut parts = Vec::new();
             if !changes.violations.is_empty() {
@@ -79,9 +101,12 @@ pub fn headline(check: &Check) -> String {
                     parts.push(format!("the facts from second {} on", to.saturating_sub(1)))
                 }
             }
-            match parts.is_empty() {
-                true => "differs from its baseline".to_owned(),
-                false => format!("differs from its baseline in {}", listed(&parts)),
+            let of_seeds = changes.differences.as_ref().filter(|it| it.differing().next().is_some());
+            match (of_seeds.map(differences::text::headline), parts.is_empty()) {
+                (None, true) => "differs from its baseline".to_owned(),
+                (None, false) => format!("differs from its baseline in {}", listed(&parts)),
+                (Some(metrics), true) => metrics,
+                (Some(metrics), false) => format!("{metrics}; it also differs in {}", listed(&parts)),
             }
         }
     }
@@ -89,13 +114,37 @@ pub fn headline(check: &Check) -> String {
 
 /// The differences, shown below the headline.
 pub fn details(check: &Check) -> String {
-    match check {
-        Check::Differs(changes) => of_changes(changes),
-        _ => String::new(),
+    let Some(changes) = check.changes() else { return String::new() };
+    let table = differences::text::table(&notable(changes), ["was", "is"]) + &hints(changes);
+    if check.held() {
+        changes.expectations.iter().map(of_expectation).collect::<String>() + &table
+    } else {
+        introduction(changes) + &table + &of_one_seed(changes)
     }
 }
 
-fn of_changes(changes: &BaselineChanges) -> String {
+/// The figures that differ over the seeds, or may.
+pub(super) fn notable(changes: &BaselineChanges) -> Vec<&Shift> {
+    let all = changes.differences.iter().flat_map(|differences| &differences.shifts);
+    all.filter(|shift| shift.judgement <= Judgement::Suspect).collect()
+}
+
+pub(super) fn hints(changes: &BaselineChanges) -> String {
+    let mut text = String::new();
+    if changes.in_old_order {
+        text.push_str("compared in the baseline's order of workloads: in the new one, pods start on other nodes\n");
+    }
+    if notable(changes).iter().any(|shift| shift.judgement == Judgement::Suspect) {
+        text.push_str("a baseline of the old scenario with more --seeds would decide what is perhaps worse\n");
+    }
+    if let Some(command) = &changes.example {
+        text.push_str(&format!("see it: {}\n", printable(command)));
+    }
+    text
+}
+
+/// The lines about the scenario, its invariants and its expectations.
+pub(super) fn introduction(changes: &BaselineChanges) -> String {
     let mut text = String::new();
     if changes.other_scenario {
         text.push_str("the scenario, or a setting, has changed since the baseline was recorded\n");
@@ -106,10 +155,16 @@ fn of_changes(changes: &BaselineChanges) -> String {
     for expectation in &changes.expectations {
         text.push_str(&of_expectation(expectation));
     }
+    if !changes.figures.is_empty() && !text.is_empty() {
+        text.push('\n');
+    }
+    text
+}
+
+/// The figures, the facts and the digest of the first seed.
+pub(super) fn of_one_seed(changes: &BaselineChanges) -> String {
+    let mut text = String::new();
     if !changes.figures.is_empty() {
-        if !text.is_empty() {
-            text.push('\n');
-        }
         text.push_str(&of_figures(&changes.figures));
     }
     match &changes.divergence {
@@ -167,7 +222,7 @@ fn of_figures(changed: &[ChangedFigure]) -> String {
             figures::shown(figure.was),
             figures::shown(figure.is),
             figures::change(figure.was, figure.is),
-            figure.tolerance.words(),
+            tolerance_words(figure.tolerance),
             if figure.tolerated { "tolerated" } else { figure.unit }.to_owned(),
         ]);
     }

@@ -28,12 +28,14 @@ use std::path::Path;
 
 use clustersim_analysis::metrics::{self, Figure};
 use clustersim_report::ReportError;
-use clustersim_report::folder;
+use clustersim_report::folder::{self, pictures};
 use clustersim_report::tables::study::{allocation, fragmentation};
+
+use crate::differences;
 
 pub use outcome::Outcome;
 pub use plan::{Sweep, Variation};
-pub use runner::{Finished, STACK, SweepError, run, run_shard, simulate, simulate_with};
+pub use runner::{Finished, STACK, SweepError, run, run_shard, simulate, simulate_with, with_seeds};
 pub use summary::SweepSummary;
 
 /// The outcomes of a complete sweep.
@@ -65,15 +67,22 @@ const ALLOCATION: &str = "allocation.csv";
 const FRAGMENTATION: &str = "fragmentation.csv";
 const SUMMARY: &str = "summary.json";
 const PICTURE: &str = "sweep.png";
+const DIFFERENCES: &str = "differences.csv";
+const PICTURE_OF_DIFFERENCES: &str = "differences.png";
 
 /// The names of all files that [`write_all`] may change.
 pub fn files(plots: bool) -> Vec<String> {
-    let names = [TABLE, ALLOCATION, FRAGMENTATION, SUMMARY, resume::FILE];
-    names.into_iter().chain(plots.then_some(PICTURE)).map(str::to_owned).collect()
+    let mut names =
+        Vec::from([TABLE, ALLOCATION, FRAGMENTATION, DIFFERENCES, SUMMARY, resume::FILE].map(str::to_owned));
+    if plots {
+        names.extend([PICTURE, PICTURE_OF_DIFFERENCES].into_iter().flat_map(pictures::files));
+    }
+    names
 }
 
-/// Writes `sweep.csv`, `sweep.png` and `summary.json`, and for studies of the scheduler also
-/// `allocation.csv` and `fragmentation.csv`. Last, it removes the sweep from the resume file.
+/// Writes `sweep.csv`, `sweep.png` and `summary.json`, the differences between variations, and for
+/// studies of the scheduler also `allocation.csv` and `fragmentation.csv`. Last, it removes the
+/// sweep from the resume file.
 pub fn write_all(results: &SweepResults, summary: &SweepSummary, dir: &Path, plots: bool) -> Result<(), ReportError> {
     let mut written = vec![
         folder::write(dir, TABLE, |path| std::fs::write(path, table::csv(results))),
@@ -86,8 +95,22 @@ pub fn write_all(results: &SweepResults, summary: &SweepSummary, dir: &Path, plo
     }
     if plots {
         let draw = || study::picture(results).unwrap_or_else(|| picture::draw(summary));
-        written.push(folder::write(dir, PICTURE, |path| draw().save(path)));
+        written.push(pictures::write(dir, PICTURE, draw));
     }
+    written.push(write_differences(summary, dir, plots));
     written.into_iter().collect::<Result<(), _>>()?;
     resume::finish(dir, results.sweep, &results.build)
+}
+
+fn write_differences(summary: &SweepSummary, dir: &Path, plots: bool) -> Result<(), ReportError> {
+    let all = &summary.differences;
+    pictures::remove(dir, PICTURE_OF_DIFFERENCES)?;
+    if all.is_empty() {
+        return folder::remove(dir, DIFFERENCES);
+    }
+    folder::write(dir, DIFFERENCES, |path| std::fs::write(path, differences::csv(all)?))?;
+    if plots {
+        pictures::write(dir, PICTURE_OF_DIFFERENCES, || differences::picture::draw(&summary.name, all))?;
+    }
+    Ok(())
 }

@@ -25,11 +25,10 @@ pub fn draw(summary: &SweepSummary) -> Canvas {
     if let [_, _] = summary.vary[..] { heat_maps(summary) } else { distributions(summary) }
 }
 
-/// The figures that are drawn: those that are not missing or zero in every run, with the failed
-/// requests first.
+/// The figures that are drawn: those that are not missing or zero in every run. Those that differ
+/// between variations come first, and then the failed requests.
 fn shown(summary: &SweepSummary) -> Vec<usize> {
     let Some(first) = summary.variations.first() else { return Vec::new() };
-    let figures = first.figures.len();
     let is_requests = |figure: usize| first.figures[figure].of.metric == Metric::FailedRequests;
     // The sum for a Service says nothing new if there is only one cause.
     let is_sum_of_one = |figure: usize| {
@@ -41,11 +40,10 @@ fn shown(summary: &SweepSummary) -> Vec<usize> {
         let mut all = summary.variations.iter().filter_map(|part| part.figures[*figure].distribution.as_ref());
         all.any(|distribution| distribution.max() > 0)
     };
-    let mut shown: Vec<usize> = (0..figures).filter(worth).collect();
-    shown.retain(|&figure| summary.is_telling(figure) && !is_sum_of_one(figure));
-    shown.order_by_key(|&figure| !is_requests(figure));
-    shown.truncate(MOST_FIGURES);
-    shown
+    let mut shown = summary.telling_figures();
+    shown.retain(|(figure, _)| worth(figure) && !is_sum_of_one(*figure));
+    shown.order_by_key(|&(figure, differs)| (!differs, !is_requests(figure)));
+    shown.into_iter().map(|(figure, _)| figure).take(MOST_FIGURES).collect()
 }
 
 fn header(canvas: &mut Canvas, summary: &SweepSummary, legend: &[(Swatch, String)]) {
@@ -55,7 +53,7 @@ fn header(canvas: &mut Canvas, summary: &SweepSummary, legend: &[(Swatch, String
         subtitle.push_str(&format!("  ·  {}", count(summary.variations.len(), "variation")));
     }
     subtitle.push_str(&format!(
-        "  ·  all held in {} of {}",
+        "  ·  {} of {} passed",
         grouped(summary.held.held as u64),
         count(summary.held.runs, "run")
     ));

@@ -1,5 +1,6 @@
 //! The runs of a sweep, from the arguments of the command line.
 
+use clustersim_analysis::chance::FEWEST_SEEDS;
 use clustersim_base::Digest;
 use clustersim_base::digest::Digester;
 use clustersim_base::text::quoted;
@@ -11,8 +12,8 @@ use serde::{Deserialize, Serialize};
 /// Sweeps with more runs are rejected, since their outcomes would not fit into memory.
 const MAX_RUNS: u128 = 1_000_000;
 
-/// The most seeds of `sim whatif` and `sim plan`.
-const MAX_SEEDS_OF_QUESTION: u64 = 10_000;
+/// The most seeds of a subcommand other than `sim sweep`.
+pub(crate) const MAX_SEEDS_OF_QUESTION: u64 = 10_000;
 
 /// A range of seeds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -52,6 +53,17 @@ impl Seeds {
         if seeds.count > MAX_SEEDS_OF_QUESTION {
             let message = format!("{} seeds are beyond the limit of {MAX_SEEDS_OF_QUESTION}", seeds.count);
             return Err(InputError::new("--seeds", None, "", message));
+        }
+        Ok(seeds)
+    }
+
+    /// Like [`Seeds::of_question`], for a comparison that must tell a difference from chance.
+    pub fn of_comparison(text: &str) -> Result<Seeds, InputError> {
+        let seeds = Seeds::of_question(text)?;
+        if seeds.count < FEWEST_SEEDS as u64 {
+            let error =
+                InputError::new("--seeds", None, "", "so few seeds can't tell a difference from chance".to_owned());
+            return Err(error.expecting(format!("at least {FEWEST_SEEDS}")));
         }
         Ok(seeds)
     }
@@ -245,16 +257,22 @@ impl Sweep {
 
     /// The command that repeats a run.
     pub fn command(&self, variation: usize, seed: u64) -> String {
-        let mut line = format!("sim run {} --seed {seed}", quoted(&self.scenario));
-        for set in &self.variations[variation].sets {
-            line.push_str(" --set ");
-            line.push_str(&quoted(set));
-        }
+        let mut line = run_command(&self.scenario, seed, &self.variations[variation].sets);
         if self.check_full {
             line.push_str(" --check full");
         }
         line
     }
+}
+
+/// The command that simulates a scenario with a seed and with settings.
+pub(crate) fn run_command(scenario: &str, seed: u64, sets: &[String]) -> String {
+    let mut line = format!("sim run {} --seed {seed}", quoted(scenario));
+    for set in sets {
+        line.push_str(" --set ");
+        line.push_str(&quoted(set));
+    }
+    line
 }
 
 /// All combinations of the varied values.

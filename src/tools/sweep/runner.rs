@@ -9,11 +9,13 @@ use std::sync::{Mutex, PoisonError};
 
 use clustersim_manifest::InputError;
 use clustersim_report::{ReportError, files};
+use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
 pub use clustersim_whatif::STACK;
+use rayon::prelude::*;
 
 use super::resume::Resume;
 use super::shard::Shard;
@@ -153,8 +155,30 @@ impl Shared<'_> {
 fn outcome(sweep: &Sweep, number: usize) -> Result<Outcome, Vec<InputError>> {
     let (variation, seed) = sweep.run(number);
     let plan = sweep.variations[variation].plan(seed)?;
-    Ok(simulate_with(plan, Options { check_full: sweep.check_full, ..Options::default() })
-        .map_or_else(|words| Outcome::panicked(&words), |record| Outcome::from_record(&record)))
+    Ok(outcome_of(plan, Options { check_full: sweep.check_full, ..Options::default() }))
+}
+
+fn outcome_of(plan: Plan, options: Options) -> Outcome {
+    simulate_with(plan, options).map_or_else(|words| Outcome::panicked(&words), |record| Outcome::from_record(&record))
+}
+
+/// Simulates a scenario with each seed, on the threads of the current pool. It saves nothing.
+/// `edit` is called before each run, and `watch` after it.
+pub fn with_seeds(
+    source: &Source,
+    sets: &[String],
+    seeds: &[u64],
+    edit: &(dyn Fn(&mut Plan) + Sync),
+    watch: &(dyn Fn() + Sync),
+) -> Result<Vec<Outcome>, Vec<InputError>> {
+    let with_seed = |seed: &u64| {
+        let mut loaded = clustersim_scenario::load(source, &[sets, &[format!("seed={seed}")]].concat())?;
+        edit(&mut loaded.plan);
+        let outcome = outcome_of(loaded.plan, Options::default());
+        watch();
+        Ok(outcome)
+    };
+    seeds.par_iter().with_max_len(1).map(with_seed).collect::<Vec<_>>().into_iter().collect()
 }
 
 /// Simulates a run. If the simulator panics, the error has its message: other runs can go on.

@@ -13,7 +13,7 @@ use clustersim_base::{Order, SortedSet};
 use clustersim_canvas::{Canvas, Colour, palette};
 use clustersim_manifest::{InputError, nearest};
 use clustersim_report::ReportError;
-use clustersim_report::folder::{self, remove};
+use clustersim_report::folder::pictures::{self, remove};
 use clustersim_report::picture::axis::round_up;
 
 use super::statistics::ValueDistribution;
@@ -105,34 +105,33 @@ fn short_setting(setting: &str) -> &str {
 /// The length of a line of a lane's name.
 const LETTERS: usize = 25;
 
+/// A short name of the variation with this number.
+pub(super) fn label(sweep: &super::Sweep, variation: usize) -> String {
+    let values = &sweep.variations[variation].values;
+    let settings = sweep.vary.iter().zip(values).map(|(varied, value)| format!("{}={value}", varied.path));
+    let label = settings.map(|setting| short_setting(&setting).to_owned()).collect::<Vec<_>>().join(", ");
+    if label.chars().count() <= LETTERS { label } else { values.join(", ") }
+}
+
 /// The picture of a sweep.
 pub fn of_sweep(wanted: &WantedFigure, results: &SweepResults, summary: &SweepSummary) -> Result<Canvas, InputError> {
-    let variations = &results.sweep.variations;
-    let label = |variation: &super::Variation| {
-        let settings =
-            summary.vary.iter().zip(&variation.values).map(|(varied, value)| format!("{}={value}", varied.path));
-        let label = settings.map(|setting| short_setting(&setting).to_owned()).collect::<Vec<_>>().join(", ");
-        if label.chars().count() <= LETTERS { label } else { variation.values.join(", ") }
-    };
-    let group = |(number, variation): (usize, &super::Variation)| LaneGroup {
-        label: label(variation),
-        outcomes: results.outcomes_of(number),
-    };
-    let groups: Vec<LaneGroup> = variations.iter().enumerate().map(group).collect();
+    let group =
+        |number: usize| LaneGroup { label: label(results.sweep, number), outcomes: results.outcomes_of(number) };
+    let groups: Vec<LaneGroup> = (0..results.sweep.variations.len()).map(group).collect();
     let seeds = format!("{}, seeds {} to {}", summary.name, summary.first_seed, summary.last_seed);
     draw(wanted, &seeds, &groups)
 }
 
-/// The name of the file that [`write`] writes, if a figure is wanted.
-pub fn file(is_wanted: bool) -> Option<String> {
-    is_wanted.then(|| FILE.to_owned())
+/// The names of the files that [`write`] writes, if a figure is wanted.
+pub fn files(is_wanted: bool) -> Vec<String> {
+    if is_wanted { pictures::files(FILE).into() } else { Vec::new() }
 }
 
 /// Writes the picture, or removes that of an earlier run. Returns the error of a picture that could
 /// not be drawn.
 pub fn write(drawn: Option<Result<Canvas, InputError>>, folder: &Path) -> Result<Option<InputError>, ReportError> {
     match drawn {
-        Some(Ok(canvas)) => folder::write(folder, FILE, |path| canvas.save(path)).map(|()| None),
+        Some(Ok(canvas)) => pictures::write(folder, FILE, || canvas).map(|()| None),
         Some(Err(error)) => remove(folder, FILE).map(|()| Some(error)),
         None => remove(folder, FILE).map(|()| None),
     }

@@ -9,8 +9,9 @@
 //! - The 95 % interval of a share is Wilson's (1927). It stays within 0 and 1, and is useful even
 //!   if all runs held.
 
+use clustersim_analysis::chance::median_rank;
 use clustersim_base::Order;
-use clustersim_base::maths::{exp, ln, sqrt};
+use clustersim_base::maths::sqrt;
 use clustersim_base::ranks;
 use serde::Serialize;
 
@@ -57,25 +58,9 @@ impl ValueDistribution {
 
     /// The 95 % confidence interval of the median.
     pub fn median_interval(&self) -> Option<(u64, u64)> {
-        let rank = median_rank(self.values.len())?;
+        let rank = median_rank(self.values.len(), 0.025)?;
         Some((self.values[rank - 1], self.values[self.values.len() - rank]))
     }
-}
-
-/// The largest l with P(Binomial(n, 1/2) < l) <= 2.5 %.
-fn median_rank(n: usize) -> Option<usize> {
-    // The logarithm of C(n, k) / 2^n, because the number itself underflows beyond n = 1074.
-    let mut logarithm = -(n as f64) * ln(2.0);
-    let (mut sum, mut rank) = (0.0, 0);
-    while rank < n {
-        sum += exp(logarithm);
-        if sum > 0.025 {
-            break;
-        }
-        logarithm += ln((n - rank) as f64 / (rank + 1) as f64);
-        rank += 1;
-    }
-    (rank > 0).then_some(rank)
 }
 
 /// How many runs held, with Wilson's 95 % interval.
@@ -135,26 +120,6 @@ mod tests {
         assert_eq!(from_values(&[4, 8]).median(), 6);
         assert_eq!(from_values(&[3]).percentile(99), 3);
         assert_eq!(ValueDistribution::new([]), None);
-    }
-
-    #[test]
-    fn the_ranks_of_the_medians_interval_are_those_of_the_tables() {
-        // Conover, "Practical Nonparametric Statistics", table A3: 5 % two-sided sign test.
-        let wanted = [
-            (5, None),
-            (6, Some(1)),
-            (8, Some(1)),
-            (9, Some(2)),
-            (15, Some(4)),
-            (20, Some(6)),
-            (25, Some(8)),
-            (100, Some(40)),
-        ];
-        for (n, rank) in wanted {
-            assert_eq!(median_rank(n), rank, "{n}");
-        }
-        // By the normal approximation 5000 - 0.98 * 100.
-        assert_eq!(median_rank(10_000), Some(4902));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 
 use clustersim_analysis::metrics::{Figure, Source};
 use clustersim_base::digest::Digester;
-use clustersim_base::{Order, SortedMap, Time};
+use clustersim_base::{Order, SortedMap, SortedSet, Time};
 use clustersim_scenario::units::format_duration;
 use clustersim_simulator::engine::plan::Plan;
 use serde::Serialize;
@@ -11,9 +11,7 @@ use serde::Serialize;
 use super::statistics::{Share, ValueDistribution};
 use super::study::{self, Means};
 use super::{Outcome, SweepResults, table};
-
-/// A smaller relative difference between two medians is noise.
-const NOISE: f64 = 0.05;
+use crate::differences::{Differences, ShiftJson, samples};
 
 /// All statistics of a sweep.
 #[derive(Serialize)]
@@ -36,6 +34,9 @@ pub struct SweepSummary {
     pub failing: Vec<Failing>,
     /// The digest of `sweep.csv`, which contains the digest of every run.
     pub digest: String,
+    /// Each further variation against the first.
+    #[serde(skip)]
+    pub differences: Vec<Differences>,
 }
 
 #[derive(Serialize)]
@@ -54,6 +55,9 @@ pub struct VariationSummary {
     /// Only for the scheduler alone.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub study: Option<Means>,
+    /// How the figures differ from those of the first variation.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<ShiftJson>,
 }
 
 #[derive(Serialize)]
@@ -114,6 +118,7 @@ impl SweepSummary {
             let paths = sweep.vary.iter().map(|vary| vary.path.clone());
             paths.zip(sweep.variations[variation].values.iter().cloned()).collect::<SortedMap<_, _>>()
         };
+        let differences = against_first(results);
         let part = |variation: usize| {
             let outcomes = results.outcomes_of(variation);
             VariationSummary {
@@ -122,6 +127,7 @@ impl SweepSummary {
                 expectations: expectations(outcomes),
                 figures: figures.iter().map(|figure| statistics(figure, outcomes, &results.outcomes)).collect(),
                 study: study::means(outcomes),
+                differences: variation.checked_sub(1).map_or_else(Vec::new, |other| differences[other].json()),
             }
         };
         let failing = |(number, outcome): (usize, &Outcome)| {
@@ -154,16 +160,23 @@ impl SweepSummary {
             variations: (0..sweep.variations.len()).map(part).collect(),
             failing: results.outcomes.iter().enumerate().filter(|(_, outcome)| !outcome.held()).map(failing).collect(),
             digest: digest.digest().to_string(),
+            differences,
         }
     }
 
-    /// Whether the terminal and the picture show the figure with this position. A detail is shown
-    /// if its median differs between variations by more than noise.
-    pub fn is_telling(&self, figure: usize) -> bool {
-        let parts = Vec::from_iter(self.variations.iter().map(|part| &part.figures[figure]));
-        let medians = || parts.iter().filter_map(|part| part.median);
-        let (least, most) = (medians().fold(f64::MAX, f64::min), medians().fold(0.0, f64::max));
-        !parts[0].of.metric.is_detail() || least < (1.0 - NOISE) * most
+    /// The positions of the figures that the terminal and the picture show, and whether each
+    /// differs between variations. A detail is shown only if it does.
+    pub fn telling_figures(&self) -> Vec<(usize, bool)> {
+        let differing =
+            SortedSet::from_iter(self.differences.iter().flat_map(Differences::differing).map(|it| &it.name));
+        let mut telling = Vec::new();
+        for (position, figure) in self.variations[0].figures.iter().enumerate() {
+            let differs = differing.contains(&figure.figure);
+            if differs || !figure.of.metric.is_detail() {
+                telling.push((position, differs));
+            }
+        }
+        telling
     }
 
     /// The text of `summary.json`, which `--json` prints.
@@ -172,6 +185,20 @@ impl SweepSummary {
         text.push('\n');
         text
     }
+}
+
+fn against_first(results: &SweepResults) -> Vec<Differences> {
+    let others = 1..results.sweep.variations.len();
+    if others.is_empty() {
+        return Vec::new();
+    }
+    let first = samples(results.outcomes_of(0));
+    let mut all = Vec::new();
+    for other in others.clone() {
+        let labels = [0, other].map(|variation| super::slide::label(results.sweep, variation));
+        all.push(Differences::new(labels, [&first, &samples(results.outcomes_of(other))], others.len()));
+    }
+    all
 }
 
 fn harmful_steps(figures: &[Figure], outcomes: &[Outcome]) -> SortedMap<String, String> {

@@ -6,6 +6,7 @@ use clustersim_base::words::grouped;
 
 use super::study;
 use super::summary::{Statistics, SweepSummary, VariationSummary};
+use crate::differences;
 use crate::layout::{columns, indented};
 
 /// The maximum number of failing seeds in the output. `summary.json` has all of them.
@@ -39,13 +40,18 @@ pub fn summary(summary: &SweepSummary) -> String {
     for (name, step) in summary.steps.iter().take(MOST_FAULTS) {
         text.push_str(&format!("  {name}  {}\n", printable(step)));
     }
+    for comparison in &summary.differences {
+        text.push('\n');
+        text.push_str(&indented(&differences::text::section(comparison), 2));
+    }
+    let telling = summary.telling_figures();
     for part in &summary.variations {
         text.push('\n');
         if !part.values.is_empty() {
             let values: Vec<String> = part.values.iter().map(|(path, value)| format!("{path}={value}")).collect();
             text.push_str(&format!("  {}\n", printable(&values.join("  "))));
         }
-        text.push_str(&table(summary, part));
+        text.push_str(&table(&telling, part));
         for expectation in &part.expectations {
             let held = &expectation.held;
             let mark = if held.held == held.runs { "✓" } else { "✗" };
@@ -88,11 +94,11 @@ pub fn summary(summary: &SweepSummary) -> String {
     text
 }
 
-fn table(summary: &SweepSummary, part: &VariationSummary) -> String {
+fn table(telling: &[(usize, bool)], part: &VariationSummary) -> String {
     let mut rows = vec![
         ["figure", "runs", "min", "median", "95 % interval", "mean", "p95", "p99", "max"].map(str::to_owned).to_vec(),
     ];
-    for (_, figure) in part.figures.iter().enumerate().filter(|(place, _)| summary.is_telling(*place)) {
+    for figure in telling.iter().map(|(position, _)| &part.figures[*position]) {
         let shown = |value: f64| figure.of.metric.unit().shown((value * 1e6).round() as u64);
         let number = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), shown);
         let interval = match (figure.median_low, figure.median_high) {

@@ -144,13 +144,13 @@ const PICTURE: &str = "validation.png";
 
 /// The names of the files that [`write`] writes.
 pub fn files() -> Vec<String> {
-    [TABLE, JSON_FILE, PICTURE].map(str::to_owned).into()
+    [[TABLE, JSON_FILE].map(str::to_owned), folder::pictures::files(PICTURE)].concat()
 }
 
 pub fn write(validation: &Validation, dir: &Path) -> Result<(), ReportError> {
     folder::write(dir, TABLE, |path| write_table(validation, path))
         .and(folder::write(dir, JSON_FILE, |path| std::fs::write(path, json(validation))))
-        .and(folder::write(dir, PICTURE, |path| picture::draw(validation).save(path)))
+        .and(folder::pictures::write(dir, PICTURE, || picture::draw(validation)))
 }
 
 /// The number of a run is its seed, so the predicted and the measured run of the same number had

@@ -77,7 +77,7 @@ pub(crate) fn list(title: &str, entries: &[String]) -> Option<String> {
 
 /// One line of text in which nothing is markup, a mention, a reference or a link. GitHub finds the
 /// last three after it has read the escapes, so only a code span prevents them.
-pub(crate) fn escaped(text: &str) -> String {
+pub fn escaped(text: &str) -> String {
     let is_in_name = |letter: char| letter.is_alphanumeric() || "@#/._:-+=%".contains(letter);
     let mut escaped = String::new();
     for part in printable(text).split_inclusive(|letter| !is_in_name(letter)) {

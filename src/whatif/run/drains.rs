@@ -2,7 +2,6 @@
 
 use clustersim_analysis::Model;
 use clustersim_analysis::levels::Gauge;
-use clustersim_analysis::model::PodState;
 use clustersim_base::{Map, SortedMap, Time};
 use clustersim_objects::{Change, Key, Object};
 use clustersim_protocol::wire::fact::Subject;
@@ -40,9 +39,8 @@ pub(super) fn gauges(run: &ObservedRun, model: &Model) -> Vec<(Key, Gauge)> {
         let Some((bound, node)) = pod.bound else { continue };
         let Some((drain, deltas)) = nodes.get_mut(model.nodes[node].name) else { continue };
         if run.object(pod.key).and_then(Object::as_pod).is_none_or(|object| drain.deletes(object)) {
-            let finished = pod.states.iter().find(|(_, state)| *state == PodState::Finished).map(|(at, _)| *at);
             deltas.entry(bound).or_default().pods += 1;
-            deltas.entry(finished.or(pod.removed).unwrap_or(Time::NEVER)).or_default().pods -= 1;
+            deltas.entry(pod.finished().or(pod.removed).unwrap_or(Time::NEVER)).or_default().pods -= 1;
         }
     }
     let facts = &model.record.facts;

@@ -421,6 +421,10 @@ impl Lowering<'_> {
                 continue;
             }
             let path = format!("expectations[{index}]");
+            if written.metric.is_some() {
+                expectations.extend(self.metric_expectation(written, &path));
+                continue;
+            }
             let when = self.when(written, &faults, &path);
             let claim = self.docker_claim(written, requests, hosts, &path);
             let (Some((when, when_text)), Some((claim, text))) = (when, claim) else { continue };

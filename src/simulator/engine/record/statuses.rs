@@ -1,5 +1,6 @@
-//! What Services, PodDisruptionBudgets and rollout strategies require of pods, over time. The
-//! facts lack this, and their digests are released. So the observer keeps it beside them.
+//! What Services, PodDisruptionBudgets and rollout strategies require of pods, over time, and what
+//! pods request. The facts lack this, and their digests are released. So the observer keeps it
+//! beside them.
 
 use clustersim_base::{FactId, Map, Name, Time};
 use clustersim_controllers::deployment;
@@ -23,6 +24,28 @@ pub struct Statuses {
     pub pod_labels: Vec<(FactId, Shared<Labels>)>,
     /// The UIDs of the mirrors of static pods.
     pub mirror_pods: Vec<Name>,
+    /// The requests of the pod that a fact creates. A pod without an entry has those of the
+    /// previous pod.
+    pub pod_requests: Vec<(FactId, PodRequests)>,
+}
+
+/// The resources that the scheduler reserves for a pod.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PodRequests {
+    pub cpu_milli: i64,
+    pub memory_bytes: i64,
+    pub gpus: i64,
+}
+
+impl PodRequests {
+    pub(crate) fn of(pod: &Pod) -> PodRequests {
+        let requests = pod.spec.borrow_requests();
+        PodRequests {
+            cpu_milli: requests.get("cpu").map_or(0, |amount| amount.milli_value()),
+            memory_bytes: requests.get("memory").map_or(0, |amount| amount.value()),
+            gpus: super::gpus(requests.iter()),
+        }
+    }
 }
 
 /// A value of an object from a time on. `None` if the object has lost it, or is deleted.
@@ -79,6 +102,10 @@ impl StatusLog {
     pub fn note_new_pod(&mut self, created: FactId, workload: Option<u32>, pod: &Pod) {
         if pod.is_mirror() {
             self.all.mirror_pods.push(pod.meta.uid.clone());
+        }
+        let requests = PodRequests::of(pod);
+        if self.all.pod_requests.last().is_none_or(|(_, previous)| *previous != requests) {
+            self.all.pod_requests.push((created, requests));
         }
         let labels = &pod.meta.labels;
         if self.labels.get(&workload) != Some(labels) {

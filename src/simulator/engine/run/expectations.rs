@@ -327,6 +327,8 @@ impl Expectations {
             Predicate::GpuAllocation { .. } => (false, "there is no study".to_owned()),
             // Only `crate::docker` evaluates this.
             Predicate::Docker(_) => (false, "there is no Docker host".to_owned()),
+            // `Plan::judged` replaces this result.
+            Predicate::OfRecord(_) => (true, String::new()),
         }
     }
 }

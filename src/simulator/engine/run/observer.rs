@@ -24,7 +24,7 @@ use crate::engine::checks::{Breach, breach};
 use crate::engine::record::FinalObject;
 use crate::engine::record::job_runs::{JobRuns, Runs};
 use crate::engine::record::recorder::Recorder;
-use crate::engine::record::statuses::{StatusLog, Write};
+use crate::engine::record::statuses::{PodRequests, StatusLog, Write};
 
 /// The numbers of a workload's pods, as the API shows them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -519,13 +519,13 @@ impl Observer {
     /// Adds a bound pod's requests to its node's total, or subtracts them (`sign` is -1).
     fn count(&mut self, pod: &Pod, sign: i64) {
         let Some(node) = pod.node.as_ref().filter(|_| !pod.status.phase.is_terminal()) else { return };
-        let requests = pod.spec.borrow_requests();
+        let requests = PodRequests::of(pod);
         self.requests_changed = true;
         let entry = self.requested.entry(node.clone()).or_default();
         entry.0 = entry.0.wrapping_add_signed(sign as i32);
-        entry.1 += sign * requests.get("cpu").map_or(0, |amount| amount.milli_value());
-        entry.2 += sign * requests.get("memory").map_or(0, |amount| amount.value());
-        self.requested_gpus += sign * crate::engine::record::gpus(requests.iter());
+        entry.1 += sign * requests.cpu_milli;
+        entry.2 += sign * requests.memory_bytes;
+        self.requested_gpus += sign * requests.gpus;
     }
 
     /// The top-level workload of an object: the last one in its chain of controllers. `None` if the

@@ -240,7 +240,7 @@ impl Run {
         if let Some(beside) = beside {
             world::join(&mut record, beside.hosts.finish());
         }
-        record
+        plan.judged(record)
     }
 }
 

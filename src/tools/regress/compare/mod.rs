@@ -1,16 +1,18 @@
 //! Compares two runs by their records: figures, expectations, and where they first differ.
 
 mod labels;
+pub mod over_seeds;
 mod picture;
 mod rows;
 
 use std::path::Path;
 
 use clustersim_analysis::metrics::Metric;
+use clustersim_base::Order;
 use clustersim_base::text::printable;
 use clustersim_canvas::Canvas;
 use clustersim_manifest::InputError;
-use clustersim_report::folder;
+use clustersim_report::folder::{self, pictures};
 use clustersim_report::{Report, ReportError};
 use clustersim_simulator::engine::record::Record;
 pub use rows::ComparedFigure;
@@ -23,6 +25,27 @@ use super::text;
 use crate::layout::{columns, indented};
 use crate::sweep;
 use crate::sweep::slide::{self, LaneGroup, WantedFigure};
+
+const TABLE: &str = "compare.csv";
+const PICTURE: &str = "compare.png";
+
+/// The names of the files of a comparison.
+pub fn files(plots: bool) -> Vec<String> {
+    let mut names = vec![TABLE.to_owned()];
+    if plots {
+        names.extend(pictures::files(PICTURE));
+    }
+    names
+}
+
+fn write(
+    dir: &Path,
+    csv: &dyn Fn() -> std::io::Result<Vec<u8>>,
+    draw: Option<&dyn Fn() -> Canvas>,
+) -> Result<(), ReportError> {
+    let table = folder::write(dir, TABLE, |path| std::fs::write(path, csv()?));
+    table.and(draw.map_or_else(|| pictures::remove(dir, PICTURE), |draw| pictures::write(dir, PICTURE, draw)))
+}
 
 /// A run. Reports call the two runs A and B.
 pub struct ComparedRun {
@@ -79,7 +102,9 @@ impl<'r> RunComparison<'r> {
         let [a, b] = &self.labels;
         let mut text = described("A", a, self.a) + &described("B", b, self.b) + "\n";
         let mut table = vec![["figure", "A", "B", "B - A", ""].map(str::to_owned)];
-        for row in self.rows.iter().filter(|row| !rows::is_empty(row)) {
+        let mut shown = Vec::from_iter(self.rows.iter().filter(|row| !rows::is_empty(row)));
+        shown.order_by_key(|row| !row.differs());
+        for row in shown {
             let [a, b, change] = row.cells();
             table.push([printable(&row.words).into_owned(), a, b, change, row.metric.unit().name().to_owned()]);
         }
@@ -88,6 +113,9 @@ impl<'r> RunComparison<'r> {
             text.push_str(
                 "  Unavailable pods are the control plane's view: they count only from when it notices their loss.\n",
             );
+        }
+        if self.rows.iter().any(ComparedFigure::differs) {
+            text.push_str("  Two runs also differ by chance. --seeds 0..30 tells which scenario is better.\n");
         }
         if !self.expectations.is_empty() {
             let mark = |held: Option<Option<bool>>| match held {
@@ -126,23 +154,10 @@ impl<'r> RunComparison<'r> {
         slide::draw(wanted, &self.a.record.scenario.name, &groups)
     }
 
-    const TABLE: &'static str = "compare.csv";
-    const PICTURE: &'static str = "compare.png";
-
-    /// The names of the files that [`RunComparison::write`] writes.
-    pub fn files(plots: bool) -> Vec<String> {
-        [Self::TABLE].into_iter().chain(plots.then_some(Self::PICTURE)).map(str::to_owned).collect()
-    }
-
     /// Writes `compare.csv` and `compare.png`.
     pub fn write(&self, dir: &Path, plots: bool) -> Result<(), ReportError> {
-        let table = folder::write(dir, Self::TABLE, |path| std::fs::write(path, self.csv()?));
-        table.and(if plots {
-            let draw = || picture::draw(self, &Report::new(&self.a.record), &Report::new(&self.b.record));
-            folder::write(dir, Self::PICTURE, |path| draw().save(path))
-        } else {
-            folder::remove(dir, Self::PICTURE)
-        })
+        let draw = || picture::draw(self, &Report::new(&self.a.record), &Report::new(&self.b.record));
+        write(dir, &|| self.csv(), plots.then_some(&draw))
     }
 
     /// The contents of `compare.csv`, with the labels and digests. Lists have A first, then B.

@@ -162,7 +162,7 @@ fn header(canvas: &mut Canvas, comparison: &RunComparison) {
     let legend = [
         (Swatch::Line(A), format!("A: {}", shorten(&comparison.labels[0], 70))),
         (Swatch::Line(B), format!("B: {}", shorten(&comparison.labels[1], 70))),
-        (Swatch::Dashes(palette::TEXT), "wanted in A".to_owned()),
+        (Swatch::Dashes(palette::TEXT), "desired in A".to_owned()),
     ];
     clustersim_report::picture::legend(canvas, &legend);
 }

@@ -1,7 +1,7 @@
 //! The figures of two runs, side by side.
 
 use clustersim_analysis::Analysis;
-use clustersim_analysis::metrics::{self, Metric, Readings, Source, Unit};
+use clustersim_analysis::metrics::{self, Better, Metric, Readings, Source, Unit};
 use clustersim_base::Order;
 use clustersim_simulator::engine::record::Record;
 
@@ -88,6 +88,12 @@ fn sources(run: &Readings) -> Vec<(Source, String)> {
 }
 
 impl ComparedFigure {
+    /// Whether the values differ by more than the tolerance of a metric that judges a run.
+    pub fn differs(&self) -> bool {
+        let [a, b] = self.values.map(Option::flatten);
+        self.metric.row().better != Better::Neither && !self.metric.tolerance().allows(a, b)
+    }
+
     /// Both values and their difference for people. Values have one decimal place, or two below 10.
     /// They get more if they differ and would look the same.
     pub fn cells(&self) -> [String; 3] {

@@ -1,0 +1,89 @@
+//! Compares two scenarios over the same seeds (`sim compare --seeds`).
+
+use std::path::Path;
+
+use clustersim_base::text::printable;
+use clustersim_canvas::Canvas;
+use clustersim_manifest::InputError;
+use clustersim_report::ReportError;
+use clustersim_scenario::Source;
+use serde_json::{Value, json};
+
+use crate::differences::{self, Differences, samples};
+use crate::sweep::plan::{Seeds, run_command};
+use crate::sweep::slide::{self, LaneGroup, WantedFigure};
+use crate::sweep::{self, Outcome};
+
+pub struct SeedComparison {
+    seeds: Seeds,
+    outcomes: [Vec<Outcome>; 2],
+    differences: Differences,
+}
+
+impl SeedComparison {
+    /// `labels` are the names that the user gave. `watch` is called after each run.
+    pub fn simulate(
+        labels: [String; 2],
+        [a, b]: &[Source; 2],
+        seeds: Seeds,
+        jobs: usize,
+        watch: &(dyn Fn() + Sync),
+    ) -> Result<SeedComparison, Vec<InputError>> {
+        let threads = clustersim_whatif::threads(jobs);
+        let simulate =
+            |source| threads.install(|| sweep::with_seeds(source, &[], &Vec::from_iter(seeds.iter()), &|_| {}, watch));
+        let outcomes = [simulate(a)?, simulate(b)?];
+        let differences = Differences::new(labels, [&samples(&outcomes[0]), &samples(&outcomes[1])], 1);
+        Ok(SeedComparison { seeds, outcomes, differences })
+    }
+
+    /// Whether all runs have ended, and no metric differs.
+    pub fn equal(&self) -> bool {
+        self.differences.differing().next().is_none() && self.violations().is_empty()
+    }
+
+    /// The broken invariants and the panics, each with the command that repeats it.
+    fn violations(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        for (label, outcomes) in self.differences.labels.iter().zip(&self.outcomes) {
+            for (seed, outcome) in self.seeds.iter().zip(outcomes) {
+                all.extend(outcome.violations.iter().map(|it| format!("{}: {it}", run_command(label, seed, &[]))));
+            }
+        }
+        all
+    }
+
+    pub fn text(&self) -> String {
+        let mut text = differences::text::section(&self.differences);
+        for violation in self.violations() {
+            text += &format!("✗ this run ended early, so its figures are wrong: {}\n", printable(&violation));
+        }
+        text
+    }
+
+    pub fn json(&self) -> Value {
+        json!({
+            "format": 1,
+            "equal": self.equal(),
+            "labels": self.differences.labels,
+            "first_seed": self.seeds.first,
+            "last_seed": self.seeds.last(),
+            "differences": self.differences.json(),
+            "violations": self.violations(),
+        })
+    }
+
+    /// Draws one figure of both scenarios, for a slide.
+    pub fn slide(&self, wanted: &WantedFigure) -> Result<Canvas, InputError> {
+        let groups = [0, 1]
+            .map(|side| LaneGroup { label: self.differences.labels[side].clone(), outcomes: &self.outcomes[side] });
+        slide::draw(wanted, &format!("seeds {} to {}", self.seeds.first, self.seeds.last()), &groups)
+    }
+
+    /// Writes `compare.csv` and `compare.png`.
+    pub fn write(&self, dir: &Path, plots: bool) -> Result<(), ReportError> {
+        let all = std::slice::from_ref(&self.differences);
+        let draw = || differences::picture::draw(&self.differences.labels[1], all);
+        super::write(dir, &|| differences::csv(all), plots.then_some(&draw))
+    }
+}
