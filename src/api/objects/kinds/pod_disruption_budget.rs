@@ -131,13 +131,29 @@ impl PodDisruptionBudget {
     }
 }
 
+const DISRUPTION_ALLOWED: &str = "DisruptionAllowed";
+const SYNC_FAILED: &str = "SyncFailed";
+
 impl PodDisruptionBudgetStatus {
+    /// Allows no eviction, because the expected number of pods is unknown (`failSafe`).
+    pub fn fail_safe(&mut self, message: String, now: Time) {
+        self.disruptions_allowed = 0;
+        let condition = Condition::new(DISRUPTION_ALLOWED, false, SYNC_FAILED, now);
+        self.conditions.set(Condition { message: message.into(), ..condition });
+    }
+
+    /// The controller's message, if it can't count the pods. The numbers are then outdated.
+    pub fn sync_failure(&self) -> Option<&str> {
+        let condition = Conditions::get(&self.conditions, DISRUPTION_ALLOWED)?;
+        (condition.reason == SYNC_FAILED).then_some(&*condition.message)
+    }
+
     /// Sets the condition `DisruptionAllowed` according to the number of allowed disruptions
     /// (component-helpers `apps/poddisruptionbudget`).
     pub fn update_condition(&mut self, now: Time) {
         let allowed = self.disruptions_allowed > 0;
         let reason = if allowed { "SufficientPods" } else { "InsufficientPods" };
-        self.conditions.set(Condition::new("DisruptionAllowed", allowed, reason, now));
+        self.conditions.set(Condition::new(DISRUPTION_ALLOWED, allowed, reason, now));
     }
 }
 

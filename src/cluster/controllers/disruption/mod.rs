@@ -148,7 +148,7 @@ fn budget_of<'a>(cache: &'a Cache, key: &Key) -> Option<&'a PodDisruptionBudget>
 }
 
 /// The expected number of pods: the sum of the replicas of their top-level workloads, each counted
-/// once (`getExpectedScale`). `None` if an owner does not exist.
+/// once (`getExpectedScale`). `None` if an owner does not exist, or has no scale.
 fn expected_scale(census: &Census, namespace: &str, cache: &Cache) -> Option<u64> {
     let scales = census.owners.values().map(|(owner, _)| top_level_scale(owner, namespace, cache));
     let workloads: SortedMap<Uid, u64> = scales.collect::<Option<_>>()?;
@@ -169,8 +169,18 @@ fn top_level_scale(owner: &OwnerReference, namespace: &str, cache: &Cache) -> Op
         };
         match meta.controller().filter(is_workload) {
             Some(above) => owner = above,
-            None => return Some((meta.uid.clone(), object.workload()?.replicas)),
+            None if object.kind().is_scalable() => return Some((meta.uid.clone(), object.workload()?.replicas)),
+            None => return None,
         }
+    }
+}
+
+/// The message for a budget whose [`expected_scale`] is unknown.
+fn why_uncounted(census: &Census, namespace: &str) -> String {
+    let mut kinds = census.owners.values().filter_map(|(owner, _)| Some(owner.key(namespace)?.kind()));
+    match kinds.find(|kind| kind.is_workload() && !kind.is_scalable()) {
+        Some(kind) => format!("{}.{} does not implement the scale subresource", kind.names().plural, kind.group()),
+        None => "found no controller for a pod".to_owned(),
     }
 }
 
@@ -205,9 +215,7 @@ fn status<'a>(
     let Some((expected, desired)) =
         counts(&budget.spec, census.pods as u64, || expected_scale(census, &budget.meta.namespace, cache))
     else {
-        // As long as the expected number is unknown, no pod may be evicted (`failSafe`).
-        status.disruptions_allowed = 0;
-        status.update_condition(now);
+        status.fail_safe(why_uncounted(census, &budget.meta.namespace), now);
         return (status, None);
     };
     status.disrupted_pods.clear();
@@ -280,7 +288,7 @@ impl Controller for DisruptionController {
         let Some((budget, known)) = budget_of(cache, key).zip(self.budgets.get(key)) else { return false };
         let scale = || expected_scale(&known.census, key.namespace(), cache);
         let expected = counts(&budget.spec, known.census.pods as u64, scale).map(|(expected, _)| expected);
-        expected != Some(budget.status.expected_pods)
+        expected != Some(budget.status.expected_pods) || budget.status.sync_failure().is_some()
     }
 
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<()> {

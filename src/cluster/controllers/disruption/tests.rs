@@ -73,13 +73,29 @@ fn an_evicted_pod_counts_as_unhealthy_for_two_minutes() {
 }
 
 #[test]
+fn the_pod_of_a_job_blocks_all_budgets_that_need_a_scale() {
+    let (set, mut cache) = owner(3);
+    let mut job = clustersim_objects::Job { meta: Meta::named("default", "migrate"), ..Default::default() };
+    job.meta.uid = "job".into();
+    let mut pods: Vec<Pod> = (0..4).map(|n| pod(&format!("web-{n}"), n < 3, &set)).collect();
+    pods[3].meta.owner_references = vec![OwnerReference::controller(Kind::Job, &job.meta)].into();
+    cache.put(Stored::new(clustersim_base::Revision(2), clustersim_base::Cause::NONE, Arc::new(job.into())));
+    let of = |min, max| status_of_pods(Time::ZERO, &budget(min, max), &Vec::from_iter(&pods), &cache).0;
+    for status in [of(percent("50%"), None), of(None, Some(IntOrString::Int(2)))] {
+        assert_eq!(status.disruptions_allowed, 0);
+        assert_eq!(status.sync_failure(), Some("jobs.batch does not implement the scale subresource"));
+    }
+    assert_eq!(of(Some(IntOrString::Int(2)), None).disruptions_allowed, 1);
+}
+
+#[test]
 fn no_eviction_is_allowed_while_an_owner_is_missing() {
     let (set, _) = owner(3);
     let pods: Vec<Pod> = (0..3).map(|n| pod(&format!("web-{n}"), true, &set)).collect();
     let pods: Vec<&Pod> = pods.iter().collect();
     let (found, _) = status_of_pods(Time::from_secs(9), &budget(percent("10%"), None), &pods, &Cache::default());
     assert_eq!(found.disruptions_allowed, 0);
-    assert_eq!(found.conditions[0].reason, "InsufficientPods");
+    assert_eq!(found.conditions[0].reason, "SyncFailed");
 }
 
 #[test]

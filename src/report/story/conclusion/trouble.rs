@@ -204,6 +204,9 @@ pub fn budget_words(world: &World, budget: &PodDisruptionBudget) -> String {
     let (meta, spec, status) = (&budget.meta, &budget.spec, &budget.status);
     let name = object(&Key::new(Kind::PodDisruptionBudget, &meta.namespace, &meta.name));
     if world.is_end() {
+        if let Some(failure) = status.sync_failure() {
+            return format!("{name} can't count its pods: {failure}");
+        }
         let (wanted, all, healthy) = (status.desired_healthy, status.expected_pods, status.current_healthy);
         return format!("{name} needs {wanted} healthy pods of {all} and has {healthy}");
     }

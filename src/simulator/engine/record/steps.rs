@@ -252,6 +252,9 @@ fn limit(budget: &PodDisruptionBudget) -> String {
         (None, Some(most)) => format!("maxUnavailable {most}"),
         (None, None) => "no limit".to_owned(),
     };
+    if let Some(failure) = status.sync_failure() {
+        return format!("{limit}, but it can't count its pods: {failure}");
+    }
     let healthy = match status.current_healthy == status.expected_pods {
         true => String::new(),
         false => format!(", {} healthy", status.current_healthy),
