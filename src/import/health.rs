@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use clustersim_base::{Cause, Name, Revision, Set};
 use clustersim_controllers::disruption;
-use clustersim_objects::imported::UNHEALTHY;
+use clustersim_objects::imported::{FEWER, MORE, REAL_DISRUPTIONS, UNHEALTHY};
 use clustersim_objects::pod::SchedulingGate;
 use clustersim_objects::{Conditions, ContainerState, Key, Kind, Object, Phase, Pod, PodsByLabel, Stored};
 use clustersim_protocol::client::Cache;
@@ -110,13 +110,19 @@ pub fn cross_check(state: &mut ImportState, is_live: bool) {
     let pods = LazyCell::new(|| PodsByLabel::new(cache.list(Kind::Pod).filter_map(|(_, it)| it.object.as_pod())));
     for (key, object) in &mut state.objects {
         if let Object::PodDisruptionBudget(budget) = object {
-            let computed = disruption::finished(budget, &pods, &cache, state.now);
+            let mut computed = disruption::finished(budget, &pods, &cache, state.now);
             let (real, own) = (budget.status.disruptions_allowed, computed.status.disruptions_allowed);
             if real != own {
                 state.notes.add(
                     "PodDisruptionBudgets allow another number of disruptions than in the dump",
                     format!("{} ({own}, not {real})", shown(key)),
                 );
+            }
+            // A budget without a status has not been seen by any controller.
+            let is_witness = budget.status.observed_generation > 0 || !budget.status.conditions.is_empty();
+            if real != own && is_witness {
+                let word = if real < own { FEWER } else { MORE };
+                computed.meta.annotations.update(|all| drop(all.insert(REAL_DISRUPTIONS.into(), word.into())));
             }
             *budget = computed;
         } else if key.kind().is_workload() && !key.kind().is_finite() {

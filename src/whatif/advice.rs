@@ -186,7 +186,7 @@ fn add_to_cluster(trial: &mut Experiment, object: Object) {
 }
 
 /// Any other namespace may only come with a step.
-fn is_used_from_the_start(plan: &Plan, namespace: &str) -> bool {
+pub(crate) fn is_used_from_the_start(plan: &Plan, namespace: &str) -> bool {
     let imported = plan.imported.iter().flat_map(|imported| &imported.objects);
     namespace == "default" || imported.chain(&plan.workload).any(|object| *object.meta().namespace == *namespace)
 }

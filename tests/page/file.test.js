@@ -89,9 +89,14 @@ test("a survey has its table, and both runs of the gravest case", () =>
 test("a click on a row of a check-up shows its case and its patch", () =>
   visit(report(1, "whatif", "tests/whatif/fragile.yaml"), async (tab) => {
     await shows(tab, ".answer", /one case: drain worker/);
-    await tab.getByRole("button", { name: /run two replicas/ }).click();
-    await shows(tab, ".answer", /one case: lose /);
+    await tab.getByRole("button", { name: "default/web" }).first().click();
+    await shows(tab, "td.details", /node drain: .*PodDisruptionBudget/);
+    await tab.getByRole("tab", { name: /Fixes/ }).click();
+    await tab.getByRole("button", { name: /Can default.api run twice/ }).click();
     await shows(tab, "td.details", /replicas: 2/);
+    await tab.getByRole("button", { name: /has no ready endpoint/ }).click();
+    await shows(tab, ".answer", /one case: lose /);
+    await shows(tab, "td.details", /--accept outage/);
   }));
 
 test("a phone shows one pane at a time, within its width", () =>

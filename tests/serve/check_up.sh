@@ -11,20 +11,36 @@ run sim ctl steady
 refused sim whatif --context "${context}x"
 has "did you mean \"$context\""
 refused sim whatif --context "$context" --out "$out" --no-plots
-has '^BLOCKED .* of 12 cases, and 12 with 2 fixes'
+has '^BLOCKED .* 3 of 3 workloads are at risk, and 2 with' 'Can default/api run twice'
 
-# Kustomize takes the patches, too.
-cp ../whatif/fragile.yaml "$out"
-printf 'namespace: default\nresources: [fragile.yaml]\ncomponents: [fixes]\n' >"$out/kustomization.yaml"
-run kubectl kustomize "$out" -o "$out/fixed.yaml"
-run sim whatif "$out/fixed.yaml" --no-output
-
+specs() { kubectl get deployments,pdb -o jsonpath='{.items[*].spec}'; }
+before=$(specs)
+folders=("$out/fixes" "$out"/questions/*)
 refused sh "$out/fixes/apply.sh"
-run sh "$out/fixes/apply.sh" --context "$context"
+for folder in "${folders[@]}"; do run sh "$folder/apply.sh" --context "$context"; done
 run sim ctl steady
 run sim whatif --context "$context" --out "$out" --no-plots
-has 'survives 12 of 12 cases'
+has '3 of 3 workloads are ok'
 refused test -e "$out/fixes/apply.sh"
+
+# The way back outlives the next check-up.
+for folder in "${folders[@]}"; do run sh "$folder"/undo-*.sh --context "$context"; done
+run diff <(printf %s "$before") <(specs)
+
+# Kustomize takes the patches, too, also in an overlay that changes the names.
+overlay=$out/overlay
+mkdir "$overlay"
+cp ../whatif/fragile.yaml "$overlay"
+printf 'namespace: shop\nnamePrefix: prod-\nnameSuffix: -v2\nresources: [fragile.yaml]\n' >"$overlay/kustomization.yaml"
+run kubectl kustomize "$overlay" -o "$out/all.yaml"
+refused sim whatif "$out/all.yaml" --out "$overlay/out" --no-plots
+echo 'components: [out/fixes' ,out/questions/deployment.shop.prod-{api,cart}-v2 ']' >>"$overlay/kustomization.yaml"
+run kubectl kustomize "$overlay" -o "$out/fixed.yaml"
+run sim whatif "$out/fixed.yaml" --no-output
+
+for name in api cart; do run kubectl delete deployment,service "$name"; done
+run kubectl delete pdb web
+run sim ctl steady
 
 # An account that can't see all kinds gets no "all is well".
 run kubectl create serviceaccount viewer

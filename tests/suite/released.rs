@@ -252,7 +252,11 @@ fn check_quick_commands(release: Release) {
     let (quick, slow) = (release.listed("commands.txt"), release.listed("slow-commands.txt"));
     let labels = quick.iter().chain(&slow).map(|line| line.split_once(": ").unwrap().0);
     assert_eq!(outputs.labels(), labels.collect(), "each label has a command and an output");
-    outputs.check(&quick);
+    // 0.5.0 gave any program a second replica. That wrong result now needs the user's word.
+    let with_word = |line: &String| {
+        line.replace("check-up: whatif web.yaml", "check-up: whatif ../../../whatif/check-up/web-twice.yaml")
+    };
+    outputs.check(&Vec::from_iter(quick.iter().map(with_word)));
 }
 
 #[test]

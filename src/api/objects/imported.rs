@@ -17,6 +17,12 @@ pub const UNHEALTHY: &str = "clustersim.io/unhealthy";
 /// Annotation of a Service whose cluster IP the import has invented. It equals any address.
 pub const INVENTED_ADDRESS: &str = "clustersim.io/invented-address";
 
+/// Annotation of a PodDisruptionBudget for which the simulated controller disagrees with the real
+/// one. Its value is [`FEWER`] or [`MORE`]: the disruptions that the real one allowed.
+pub const REAL_DISRUPTIONS: &str = "clustersim.io/real-disruptions";
+pub const FEWER: &str = "fewer";
+pub const MORE: &str = "more";
+
 /// Begins the uid of an object that had none in the dump, or that the dump lacks.
 pub const INVENTED_UID: &str = "imported-";
 

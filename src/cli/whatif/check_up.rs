@@ -10,7 +10,8 @@ use clustersim_scenario::{InputError, name_from};
 use clustersim_tools::sweep::plan::Seeds;
 use clustersim_whatif::answer::Verdict;
 use clustersim_whatif::change::experiment::Experiment;
-use clustersim_whatif::check_up::{CheckUp, TopicResult, patches};
+use clustersim_whatif::check_up::patches::{self, FIXES};
+use clustersim_whatif::check_up::{CheckUp, QUESTIONS, TopicResult};
 use clustersim_whatif::output::check_up::{MOST_PAGES, page_file};
 use clustersim_whatif::output::picture;
 
@@ -18,7 +19,6 @@ use super::{JSON_FILE, PICTURE, Whatif, command, fitting, no_answer};
 use crate::interrupt::{self, watched};
 use crate::{Outcome, lacking, print_errors, print_out, unwritten};
 
-const FIXES: &str = "fixes";
 /// With more nodes, each count is printed as soon as it is known.
 const FEW_NODES: usize = 20;
 
@@ -75,11 +75,13 @@ impl Whatif {
             return Ok(());
         }
         let dir = self.check_up_folder(cluster);
-        let mut fixes = folder::entries(&dir.join(FIXES));
-        fixes.retain(|name| patches::may_be_written(name));
-        fixes.push(patches::SCRIPT.to_owned());
         let mut files = vec![JSON_FILE.to_owned()];
-        files.extend(fixes.iter().map(|name| format!("{FIXES}/{name}")));
+        files.extend([FIXES, QUESTIONS].map(|subfolder| format!("{subfolder}/{}", patches::SCRIPT)));
+        let of_questions = folder::entries(&dir.join(QUESTIONS)).into_iter().map(|name| format!("{QUESTIONS}/{name}"));
+        for subfolder in of_questions.chain([FIXES.to_owned()]) {
+            let names = folder::entries(&dir.join(&subfolder)).into_iter().filter(|name| patches::may_be_written(name));
+            files.extend(names.map(|name| format!("{subfolder}/{name}")));
+        }
         if !self.no_plots {
             files.extend(pages_and_picture());
         }
@@ -95,6 +97,10 @@ impl Whatif {
             let script = quoted(&folder.join(FIXES).join(patches::SCRIPT).to_string_lossy());
             let context = quoted(self.context.as_deref().unwrap_or("NAME"));
             places += &format!("patches: read them, then run: sh {script} --context {context}\n");
+        }
+        if !check_up.questions.is_empty() {
+            let all = quoted(&folder.join(QUESTIONS).to_string_lossy());
+            places += &format!("questions: each has a folder with its own {} in {all}\n", patches::SCRIPT);
         }
         if !self.no_plots {
             let mut written = Ok(());
@@ -119,13 +125,16 @@ impl Whatif {
 
 /// Writes the JSON and the patches, and removes the files of an earlier check-up.
 fn write_results(dir: &Path, check_up: &CheckUp, json: &str) -> Result<(), ReportError> {
-    let earlier_fixes = folder::written(dir).into_iter().filter(|name| Path::new(name).starts_with(FIXES));
+    let files = check_up.files();
+    folder::check(dir, &Vec::from_iter(files.iter().map(|(name, _)| name.clone())))?;
+    let has_patches = |name: &String| [FIXES, QUESTIONS].iter().any(|folder| Path::new(name).starts_with(folder));
+    let earlier_fixes = folder::written(dir).into_iter().filter(has_patches);
     for file in earlier_fixes.chain(pages_and_picture()) {
         folder::remove(dir, &file)?;
     }
     folder::write_bytes(dir, JSON_FILE, json.as_bytes())?;
-    for (file, text) in patches::files(&check_up.patches) {
-        folder::write_bytes(dir, &format!("{FIXES}/{file}"), text.as_bytes())?;
+    for (file, text) in files {
+        folder::write_bytes(dir, &file, text.as_bytes())?;
     }
     Ok(())
 }

@@ -171,22 +171,32 @@ fn is_scenario_of_run(dir: &Path) -> bool {
 
 fn of_whatif(dir: &Path) -> Vec<String> {
     let mut found = Vec::new();
-    let mut beginnings = vec![("graph.yaml", "version: 1\n# Who calls whom.")];
+    let mut beginnings = vec![("graph.yaml".to_owned(), "version: 1\n# Who calls whom.")];
     let result = json(&dir.join("whatif.json"));
-    if let Some(patches) = result["patches"].as_array().filter(|patches| !patches.is_empty()) {
-        beginnings.push(("fixes/apply.sh", "#!/bin/sh\n# Applies the fixes of a check-up."));
-        beginnings.push(("fixes/kustomization.yaml", "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component"));
+    let is_plain = |name: &&str| !name.contains(['/', '\n']) && !name.starts_with('.');
+    let mut folders = vec![("fixes".to_owned(), &result["patches"])];
+    for question in result["questions"].as_array().into_iter().flatten() {
+        let name = question["folder"].as_str().and_then(|folder| folder.strip_prefix("questions/")).filter(is_plain);
+        folders.extend(name.map(|name| (format!("questions/{name}"), &question["patches"])));
+    }
+    for (folder, patches) in folders {
+        let Some(patches) = patches.as_array().filter(|patches| !patches.is_empty()) else { continue };
+        beginnings.extend([
+            (format!("{folder}/apply.sh"), "#!/bin/sh\n# Applies the fixes of a check-up."),
+            (format!("{folder}/undo.sh"), "#!/bin/sh\n# Undoes the fixes of a check-up."),
+            (format!("{folder}/kustomization.yaml"), "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component"),
+        ]);
         for patch in patches {
-            let Some(file) = patch["file"].as_str().filter(|file| !file.contains(['/', '\n'])) else { continue };
-            let name = format!("fixes/{file}");
+            let Some(file) = patch["file"].as_str().filter(is_plain) else { continue };
+            let name = format!("{folder}/{file}");
             if patch["text"] == text(&dir.join(&name)) {
                 found.push(name);
             }
         }
     }
     for (name, beginning) in beginnings {
-        if head(&dir.join(name)).starts_with(beginning) {
-            found.push(name.to_owned());
+        if head(&dir.join(&name)).starts_with(beginning) {
+            found.push(name);
         }
     }
     found

@@ -34,6 +34,9 @@ pub struct Page {
     pub figures: Vec<Figure>,
     /// The parts of the summary.
     pub sections: Vec<Section>,
+    /// A table that comes before the other one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub overview: Option<Table>,
     pub table: Option<Table>,
     pub left_out: Vec<String>,
     pub end: Millis,

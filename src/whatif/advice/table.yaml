@@ -11,7 +11,7 @@
     - { name: scale, safe: [ownVolumes], vary: { spec.replicas: 1 } }
     - { when: [webhook], safe: [ownVolumes], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
     - name: twoReplicas
-      title: run two replicas on different nodes, with a PodDisruptionBudget
+      title: run two replicas on different nodes
       when: [lost, drain]
       say: "{to} replicas of {of} on different nodes, with a PodDisruptionBudget"
       safe: [ownVolumes, rollsOut]

@@ -155,6 +155,8 @@ pub struct Experiment {
     pub(crate) side_by_side: SortedMap<Key, String>,
     /// Whether a broken budget counts as a smaller dip. The check-up sets it for losses.
     pub(crate) excuses_budgets: bool,
+    /// Whether a workload may lack pods within its budget, and a StatefulSet needs its majority.
+    pub(crate) is_check_up: bool,
     /// Whether it has the fixes of a check-up, so that its findings are not those of the cluster.
     pub(crate) has_fixes: bool,
     pub(crate) has_test_traffic: bool,
@@ -274,6 +276,7 @@ impl Experiment {
             shared_plan: None,
             side_by_side: SortedMap::new(),
             excuses_budgets: false,
+            is_check_up: false,
             has_fixes: false,
             has_test_traffic,
             ready_at,

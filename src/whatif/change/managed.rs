@@ -43,6 +43,35 @@ impl Manager {
     }
 }
 
+/// Who deploys an object, and would undo a patch: `the Helm release shop`.
+pub fn deployer(object: &Object) -> Option<String> {
+    let meta = object.meta();
+    let manager = Manager::of(object)?;
+    let release =
+        release(object).map(|[_, name]| name).or(meta.label("app.kubernetes.io/instance")).or(meta.label("release"));
+    Some(match release.filter(|_| manager == Manager::Helm) {
+        Some(name) => format!("the Helm release {name}"),
+        None => manager.name().to_owned(),
+    })
+}
+
+/// Whether the provider of the cluster installs an object, and restores it.
+pub fn is_of_provider(object: &Object) -> bool {
+    const MARKS: [&str; 7] = [
+        "addonmanager.kubernetes.io/mode",
+        "components.gke.io/component-name",
+        "components.gke.io/layer",
+        "doks.digitalocean.com/managed",
+        "eks.amazonaws.com/component",
+        "kubernetes.azure.com/managedby",
+        "resources.gardener.cloud/managed-by",
+    ];
+    let meta = object.meta();
+    MARKS.iter().any(|mark| meta.label(mark).or(meta.annotation(mark)).is_some())
+        || meta.label("app.kubernetes.io/managed-by").is_some_and(|by| by.eq_ignore_ascii_case("EKS"))
+        || ["gke-managed-", "openshift-"].iter().any(|start| meta.namespace.starts_with(start))
+}
+
 /// Whether kubectl's annotation has the old manifest. `helm upgrade` and Flux don't update it.
 pub fn has_last_applied(object: &Object) -> bool {
     let meta = object.meta();

@@ -10,17 +10,20 @@ use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::node::labels::{HOSTNAME, ZONE};
 use clustersim_objects::{Key, Kind, Object};
 
+use super::doubts::{self, Doubt};
 use crate::advice::SLEEP;
 use crate::advice::fix::{Fix, Setting, budget_for};
-use crate::advice::safety::{Review, sleep_of};
+use crate::advice::safety::{Review, servers, sleep_of};
 use crate::advice::table::RowName;
 use crate::change::experiment::Experiment;
+use crate::change::{made, managed};
 use crate::each::By;
 use crate::judge::{Class, Finding};
 use crate::run::state;
 
 /// The default of a Deployment. A smaller surge would slow down each of its later roll-outs.
 const SURGE: Setting = Setting::Text("25%");
+const DEFAULT_GRACE_SECONDS: u64 = 30;
 
 /// The workloads, budgets, Services and autoscalers of a cluster.
 #[derive(Clone)]
@@ -28,20 +31,30 @@ pub struct Manifests {
     pub objects: SortedMap<Key, Arc<Object>>,
     /// The objects that the import has derived from others.
     assumed: SortedSet<Key>,
+    /// The workloads that lack pods today. Their new pods may fail in the same way.
+    unsettled: SortedSet<Key>,
+    /// The Jobs, CronJobs and other sources of pods that a budget must not select.
+    bystanders: Vec<Arc<Object>>,
     has_zones: bool,
     /// Whether the cluster may have budgets that are not known. A new one could collide with them.
     lacks_budgets: bool,
 }
 
 impl Manifests {
-    pub fn new(cluster: &Experiment) -> Manifests {
+    pub fn new(cluster: &Experiment, unsettled: SortedSet<Key>) -> Manifests {
         let plan = &cluster.plan;
         let kinds = [Kind::PodDisruptionBudget, Kind::Service, Kind::HorizontalPodAutoscaler];
         let wanted = plan.manifests().filter(|it| it.kind().has_rollouts() || kinds.contains(&it.kind()));
         let objects: SortedMap<Key, Arc<Object>> = wanted.map(|it| (it.key(), Arc::new(it.clone()))).collect();
         let is_assumed = |key: &&Key| plan.imported.iter().flat_map(|it| &it.knowledge.assumed).any(|it| it.is(key));
         let zones: SortedSet<_> = plan.nodes.iter().filter_map(|node| node.shape.labels.get(ZONE)).collect();
+        let is_bystander = |it: &&Object| {
+            let owner = it.meta().controller().and_then(|owner| owner.key(&it.meta().namespace));
+            it.pod_labels().is_some() && !it.kind().has_rollouts() && owner.is_none_or(|it| !it.kind().is_workload())
+        };
         Manifests {
+            unsettled,
+            bystanders: plan.manifests().filter(is_bystander).map(|it| Arc::new(it.clone())).collect(),
             assumed: objects.keys().filter(is_assumed).cloned().collect(),
             objects,
             has_zones: zones.len() > 1,
@@ -87,7 +100,10 @@ impl Manifests {
 
     /// The objects that a fix changes or adds. `None` if it is not safe, or not valid.
     pub fn changed_by(&self, fix: &Fix) -> Option<Vec<Object>> {
-        let object = &**self.objects.get(&fix.object).filter(|object| self.is_the_users(object))?;
+        let object = &**self.objects.get(&fix.object).filter(|object| self.may_patch(object))?;
+        if Doubt::about(fix.row) == Doubt::RunTwice && doubts::must_run_alone(object) {
+            return None;
+        }
         let new = match fix.row {
             RowName::RelaxBudget => self.relaxed(object, 0)?,
             RowName::TwoReplicas => return self.with_two_replicas(fix, object),
@@ -95,13 +111,36 @@ impl Manifests {
             RowName::AddBudget => self.new_budget(object)?,
             RowName::SurgeFirst => Fix { to: SURGE, ..fix.clone() }.edited(object, Review::Unread)?,
             RowName::PreStopSleep if fix.to <= Setting::Number(sleep_of(object)) => return None,
-            RowName::PreStopSleep
-            | RowName::OldPodFirst
-            | RowName::NoLimits
-            | RowName::RollingUpdate
-            | RowName::Scale => fix.edited(object, Review::Unread)?,
+            RowName::PreStopSleep => with_sleep(fix, object)?,
+            RowName::OldPodFirst | RowName::NoLimits | RowName::RollingUpdate | RowName::Scale => {
+                fix.edited(object, Review::Unread)?
+            }
         };
         (new != *object).then(|| vec![new])
+    }
+
+    /// What the user must decide before a fix. Empty if it is safe whatever the program is.
+    pub fn doubts_about(&self, fix: &Fix) -> SortedSet<Doubt> {
+        let object = &*self.objects[&fix.object];
+        let workloads = if fix.row == RowName::RelaxBudget { self.covered_by(object) } else { vec![object] };
+        let mut found = SortedSet::new();
+        if !workloads.iter().all(|workload| doubts::is_replicable(workload, self.beside(workload))) {
+            found.insert(Doubt::about(fix.row));
+        }
+        for changed in self.changed_by(fix).into_iter().flatten() {
+            if self.objects.get(&changed.key()).is_some_and(|old| doubts::forbids_on_purpose(old)) {
+                found.insert(Doubt::SparePod);
+            }
+        }
+        found
+    }
+
+    /// The workload that a fix is for. A budget of several workloads stands for itself.
+    pub fn subject_of(&self, fix: &Fix) -> Key {
+        match self.covered_by(&self.objects[&fix.object])[..] {
+            [only] => only.key(),
+            _ => fix.object.clone(),
+        }
     }
 
     /// The names of the objects that a fix changes, and of the workloads of a changed budget.
@@ -114,8 +153,18 @@ impl Manifests {
         names
     }
 
-    fn is_the_users(&self, object: &Object) -> bool {
-        object.meta().controller().is_none() && !self.assumed.contains(&object.key())
+    fn may_patch(&self, object: &Object) -> bool {
+        let key = object.key();
+        object.meta().controller().is_none()
+            && !self.assumed.contains(&key)
+            && !self.unsettled.contains(&key)
+            && !managed::is_of_provider(object)
+    }
+
+    /// Whether `maxUnavailable` works for a budget. One pod without a scale makes it allow nothing.
+    fn can_count(&self, budget: &Object) -> bool {
+        self.covered_by(budget).iter().all(|workload| workload.kind().is_scalable())
+            && !self.bystanders.iter().any(|other| state::covers(budget, other))
     }
 
     fn beside<'m>(&'m self, object: &'m Object) -> impl Iterator<Item = &'m Object> {
@@ -133,8 +182,8 @@ impl Manifests {
         let spec = &budget.as_pod_disruption_budget()?.spec;
         let is_tight = spec.min_available.as_ref().and_then(|it| it.of(pods, true)).is_some_and(|it| it >= pods)
             || spec.max_unavailable.as_ref().and_then(|it| it.of(pods, true)) == Some(0);
-        let can_spare_one = pods > 1 && workloads.iter().chain([&budget]).all(|it| self.is_the_users(it));
-        if !is_tight || !can_spare_one {
+        let can_spare_one = pods > 1 && workloads.iter().chain([&budget]).all(|it| self.may_patch(it));
+        if !is_tight || !can_spare_one || !self.can_count(budget) {
             return None;
         }
         Fix::new(RowName::RelaxBudget, &budget.key(), 1).edited(budget, Review::Unread)
@@ -148,16 +197,23 @@ impl Manifests {
         }
         let mut new = self.spread(fix.edited(workload, Review::Unread)?);
         if is_served && sleep_of(&new) < SLEEP {
-            new = Fix::new(RowName::PreStopSleep, &fix.object, SLEEP).edited(&new, Review::Unread).unwrap_or(new);
+            new = with_sleep(&Fix::new(RowName::PreStopSleep, &fix.object, SLEEP), &new).unwrap_or(new);
+        }
+        if self.beside(workload).any(|other| doubts::may_scale(other, workload)) {
+            // The autoscaler may want more than two by then. Only its minimum rises.
+            let mut manifest = new.to_json();
+            manifest["spec"]["replicas"] = workload.to_json()["spec"]["replicas"].take();
+            new = made::edited(workload, manifest)?;
         }
         let mut changed = vec![new];
         changed.extend(self.new_budget(workload));
         for other in self.beside(workload) {
             if other.kind() == Kind::PodDisruptionBudget && state::covers(other, workload) {
-                changed.extend(self.relaxed(other, 1));
+                // A budget that others share is not this workload's to relax.
+                changed.extend(self.relaxed(other, 1).filter(|_| self.covered_by(other).len() == 1));
             }
             if let Some(raise) = fix.for_autoscaler(other) {
-                if !self.is_the_users(other) {
+                if !self.may_patch(other) {
                     return None;
                 }
                 changed.push(raise.edited(other, Review::Unread)?);
@@ -183,7 +239,22 @@ impl Manifests {
             true => other.meta().name == meta.name || state::covers(other, workload),
             false => other.key() != workload.key() && state::covers(&budget, other),
         };
-        let is_free = !self.lacks_budgets && !self.beside(workload).any(is_in_the_way);
+        let is_free = !self.lacks_budgets && self.can_count(&budget) && !self.beside(workload).any(is_in_the_way);
         is_free.then_some(budget)
     }
+}
+
+/// The grace period grows by the sleep, so that the program keeps its time to stop. `None` if the
+/// sleep would replace a command, which may do more than wait.
+fn with_sleep(fix: &Fix, workload: &Object) -> Option<Object> {
+    let mut hooks = servers(workload).filter_map(|server| server.lifecycle.as_ref()?.pre_stop.as_ref());
+    if hooks.any(|hook| hook.sleep.is_none()) {
+        return None;
+    }
+    let new = fix.edited(workload, Review::Unread)?;
+    let grace = workload.pod_spec()?.termination_grace_period_seconds.unwrap_or(DEFAULT_GRACE_SECONDS);
+    let added = sleep_of(&new).saturating_sub(sleep_of(workload));
+    let mut manifest = new.to_json();
+    manifest["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] = grace.saturating_add(added).into();
+    made::edited(workload, manifest)
 }

@@ -1,36 +1,50 @@
 //! The check-up: drains and loses each node, loses each zone, and restarts each workload. Then it
-//! applies the fixes for all findings, and asks all questions again.
+//! applies the safe fixes and asks again, and does the same with those that need a decision.
 //!
-//! `round` asks the questions, `fixes` edits manifests, `bench` tries them, `rows` folds the
-//! findings, and [`patches`] makes the files. [`CheckUp`] is also the format of `--json`.
+//! `round` simulates the cases, and `verdicts` makes their table. `fixes` edits manifests, `doubts`
+//! says which edits become `questions`, and `bench` tries them. `rows` folds the findings, and
+//! [`patches`] and `component` make the files. [`CheckUp`] is also the format of `--json`.
 //!
-//! Invariant: the figures with the fixes come from runs with exactly the patches that are written.
+//! Invariants: the figures with the fixes come from runs with exactly the patches that are written,
+//! and no cell of their table is worse than without them.
 
 mod bench;
+mod component;
+mod doubts;
 mod fixes;
+mod limits;
 pub mod patches;
+mod questions;
 mod round;
 mod rows;
+mod verdicts;
 
 use std::sync::Arc;
 
 use clustersim_analysis::model::path_name;
 use clustersim_base::SortedSet;
 use clustersim_objects::Object;
+use clustersim_simulator::engine::plan::{Action, Plan};
 use serde::Serialize;
 
 use crate::advice::table::RowName;
-use crate::advice::trial::Trial;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
+use crate::judge::{Finding, present};
+use crate::run::simulation::Simulation;
+use crate::run::state;
 use crate::{Assumption, NoAnswer, advice};
 use bench::{Asked, Rounds};
+pub use doubts::{Doubt, RUNS_TWICE};
 use fixes::Manifests;
+pub use limits::Limits;
 use patches::Patch;
+pub use questions::{QUESTIONS, Question, Sign};
 pub(crate) use round::CaseId;
 pub use round::{Round, Topic, TopicResult};
-use rows::Proposals;
+use rows::{Consent, Proposals};
 pub use rows::{FixRow, LeftRow};
+pub use verdicts::{CLUSTER, Cell, Fate, WorkloadRow};
 
 /// A fix that proves useless only after so many rounds stays. A harmful one never does.
 const REVISIONS: usize = 2;
@@ -45,12 +59,19 @@ pub struct CheckUp {
     /// The gravest verdict without the fixes.
     pub verdict: Verdict,
     pub seeds: Vec<u64>,
+    /// What is wrong before any disruption, the gravest first.
+    pub broken: Vec<Finding>,
     pub now: Round,
     /// `None` without a fix.
     pub with_fixes: Option<Round>,
     /// The one that removes the gravest harm comes first.
     pub fixes: Vec<FixRow>,
     pub patches: Vec<Patch>,
+    pub questions: Vec<Question>,
+    /// With the fixes and the patches of all questions. `None` without a question.
+    pub with_questions: Option<Round>,
+    #[serde(flatten)]
+    pub limits: Limits,
     /// The findings that remain with the fixes, the gravest first.
     pub left: Vec<LeftRow>,
     pub skipped: Vec<String>,
@@ -79,19 +100,54 @@ impl CheckUp {
         let threads = crate::threads(jobs);
         let now = threads.install(|| Round::ask(cluster, seeds, report))?;
 
-        let manifests = Manifests::new(cluster);
-        let mut proposals = Proposals::default();
-        proposals.add(&now, &manifests, true);
-        let trial = Rounds::trial(cluster, seeds, &now, proposals.gravest_cases(SAMPLE));
-        let with_fixes = threads.install(|| revise(cluster, &trial, &now, &manifests, &mut proposals))?;
-        Ok(Some(CheckUp::new(now, with_fixes, &proposals, &manifests)))
+        let manifests = Manifests::new(cluster, now.unsettled());
+        let mut safe = Proposals::new(Consent::Needless, &manifests);
+        let with_fixes = threads.install(|| revise(cluster, seeds, &now, &manifests, &mut safe))?;
+
+        let fixed = safe.applied();
+        let fixed_cluster = with_manifests(cluster, &manifests, &fixed);
+        let last = with_fixes.as_ref().unwrap_or(&now);
+        let mut doubtful = Proposals::new(Consent::Needed, &fixed);
+        let with_questions = threads.install(|| revise(&fixed_cluster, seeds, last, &fixed, &mut doubtful))?;
+        let questions = questions::all(&doubtful, &fixed, last);
+        let mut check_up = CheckUp { questions, with_questions, ..CheckUp::new(now, with_fixes, &safe, &manifests) };
+        if !check_up.unhealthy_before.is_empty() {
+            threads.install(|| check_up.add_broken())?;
+        }
+        Ok(Some(check_up))
+    }
+
+    fn add_broken(&mut self) -> Result<(), NoAnswer> {
+        let first = &self.now.topics[0];
+        let experiment = first.survey.experiment(0);
+        let seed = first.answers[0].shown_seed;
+        let (steady, ()) = Simulation::run_seed(&experiment, seed, &|_| Ok(()))?;
+        for finding in present::broken(&steady) {
+            if let Some(acceptance) = experiment.question.accepted.iter().find(|it| it.covers(&finding)) {
+                self.unmatched.retain(|entry| Some(entry) != acceptance.as_entry().as_ref());
+                self.assumptions.extend(acceptance.record(&finding).1.map(Assumption::sentence));
+            } else {
+                self.verdict = self.verdict.min(finding.class.verdict());
+                self.broken.push(Finding { seeds: vec![seed], ..finding });
+            }
+        }
+        Ok(())
+    }
+
+    /// The name and the text of each file with patches, within the folder of the results.
+    pub fn files(&self) -> Vec<(String, String)> {
+        let mut files = patches::files(patches::FIXES, &self.patches);
+        for question in &self.questions {
+            files.extend(patches::files(&question.folder, &question.patches));
+        }
+        files
     }
 
     fn new(now: Round, with_fixes: Option<Round>, proposals: &Proposals, manifests: &Manifests) -> CheckUp {
         let first: &Answer = &now.topics[0].answers[0];
         let last = with_fixes.as_ref().unwrap_or(&now);
-        let patches = patches::between(manifests, &proposals.applied_to(manifests));
-        let fixes = proposals.rows(last, manifests, &patches);
+        let patches = patches::between(manifests, &proposals.applied());
+        let fixes = proposals.rows(last, &patches);
         let mut unmatched = first.unmatched.clone();
         unmatched.retain(|entry| now.answers().all(|(_, answer)| answer.unmatched.contains(entry)));
         CheckUp {
@@ -105,6 +161,10 @@ impl CheckUp {
             unhealthy_with_fixes: last.unsettled().difference(&now.unsettled()).map(path_name).collect(),
             assumptions: assumptions(&now, &fixes),
             unmatched,
+            broken: Vec::new(),
+            questions: Vec::new(),
+            with_questions: None,
+            limits: Limits::new(manifests, &now),
             fixes,
             patches,
             now,
@@ -113,19 +173,21 @@ impl CheckUp {
     }
 }
 
-/// Withdraws fixes until the rest passes the trial, and returns the round with those. The first
-/// round may also uncover harm that needs further fixes.
+/// Proposes fixes, withdraws some until the rest passes the trial, and returns the round with
+/// those. The first round may also uncover harm that needs further fixes.
 fn revise(
     cluster: &Experiment,
-    trial: &Trial<Rounds>,
+    seeds: &[u64],
     now: &Round,
     manifests: &Manifests,
     proposals: &mut Proposals,
 ) -> Result<Option<Round>, NoAnswer> {
+    proposals.add(now, manifests, true);
+    let trial = Rounds::trial(cluster, seeds, now, proposals.gravest_cases(SAMPLE));
     let mut rounds = 0;
     while !proposals.is_empty() {
         rounds += 1;
-        let fixed = proposals.applied_to(manifests);
+        let fixed = proposals.applied();
         let changed = with_manifests(cluster, manifests, &fixed);
         let outcome = trial.attempt(&changed, 0)?;
         let Asked::All(round) = outcome.benefit.detail else { unreachable!("the first setup has the user's seeds") };
@@ -134,13 +196,16 @@ fn revise(
             is_revised |= proposals.withdraw_useless(&round);
             is_revised |= rounds == 1 && proposals.add(&round, &fixed, false);
         }
-        if is_revised || proposals.withdraw_harmful(&outcome.new_harms, now, manifests) {
+        if is_revised
+            || proposals.withdraw_harmful(&outcome.new_harms, now)
+            || proposals.withdraw_worsening(&verdicts::worsened(now, &round))
+        {
             continue;
         }
         let outcome = trial.attempt(&changed, 1)?;
         let Asked::Sample(answers) = outcome.benefit.detail else { unreachable!("the second setup has another seed") };
         let was_lucky = proposals.withdraw_lucky(&round, &answers);
-        if !proposals.withdraw_harmful(&outcome.new_harms, now, manifests) && !was_lucky {
+        if !proposals.withdraw_harmful(&outcome.new_harms, now) && !was_lucky {
             return Ok(Some(round));
         }
     }
@@ -159,9 +224,24 @@ fn with_manifests(cluster: &Experiment, old: &Manifests, new: &Manifests) -> Exp
             *object = Arc::clone(&new.objects[&key]);
         }
     }
-    let added = changed.into_iter().filter(|key| !old.objects.contains_key(*key));
-    experiment.plan.workload.extend(added.map(|key| Arc::clone(&new.objects[key])));
+    for key in changed.into_iter().filter(|key| !old.objects.contains_key(*key)) {
+        add_budget(&mut experiment.plan, Arc::clone(&new.objects[key]));
+    }
     experiment
+}
+
+/// A new budget is applied with its workload. Before that, its namespace may not exist.
+fn add_budget(plan: &mut Plan, budget: Arc<Object>) {
+    if !advice::is_used_from_the_start(plan, &budget.meta().namespace) {
+        for step in &mut plan.steps {
+            if let Action::Apply(objects) = &mut step.action
+                && objects.iter().any(|workload| state::covers(&budget, workload))
+            {
+                return objects.push(budget);
+            }
+        }
+    }
+    plan.workload.push(budget);
 }
 
 fn assumptions(round: &Round, fixes: &[FixRow]) -> Vec<String> {
@@ -169,8 +249,17 @@ fn assumptions(round: &Round, fixes: &[FixRow]) -> Vec<String> {
     if round.topic(Topic::NodeLoss).is_some_and(|losses| losses.survey.common.plan.traffic.is_empty()) {
         all.push("a loss is survived although requests fail until it is noticed (--lose shows them)".to_owned());
     }
+    let has_members = |fate: Fate| matches!(fate, Fate::EnoughPods { .. } | Fate::LostMajority);
+    if round.workloads.iter().flat_map(|row| row.cells.values()).any(|cell| has_members(cell.fate)) {
+        all.push(
+            "a workload needs the pods of its PodDisruptionBudget, and a StatefulSet otherwise a majority".to_owned(),
+        );
+    }
     let doubled = fixes.iter().filter(|row| row.fix == RowName::TwoReplicas).flat_map(|row| &row.objects);
-    all.extend(Assumption::naming("the programs of {} can run twice", doubled).map(Assumption::sentence));
+    all.extend(
+        Assumption::naming("the programs of {} can run twice, as their autoscalers or annotations say", doubled)
+            .map(Assumption::sentence),
+    );
     let shortcuts = Vec::from_iter(round.topics.iter().flat_map(|topic| topic.shortcuts.clone()));
     if !shortcuts.is_empty() {
         all.push("independent cases may share a run (--exact simulates each)".to_owned());

@@ -1,16 +1,24 @@
-//! The files of the fixes: a patch or a manifest for each object, a script for kubectl, and a
-//! component for Kustomize.
+//! The files of the fixes: a patch or a manifest for each object, scripts that apply and undo them
+//! with kubectl, and a component for Kustomize.
 
-use clustersim_base::text::quoted;
+use std::sync::Arc;
+
+use clustersim_base::text::{printable, quoted};
 use clustersim_objects::Key;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::Value;
 
+use super::component;
 use super::fixes::Manifests;
 use crate::advice::patch;
+use crate::change::managed;
 
+/// The folder of the safe patches.
+pub const FIXES: &str = "fixes";
 pub const SCRIPT: &str = "apply.sh";
+const UNDO: &str = "undo.sh";
 const COMPONENT: &str = "kustomization.yaml";
+const PRELUDE: &str = include_str!("prelude.sh");
 
 /// All fixes of one object. It has only the fields that they change.
 #[derive(Debug, Serialize)]
@@ -22,50 +30,65 @@ pub struct Patch {
     pub text: String,
     #[serde(skip)]
     pub(crate) object: Key,
-    /// Whether another namespace has an object of this kind and name.
+    /// The tool or the Helm release that deploys the object.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub managed_by: Option<String>,
+    /// The patch that restores the old fields. `None` for a new object.
     #[serde(skip)]
-    has_namesake: bool,
+    reverse: Option<String>,
+    /// How Kustomize finds the object.
+    #[serde(skip)]
+    pub(super) target: Value,
+}
+
+/// Nothing checks the names in a dump, so other characters are replaced.
+pub(super) fn file_stem(key: &Key) -> String {
+    let name = format!("{}.{}.{}", key.kind().name().to_lowercase(), key.namespace(), key.name());
+    name.replace(|it: char| !it.is_ascii_alphanumeric() && !".-".contains(it), "_")
 }
 
 pub(super) fn between(before: &Manifests, after: &Manifests) -> Vec<Patch> {
     let mut patches = Vec::new();
-    for (key, new) in after.objects.iter().filter(|(key, new)| before.objects.get(*key) != Some(*new)) {
+    for (key, new) in &after.objects {
         let old = before.objects.get(key);
-        let name = format!("{}.{}.{}.yaml", key.kind().name().to_lowercase(), key.namespace(), key.name());
+        if old.is_some_and(|old| Arc::ptr_eq(old, new) || old == new) {
+            continue;
+        }
         patches.push(Patch {
-            // Nothing checks the names in a dump.
-            file: name.replace(|it: char| !it.is_ascii_alphanumeric() && !".-".contains(it), "_"),
+            file: format!("{}.yaml", file_stem(key)),
             is_new: old.is_none(),
             text: patch::yaml(&[(old.map(|it| it.to_json()).unwrap_or_default(), new.to_json())]),
             object: key.clone(),
-            has_namesake: before
-                .objects
-                .keys()
-                .any(|it| it != key && it.kind() == key.kind() && it.name() == key.name()),
+            managed_by: managed::deployer(new),
+            reverse: old.map(|old| patch::yaml(&[(new.to_json(), old.to_json())])),
+            target: component::target(key, before.objects.keys()),
         });
     }
     patches
 }
 
-/// The name and the text of each file. Empty without a patch.
-pub fn files(patches: &[Patch]) -> Vec<(String, String)> {
-    let mut files = Vec::from_iter(patches.iter().map(|patch| (patch.file.clone(), patch.text.clone())));
+/// The path and the text of each file. Empty without a patch.
+pub(super) fn files(folder: &str, patches: &[Patch]) -> Vec<(String, String)> {
+    let mut files = Vec::from_iter(patches.iter().map(|patch| (patch.file.as_str(), patch.text.clone())));
     if !files.is_empty() {
-        files.push((SCRIPT.to_owned(), script(patches)));
-        files.push((COMPONENT.to_owned(), component(patches)));
+        files.extend([(SCRIPT, script(patches)), (UNDO, undo_script(patches)), (COMPONENT, component::text(patches))]);
     }
-    files
+    files.into_iter().map(|(name, text)| (format!("{folder}/{name}"), text)).collect()
 }
 
-/// Whether one of the [`files`] could have this name.
+/// Whether a file in a folder of patches could have this name.
 pub fn may_be_written(name: &str) -> bool {
     let is_patch = name.strip_suffix(".yaml").is_some_and(|stem| stem.split('.').count() >= 3);
-    is_patch || name == SCRIPT || name == COMPONENT
+    is_patch || [SCRIPT, UNDO, COMPONENT].contains(&name)
 }
 
 fn script(patches: &[Patch]) -> String {
-    let mut script = include_str!("apply.sh").to_owned();
-    for Patch { file, is_new, .. } in patches {
+    let mut script =
+        format!("#!/bin/sh\n# Applies the fixes of a check-up.\n{PRELUDE}{}", include_str!("keep-undo.sh"));
+    for Patch { file, is_new, managed_by, .. } in patches {
+        if let Some(manager) = managed_by {
+            script += &format!("# The next object belongs to {}, which may undo the patch.\n", printable(manager));
+        }
         let file = format!("\"$here\"/{}", quoted(file));
         script += &match is_new {
             true => format!("kubectl apply \"$@\" -f {file}\n"),
@@ -75,20 +98,16 @@ fn script(patches: &[Patch]) -> String {
     script
 }
 
-fn component(patches: &[Patch]) -> String {
-    let mut resources = String::new();
-    let mut targets = String::new();
-    for Patch { file, is_new, object, has_namesake, .. } in patches {
-        if *is_new {
-            resources += &format!("- {file}\n");
-            continue;
-        }
-        // Kustomize applies components before it sets the namespace of an overlay.
-        let mut target = json!({ "kind": object.kind().name(), "name": object.name() });
-        if *has_namesake {
-            target["namespace"] = object.namespace().into();
-        }
-        targets += &format!("- path: {file}\n  target: {target}\n");
+/// It needs no other file, so that a copy of it outlives the next check-up.
+fn undo_script(patches: &[Patch]) -> String {
+    let mut script = format!("#!/bin/sh\n# Undoes the fixes of a check-up.\n{PRELUDE}");
+    for Patch { object, reverse, .. } in patches.iter().rev() {
+        let name = quoted(&format!("{}/{}", object.kind().name().to_lowercase(), object.name()));
+        let target = format!("--namespace={} {name}", quoted(object.namespace()));
+        script += &match reverse {
+            Some(patch) => format!("kubectl patch \"$@\" {target} --patch {}\n", quoted(patch)),
+            None => format!("kubectl delete \"$@\" {target} --ignore-not-found\n"),
+        };
     }
-    format!("apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\nresources:\n{resources}patches:\n{targets}")
+    script
 }

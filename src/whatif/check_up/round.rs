@@ -4,6 +4,7 @@ use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::Key;
 use serde::Serialize;
 
+use super::verdicts::{self, WorkloadRow};
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
@@ -45,6 +46,7 @@ impl Topic {
     /// `None` if the cluster has no nodes, zones or workloads.
     pub(super) fn survey(self, cluster: &Experiment) -> Option<Survey> {
         let mut common = cluster.clone();
+        common.is_check_up = true;
         if self.by() == By::Loss {
             // Each loss fails requests until it is noticed, and ignores budgets. No manifest helps.
             requests::end_needless(cluster, &mut common.plan);
@@ -87,6 +89,8 @@ pub struct TopicResult {
 pub struct Round {
     pub verdict: Verdict,
     pub topics: Vec<TopicResult>,
+    /// The verdicts of each workload, the gravest first.
+    pub workloads: Vec<WorkloadRow>,
     /// The cycles of calls that never start cold.
     #[serde(skip)]
     pub(crate) cycles: Vec<Finding>,
@@ -98,7 +102,8 @@ impl Round {
         seeds: &[u64],
         report: &(dyn Fn(&TopicResult) + Sync),
     ) -> Result<Round, NoAnswer> {
-        let mut round = Round { verdict: Verdict::NoHarmFound, topics: Vec::new(), cycles: Vec::new() };
+        let mut round =
+            Round { verdict: Verdict::NoHarmFound, topics: Vec::new(), workloads: Vec::new(), cycles: Vec::new() };
         for topic in Topic::ALL {
             let Some(survey) = topic.survey(cluster) else { continue };
             let Answers { answers, cases, shortcuts } = survey.answers(seeds)?;
@@ -120,6 +125,7 @@ impl Round {
         let of_cycles = round.cycles.iter().map(|cycle| cycle.class.verdict());
         round.verdict =
             round.answers().map(|(_, answer)| answer.verdict).chain(of_cycles).fold(round.verdict, Verdict::min);
+        round.workloads = verdicts::rows(cluster, &round);
         Ok(round)
     }
 

@@ -98,14 +98,38 @@ impl Reason {
     }
 }
 
-#[derive(Default)]
-pub(super) struct Proposals {
+/// Which fixes are proposed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Consent {
+    Needless,
+    /// Only the user knows whether they are safe.
+    Needed,
+}
+
+pub(super) struct Proposals<'m> {
+    consent: Consent,
+    /// The manifests without any of these fixes.
+    original: &'m Manifests,
     fixes: SortedMap<Fix, SortedMap<HarmId, Reason>>,
     /// All fixes so far, also those that were withdrawn.
     tried: SortedSet<Fix>,
 }
 
-impl Proposals {
+impl<'m> Proposals<'m> {
+    pub fn new(consent: Consent, original: &'m Manifests) -> Proposals<'m> {
+        Proposals { consent, original, fixes: SortedMap::new(), tried: SortedSet::new() }
+    }
+
+    pub fn fixes(&self) -> impl Iterator<Item = &Fix> {
+        self.fixes.keys()
+    }
+
+    fn is_wanted(&self, fix: &Fix) -> bool {
+        !self.tried.contains(fix)
+            && self.original.objects.contains_key(&fix.object)
+            && self.original.doubts_about(fix).is_empty() == (self.consent == Consent::Needless)
+    }
+
     pub fn is_empty(&self) -> bool {
         self.fixes.is_empty()
     }
@@ -119,8 +143,9 @@ impl Proposals {
                 continue;
             }
             for harm in harms(case.topic, finding) {
-                let fixes = manifests.fixes_for(finding, &harm.object, case.topic.by());
-                for fix in fixes.into_iter().filter(|fix| !self.tried.contains(fix)) {
+                let mut fixes = manifests.fixes_for(finding, &harm.object, case.topic.by());
+                fixes.retain(|fix| self.is_wanted(fix));
+                for fix in fixes {
                     let reason = || Reason { cases: counts[&harm], gravest: finding.clone(), case, is_of_first_round };
                     self.fixes.entry(fix).or_default().entry(harm.clone()).or_insert_with(reason);
                 }
@@ -154,13 +179,13 @@ impl Proposals {
     }
 
     /// The same for the fixes that have created these harms. `now` is the round without them.
-    pub fn withdraw_harmful(&mut self, new_harms: &[Suffering], now: &Round, manifests: &Manifests) -> bool {
+    pub fn withdraw_harmful(&mut self, new_harms: &[Suffering], now: &Round) -> bool {
         let known = self.fixes.len();
         if new_harms.is_empty() {
             return false;
         }
         self.fixes.retain(|fix, _| {
-            let names = manifests.concerned_by(fix);
+            let names = self.original.concerned_by(fix);
             // A relaxed budget only lets drains go on. Any other difference is chance.
             let may_cause =
                 |new: &&Suffering| fix.row != RowName::RelaxBudget || new.occasion == Topic::NodeDrain as usize;
@@ -176,6 +201,21 @@ impl Proposals {
             self.fixes.retain(|fix, _| !fix.adds_pods());
         }
         self.fixes.len() < known
+    }
+
+    /// The same for the likeliest causes of worse rows in the table: the fixes of these workloads,
+    /// or else those that take room, or else those that move pods, or else all.
+    pub fn withdraw_worsening(&mut self, rows: &SortedSet<String>) -> bool {
+        if rows.is_empty() {
+            return false;
+        }
+        let is_own = |fix: &Fix| self.original.concerned_by(fix).iter().any(|name| rows.contains(name));
+        let moves_pods = |fix: &Fix| [RowName::Spread, RowName::PreStopSleep].contains(&fix.row);
+        let is_own_replica = |fix: &Fix| fix.adds_pods() && is_own(fix);
+        let suspicions: [&dyn Fn(&Fix) -> bool; 4] = [&is_own_replica, &is_own, &Fix::adds_pods, &moves_pods];
+        let likeliest = suspicions.into_iter().find(|is_suspect| self.fixes.keys().any(is_suspect));
+        self.fixes.retain(|fix, _| likeliest.is_some_and(|is_suspect| !is_suspect(fix)));
+        true
     }
 
     /// The same for the fixes whose removed findings all return in the answers of another seed.
@@ -205,8 +245,8 @@ impl Proposals {
         SortedSet::from_iter(gravest.take(most)).into_iter().collect()
     }
 
-    pub fn applied_to(&self, manifests: &Manifests) -> Manifests {
-        let mut fixed = manifests.clone();
+    pub fn applied(&self) -> Manifests {
+        let mut fixed = self.original.clone();
         for fix in self.fixes.keys() {
             fixed.apply(fix);
         }
@@ -214,7 +254,7 @@ impl Proposals {
     }
 
     /// `last` is the round with the fixes.
-    pub fn rows(&self, last: &Round, manifests: &Manifests, patches: &[Patch]) -> Vec<FixRow> {
+    pub fn rows(&self, last: &Round, patches: &[Patch]) -> Vec<FixRow> {
         let left = count_harms(last);
         let mut all = Vec::new();
         for (fix, reasons) in &self.fixes {
@@ -233,7 +273,8 @@ impl Proposals {
             row.found += reason.cases;
             row.removed += removed;
             push_new(&mut row.objects, path_name(&fix.object));
-            let changed = Vec::from_iter(manifests.changed_by(fix).into_iter().flatten().map(|object| object.key()));
+            let changed =
+                Vec::from_iter(self.original.changed_by(fix).into_iter().flatten().map(|object| object.key()));
             for patch in patches.iter().filter(|patch| changed.contains(&patch.object)) {
                 push_new(&mut row.files, patch.file.clone());
             }
@@ -307,7 +348,8 @@ fn have_one_remedy(one: &Finding, other: &Finding) -> bool {
         (Some(Remedy::Other(_)), Some(Remedy::Other(_))) | (None, None) => one.name.risk == other.name.risk,
         (one, other) => one.as_ref().map(discriminant) == other.as_ref().map(discriminant),
     };
-    is_same && one.class.verdict() == other.class.verdict()
+    let depth = |finding: &Finding| finding.remainder.as_ref().map(discriminant);
+    is_same && one.class.verdict() == other.class.verdict() && depth(one) == depth(other)
 }
 
 fn push_new(list: &mut Vec<String>, entry: String) {

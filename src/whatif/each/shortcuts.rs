@@ -210,7 +210,9 @@ impl<'s> Shortcuts<'s> {
             let answer = Answer { runs: Default::default(), ..self.drain(&group, seeds)? };
             // A Service that loses a single request may lose two in another run, which is harm.
             let is_doubt = |it: &&Finding| {
-                it.class != Class::Dip || matches!(&it.subject, About::Object(key) if key.kind() == Kind::Service)
+                it.class != Class::Dip
+                    || it.remainder.is_some()
+                    || matches!(&it.subject, About::Object(key) if key.kind() == Kind::Service)
             };
             let doubts = Vec::from_iter(answer.findings.iter().filter(is_doubt));
             let mut fleets = answer.seeds.iter().flat_map(|seed| &seed.nodes);

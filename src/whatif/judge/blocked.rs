@@ -12,7 +12,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 use super::causes::{has_given_up, why_missing, why_terminating};
 use super::harm::missing_anyway;
 use super::inputs::is_refused;
-use super::{Class, Explanation, Finding};
+use super::{Class, Explanation, Finding, budgets};
 use crate::change::Change;
 use crate::change::experiment::{PlannedChange, targets};
 use crate::run::{ObservedRun, StepFailure, drains, state};
@@ -75,7 +75,9 @@ fn held_by_terminating_pod(run: &ObservedRun, drain: &Drain) -> Option<Explanati
 
 fn held_by_budgets(run: &ObservedRun, drain: &Drain) -> Option<Explanation> {
     let (held, _) = steps::pods_left(drain, run.observer());
-    held.iter().map(|(key, (budget, pods))| held_by(run, key, budget, pods.len())).reduce(|all, next| Explanation {
+    let each =
+        held.iter().map(|(key, (budget, pods))| budgets::with_witness(budget, held_by(run, key, budget, pods.len())));
+    each.reduce(|all, next| Explanation {
         cause: format!("{}; {}", all.cause, next.cause),
         instead: all.instead.or(next.instead),
         is_unsure: all.is_unsure && next.is_unsure,
@@ -84,6 +86,9 @@ fn held_by_budgets(run: &ObservedRun, drain: &Drain) -> Option<Explanation> {
 }
 
 fn held_by(run: &ObservedRun, key: &Key, budget: &PodDisruptionBudget, pods: usize) -> Explanation {
+    if let Some(why) = budgets::why_uncounted(run, key) {
+        return why;
+    }
     let (status, workloads) = (&budget.status, run.behind(key));
     let (name, pods) = (path_name(key), if pods == 1 { "pod" } else { "pods" });
     let needs =

@@ -12,7 +12,7 @@ use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
-use super::{FailedEntry, FindingName, Risk};
+use super::{FailedEntry, FindingName, Remainder, Risk};
 use crate::answer::Verdict;
 use crate::change::inputs::Location;
 
@@ -101,6 +101,9 @@ pub struct Finding {
     /// How long nothing is ready. [`FOR_GOOD`] if that lasts until the end.
     #[serde(skip)]
     pub(crate) outage: Duration,
+    /// In a check-up, the pods that its workload has left.
+    #[serde(skip)]
+    pub(crate) remainder: Option<Remainder>,
 }
 
 /// Longer than any run.
@@ -143,6 +146,7 @@ impl Finding {
             location: None,
             gauges: Vec::new(),
             outage: Duration::ZERO,
+            remainder: None,
         }
     }
 

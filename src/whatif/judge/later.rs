@@ -15,7 +15,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::json;
 
 use super::masked::{UNMASK, masked_objects};
-use super::{Class, Explanation, Finding, Risk, is_open_harm};
+use super::{Class, Explanation, Finding, Risk, budgets, is_open_harm};
 use crate::NoAnswer;
 use crate::run::{ObservedRun, state};
 
@@ -42,7 +42,15 @@ pub fn blocking_budgets(run: &ObservedRun) -> Vec<Finding> {
         };
         let selector = |it: &Object| it.as_pod_disruption_budget().map(|it| it.spec.selector.clone());
         let selects_anew = is_written && run.old(key).map(selector) != Some(selector(budget));
-        let why = if is_new {
+        let was_counted = run
+            .old(key)
+            .and_then(Object::as_pod_disruption_budget)
+            .is_none_or(|old| old.status.sync_failure().is_none());
+        let is_asked_for =
+            || is_written || run.applied().any(|new| !new.kind().is_scalable() && state::covers(budget, new));
+        let why = if let Some(why) = budgets::why_uncounted(run, key).filter(|_| was_counted && is_asked_for()) {
+            why
+        } else if is_new {
             let cause =
                 format!("the PodDisruptionBudget {} allows no eviction, even if all pods are ready", path_name(key));
             Explanation::new(cause).instead(Remedy::RelaxBudget { budget: key.clone() })

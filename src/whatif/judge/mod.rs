@@ -12,6 +12,9 @@
 //! | `later`, `later_pods`, `policies` | harm to the next drain or pod |
 //! | `removals`, `premises` | what is removed, and what contradicts an assumption |
 //! | `unknown`, `arrival`, `fields`, `masked`, `references`, `services`, `webhooks` | what is not known |
+//! | `budgets` | PodDisruptionBudgets whose numbers can't be trusted |
+//! | `members` | for the check-up, whether the pods that are left are enough |
+//! | `present` | for the check-up, what is broken before any change |
 //! | `custom` | what the table of custom kinds explains |
 //! | `start_ups` | verdicts that depend on an estimated start-up time |
 //! | [`autoscaled`] | all of these for node autoscalers |
@@ -25,6 +28,7 @@ mod assumptions;
 pub mod autoscaled;
 mod bad_image;
 mod blocked;
+mod budgets;
 mod calls;
 mod causes;
 mod commands;
@@ -40,12 +44,14 @@ mod inputs;
 mod later;
 mod later_pods;
 mod masked;
+mod members;
 mod names;
 mod other_harm;
 mod own_outage;
 mod policies;
 mod ports;
 mod premises;
+pub(crate) mod present;
 mod references;
 mod removals;
 mod reviewers;
@@ -68,6 +74,7 @@ pub use clustersim_analysis::harms::Class;
 pub(crate) use failures::failing_anyway;
 pub use finding::{About, Finding};
 pub(crate) use finding::{Explanation, FOR_GOOD};
+pub(crate) use members::Remainder;
 pub use names::{FindingName, Risk};
 pub(crate) use names::{MAYBE, PROGRAM};
 
@@ -79,6 +86,7 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
     found.extend(harm::judge(run, without, &difference, &told));
     other_harm::blame_crashes(run, &difference, &told, &mut found);
     found.extend(later::blocking_budgets(run));
+    found.extend(budgets::contradicted(run));
     found.extend(later_pods::judge(run));
     found.extend(unknown::judge(run, alone));
     found.extend(autoscaled::pools::judge(run, alone));
@@ -99,6 +107,9 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
     found.extend(start_ups::less_patience(run));
     found.extend(premises::storage::lucky_attachments(run));
     calls::add_findings(run, &mut found);
+    if run.experiment.is_check_up {
+        members::judge_lasting_lacks(run, &mut found);
+    }
     other_harm::add_findings(run, &difference, &told, &mut found);
     start_ups::check_both_ends(run, &mut found);
     assumed.extend(start_ups::shorter_timeouts(run));
@@ -112,6 +123,9 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
         for finding in found.iter_mut().filter(|finding| finding.would_be == Class::BelowBudget) {
             finding.class = Class::Dip;
         }
+    }
+    if run.experiment.is_check_up {
+        members::judge(run, &mut found);
     }
     for finding in &mut found {
         let is_unrendered = matches!(&finding.subject, About::Object(key) if custom::hides_manifests(run, key));

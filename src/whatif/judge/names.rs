@@ -44,6 +44,9 @@ risks! {
     // Outages that end by themselves.
     Outage "outage",
     OwnOutage "own-outage",
+    LostMajority "lost-majority",
+    // What is wrong before any change.
+    Broken "broken",
     // What follows from calls.
     ColdStart "cold-start",
     // What comes later.
@@ -91,6 +94,7 @@ risks! {
     Platform "platform",
     Namespace "namespace",
     NodeAutoscaler "node-autoscaler",
+    OtherStatus "other-status",
     Masked "masked",
     Skipped "skipped",
     AbsentKinds "absent-kinds",

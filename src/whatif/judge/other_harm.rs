@@ -61,7 +61,8 @@ impl Covered {
         let names = finding.workloads.iter().cloned().chain(subject);
         // An outage that the user has accepted must not hide the crashes after it.
         let is_accepted = finding.class.verdict() == Verdict::Harm && !super::is_open_harm(run, finding);
-        if is_accepted { &mut self.lacking } else { &mut self.harmed }.extend(names);
+        let is_excused = matches!(finding.remainder, Some(super::Remainder::Enough(_)));
+        if is_accepted || is_excused { &mut self.lacking } else { &mut self.harmed }.extend(names);
     }
 
     fn has(&self, worse: &Worsening) -> bool {

@@ -1,16 +1,19 @@
 //! A check-up as text, Markdown and pages.
 
+use clustersim_analysis::model::path_name;
 use clustersim_base::text::printable;
-use clustersim_base::words::count;
+use clustersim_base::words::{count, listed, some_of};
+use clustersim_base::{SortedMap, SortedSet};
 use clustersim_report::page::{FILE, Figure, Line, Page, Section, Table, TableRow, Tone};
 use rayon::prelude::*;
 
 use super::markdown::{self, escaped};
 use super::page::{self, caveats, list, tone};
-use super::table::titled;
+use super::table::{WIDTH, titled, wrapped};
 use super::text::{some, word};
+use crate::advice::fix::Fix;
 use crate::answer::{Answer, Verdict};
-use crate::check_up::{CaseId, CheckUp, FixRow, LeftRow, Round, Topic, TopicResult};
+use crate::check_up::{CaseId, CheckUp, Doubt, FixRow, LeftRow, Question, RUNS_TWICE, Sign, Topic, TopicResult};
 use crate::each::By;
 use crate::judge::Finding;
 use crate::{NoAnswer, advice};
@@ -19,8 +22,24 @@ use crate::{NoAnswer, advice};
 const FEW: usize = 3;
 /// The names in a row of the page and of Markdown.
 const MOST_NAMES: usize = 8;
+/// The workloads in the table of the terminal, and in that of Markdown.
+const FEW_WORKLOADS: usize = 8;
+const MOST_WORKLOADS: usize = 40;
 /// The most cases with a page.
 pub const MOST_PAGES: usize = 12;
+
+const BROKEN: &str = "Broken now";
+const SAFE: &str = "Safe to apply";
+const TO_DECIDE: &str = "For you to decide";
+
+/// The first entries below their title. Each entry has several lines.
+fn section(title: &str, entries: Vec<Vec<String>>, most: usize) -> Vec<String> {
+    let mut lines = Vec::from_iter((!entries.is_empty()).then(|| format!("{title}:")));
+    let more = entries.len().saturating_sub(most);
+    lines.extend(entries.into_iter().take(most).flatten());
+    lines.extend((more > 0).then(|| format!("  and {more} more: --verbose shows all")));
+    lines
+}
 
 /// The name of the page with this number.
 pub fn page_file(number: usize) -> String {
@@ -59,7 +78,7 @@ impl TopicResult {
     }
 }
 
-fn with_cause(finding: &Finding) -> String {
+pub(super) fn with_cause(finding: &Finding) -> String {
     if finding.cause.is_empty() { finding.summary.clone() } else { format!("{}: {}", finding.summary, finding.cause) }
 }
 
@@ -73,7 +92,7 @@ impl FixRow {
 }
 
 impl LeftRow {
-    fn paragraphs(&self, names: usize) -> Vec<String> {
+    fn paragraphs(&self, names: usize, questions: &[Question]) -> Vec<String> {
         let new = if self.is_new { "new with the fixes: " } else { "" };
         let mut paragraphs = vec![format!("{new}{}", with_cause(&self.gravest))];
         let mut places = Vec::new();
@@ -84,8 +103,27 @@ impl LeftRow {
             places.push(format!("likewise {}", some(&self.objects[1..], names / 2).join(", ")));
         }
         paragraphs.extend((!places.is_empty()).then(|| places.join("; ")));
-        paragraphs.extend(self.gravest.instead.as_ref().map(|instead| format!("not tried: {instead}")));
+        let fix = self.gravest.remedy.as_ref().and_then(Fix::of);
+        if !fix.is_some_and(|fix| questions.iter().any(|question| question.has_tried(&fix))) {
+            paragraphs.extend(self.gravest.instead.as_ref().map(|instead| format!("not tried: {instead}")));
+        }
         paragraphs
+    }
+}
+
+impl Question {
+    fn words(&self) -> String {
+        let verb = |doubt: &Doubt| match doubt {
+            Doubt::RunTwice => "run twice",
+            Doubt::SparePod => "spare any one pod",
+            Doubt::Restart => "be restarted now",
+        };
+        let against = match self.against {
+            Some(Sign::Recreate) => " Its strategy Recreate suggests that it can't.",
+            Some(Sign::LocalVolume) => " Each pod would have its own files.",
+            None => "",
+        };
+        format!("Can {} {}?{against}", self.object, listed(&Vec::from_iter(self.doubts.iter().map(verb))))
     }
 }
 
@@ -98,17 +136,29 @@ struct Shown {
 }
 
 impl CheckUp {
-    /// `the cluster survives 8 of 24 cases, and 20 with 3 fixes`
+    /// `4 of 12 workloads are at risk, and 2 with the safe patches`
     fn summary(&self) -> String {
-        let survived = |round: &Round| round.topics.iter().map(|topic| topic.survived).sum::<usize>();
-        let all = count(self.now.answers().count(), "case");
-        let mut text = format!("the cluster survives {} of {all}", survived(&self.now));
-        if let Some(round) = &self.with_fixes {
-            let fixes = if self.fixes.len() == 1 { "1 fix".to_owned() } else { format!("{} fixes", self.fixes.len()) };
-            text += &format!(", and {} with {fixes}", survived(round));
+        let all = self.now.real_workloads().count();
+        let fine = self.now.real_workloads().filter(|row| row.verdict() == Verdict::NoHarmFound).count();
+        let share = |some: usize| {
+            format!("{some} of {} {}", count(all, "workload"), if some == 1 || all == 1 { "is" } else { "are" })
+        };
+        let mut text = match (self.now.at_risk(), self.now.verdict) {
+            (0, Verdict::NoHarmFound) => format!("{} ok", share(fine)),
+            (0, Verdict::Unsure) => format!("{} ok, but not all is known", share(fine)),
+            (0, Verdict::Harm | Verdict::Blocked) => "the cluster as a whole is at risk".to_owned(),
+            (some, _) => format!("{} at risk", share(some)),
+        };
+        if let Some(round) = self.with_fixes.as_ref().filter(|round| round.at_risk() < self.now.at_risk()) {
+            text += &format!(", and {} with the safe patches", round.at_risk());
         }
-        if self.verdict == Verdict::NoHarmFound && !self.unhealthy_before.is_empty() {
-            text += ", but it is not healthy today";
+        if self.now.topic(Topic::NodeLoss).is_some_and(|losses| losses.cases.len() == 1) {
+            text = format!("the cluster has only one node; {text}");
+        }
+        if let Some(gravest) = self.broken.first() {
+            text = format!("today, {}; {text}", gravest.summary);
+        } else if !self.unhealthy_before.is_empty() {
+            text = format!("the cluster is not healthy today; {text}");
         }
         text
     }
@@ -119,68 +169,95 @@ impl CheckUp {
         format!("{verdict} ({}): {}", count(self.seeds.len(), "seed"), self.summary())
     }
 
-    fn counts(&self) -> Vec<String> {
-        let line = |topic: Topic| {
-            let Some(now) = self.now.topic(topic) else { return format!("has no {}s to try", topic.each().noun()) };
-            let Some(then) = self.with_fixes.as_ref().and_then(|round| round.topic(topic)) else { return now.words() };
-            let why = if then.survived < now.survived { ", which is worse" } else { "" };
-            format!("{}; with the fixes {}{}{why}", now.words(), then.survived, then.doubts())
-        };
-        let mut lines = Topic::ALL.map(line).to_vec();
-        let grave = |round: &Round| -> usize {
-            round.topics.iter().map(|it| it.cases.len() - it.survived - it.degraded - it.unsure).sum()
-        };
-        if let Some(round) = &self.with_fixes {
-            lines.push(format!(
-                "has failures or a blocked change in {}; with the fixes in {}",
-                count(grave(&self.now), "case"),
-                grave(round)
-            ));
-        }
-        lines
+    fn broken_now(&self) -> Vec<String> {
+        self.broken.iter().map(with_cause).collect()
+    }
+
+    /// A question, and what its patches do.
+    fn paragraphs_of(&self, question: &Question) -> Vec<String> {
+        let fixes = Vec::from_iter(question.fixes.iter().filter_map(|fix| fix.title()));
+        let mut rows = self.with_questions.iter().flat_map(|round| &round.workloads);
+        let result = rows.find(|row| row.name == question.object).map(|row| format!(" ({})", row.sentence()));
+        vec![question.words(), format!("if so: {}{}", fixes.join("; "), result.unwrap_or_default())]
+    }
+
+    fn caution(&self) -> Option<String> {
+        let doubles = self.questions.iter().any(|question| question.doubts.contains(&Doubt::RunTwice));
+        doubles.then(|| {
+            format!(
+                "Two copies of a database, cache or queue split its data, and two controllers may do all twice. \
+                 The annotation {RUNS_TWICE}: \"true\" or \"false\" on the workload keeps your answer."
+            )
+        })
     }
 
     fn title_of_left(&self) -> &'static str {
-        if self.fixes.is_empty() { "Findings without a patch" } else { "Left with the fixes" }
+        if self.fixes.is_empty() { "Findings" } else { "Left with the safe patches" }
     }
 
-    fn notes(&self) -> [(&'static str, &Vec<String>); 4] {
+    /// The patched objects, by the tool or the release that would undo the patches.
+    fn deployers(&self) -> Vec<String> {
+        let mut all: SortedMap<&String, SortedSet<String>> = SortedMap::new();
+        for patch in self.patches.iter().chain(self.questions.iter().flat_map(|question| &question.patches)) {
+            if let Some(deployer) = &patch.managed_by {
+                all.entry(deployer).or_default().insert(path_name(&patch.object));
+            }
+        }
+        all.into_iter().map(|(deployer, names)| format!("{deployer} ({})", some_of(names.into_iter()))).collect()
+    }
+
+    fn notes(&self) -> [(&'static str, Vec<String>); 9] {
+        let untried = Topic::ALL.into_iter().filter(|topic| self.now.topic(*topic).is_none());
+        let untried = untried.map(|topic| format!("{} (there is no {})", topic.title(), topic.each().noun()));
         [
-            ("Skipped", &self.skipped),
-            ("Unhealthy before", &self.unhealthy_before),
-            ("Unhealthy with the fixes", &self.unhealthy_with_fixes),
-            ("Accepted, but not found", &self.unmatched),
+            ("Skipped", self.skipped.clone()),
+            ("Not tried", untried.collect()),
+            ("Patches last only if they go into", self.deployers()),
+            ("Left to the provider", self.limits.of_provider.clone()),
+            ("No requests, so they fit anywhere", self.limits.without_requests.clone()),
+            ("No readiness probe, so new pods may fail requests", self.limits.without_readiness_probe.clone()),
+            ("Unhealthy before", if self.broken.is_empty() { self.unhealthy_before.clone() } else { Vec::new() }),
+            ("Unhealthy with the fixes", self.unhealthy_with_fixes.clone()),
+            ("Accepted, but not found", self.unmatched.clone()),
         ]
     }
 
     /// The names of all findings of today's cluster, for `--accept`.
     fn names(&self) -> Vec<String> {
-        let findings = self.now.answers().flat_map(|(_, answer)| answer.judged_and_dips().0).chain(&self.now.cycles);
-        clustersim_base::SortedSet::from_iter(findings.map(|finding| finding.name.to_string())).into_iter().collect()
+        let findings = self
+            .now
+            .answers()
+            .flat_map(|(_, answer)| answer.judged_and_dips().0)
+            .chain(&self.now.cycles)
+            .chain(&self.broken);
+        SortedSet::from_iter(findings.map(|finding| finding.name.to_string())).into_iter().collect()
     }
 
     pub fn text(&self, verbose: bool) -> String {
         let most = if verbose { usize::MAX } else { FEW };
         let mut lines = vec![self.headline()];
-        lines.extend(titled(" ", &self.counts()));
-        if !self.fixes.is_empty() {
-            lines.push("\nFixes, tried together:".to_owned());
-        }
-        for (number, row) in (1..).zip(&self.fixes) {
-            lines.extend(titled(&format!("  {number}."), &row.paragraphs(most)));
-        }
-        if !self.left.is_empty() {
-            lines.push(format!("\n{}:", self.title_of_left()));
-        }
-        for row in self.left.iter().take(most) {
-            lines.extend(titled(&format!("  {:7}", word(row.verdict)), &row.paragraphs(most)));
-        }
-        if self.left.len() > most {
-            lines.push(format!("  and {} more: --verbose shows all", self.left.len() - most));
+        let mut add = |block: Vec<String>| {
+            if !block.is_empty() {
+                lines.push(String::new());
+                lines.extend(block);
+            }
+        };
+        add(titled(&format!("{BROKEN}:"), &some(&self.broken_now(), most)));
+        add(self.now.table_lines(most.max(FEW_WORKLOADS)));
+        let fixes = (1..).zip(&self.fixes).map(|(number, row)| titled(&format!("  {number}."), &row.paragraphs(most)));
+        add(section(SAFE, fixes.collect(), usize::MAX));
+        let questions = self.questions.iter().map(|question| titled("  -", &self.paragraphs_of(question)));
+        add([section(TO_DECIDE, questions.collect(), most), titled(" ", self.caution().as_slice())].concat());
+        let (doubts, harms): (Vec<_>, Vec<_>) = self.left.iter().partition(|row| row.verdict == Verdict::Unsure);
+        for (title, rows) in [(self.title_of_left(), harms), ("Not judged", doubts)] {
+            let rows = rows
+                .iter()
+                .map(|row| titled(&format!("  {:7}", word(row.verdict)), &row.paragraphs(most, &self.questions)));
+            add(section(title, rows.collect(), most));
         }
         lines.push(String::new());
         for (title, entries) in self.notes().into_iter().filter(|(_, entries)| !entries.is_empty()) {
-            lines.extend(titled(&format!("{title}:"), &[some(entries, most).join(", ")]));
+            lines.extend(wrapped(&format!("{title}: {}", some(&entries, most).join(", ")), WIDTH, 2));
         }
         lines.extend(titled("Assumed:", &some(&self.assumptions, most)));
         if verbose {
@@ -192,19 +269,22 @@ impl CheckUp {
     /// The report begins and ends with an empty line, so that it can be appended to any file.
     pub fn markdown(&self, command: &str) -> String {
         let fixes = Vec::from_iter(self.fixes.iter().map(|row| row.paragraphs(MOST_NAMES).join("; ")));
-        let left = Vec::from_iter(
-            self.left.iter().map(|row| format!("{}: {}", word(row.verdict), row.paragraphs(MOST_NAMES).join("; "))),
-        );
-        let counts = self.counts();
+        let left =
+            Vec::from_iter(self.left.iter().map(|row| {
+                format!("{}: {}", word(row.verdict), row.paragraphs(MOST_NAMES, &self.questions).join("; "))
+            }));
+        let questions = self.questions.iter().map(|question| self.paragraphs_of(question).join(" "));
         let lists = [
-            ("The cluster", &counts),
-            ("Fixes", &fixes),
-            (self.title_of_left(), &left),
-            ("Assumed", &self.assumptions),
+            (SAFE, fixes),
+            (TO_DECIDE, self.caution().into_iter().chain(questions).collect()),
+            (self.title_of_left(), left),
+            ("Assumed", self.assumptions.clone()),
         ];
         let mut blocks = vec![format!("### {}", escaped(&self.headline()))];
+        blocks.extend(markdown::list(BROKEN, &self.broken_now()));
+        blocks.extend(self.now.markdown_table(MOST_WORKLOADS));
         blocks.extend(
-            lists.into_iter().chain(self.notes()).filter_map(|(title, entries)| markdown::list(title, entries)),
+            lists.into_iter().chain(self.notes()).filter_map(|(title, entries)| markdown::list(title, &entries)),
         );
         blocks.push(format!("```sh\n{}\n```", printable(command)));
         format!("\n{}\n\n", blocks.join("\n\n"))
@@ -249,23 +329,24 @@ impl CheckUp {
         let state = if shown.has_fixes { ", with the fixes" } else { "" };
         page.subtitle = "check-up".to_owned();
         page.answer.lines = vec![format!("The map and the timeline show one case: {}{state}", answer.changes.concat())];
+        page.answer.lines.splice(..0, some(&self.broken_now(), FEW).iter().map(|it| format!("{BROKEN}: {it}")));
         page.answer.lines.extend(caveats(&self.skipped, &self.assumptions));
         page.answer.tone = tone(self.verdict);
         page.answer.label = word(self.verdict).to_owned();
         page.answer.headline = self.summary();
         page.table = (!table.rows.is_empty()).then_some(table);
+        page.overview = Some(self.now.page_table());
         page.figures.clear();
-        page.sections = Vec::from_iter(list("The cluster", Tone::Plain, &self.counts()));
-        page.sections.extend(self.notes().into_iter().filter_map(|(title, entries)| list(title, Tone::Warn, entries)));
+        page.sections = Vec::from_iter(list(BROKEN, Tone::Bad, &self.broken_now()));
+        page.sections.extend(self.notes().into_iter().filter_map(|(title, entries)| list(title, Tone::Warn, &entries)));
         page.sections.extend(list("Assumed", Tone::Warn, &self.assumptions));
         for topic in &self.now.topics {
-            let title = format!("{} {}", topic.topic.each().noun(), topic.event());
+            let title = topic.topic.title();
             let gravest = topic.cases.iter().map(|case| case.verdict).fold(Verdict::NoHarmFound, Verdict::min);
-            page.figures.push(Figure::new(
-                format!("{} of {}", topic.survived, topic.cases.len()),
-                &title,
-                tone(gravest),
-            ));
+            let verdicts = Vec::from_iter(self.now.real_workloads().map(|row| row.cells[&topic.topic].fate.verdict()));
+            let fine = verdicts.iter().filter(|verdict| **verdict == Verdict::NoHarmFound).count();
+            let share = format!("{fine} of {}", verdicts.len());
+            page.figures.push(Figure::new(share, &format!("ok in a {title}"), tone(gravest)));
             let cases =
                 topic.cases.iter().map(|it| Line::new(tone(it.verdict), format!("{}: {}", it.name, word(it.verdict))));
             page.sections.extend(Section::list(&format!("Each {title}"), cases.collect()));
@@ -290,7 +371,7 @@ impl CheckUp {
             let when = if self.fixes.is_empty() { "" } else { "Once the cluster has the fixes: " };
             let mut details = Vec::from_iter(option.iter().map(|option| format!("{when}{command} {option}")));
             details.push(format!("If it is safe: --accept {}", row.gravest.name));
-            let cells = vec![vec![word(row.verdict).to_owned()], row.paragraphs(MOST_NAMES), option];
+            let cells = vec![vec![word(row.verdict).to_owned()], row.paragraphs(MOST_NAMES, &self.questions), option];
             rows.push(TableRow { tone: tone(row.verdict), cells, details, ..TableRow::default() });
         }
         for (row, case) in rows.iter_mut().zip(self.cases_of_rows()) {
@@ -300,6 +381,14 @@ impl CheckUp {
             // The first page begins with the whole table.
             row.is_shown = case == Some(shown) && shown != with_pages[0];
         }
+        let question_row = |question: &Question| TableRow {
+            tone: Tone::Warn,
+            cells: vec![vec!["decide".to_owned()], self.paragraphs_of(question), Vec::new()],
+            details: self.caution().into_iter().chain([format!("The patches are in {}.", question.folder)]).collect(),
+            code: Vec::from_iter(question.patches.iter().map(|patch| patch.text.as_str())).join("---\n"),
+            ..TableRow::default()
+        };
+        rows.splice(self.fixes.len()..self.fixes.len(), self.questions.iter().map(question_row));
         Table {
             title: "Fixes, and what is left".to_owned(),
             columns: ["", "fix or finding", "case"].map(str::to_owned).to_vec(),

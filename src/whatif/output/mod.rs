@@ -10,3 +10,4 @@ pub mod savings;
 mod survey_page;
 pub mod table;
 pub mod text;
+mod workloads;

@@ -308,8 +308,7 @@ impl<'e> ObservedRun<'e> {
             let owner = observer.workload_of_pod(key).unwrap_or(key);
             self.owners.insert(key.clone(), owner.clone());
 
-            if (owner == key && !pod.is_ready()) || (owner.kind().is_finite() && pod.node.is_none()) {
-                let state = pod.waiting_reasons().next().unwrap_or("not Ready");
+            if let Some(state) = state::lone_trouble(pod, owner) {
                 self.unhealthy.push(format!("{} ({state})", path_name(key)));
             }
         }
@@ -408,7 +407,9 @@ impl<'e> ObservedRun<'e> {
 
     /// Notes an effect of the changes on a pod.
     fn touch(&mut self, pod: &Key, what: &What) {
-        let drains = matches!(self.actions().next_back(), Some(Action::Drain(_) | Action::ReplaceNodes(_)));
+        // Drains that share a run begin with cordons, whose steps have higher numbers.
+        let last = self.actions().rfind(|action| !matches!(action, Action::Cordon { .. }));
+        let drains = matches!(last, Some(Action::Drain(_) | Action::ReplaceNodes(_)));
         match what {
             What::Created { .. } => self.touched_with(pod).into_iter().for_each(|touched| touched.created += 1),
             What::DeletionMarked { .. } | What::Removed { .. } => {

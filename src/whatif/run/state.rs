@@ -68,6 +68,13 @@ pub fn autoscaler<'o>(observer: &'o Observer, workload: &Key) -> Option<&'o Key>
     })
 }
 
+/// The state of a pod in trouble that the numbers of no workload show. Its `owner` may be itself.
+pub fn lone_trouble<'p>(pod: &'p Pod, owner: &Key) -> Option<&'p str> {
+    let is_troubled =
+        (owner.kind() == Kind::Pod && !pod.is_ready()) || (owner.kind().is_finite() && pod.node.is_none());
+    is_troubled.then(|| pod.waiting_reasons().next().unwrap_or("not Ready"))
+}
+
 /// Whether a workload is replacing its pods, or lacks some.
 pub fn is_rolling(workload: &Object) -> bool {
     workload.rollout().is_some_and(|rollout| rollout.state != RolloutState::Complete)

@@ -43,13 +43,13 @@ function addresses() {
 const paragraphs = (texts) => texts.map((text) => h("p", {}, text));
 
 /** @param {Table} data */
-export function table({ columns, rows }) {
+export function table({ title, columns, rows }) {
   const head = h(
     "tr",
     {},
     columns.map((column) => h("th", {}, column)),
   );
-  const body = rows.flatMap((row, number) => tableRow(row, `row/${number}`, columns));
+  const body = rows.flatMap((row, number) => tableRow(row, `${title}/${number}`, columns));
   return h("div.table", { tabindex: 0 }, h("table", {}, h("thead", {}, head), h("tbody", {}, body)));
 }
 

@@ -28,6 +28,7 @@ interface Page {
   answer: { tone: Tone; label: string; headline: string; lines: string[]; fact: FactNumber | null; at: Millis };
   figures: { value: string; label: string; tone: Tone }[];
   sections: { title: string; lines: Line[]; text: string }[];
+  overview?: Table;
   table: Table | null;
   leftOut: string[];
   addresses?: [string, string][];

@@ -63,15 +63,18 @@ function header() {
 }
 
 function cluster() {
-  const data = run.page.table;
+  const { overview, table: data } = run.page;
   /** @type {Map<string, () => import("sim/dom").View>} */
   const views = new Map();
+  if (overview) views.set(overview.title, () => table(overview));
   if (data) views.set(data.title, () => table(data));
   if (hasFailingCalls()) views.set("Services", services);
   views.set("Map", map);
   if (run.page.services.length > 0) views.set("Services", services);
   const names = [...views.keys()];
-  const shown = views.has(state.view) ? state.view : names[0];
+  // The page of one case opens at the row that leads to it.
+  const first = data?.rows.some((row) => row.isShown) ? data.title : names[0];
+  const shown = views.has(state.view) ? state.view : first;
   return h(
     "section.pane.cluster",
     { "aria-label": "Cluster", after: keepHeight },

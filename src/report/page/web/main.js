@@ -38,7 +38,7 @@ try {
     takeToken();
     follow();
   }
-  if (!packed || run.page.table) update({ pane: "Cluster" });
+  if (!packed || run.page.table || run.page.overview) update({ pane: "Cluster" });
 } catch (error) {
   update({ outage: `This file is damaged, or the browser is too old for it. ${error}` });
 }

@@ -175,7 +175,13 @@ impl<'r> Finder<'r> {
                 "CrashLoopBackOff" | "RunContainerError" => status.last_state.as_deref()?,
                 "ErrImagePull" | "ImagePullBackOff" => {
                     let error = past.failed_pulls.get(&status.image).copied();
-                    return Some(Obstacle::Image { image: status.image.clone(), error });
+                    // The status of an imported pod has no image.
+                    let mut containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
+                    let wanted = containers.find(|it| status.image.is_empty() && it.name == status.name);
+                    return Some(Obstacle::Image {
+                        image: wanted.map_or(&status.image, |it| &it.image).clone(),
+                        error,
+                    });
                 }
                 _ => return None,
             },

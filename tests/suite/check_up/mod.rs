@@ -1,5 +1,8 @@
 //! `sim whatif` without a change. tests/serve/check_up.sh applies its patches with kubectl.
 
+mod cases;
+mod generated;
+
 use std::fs;
 
 use serde_json::{Value, json};
@@ -7,8 +10,14 @@ use serde_json::{Value, json};
 use crate::program::{complaints, printed, sim, status};
 use crate::whatif::list;
 
+/// Its owner has said that all its programs can run twice.
 fn fragile() -> String {
-    fs::read_to_string("tests/whatif/fragile.yaml").unwrap()
+    with_word(&fs::read_to_string("tests/whatif/fragile.yaml").unwrap(), true)
+}
+
+fn with_word(manifests: &str, word: bool) -> String {
+    let start = "kind: Deployment\nmetadata: {";
+    manifests.replace(start, &format!("{start} annotations: {{ clustersim.io/can-run-twice: '{word}' }},"))
 }
 
 fn check_up(manifests: &str, options: &[&str]) -> (i32, Value) {
@@ -33,7 +42,7 @@ fn the_same_seed_gives_the_same_files_and_a_page_for_each_row() {
         let out = tempfile::tempdir().unwrap();
         let output = sim(".", &["whatif", "tests/whatif/fragile.yaml", "--out", out.path().to_str().unwrap()]);
         assert!(printed(&output).lines().count() <= 40, "{}", printed(&output));
-        ["whatif.json", "report.html", "case-1.html", "fixes/apply.sh", "fixes/deployment.default.api.yaml"]
+        ["whatif.json", "report.html", "case-1.html", "fixes/apply.sh", "questions/deployment.default.api/undo.sh"]
             .map(|file| fs::read(out.path().join(file)).expect(file))
     });
     assert!(one == other);

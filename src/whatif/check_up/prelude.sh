@@ -1,8 +1,6 @@
-#!/bin/sh
-# Applies the fixes of a check-up. The arguments go to kubectl, such as --dry-run=server.
+# The arguments go to kubectl, such as --dry-run=server.
 set -e
 case " $*" in
 *" --context "[[:alnum:]]* | *" --context="[[:alnum:]]*) ;;
 *) echo "usage: sh $0 --context NAME [OPTION...]" >&2 && exit 2 ;;
 esac
-here=$(dirname "$0")

@@ -1,0 +1,222 @@
+//! The table of a check-up: what each kind of disruption does to each workload, in its worst case.
+
+use std::cmp::Reverse;
+use std::mem::discriminant;
+
+use clustersim_analysis::model::path_name;
+use clustersim_base::{Duration, Order, SortedMap, SortedSet};
+use clustersim_objects::{Key, Kind, Object};
+use serde::Serialize;
+
+use super::{Round, Topic};
+use crate::answer::Verdict;
+use crate::change::experiment::Experiment;
+use crate::judge::{About, Class, FOR_GOOD, Finding, Remainder};
+use crate::run::state;
+
+/// The name of the row for harm that belongs to no workload, such as a stopped control plane.
+pub const CLUSTER: &str = "(the cluster)";
+
+/// What happens to a workload. A graver one is greater.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize)]
+#[serde(tag = "result", rename_all = "camelCase")]
+pub enum Fate {
+    #[default]
+    Ok,
+    EnoughPods {
+        missing: u64,
+        wanted: u64,
+    },
+    /// It lacks pods even before the disruption.
+    NotJudged,
+    Unsure,
+    OtherHarm,
+    BelowBudget,
+    FewerPods {
+        missing: u64,
+        wanted: u64,
+    },
+    FailedRequests,
+    Blocked,
+    Down {
+        seconds: u64,
+    },
+    LostMajority,
+    StaysDown,
+}
+
+/// The worst of all cases of one topic.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+pub struct Cell {
+    #[serde(flatten)]
+    pub fate: Fate,
+    /// Whether it blocks a drain or its restart, whatever else happens to it.
+    pub blocks: bool,
+}
+
+#[derive(Serialize)]
+pub struct WorkloadRow {
+    /// `NAMESPACE/NAME`, or [`CLUSTER`].
+    pub name: String,
+    #[serde(flatten)]
+    pub cells: SortedMap<Topic, Cell>,
+    /// The finding behind each cell that has one.
+    #[serde(skip)]
+    pub(crate) findings: SortedMap<Topic, Finding>,
+}
+
+impl Fate {
+    fn of(finding: &Finding) -> Fate {
+        match (finding.remainder, finding.class.verdict()) {
+            (Some(Remainder::Enough(left)), _) => Fate::EnoughPods { missing: left.missing(), wanted: left.wanted },
+            (Some(Remainder::TooFew(left)), _) => Fate::FewerPods { missing: left.missing(), wanted: left.wanted },
+            (Some(Remainder::Minority(_)), _) => Fate::LostMajority,
+            (None, Verdict::NoHarmFound) => Fate::Ok,
+            (None, Verdict::Unsure) => Fate::Unsure,
+            (None, Verdict::Blocked) => Fate::Blocked,
+            (None, Verdict::Harm) => Fate::of_harm(finding),
+        }
+    }
+
+    fn of_harm(finding: &Finding) -> Fate {
+        if [Class::FailedRequests, Class::FailedEntry, Class::CutCall].contains(&finding.class) {
+            Fate::FailedRequests
+        } else if finding.outage == FOR_GOOD || [Class::LostPod, Class::ControlPlane].contains(&finding.class) {
+            Fate::StaysDown
+        } else if finding.outage > Duration::ZERO {
+            Fate::Down { seconds: finding.outage.as_millis().div_ceil(1000) }
+        } else if finding.class == Class::BelowBudget {
+            Fate::BelowBudget
+        } else {
+            Fate::OtherHarm
+        }
+    }
+
+    pub fn verdict(self) -> Verdict {
+        match self {
+            Fate::Ok | Fate::EnoughPods { .. } => Verdict::NoHarmFound,
+            Fate::NotJudged | Fate::Unsure => Verdict::Unsure,
+            Fate::Blocked => Verdict::Blocked,
+            Fate::OtherHarm
+            | Fate::BelowBudget
+            | Fate::FewerPods { .. }
+            | Fate::FailedRequests
+            | Fate::Down { .. }
+            | Fate::LostMajority
+            | Fate::StaysDown => Verdict::Harm,
+        }
+    }
+}
+
+impl Cell {
+    /// Numbers vary with the places of the pods, so an outage is worse only if it is much longer.
+    fn is_worse_than(self, old: Cell) -> bool {
+        let is_graver = match (old.fate, self.fate) {
+            (Fate::Down { seconds: was }, Fate::Down { seconds: is }) => is > 2 * was + 30,
+            (was, is) => is > was && discriminant(&is) != discriminant(&was) && is.verdict() != Verdict::NoHarmFound,
+        };
+        is_graver || (self.blocks && !old.blocks)
+    }
+}
+
+impl WorkloadRow {
+    fn new(name: &str, fate: Fate, round: &Round) -> WorkloadRow {
+        let cells = round.topics.iter().map(|it| (it.topic, Cell { fate, blocks: false })).collect();
+        WorkloadRow { name: name.to_owned(), cells, findings: SortedMap::new() }
+    }
+
+    fn add(&mut self, topic: Topic, fate: Fate, finding: &Finding) {
+        let cell = self.cells.entry(topic).or_default();
+        cell.blocks |= fate == Fate::Blocked;
+        if fate > cell.fate {
+            cell.fate = fate;
+            self.findings.insert(topic, finding.clone());
+        }
+    }
+
+    pub fn worst(&self) -> Fate {
+        self.cells.values().map(|cell| cell.fate).max().unwrap_or_default()
+    }
+
+    pub fn verdict(&self) -> Verdict {
+        if self.cells.values().any(|cell| cell.blocks) { Verdict::Blocked } else { self.worst().verdict() }
+    }
+}
+
+pub(super) fn rows(cluster: &Experiment, round: &Round) -> Vec<WorkloadRow> {
+    let wanted = |it: &&Object| it.kind().has_rollouts() || it.kind() == Kind::PodDisruptionBudget;
+    let objects: SortedMap<Key, &Object> = cluster.plan.manifests().filter(wanted).map(|it| (it.key(), it)).collect();
+    let is_asked = |key: &&Key| cluster.question.namespace.as_ref().is_none_or(|name| name == key.namespace());
+    let unsettled = round.unsettled();
+    let mut rows = SortedMap::new();
+    for key in objects.keys().filter(|key| key.kind().has_rollouts()).filter(is_asked) {
+        let fate = if unsettled.contains(key) { Fate::NotJudged } else { Fate::Ok };
+        rows.insert(path_name(key), WorkloadRow::new(&path_name(key), fate, round));
+    }
+    for (case, answer) in round.answers() {
+        for finding in answer.findings.iter().filter(|finding| Fate::of(finding) != Fate::Ok) {
+            for name in victims(finding, &objects) {
+                let row = rows.entry(name.clone()).or_insert_with(|| WorkloadRow::new(&name, Fate::Ok, round));
+                row.add(case.topic, Fate::of(finding), finding);
+            }
+        }
+    }
+    let mut rows = Vec::from_iter(rows.into_iter().map(|(_, row)| row));
+    // Everybody expects a single pod to go down with its node. A lost majority is news.
+    rows.order_by_key(|row| (row.verdict(), row.worst() != Fate::LostMajority, Reverse(row.worst())));
+    rows
+}
+
+/// The rows to which a finding belongs. A doubt about no particular workload has none.
+fn victims(finding: &Finding, objects: &SortedMap<Key, &Object>) -> Vec<String> {
+    let mut names = finding.workloads.clone();
+    if names.is_empty() {
+        for budget in finding.gauges.iter().filter_map(|key| objects.get(key)) {
+            names.extend(objects.iter().filter(|(_, it)| state::covers(budget, it)).map(|(key, _)| path_name(key)));
+        }
+        if let About::Object(key) = &finding.subject
+            && (key.kind().is_workload() || key.kind() == Kind::Pod)
+        {
+            names.push(path_name(key));
+        }
+    }
+    if names.is_empty() && finding.would_be.verdict() <= Verdict::Harm {
+        names.push(CLUSTER.to_owned());
+    }
+    names
+}
+
+/// The rows that have a worse cell than before.
+pub(super) fn worsened(before: &Round, after: &Round) -> SortedSet<String> {
+    let old: SortedMap<&String, &WorkloadRow> = before.workloads.iter().map(|row| (&row.name, row)).collect();
+    let mut names = SortedSet::new();
+    for row in &after.workloads {
+        let old_cell = |topic: &Topic| old.get(&row.name).map(|old| old.cells[topic]).unwrap_or_default();
+        if row.cells.iter().any(|(topic, cell)| cell.is_worse_than(old_cell(topic))) {
+            names.insert(row.name.clone());
+        }
+    }
+    names
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_blockage_is_worse_even_if_it_replaces_an_outage() {
+        let cell = |fate| Cell { fate, blocks: fate == Fate::Blocked };
+        let down = |seconds| Fate::Down { seconds };
+        for (was, is, expected) in [
+            (Fate::StaysDown, Fate::Blocked, true),
+            (Fate::Blocked, down(5), true),
+            (Fate::Blocked, Fate::Ok, false),
+            (Fate::Ok, Fate::Unsure, true),
+            (Fate::Ok, Fate::EnoughPods { missing: 1, wanted: 3 }, false),
+            (down(350), down(360), false),
+            (down(8), down(360), true),
+        ] {
+            assert_eq!(cell(is).is_worse_than(cell(was)), expected, "{was:?} to {is:?}");
+        }
+    }
+}

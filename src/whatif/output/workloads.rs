@@ -1,0 +1,146 @@
+//! The check-up's table of workloads and disruptions, as text, as Markdown and for the page.
+
+use clustersim_base::Duration;
+use clustersim_base::text::printable;
+use clustersim_base::words::{count, listed, span};
+use clustersim_report::page::{Table, TableRow};
+
+use super::check_up::with_cause;
+use super::markdown::escaped;
+use super::page::tone;
+use super::text::word;
+use crate::answer::Verdict;
+use crate::check_up::{CLUSTER, Cell, Fate, Round, Topic, WorkloadRow};
+
+impl Topic {
+    pub(super) fn title(self) -> &'static str {
+        match self {
+            Topic::NodeDrain => "node drain",
+            Topic::NodeLoss => "node loss",
+            Topic::ZoneLoss => "zone loss",
+            Topic::Restart => "restart",
+        }
+    }
+}
+
+impl Cell {
+    pub(super) fn words(self) -> String {
+        let fate = match self.fate {
+            Fate::Ok => "ok".to_owned(),
+            Fate::EnoughPods { missing, wanted } => format!("ok ({} of {wanted})", wanted - missing),
+            Fate::NotJudged => "not judged".to_owned(),
+            Fate::Unsure => "unsure".to_owned(),
+            Fate::OtherHarm => "harm".to_owned(),
+            Fate::BelowBudget => "below budget".to_owned(),
+            Fate::FewerPods { missing, wanted } => format!("only {} of {wanted}", wanted - missing),
+            Fate::FailedRequests => "requests fail".to_owned(),
+            Fate::Blocked => return "blocked".to_owned(),
+            Fate::Down { seconds: seconds @ ..120 } => format!("down {seconds} s"),
+            Fate::Down { seconds } => format!("down {}", span(Duration::from_secs((seconds + 30) / 60 * 60))),
+            Fate::LostMajority => "majority lost".to_owned(),
+            Fate::StaysDown => "stays down".to_owned(),
+        };
+        if self.blocks { format!("blocked, {fate}") } else { fate }
+    }
+}
+
+impl WorkloadRow {
+    fn words(&self) -> Vec<String> {
+        [self.name.clone()].into_iter().chain(self.cells.values().map(|cell| cell.words())).collect()
+    }
+
+    /// `node drain and restart: ok; zone loss: down 6 min`
+    pub(super) fn sentence(&self) -> String {
+        let mut groups: Vec<(String, Vec<&str>)> = Vec::new();
+        for (topic, cell) in &self.cells {
+            match groups.iter_mut().find(|(words, _)| *words == cell.words()) {
+                Some((_, topics)) => topics.push(topic.title()),
+                None => groups.push((cell.words(), vec![topic.title()])),
+            }
+        }
+        if let [(words, _)] = &groups[..] {
+            return format!("{words} in each disruption");
+        }
+        Vec::from_iter(groups.iter().map(|(words, topics)| format!("{}: {words}", listed(topics)))).join("; ")
+    }
+}
+
+impl Round {
+    pub(super) fn real_workloads(&self) -> impl Iterator<Item = &WorkloadRow> {
+        self.workloads.iter().filter(|row| row.name != CLUSTER)
+    }
+
+    /// The number of workloads that suffer harm, or block a change.
+    pub(super) fn at_risk(&self) -> usize {
+        self.real_workloads().filter(|row| row.verdict() <= Verdict::Harm).count()
+    }
+
+    fn titles(&self) -> Vec<String> {
+        ["workload"].into_iter().chain(self.topics.iter().map(|it| it.topic.title())).map(str::to_owned).collect()
+    }
+
+    /// The rows to show, and a sentence about the others. Plain rows go first if there are many.
+    fn first_rows(&self, most: usize) -> (&[WorkloadRow], Option<String>) {
+        if self.workloads.len() <= most {
+            return (&self.workloads, None);
+        }
+        let notable = self.workloads.partition_point(|row| row.worst() != Fate::Ok);
+        let (shown, others) = self.workloads.split_at(notable.min(most));
+        let mut parts = Vec::new();
+        for (verdicts, words) in [
+            (&[Verdict::Blocked, Verdict::Harm][..], "at risk"),
+            (&[Verdict::Unsure], "unsure"),
+            (&[Verdict::NoHarmFound], "ok"),
+        ] {
+            let rows = others.iter().filter(|row| verdicts.contains(&row.verdict())).count();
+            parts.extend((rows > 0).then(|| format!("{rows} {words}")));
+        }
+        (shown, Some(format!("{}: {}", count(others.len(), "more workload"), parts.join(", "))))
+    }
+
+    pub(super) fn table_lines(&self, most: usize) -> Vec<String> {
+        let (shown, others) = self.first_rows(most);
+        if shown.is_empty() {
+            return Vec::new();
+        }
+        let mut rows = vec![self.titles()];
+        rows.extend(shown.iter().map(|row| row.words().iter().map(|it| printable(it).into_owned()).collect()));
+        let mut lines = vec![String::new(); rows.len()];
+        for column in 0..rows[0].len() {
+            let width = rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+            for (line, row) in lines.iter_mut().zip(&rows) {
+                *line += &format!("  {:width$}", row[column]);
+            }
+        }
+        lines.extend(others.map(|others| format!("  {others} (--verbose shows all)")));
+        lines.iter().map(|line| line.trim_end().to_owned()).collect()
+    }
+
+    pub(super) fn markdown_table(&self, most: usize) -> Option<String> {
+        let (shown, others) = self.first_rows(most);
+        let line =
+            |cells: Vec<String>| format!("| {} |", Vec::from_iter(cells.iter().map(|it| escaped(it))).join(" | "));
+        let mut lines = vec![line(self.titles()), format!("|{}", " --- |".repeat(self.topics.len() + 1))];
+        lines.extend(shown.iter().map(|row| line(row.words())));
+        lines.extend(others.map(|others| format!("\n{others}")));
+        (!shown.is_empty()).then(|| lines.join("\n"))
+    }
+
+    pub(super) fn page_table(&self) -> Table {
+        let mut rows = Vec::new();
+        for row in &self.workloads {
+            let label = if row.verdict() == Verdict::NoHarmFound { "ok" } else { word(row.verdict()) };
+            rows.push(TableRow {
+                tone: tone(row.verdict()),
+                cells: [label.to_owned()].into_iter().chain(row.words()).map(|text| vec![text]).collect(),
+                details: row
+                    .findings
+                    .iter()
+                    .map(|(topic, it)| format!("{}: {}", topic.title(), with_cause(it)))
+                    .collect(),
+                ..TableRow::default()
+            });
+        }
+        Table { title: "Workloads".to_owned(), columns: [vec![String::new()], self.titles()].concat(), rows }
+    }
+}

@@ -1,0 +1,157 @@
+//! The applications and dumps of `tests/whatif/check-up/`. Their right results are model-labelled.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::{check_up, fragile, with_word};
+use crate::whatif::list;
+
+fn read(file: &str) -> String {
+    fs::read_to_string(format!("tests/whatif/check-up/{file}")).unwrap()
+}
+
+fn of_file(file: &str) -> (i32, Value) {
+    check_up(&read(file), if file.ends_with(".json") { &["--complete"] } else { &[] })
+}
+
+fn first_row(found: &Value) -> [&str; 4] {
+    ["nodeDrain", "nodeLoss", "zoneLoss", "restart"]
+        .map(|it| found["now"]["workloads"][0][it]["result"].as_str().unwrap())
+}
+
+#[test]
+fn a_second_replica_without_evidence_is_a_question_with_a_tried_patch() {
+    let (_, found) = of_file("recreate-singleton.yaml");
+    let question = &found["questions"][0];
+    assert_eq!(
+        json!([found["patches"], question["doubts"], question["against"]]),
+        json!([[], ["runTwice"], "recreate"])
+    );
+    assert!(question["patches"].to_string().contains("replicas: 2"));
+    assert_eq!(found["withQuestions"]["workloads"][0]["nodeLoss"]["result"], "ok");
+}
+
+#[test]
+fn a_known_store_is_not_doubled_even_in_a_question() {
+    let (status, found) = of_file("store-without-claim.yaml");
+    assert_eq!(json!([status, found["patches"], found["questions"]]), json!([1, [], []]));
+}
+
+#[test]
+fn a_broken_workload_fails_the_check_up_and_gets_no_patch() {
+    let (status, found) = of_file("secret-missing.json");
+    assert_eq!(json!([status, found["patches"], found["questions"]]), json!([1, [], []]));
+    assert!(found["broken"][0]["cause"].to_string().contains("CreateContainerConfigError"), "{:#}", found["broken"]);
+    let name = found["broken"][0]["name"].as_str().unwrap();
+    assert_eq!(check_up(&read("secret-missing.json"), &["--complete", "--accept", name]).0, 0);
+}
+
+#[test]
+fn an_autoscaler_is_evidence_and_the_users_no_ends_the_question() {
+    let plain = fs::read_to_string("tests/whatif/fragile.yaml").unwrap();
+    let autoscaler = "{ apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: { name: api }, \
+        spec: { maxReplicas: 3, scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: api } } }";
+    let scaled = format!("{plain}\n---\n{autoscaler}");
+    let patches = check_up(&scaled, &[]).1["patches"].to_string();
+    assert!(
+        patches.contains("minReplicas: 2") && !patches.contains("replicas:") && !patches.contains("cart"),
+        "{patches}"
+    );
+    assert!(!check_up(&with_word(&scaled, false), &[]).1.to_string().contains("replicas: 2"));
+}
+
+#[test]
+fn a_budget_that_forbids_evictions_on_purpose_is_a_question() {
+    let (_, found) = check_up(&fragile().replace("minAvailable: 3", "maxUnavailable: 0"), &[]);
+    assert!(!found["patches"].to_string().contains("default.web"));
+    assert_eq!(found["questions"][0]["doubts"], json!(["sparePod"]));
+}
+
+#[test]
+fn the_providers_objects_are_left_alone_and_a_helm_release_is_named() {
+    let (_, found) = of_file("cloud-addon.json");
+    assert_eq!(
+        json!([found["patches"], found["questions"], found["ofProvider"]]),
+        json!([[], [], ["kube-system/fallback"]])
+    );
+    let (_, found) =
+        check_up(&fragile().replace("name: api }", "name: api, labels: { heritage: Helm, release: shop } }"), &[]);
+    assert_eq!(found["patches"][0]["managedBy"], "the Helm release shop");
+}
+
+#[test]
+fn no_patch_adds_a_budget_that_blocks_drains() {
+    for file in ["one-node.json", "labels-of-job.json"] {
+        let (_, found) = of_file(file);
+        let all = format!("{}{}", found["patches"], found["questions"]);
+        assert!(all.contains("kind: Deployment") && !all.contains("kind: PodDisruptionBudget"), "{file}: {all}");
+    }
+}
+
+#[test]
+fn members_within_their_budget_are_fine_and_a_lost_majority_comes_first() {
+    for file in ["three-members.yaml", "service-per-pod.yaml"] {
+        let (status, found) = of_file(file);
+        assert_eq!((status, first_row(&found)), (0, ["ok", "enoughPods", "enoughPods", "ok"]), "{file}");
+    }
+    assert_eq!(first_row(&of_file("one-member.yaml").1), ["down", "staysDown", "staysDown", "down"]);
+    let (status, found) = of_file("quorum-in-one-zone.json");
+    assert_eq!((status, first_row(&found)[2]), (1, "lostMajority"));
+    assert_eq!(found["left"][0]["options"], json!(["--lose zone/b"]));
+}
+
+#[test]
+fn a_budget_that_protects_nothing_does_not_excuse_a_lost_majority() {
+    let mut dump: Value = read("quorum-in-one-zone.json").parse().unwrap();
+    let items = dump["items"].as_array_mut().unwrap();
+    let budget = items.iter_mut().find(|it| it["kind"] == "PodDisruptionBudget").unwrap();
+    budget["spec"] = json!({ "minAvailable": 0, "selector": budget["spec"]["selector"] });
+    assert_eq!(first_row(&check_up(&dump.to_string(), &["--complete"]).1)[2], "lostMajority");
+}
+
+#[test]
+fn a_drain_of_two_members_at_once_loses_the_majority_and_a_budget_is_offered() {
+    let manifests = read("service-per-pod.yaml");
+    let (without_budget, _) = manifests.rsplit_once("---").unwrap();
+    let (_, found) = check_up(without_budget, &["--nodes", "2"]);
+    assert_eq!(first_row(&found)[0], "lostMajority");
+    assert_eq!(found["questions"][0]["fixes"], json!(["addBudget"]));
+}
+
+#[test]
+fn the_image_that_a_dump_cannot_pull_is_named() {
+    let dump = read("secret-missing.json").replace("CreateContainerConfigError", "ErrImagePull");
+    assert!(check_up(&dump, &["--complete"]).1["broken"][0]["cause"].to_string().contains("image api:1"));
+}
+
+#[test]
+fn an_operators_pods_are_named_once_and_void_no_other_verdict() {
+    for file in ["one-custom-kind.yaml", "operator-database.yaml"] {
+        let (_, found) = of_file(file);
+        assert_eq!(
+            (&found["verdict"], first_row(&found), list(&found["left"]).len()),
+            (&json!("unsure"), ["ok"; 4], 1)
+        );
+    }
+}
+
+#[test]
+fn a_job_blocks_a_budget_and_the_real_status_is_a_witness() {
+    let drain = |dump: &Value| check_up(&dump.to_string(), &["--complete", "--drain", "worker-1"]).1;
+    let mut dump: Value = read("budget-with-job.json").parse().unwrap();
+    let found = drain(&dump);
+    assert!(found["verdict"] == "blocked" && found["findings"][0]["cause"].to_string().contains("Job"), "{found:#}");
+
+    let mut generous = dump.clone();
+    for budget in generous["items"].as_array_mut().unwrap().iter_mut().filter(|it| it["kind"] == "PodDisruptionBudget")
+    {
+        budget["status"]["disruptionsAllowed"] = 1.into();
+    }
+    assert_eq!(drain(&generous)["verdict"], "unsure");
+
+    let is_of_job = |it: &Value| it["kind"] == "Job" || it["metadata"]["ownerReferences"][0]["kind"] == "Job";
+    dump["items"].as_array_mut().unwrap().retain(|it| !is_of_job(it));
+    let found = drain(&dump);
+    assert!(found["verdict"] == "unsure" && found["findings"].to_string().contains("other-status:"), "{found:#}");
+}
