@@ -39,6 +39,7 @@ pub mod model;
 pub mod origin;
 pub mod recovery;
 pub mod signs;
+pub mod symptoms;
 pub mod waiting;
 mod window;
 

@@ -6,7 +6,8 @@ use std::cell::RefCell;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::kinds::CustomKinds;
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_scenario::graph::{Application, Graph, has_entries, prometheus};
+use clustersim_scenario::graph::{Application, Extent, Graph, has_entries, prometheus};
+use clustersim_simulator::engine::plan::symptom::{Symptom, Trouble};
 use rayon::prelude::*;
 use serde_json::Value;
 
@@ -36,13 +37,6 @@ pub fn original(group: &str, kind: &str, object: &Value, keeps_values: bool) -> 
     text.filter(|text| kind != "ConfigMap" || text.len() < LARGEST_CONFIG)
 }
 
-/// The workload of the scenario that controls an object, or else the object itself.
-fn top(state: &ImportState, key: Key) -> Option<Key> {
-    let has_pods = |key: &Key| state.objects.get(key).is_some_and(|object| object.pod_spec().is_some());
-    let above = |key: &Key| state.objects.get(key)?.meta().controller()?.key(key.namespace()).filter(has_pods);
-    std::iter::successors(Some(key), above).last().filter(|key| state.objects.contains_key(key))
-}
-
 fn parse(text: &str) -> Option<Object> {
     let mut value: Value = serde_json::from_str(text).ok()?;
     let (version, name) =
@@ -55,7 +49,7 @@ fn parse(text: &str) -> Option<Object> {
 pub fn graph(dump: &Dump, state: &mut ImportState, mask: Option<&mut Mask>) -> Graph {
     let mask = RefCell::new(mask);
     let word = |text: &str| mask.borrow_mut().as_mut().map_or_else(|| text.to_owned(), |mask| mask.text(text));
-    let in_scenario = |key: &Key| top(state, Key::new(key.kind(), &word(key.namespace()), &word(key.name())));
+    let in_scenario = |key: &Key| state.top(Key::new(key.kind(), &word(key.namespace()), &word(key.name())));
     let (pods, others): (Vec<_>, Vec<_>) = dump.originals.iter().partition(|(id, _)| id.0 == "Pod");
     let mut objects: Vec<Object> = others.par_iter().filter_map(|(_, text)| parse(text)).collect();
     let workloads = objects.iter().filter(|it| it.pod_spec().is_some());
@@ -75,9 +69,28 @@ pub fn graph(dump: &Dump, state: &mut ImportState, mask: Option<&mut Mask>) -> G
     let application = Application::new(&mut state.objects.values().filter(|_| dump.keeps_values).chain(&objects));
     let mut graph = Graph::default().completed(&application);
     let unmatched = graph.measure(&dump.measurements, &application);
+    let mut symptoms = Vec::new();
+    for (caller, mut address) in application.dead_addresses(&graph, Extent::of_dump(&state.knowledge), &word) {
+        let Some(caller) = in_scenario(&caller) else { continue };
+        address.full_quota =
+            full_quota(state, caller.namespace()).filter(|_| address.ports.is_empty() && address.meant.is_none());
+        symptoms.push(Symptom::new(&caller, Trouble::Address(address)));
+    }
     let graph = graph.renamed(&mut |key| in_scenario(key), &word);
+    state.knowledge.symptoms.extend(symptoms);
     unmatched.iter().for_each(|name| state.notes.add(prometheus::UNMATCHED, word(name)));
     graph
+}
+
+/// The ResourceQuota of a namespace that allows no further Service.
+fn full_quota(state: &ImportState, namespace: &str) -> Option<String> {
+    let mut quotas = state.objects.values().filter_map(Object::as_resource_quota);
+    let full = quotas.find(|quota| {
+        let is_used_up =
+            |name: &&str| quota.status.hard.get(*name).is_some_and(|most| quota.status.used.get(*name) >= Some(most));
+        *quota.meta.namespace == *namespace && ["services", "count/services"].iter().any(is_used_up)
+    });
+    full.map(|quota| quota.meta.name.to_string())
 }
 
 /// The lines of the summary.

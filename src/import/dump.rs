@@ -15,6 +15,7 @@ use super::documents::{self, Document, FilePiece, HIDDEN, Split};
 use super::files::{self, DumpFile};
 use super::notes::ImportNotes;
 use super::signs::Signs;
+use super::symptoms::messages::{self, Message};
 use super::tables::{self, MeasuredUsage};
 use super::unused::Unused;
 use super::{clean, kinds, times};
@@ -43,12 +44,13 @@ pub struct DumpObject {
     pub has_pod_template: bool,
     pub times: times::Stamps,
     pub signs: Signs,
+    pub messages: Vec<Message>,
     pub clue: Option<Box<Clue>>,
     pub usage: Vec<MeasuredUsage>,
     /// The JSON with its values, until it is in [`Dump::originals`].
     original: Option<String>,
     resource_version: u64,
-    uid: String,
+    pub uid: String,
 }
 
 /// The contents of the files that were read so far.
@@ -437,6 +439,7 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
         has_pod_template: value["spec"]["template"]["spec"]["containers"].is_array(),
         times: times::Stamps::read(kind, &value),
         signs: Signs::find(&qualified, &value),
+        messages: if kind.is_some() || kind_name == "Event" { messages::read(&kind_name, &value) } else { Vec::new() },
         clue,
         usage: match kind_name.as_str() {
             "PodMetrics" => tables::of_metrics(&value),

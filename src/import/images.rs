@@ -3,6 +3,7 @@
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::{ContainerState, Object};
 use clustersim_scheduler::normalized_image;
+use clustersim_simulator::engine::plan::symptom::{FailedPull, RegistryError, Trouble};
 use serde_json::{Map, Value, json};
 
 use super::state::ImportState;
@@ -48,6 +49,14 @@ pub fn list(state: &mut ImportState) -> Map<String, Value> {
                 ContainerState::Waiting { reason, .. } => failing.extend(image.filter(|_| reason.contains("Image"))),
                 ContainerState::Running { .. } | ContainerState::Terminated { .. } => pulled.extend(image),
             }
+        }
+    }
+    for symptom in &state.knowledge.symptoms {
+        // A login can bring such an image, so only the symptom keeps new pods from it.
+        if let Trouble::Pull(FailedPull { image, error: RegistryError::Unauthorized | RegistryError::Denied }) =
+            &symptom.trouble
+        {
+            failing.retain(|name| ***name != **image);
         }
     }
     list.extend(failing.difference(&pulled).map(|image| (image.to_string(), json!({ "missing": true }))));

@@ -36,6 +36,9 @@ const POLICIES: &str = "\
 kubectl get validatingadmissionpolicies,\\
 validatingadmissionpolicybindings -o yaml >> dump.yaml";
 
+/// Only warnings say why a pod is broken.
+const EVENTS: &str = "kubectl get events -A --field-selector type=Warning -o yaml >> dump.yaml";
+
 /// The commands that export the objects of node autoscalers. They also succeed without any.
 const AUTOSCALERS: &str = "\
 for name in status priority-expander; do kubectl get cm -A -o yaml \\
@@ -48,7 +51,7 @@ do kubectl get $kind -o yaml; done >> dump.yaml";
 pub fn export_command() -> String {
     let mut lines: Vec<String> = IMPORTANT.map(|(_, name, _)| name).chunks(9).map(|names| names.join(",")).collect();
     lines.extend(FURTHER.map(str::to_owned));
-    format!("kubectl get {} -A -o yaml > dump.yaml\n{POLICIES}\n{AUTOSCALERS}", lines.join(",\\\n"))
+    format!("kubectl get {} -A -o yaml > dump.yaml\n{EVENTS}\n{POLICIES}\n{AUTOSCALERS}", lines.join(",\\\n"))
 }
 
 /// The built-in kinds of [`export_command`].

@@ -4,7 +4,8 @@
 //! 1. `files`, `documents` and `dump` find the objects, which are cleaned and redacted.
 //! 2. `state` reads them into the simulator's types, and `leftovers` removes stale marks.
 //! 3. `owners`, `revisions` and `references` add what controllers need and dumps lack.
-//! 4. `health`, `images`, `behaviours`, `calls` and `autoscaling` derive the rest for `write`.
+//! 4. `health`, `symptoms`, `images`, `behaviours`, `calls` and `autoscaling` derive the rest for
+//!    `write`.
 //!
 //! Invariant: the same dump gives the same bytes, with any number of threads.
 
@@ -32,6 +33,7 @@ mod signs;
 mod start_up;
 mod state;
 mod summary;
+mod symptoms;
 mod tables;
 mod times;
 mod unused;
@@ -191,6 +193,7 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     references::complete(&mut state);
     runtime_classes::complete(&mut state);
     health::mark(&mut state);
+    symptoms::find(&mut state, &dump, clock);
     health::cross_check(&mut state, dump.is_live);
     let (images, behaviours) = (images::list(&mut state), behaviours::all(&mut state, &dump.usage));
     state.knowledge.demands = demands::all(&state, &dump.usage);

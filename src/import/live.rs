@@ -11,13 +11,16 @@ use crate::files::DumpFile;
 use crate::unused::Unused;
 use crate::{Cluster, Options, kinds};
 
+/// Events only add causes, so a dump is complete without them.
+const EVENTS: &str = "events";
+
 /// A list of one resource in all namespaces.
 #[derive(Clone, Debug)]
 pub struct Request {
     /// `pods`, `deployments.apps`
     pub resource: String,
-    /// Set if only the objects of this name are listed.
-    pub name: Option<&'static str>,
+    /// Set if only some of the objects are listed.
+    pub field_selector: Option<String>,
     kind: Option<Kind>,
 }
 
@@ -28,16 +31,21 @@ pub fn requests(served: &str) -> Vec<Request> {
         let resource = format!("{}.{}", kind.resource(), kind.group()).trim_end_matches('.').to_owned();
         // Each cluster has the important kinds, so a gap in the discovery must not hide them.
         if kinds::is_important(kind) || served.lines().any(|it| it == resource) {
-            all.push(Request { resource, name: None, kind: Some(kind) });
+            all.push(Request { resource, field_selector: None, kind: Some(kind) });
         }
     }
     for name in ["cluster-autoscaler-status", "cluster-autoscaler-priority-expander"] {
-        all.push(Request { resource: "configmaps".to_owned(), name: Some(name), kind: None });
+        all.push(Request {
+            resource: "configmaps".to_owned(),
+            field_selector: Some(format!("metadata.name={name}")),
+            kind: None,
+        });
     }
+    all.push(Request { resource: EVENTS.to_owned(), field_selector: Some("type=Warning".to_owned()), kind: None });
     for resource in served.lines().filter(|it| it.contains(".karpenter.") || it.starts_with("nodeclasses.")) {
         // A comma would name a further resource.
         if resource.chars().all(|it| it.is_ascii_alphanumeric() || ".-".contains(it)) && !resource.starts_with('-') {
-            all.push(Request { resource: resource.to_owned(), name: None, kind: None });
+            all.push(Request { resource: resource.to_owned(), field_selector: None, kind: None });
         }
     }
     all
@@ -60,7 +68,7 @@ pub fn import(
     for (request, answer) in answers {
         if let Some(text) = answer {
             dump.add(&file(request.resource, text));
-        } else {
+        } else if request.resource != EVENTS {
             dump.incomplete.extend(request.kind);
             dump.skipped.insert(request.resource, Unused::NotListed);
         }

@@ -15,6 +15,7 @@ use serde_json::Value;
 use super::dump::{Dump, DumpObject};
 use super::mask::Mask;
 use super::notes::ImportNotes;
+use super::symptoms::messages::Message;
 use super::times::Clock;
 
 /// The objects of the scenario, and what was found out about them.
@@ -146,6 +147,13 @@ impl ImportState {
         found
     }
 
+    /// The workload of the scenario that controls an object, or else the object itself.
+    pub fn top(&self, key: Key) -> Option<Key> {
+        let has_pods = |key: &Key| self.objects.get(key).is_some_and(|object| object.pod_spec().is_some());
+        let above = |key: &Key| self.objects.get(key)?.meta().controller()?.key(key.namespace()).filter(has_pods);
+        std::iter::successors(Some(key), above).last().filter(|key| self.objects.contains_key(key))
+    }
+
     pub fn set_label(&mut self, key: &Key, label: &str, value: &str) {
         self.get_mut(key).meta_mut().labels.update(|labels| drop(labels.insert(label.into(), value.into())));
     }
@@ -160,6 +168,9 @@ pub fn mask(dump: &mut Dump) -> Mask {
         *text = object.to_string();
     }
     for ((kind, namespace, name), mut item) in std::mem::take(&mut dump.items) {
+        for name in item.messages.iter_mut().flat_map(Message::names_mut) {
+            *name = mask.text(name);
+        }
         item.shown_file = mask.file(&item.file).into();
         dump.items.insert((mask.qualified_kind(&kind), mask.text(&namespace), mask.text(&name)), item);
     }

@@ -81,7 +81,7 @@ impl Clock {
         self.time(self.unix_seconds)
     }
 
-    fn time(self, unix_seconds: i64) -> Time {
+    pub fn time(self, unix_seconds: i64) -> Time {
         Time::from_secs((unix_seconds + i64::from(self.is_moved) * CALENDAR_CYCLE - EPOCH_UNIX_SECONDS).max(0) as u64)
     }
 

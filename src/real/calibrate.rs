@@ -231,6 +231,7 @@ impl Bench {
         let containers: Vec<ContainerId> =
             pods.iter().map(|pod| ContainerId { pod: pod.clone(), index: 0, attempt: 0 }).collect();
         let identity = |pod: &Uid| PodIdentity {
+            always_restarts: true,
             namespace: "default".into(),
             pod: pod.clone(),
             workload: workload.into(),

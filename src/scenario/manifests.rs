@@ -259,7 +259,7 @@ impl Reader<'_> {
             let has_pods = ["spec.template.spec.containers", "spec.jobTemplate.spec.template.spec.containers"]
                 .iter()
                 .any(|path| node.at(path).is_some());
-            let has_replicas = may_have_replicas(&name, node);
+            let has_replicas = kind.is_custom() && crate::custom_kinds::may_run_pods(&name, &node.to_json());
             let (concern, message) = if has_replicas && !has_pods {
                 let message = format!("{name} has no simulated behaviour: its replicas don't exist");
                 (Concern::Workload(name), message)
@@ -446,20 +446,4 @@ impl ManifestChecker for Checker<'_, '_> {
     fn is_of_version(&self, api_version: &str) -> bool {
         self.tree.root.get("apiVersion").and_then(Node::as_str) == Some(api_version)
     }
-}
-
-/// Whether the operator of a custom object probably runs pods for it.
-fn may_have_replicas(kind: &str, object: &Node) -> bool {
-    /// The kinds that run pods even if their spec has no number.
-    const KINDS: [&str; 6] = [
-        "Alertmanager.monitoring.coreos.com",
-        "Cluster.postgresql.cnpg.io",
-        "Kafka.kafka.strimzi.io",
-        "Prometheus.monitoring.coreos.com",
-        "RabbitmqCluster.rabbitmq.com",
-        "ThanosRuler.monitoring.coreos.com",
-    ];
-    const FIELDS: [&str; 5] =
-        ["spec.replicas", "spec.instances", "spec.numberOfInstances", "spec.nodeSets", "spec.podTemplate"];
-    KINDS.contains(&kind) || FIELDS.iter().any(|path| object.at(path).is_some())
 }

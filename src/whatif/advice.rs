@@ -17,6 +17,7 @@ pub mod fix;
 mod foreseen;
 pub(crate) mod patch;
 pub(crate) mod question;
+pub mod repairs;
 pub mod safety;
 pub mod search;
 pub mod site;
@@ -185,8 +186,22 @@ fn add_to_cluster(trial: &mut Experiment, object: Object) {
     }
 }
 
+/// A new budget is applied with its workload. Before that, its namespace may not exist.
+pub(crate) fn add_with_workload(plan: &mut Plan, budget: Arc<Object>) {
+    if !is_used_from_the_start(plan, &budget.meta().namespace) {
+        for step in &mut plan.steps {
+            if let Action::Apply(objects) = &mut step.action
+                && objects.iter().any(|workload| state::covers(&budget, workload))
+            {
+                return objects.push(budget);
+            }
+        }
+    }
+    plan.workload.push(budget);
+}
+
 /// Any other namespace may only come with a step.
-pub(crate) fn is_used_from_the_start(plan: &Plan, namespace: &str) -> bool {
+fn is_used_from_the_start(plan: &Plan, namespace: &str) -> bool {
     let imported = plan.imported.iter().flat_map(|imported| &imported.objects);
     namespace == "default" || imported.chain(&plan.workload).any(|object| *object.meta().namespace == *namespace)
 }

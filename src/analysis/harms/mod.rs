@@ -30,6 +30,7 @@ pub use class::Class;
 use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::plan::Impact;
+use clustersim_simulator::engine::plan::symptom::Symptom;
 use clustersim_simulator::engine::record::{FaultInfo, UnfinishedStep};
 pub use control_plane::{CONTROLLER_MANAGER, ETCD, SCHEDULER};
 pub use gravity::{Damage, Gravity, Urgency, Verdict};
@@ -75,6 +76,8 @@ pub struct Harm {
 pub enum Doubt {
     BrokenInvariant(Name),
     NotSimulated(Name),
+    /// The dump shows something broken whose effects the run lacks.
+    InDump(Box<Symptom>),
     /// The run ended too early for this many expectations.
     Unchecked(usize),
     /// The expectation with this position held only because nothing was up yet.
@@ -170,6 +173,8 @@ fn doubts(analysis: &Analysis, starting: Option<Key>) -> Vec<Doubt> {
     let record = model.record;
     let mut doubts = Vec::from_iter(record.violations.first().cloned().map(Doubt::BrokenInvariant));
     doubts.extend(record.inventory.unsimulated.first().cloned().map(Doubt::NotSimulated));
+    let symptoms = crate::symptoms::beyond_the_run(model, &record.inventory.symptoms);
+    doubts.extend(symptoms.into_iter().map(|symptom| Doubt::InDump(Box::new(symptom.clone()))));
     let unchecked = record.expectations.iter().filter(|verdict| !verdict.reached).count();
     doubts.extend((unchecked > 0).then_some(Doubt::Unchecked(unchecked)));
     doubts.extend(record.ending.held_at_boot.iter().copied().map(Doubt::HeldAtBoot));

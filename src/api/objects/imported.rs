@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::Object;
+use super::{Object, PodSpec};
 
 /// Stands for a value that was removed because it may be confidential. It equals any value.
 pub const REDACTED: &str = "<redacted>";
@@ -10,8 +10,8 @@ pub const REDACTED: &str = "<redacted>";
 /// Annotation with the last manifest that a real kubectl has applied.
 pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// Annotation of a pod that was not ready in the dump, with the reason. The cause is unknown, so
-/// the kubelet leaves the pod as it is until it is deleted.
+/// Annotation of a pod that was not ready in the dump, with the reason. The cause is not simulated,
+/// so the kubelet leaves the pod as it is until it is deleted.
 pub const UNHEALTHY: &str = "clustersim.io/unhealthy";
 
 /// Annotation of a Service whose cluster IP the import has invented. It equals any address.
@@ -53,6 +53,24 @@ pub fn defect(object: &Object) -> Option<&'static str> {
         return Some("it has no containers");
     }
     spec.requests().values().any(|amount| amount.is_negative()).then_some("it requests a negative amount")
+}
+
+/// The JSON of a spec, with one of its containers under the key `container`. It lacks the volumes
+/// in which the pods of one template differ: claims, and the token of the ServiceAccount.
+pub fn comparable_spec(spec: &PodSpec, container: &str) -> Value {
+    let mut json = serde_json::json!(spec);
+    let own = spec.init_containers.iter().chain(&spec.containers).find(|it| *it.name == *container);
+    json["container"] = serde_json::json!(own);
+    let is_shared = |item: &Value| {
+        item.get("persistentVolumeClaim").is_none()
+            && !item["name"].as_str().is_some_and(|name| name.starts_with("kube-api-access"))
+    };
+    for pointer in ["/volumes", "/container/volumeMounts"] {
+        let Some(list) = json.pointer_mut(pointer) else { continue };
+        let shared = Vec::from_iter(list.as_array().into_iter().flatten().filter(|it| is_shared(it)).cloned());
+        *list = if shared.is_empty() { Value::Null } else { shared.into() };
+    }
+    json
 }
 
 /// Whether two values are equal, apart from those in `known` that an import has removed.

@@ -129,7 +129,7 @@ impl Wanted<'_> {
                 &[],
             )?,
         };
-        name_stand_ins(&mut loaded);
+        name_stand_ins(&mut loaded, self.kinds);
         let mut assumptions = vec![assumed_nodes(&loaded.plan)];
         assumptions.extend(loaded.assumptions.drain(..).map(|assumption| assumption.message));
         assumptions.extend(assumed);

@@ -33,6 +33,6 @@ pub fn load(plain: &Plain, kinds: &CustomKinds, sets: &[String]) -> Result<Loade
         cluster.iter().any(|it| custom_kinds::is_in_cluster(&it.plan, stand_in, plain.namespace.unwrap_or("default")))
     });
     let mut loaded = plain.load_files(files, sets)?;
-    custom_kinds::name_stand_ins(&mut loaded);
+    custom_kinds::name_stand_ins(&mut loaded, kinds);
     Ok(loaded)
 }

@@ -58,7 +58,7 @@ fn check_context(context: &str) -> Result<(), Failure> {
 
 /// `None` if the server refuses the list, or lacks the resource.
 fn list(context: &str, request: &Request) -> Result<Option<Vec<u8>>, Failure> {
-    let selector = request.name.map(|name| format!("--field-selector=metadata.name={name}"));
+    let selector = request.field_selector.as_ref().map(|selector| format!("--field-selector={selector}"));
     let mut words = vec!["get", &request.resource, "--all-namespaces", "--output=json"];
     words.extend(selector.as_deref());
     let output = ask(context, &words)?;

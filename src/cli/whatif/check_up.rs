@@ -98,7 +98,11 @@ impl Whatif {
             let context = quoted(self.context.as_deref().unwrap_or("NAME"));
             places += &format!("patches: read them, then run: sh {script} --context {context}\n");
         }
-        if !check_up.questions.is_empty() {
+        for repair in check_up.repairs.iter().take(3) {
+            let script = quoted(&folder.join(&repair.folder).join(patches::SCRIPT).to_string_lossy());
+            places += &format!("repair: read the patch beside {script}\n");
+        }
+        if !check_up.questions.is_empty() || check_up.repairs.len() > 3 {
             let all = quoted(&folder.join(QUESTIONS).to_string_lossy());
             places += &format!("questions: each has a folder with its own {} in {all}\n", patches::SCRIPT);
         }

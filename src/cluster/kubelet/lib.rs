@@ -40,6 +40,7 @@
 mod admission;
 mod amendments;
 mod backoff;
+mod broken;
 mod counted;
 mod ending;
 mod events;
@@ -72,6 +73,7 @@ mod volumes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub use broken::{BROKEN_IN_DUMP, BrokenPods, BrokenTemplate};
 use clustersim_base::planted::Planted;
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, KubernetesVersion, Name, SortedMap, SortedSet, Stream, Time};
@@ -167,6 +169,8 @@ pub struct Config {
     /// The nodes of an imported cluster, with the pressure that each reported. It lasts, because
     /// its cause is unknown.
     pub imported_nodes: Arc<SortedMap<Name, eviction::Pressure>>,
+    /// The pods that were broken in the dump.
+    pub broken_pods: Arc<BrokenPods>,
     /// A bug, for tests of the checks.
     pub planted: Planted,
 }
@@ -209,6 +213,7 @@ impl Default for Config {
             allowed_unsafe_sysctls: Vec::new(),
             gates: GateDelays::default(),
             imported_nodes: Arc::default(),
+            broken_pods: Arc::default(),
             planted: Planted::default(),
         }
     }

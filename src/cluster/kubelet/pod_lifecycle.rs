@@ -300,7 +300,7 @@ impl PodWorker {
             return;
         }
         self.record(index).begin_attempt();
-        if self.fails_for_image_name(index, env) {
+        if self.fails_for_image_name(index, env) || self.fails_as_in_dump(index, env) {
             return;
         }
         let (container, _) = self.spec(index);

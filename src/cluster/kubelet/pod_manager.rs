@@ -248,6 +248,9 @@ impl PodManager {
             // The real kubelet has admitted the pod, perhaps when the node had other labels.
             self.shared.admitted.add(worker.pod());
             worker.admitted = true;
+            if worker.is_left_unhealthy() {
+                worker.record_diagnosis(env);
+            }
         } else {
             let node_key = self.node_key.get_or_insert_with(|| Key::node(&env.shape.name));
             let node = env.session.cache().get(node_key).and_then(|node| node.object.as_node());

@@ -186,6 +186,8 @@ pub(super) enum Waiting {
     RunContainerError,
     PostStartHookError,
     CrashLoopBackOff,
+    /// No real kubelet has this reason.
+    BrokenInDump,
 }
 
 impl Waiting {
@@ -203,6 +205,7 @@ impl Waiting {
             Waiting::RunContainerError => "RunContainerError",
             Waiting::PostStartHookError => "PostStartHookError",
             Waiting::CrashLoopBackOff => "CrashLoopBackOff",
+            Waiting::BrokenInDump => super::BROKEN_IN_DUMP,
         }
     }
 }

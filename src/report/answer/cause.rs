@@ -4,6 +4,7 @@ use clustersim_analysis::availability::SLOW;
 use clustersim_analysis::causes::evidence::Evidence;
 use clustersim_analysis::harms::HoldUp;
 use clustersim_analysis::metrics::HarmKind;
+use clustersim_analysis::symptoms;
 use clustersim_base::words::{at_most, tenths};
 use clustersim_containers::docker::host::UpResult;
 use clustersim_objects::Key;
@@ -184,6 +185,11 @@ fn of_pods(model: &Model, harm: &Harm, entry: Option<&Entry>) -> Option<String> 
         harm.measure.object.as_ref().filter(|_| harm.measure.lasts).map(|key| waiting::of_workload(record, key));
     if let Some(why) = at_end.filter(|why| !why.is_empty()) {
         return Some(why);
+    }
+    let since_the_dump =
+        harm.measure.object.as_ref().filter(|_| matches!(harm.origin, Origin::Start | Origin::Unknown));
+    if let Some(symptom) = since_the_dump.and_then(|workload| symptoms::of_lost_node(model, workload)) {
+        return Some(symptom.to_string());
     }
     if let Some(hold_up) = &harm.measure.hold_up {
         return Some(of_hold_up(hold_up));

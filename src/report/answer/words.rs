@@ -85,7 +85,13 @@ pub fn details(report: &Report, answer: &Answer) -> Vec<String> {
     let telling = doubts.filter(|doubt| {
         !matches!(doubt, Doubt::Starting(_) | Doubt::Unnoticed(_) | Doubt::Dormant(_) | Doubt::Unanswered(..))
     });
-    lines.extend(telling.take(FEW).map(|doubt| format!("Unsure: {}", doubt_sentence(report, doubt))));
+    let label = |doubt: &Doubt| if matches!(doubt, Doubt::InDump(_)) { "In the dump" } else { "Unsure" };
+    for doubt in telling.take(FEW) {
+        let sentence = doubt_sentence(report, doubt);
+        if !lines.iter().any(|line| line.ends_with(&sentence)) {
+            lines.push(format!("{}: {sentence}", label(doubt)));
+        }
+    }
     lines
 }
 
@@ -188,6 +194,7 @@ fn doubt_sentence(report: &Report, doubt: &Doubt) -> String {
     match doubt {
         Doubt::BrokenInvariant(what) => format!("an invariant broke: {what}"),
         Doubt::NotSimulated(what) => format!("some workloads are not simulated: {what}"),
+        Doubt::InDump(symptom) => symptom.to_string(),
         Doubt::Unchecked(number) => format!("the run ended too early for {}", count(*number, "expectation")),
         Doubt::HeldAtBoot(position) => {
             let description = record.expectations.get(*position).map_or("", |it| &it.description);

@@ -175,7 +175,7 @@ fn of_whatif(dir: &Path) -> Vec<String> {
     let result = json(&dir.join("whatif.json"));
     let is_plain = |name: &&str| !name.contains(['/', '\n']) && !name.starts_with('.');
     let mut folders = vec![("fixes".to_owned(), &result["patches"])];
-    for question in result["questions"].as_array().into_iter().flatten() {
+    for question in ["questions", "repairs"].iter().filter_map(|list| result[list].as_array()).flatten() {
         let name = question["folder"].as_str().and_then(|folder| folder.strip_prefix("questions/")).filter(is_plain);
         folders.extend(name.map(|name| (format!("questions/{name}"), &question["patches"])));
     }

@@ -4,6 +4,7 @@ use crate::answer::words::{figure, words};
 use clustersim_analysis::Model;
 use clustersim_analysis::causes::total_loss::{Part, lost_parts};
 use clustersim_analysis::metrics::HarmKind;
+use clustersim_analysis::symptoms::beyond_the_run;
 use clustersim_base::text::{printable, quoted};
 use clustersim_base::words::{at_most, count};
 use clustersim_simulator::engine::record::advice::{Advice, Difference, Helpful};
@@ -35,9 +36,20 @@ pub(crate) fn text(advice: &Advice, model: &Model) -> String {
         format!("The budget of {budget} left no room for {untried}: --advise-runs N sets another.")
     });
     let lost = if advice.harms.is_empty() { Vec::new() } else { lost_parts(model) };
-    let notes = Vec::from_iter(lost.first().copied().map(of_total_loss).into_iter().chain(of_pods).chain(of_budget));
+    let mut notes = if advice.remedies.is_empty() { against_symptoms(model) } else { Vec::new() };
+    notes.extend(lost.first().copied().map(of_total_loss).into_iter().chain(of_pods).chain(of_budget));
     lines.extend((!notes.is_empty()).then(String::new).into_iter().chain(notes));
     lines.iter().map(|line| printable(line).into_owned() + "\n").collect()
+}
+
+/// What may help against the symptoms of a dump. No run can confirm it.
+fn against_symptoms(model: &Model) -> Vec<String> {
+    let all = &model.record.inventory.symptoms;
+    let symptoms = all.iter().filter(|it| it.is_of_unready_pod()).chain(beyond_the_run(model, all));
+    let mut lines = Vec::from_iter(symptoms.map(|it| format!("Not tried, for the {}: {}.", it.subject(), it.advice())));
+    lines.dedup();
+    lines.truncate(FEW);
+    lines
 }
 
 fn of_total_loss(part: Part) -> String {

@@ -1,5 +1,5 @@
-//! The table that says what custom kinds stand for. `table.yaml` has the shipped rows, and
-//! `docs/reference/custom-kinds.md` their format.
+//! The table that says what custom kinds stand for. `table.yaml` and `operators.yaml` have the
+//! shipped rows, and `docs/reference/custom-kinds.md` their format.
 //!
 //! A *stand-in* is a built-in object that a row gives. It is made before any run.
 
@@ -26,8 +26,13 @@ pub const STANDS_FOR: &str = "clustersim.io/stands-for";
 type Rows = SortedMap<String, Arc<Row>>;
 
 static SHIPPED: LazyLock<Rows> = LazyLock::new(|| {
-    row::read("table.yaml", include_bytes!("table.yaml"))
-        .unwrap_or_else(|error| panic!("a shipped row is wrong: {error}"))
+    let read = |(file, text): (&str, &str)| {
+        row::read(file, text.as_bytes()).unwrap_or_else(|error| panic!("a shipped row is wrong: {error}"))
+    };
+    [("table.yaml", include_str!("table.yaml")), ("operators.yaml", include_str!("operators.yaml"))]
+        .into_iter()
+        .flat_map(read)
+        .collect()
 });
 
 /// The user's rows, which take precedence, and the shipped ones.
@@ -49,6 +54,37 @@ pub fn qualified_kind(manifest: &Node) -> String {
 /// Whether a shipped kind of this name, in any group, points to manifests.
 pub fn is_pointer_kind(name: &str) -> bool {
     SHIPPED.iter().any(|(kind, row)| row.is_pointer() && kind.split('.').next() == Some(name))
+}
+
+/// Whether the controller of a custom object probably runs pods for it. `kind` is `KIND.GROUP`.
+pub(crate) fn may_run_pods(kind: &str, object: &Value) -> bool {
+    /// Deeper fields are mostly the patterns of policies, or the values of charts.
+    const DEPTH: usize = 3;
+    SHIPPED.get(kind).map_or_else(|| describes_pods(&object["spec"], DEPTH), |row| row.runs_pods(object))
+}
+
+fn describes_pods(spec: &Value, depth: usize) -> bool {
+    const FIELDS: [&str; 12] = [
+        "clusterSize",
+        "containers",
+        "image",
+        "instances",
+        "nodeSets",
+        "numberOfInstances",
+        "podTemplate",
+        "replicaCount",
+        "replicas",
+        "tolerations",
+        "volumeClaimTemplate",
+        "volumeClaimTemplates",
+    ];
+    let is_sign = |(name, value): &(&str, &Value)| {
+        FIELDS.contains(name)
+            || (["count", "members", "size"].contains(name) && value.is_u64())
+            || value.has("requests.cpu")
+            || (depth > 1 && describes_pods(value, depth - 1))
+    };
+    spec.pairs("").iter().any(is_sign) || spec.list("").iter().any(|item| describes_pods(item, depth))
 }
 
 /// The kind, namespace and name of a manifest.
@@ -124,7 +160,8 @@ pub fn is_in_cluster(plan: &clustersim_simulator::engine::plan::Plan, stand_in: 
     let namespace = json["metadata"]["namespace"].as_str().unwrap_or(namespace);
     let (kind, name) = json["metadata"]["annotations"][STANDS_FOR].text("").split_once('/').unwrap_or_default();
     let mut owners = plan.imported.iter().flat_map(|it| &it.knowledge.custom_controllers).map(|it| &it.owner);
-    let has_pods = Kind::from_name(json.text("kind")).is_some_and(Kind::is_workload)
+    let has_pods = Kind::from_name(json.text("kind"))
+        .is_some_and(|it| it.is_workload() || it == Kind::PodDisruptionBudget)
         && owners.any(|it| kind.split('.').next() == Some(&it.kind) && it.namespace == namespace && it.name == name);
     has_pods
         || plan.manifests().any(|it| {
@@ -135,20 +172,25 @@ pub fn is_in_cluster(plan: &clustersim_simulator::engine::plan::Plan, stand_in: 
 }
 
 /// Replaces the warnings that a kind has no behaviour, if all its objects have stand-ins.
-pub fn name_stand_ins(loaded: &mut Loaded) {
+pub fn name_stand_ins(loaded: &mut Loaded, kinds: &CustomKinds) {
     let sources: SortedSet<String> =
         loaded.plan.manifests().filter_map(|it| Some(it.meta().annotation(STANDS_FOR)?.to_string())).collect();
     for warning in std::mem::take(&mut loaded.warnings) {
-        let mut objects = Vec::new();
-        if let Concern::Workload(kind) | Concern::CustomKind(kind) = &warning.concern {
-            let of_kind =
-                loaded.plan.manifests().filter(|it| it.kind().is_custom() && it.kind().qualified_name() == *kind);
-            objects.extend(of_kind.map(|it| format!("{kind}/{}", it.meta().name)));
-        }
-        if objects.is_empty() || objects.iter().any(|object| !sources.contains(object)) {
+        let (Concern::Workload(kind) | Concern::CustomKind(kind)) = &warning.concern else {
+            loaded.warnings.push(warning);
+            continue;
+        };
+        let objects = Vec::from_iter(
+            loaded.plan.manifests().filter(|it| it.kind().is_custom() && it.kind().qualified_name() == *kind),
+        );
+        let names = SortedSet::from_iter(objects.iter().map(|it| format!("{kind}/{}", it.meta().name)));
+        if kinds.row(kind).is_some_and(|row| objects.iter().any(|object| row.lacks_pods(&object.to_json()))) {
+            let message = format!("{kind} has pods that its row does not describe");
+            loaded.warnings.push(Warning { concern: Concern::Workload(kind.clone()), message, ..warning });
+        } else if names.is_empty() || names.iter().any(|name| !sources.contains(name)) {
             loaded.warnings.push(warning);
         } else {
-            let message = format!("built-in objects stand for {}", some_of(SortedSet::from_iter(objects).into_iter()));
+            let message = format!("built-in objects stand for {}", some_of(names.into_iter()));
             loaded.assumptions.push(Warning { concern: Concern::Other, message, ..warning });
         }
     }

@@ -11,8 +11,20 @@ use serde_json::Value;
 
 use super::{Rows, changed_paths};
 
-const FIELDS: [&str; 9] =
-    ["kinds", "reads", "ignores", "follows", "gives", "creates", "needs", "restartsWith", "mayBeRemoved"];
+const FIELDS: [&str; 12] = [
+    "kinds",
+    "reads",
+    "ignores",
+    "follows",
+    "gives",
+    "creates",
+    "needs",
+    "restartsWith",
+    "mayBeRemoved",
+    "lacksPods",
+    "onlyRestoresPods",
+    "assumes",
+];
 
 pub struct Row {
     /// The fields that it reads or ignores.
@@ -25,6 +37,11 @@ pub struct Row {
     restarts_with: Template,
     /// Whether its removal takes no more away than its stand-ins.
     pub may_be_removed: bool,
+    lacks_pods: Template,
+    /// Whether its controller does no more after an eviction than a built-in workload would.
+    pub only_restores_pods: bool,
+    /// What a verdict about its pods rests on. `{}` stands for the names of the workloads.
+    pub assumes: Option<String>,
 }
 
 /// An object that a custom object creates or needs.
@@ -48,6 +65,17 @@ impl Row {
             Kind::from_name(it.text("kind")).is_some() && is_map("metadata") && is_map("metadata.annotations")
         };
         if all.iter().all(is_manifest) { Ok(all) } else { Err("it gives no manifest of a built-in kind".to_owned()) }
+    }
+
+    /// Whether the object runs pods that [`Row::gives`] does not describe.
+    pub fn lacks_pods(&self, object: &Value) -> bool {
+        !matches!(self.lacks_pods.fill(&[&crate::without_nulls(object.clone())]), Ok(Value::Null | Value::Bool(false)))
+    }
+
+    /// Whether the object may run pods, with stand-ins or without.
+    pub fn runs_pods(&self, object: &Value) -> bool {
+        let is_workload = |given: &Value| Kind::from_name(given.text("kind")).is_some_and(Kind::is_workload);
+        self.lacks_pods(object) || self.gives(object).map_or(self.assumes.is_some(), |all| all.iter().any(is_workload))
     }
 
     /// The objects that come to exist, and whose content is not known.
@@ -142,6 +170,10 @@ fn read_row(file: &str, path: &str, node: &Node) -> Result<(Vec<String>, Row), I
         needs: list("needs")?,
         restarts_with: template("restartsWith", 2)?,
         may_be_removed: json.flag("mayBeRemoved"),
+        lacks_pods: template("lacksPods", 1)?,
+        only_restores_pods: json.flag("onlyRestoresPods"),
+        assumes: serde_json::from_value(json["assumes"].clone())
+            .map_err(|_| wrong("assumes", "is no text".to_owned()))?,
     };
     Ok((kinds, row))
 }

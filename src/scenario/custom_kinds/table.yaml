@@ -147,26 +147,6 @@ rows:
               maxUnavailable: >-
                 ${object.spec.?strategy.?blueGreen.hasValue() ? dyn(0) : dyn(object.spec.?strategy.?canary.?maxUnavailable)}
 
-  - kinds: [Cluster.postgresql.cnpg.io]
-    ignores: [spec.description, spec.monitoring, spec.logLevel]
-    creates:
-      - each: "['rw', 'ro', 'r'].filter(it, !(it in object.spec.?managed.?services.?disabledDefaultServices.orValue([])))"
-        give: { kind: Service, name: "${object.metadata.name + '-' + x}" }
-      - each: "['app', 'ca', 'server', 'replication'] + (object.spec.?enableSuperuserAccess.orValue(false) ? ['superuser'] : [])"
-        give: { kind: Secret, name: "${object.metadata.name + '-' + x}" }
-    needs:
-      - { kind: Secret, name: "${object.spec.?superuserSecret.?name}" }
-      - { kind: Secret, name: "${object.spec.?bootstrap.?initdb.?secret.?name}" }
-
-  - kinds: [Pooler.postgresql.cnpg.io]
-    ignores: [spec.monitoring]
-    creates: [{ kind: Service, name: "${object.metadata.name}" }]
-
-  - kinds: [Kafka.kafka.strimzi.io]
-    creates:
-      - { each: "['bootstrap', 'brokers']", give: { kind: Service, name: "${object.metadata.name + '-kafka-' + x}" } }
-      - { each: "['cluster', 'clients']", give: { kind: Secret, name: "${object.metadata.name + '-' + x + '-ca-cert'}" } }
-
   # Reloader has no kind of its own.
   - kinds: [Deployment.apps, StatefulSet.apps, DaemonSet.apps]
     restartsWith: >-

@@ -9,6 +9,7 @@
 //! | `gates` | the ingress controllers and gateways in front of entries |
 //! | [`prometheus`] | the calls and the load that a query has measured |
 //! | `cycles` | workloads that wait for each other |
+//! | `dead_ends`, `dead_addresses` | the selectors, ports, routes and settings that lead nowhere |
 //! | `written` | the graph as a file, and in words |
 //!
 //! Invariants: a graph has names of objects and settings, and never a value. Secrets are not read.
@@ -16,6 +17,8 @@
 
 mod application;
 mod cycles;
+mod dead_addresses;
+mod dead_ends;
 mod gates;
 pub mod hosts;
 pub mod prometheus;
@@ -28,6 +31,8 @@ use clustersim_objects::Key;
 pub use crate::file::{Evidence, Necessity};
 pub use application::{Application, has_entries, is_exposed};
 pub use cycles::Cycle;
+pub(crate) use dead_ends::OF_CONTROLLERS;
+pub use dead_ends::{Extent, dead_ends};
 pub use settings::Mention;
 pub use written::short_name;
 

@@ -41,6 +41,17 @@ fn flow(value: &Value) -> String {
     }
 }
 
+impl Evidence {
+    pub(super) fn renamed(mut self, word: &dyn Fn(&str) -> String) -> Evidence {
+        match &mut self {
+            Evidence::Variable(name) | Evidence::Command(name) => *name = word(name),
+            Evidence::ConfigMap(ConfigMapKey { name, key }) => (*name, *key) = (word(name), word(key)),
+            Evidence::Metric(_) => {}
+        }
+        self
+    }
+}
+
 impl std::fmt::Display for Evidence {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
@@ -122,11 +133,7 @@ impl Graph {
     pub fn renamed(self, object: &mut dyn FnMut(&Key) -> Option<Key>, word: &dyn Fn(&str) -> String) -> Graph {
         let mut graph = Graph { assumed: self.assumed, ..Graph::default() };
         for ((from, to), mut call) in self.calls {
-            match &mut call.found_in {
-                Some(Evidence::Variable(name) | Evidence::Command(name)) => *name = word(name),
-                Some(Evidence::ConfigMap(ConfigMapKey { name, key })) => (*name, *key) = (word(name), word(key)),
-                Some(Evidence::Metric(_)) | None => {}
-            }
+            call.found_in = call.found_in.map(|evidence| evidence.renamed(word));
             graph.calls.extend(object(&from).zip(object(&to)).map(|ends| (ends, call)));
         }
         for (key, ways) in self.entries {

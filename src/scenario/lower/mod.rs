@@ -20,6 +20,7 @@ mod registries;
 mod served;
 mod steps;
 mod study;
+mod symptoms;
 mod table;
 mod trace;
 mod trace_workload;
@@ -366,14 +367,15 @@ impl Lowering<'_> {
             profile.apply(&mut plan);
         }
         plan.timings.apiserver.admission = Arc::new(self.admission(&scenario.webhooks, &plan));
+        plan.timings.kubelet.strict_references |= scenario.strict_references;
+        plan.timings.kubelet.doubtful_references = Arc::new(self.doubtful_references(&plan));
+        self.symptoms(&mut plan);
         let mut kinds = ServedKinds::of(plan.manifests());
-        if scenario.strict_references {
+        if scenario.strict_references || !symptoms::missing_configs(&plan).is_empty() {
             // A kubelet can only read objects of kinds that are served.
             let references = ["ConfigMap", "Secret"].into_iter().filter_map(|name| Kind::find("v1", name));
             kinds = ServedKinds::with(kinds.iter().copied().chain(references));
-            plan.timings.kubelet.strict_references = true;
         }
-        plan.timings.kubelet.doubtful_references = Arc::new(self.doubtful_references(&plan));
         plan.timings.set_kinds(kinds);
         if let Some(served) = &scenario.served {
             self.open_to_clients(served, &mut plan);

@@ -27,7 +27,10 @@ impl Lowering<'_> {
         plan.timings.etcd.snapshot_bytes = kinds.is_open_since(Edition::Second).then_some(16 << 20);
         plan.timings.set_kinds(kinds);
         if edition >= Edition::Second {
-            plan.timings.kubelet.for_clients = Some(Arc::new(implied::references(plan)));
+            let missing = super::symptoms::missing_configs(plan);
+            let mut assumed = implied::references(plan);
+            assumed.retain(|key| !missing.contains(key));
+            plan.timings.kubelet.for_clients = Some(Arc::new(assumed));
             plan.served
                 .iter_mut()
                 .for_each(|served| served.read_behaviour = Some(|it| crate::served::behaviour(it).ok()));

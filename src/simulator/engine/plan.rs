@@ -18,6 +18,8 @@ pub mod profile;
 #[doc(hidden)]
 pub mod record_condition;
 pub(crate) mod served;
+#[doc(hidden)]
+pub mod symptom;
 mod way;
 
 use std::collections::BTreeMap;

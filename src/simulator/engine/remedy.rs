@@ -133,7 +133,9 @@ impl fmt::Display for Remedy {
             Remedy::RollingUpdate { .. } => "use the strategy RollingUpdate, if two versions may run at the same time",
             Remedy::RelaxBudget { .. } => "relax the PodDisruptionBudget, so that it allows one eviction",
             Remedy::AddBudget { .. } => "add a PodDisruptionBudget",
-            Remedy::TwoReplicas { .. } => "run two replicas on different nodes, with a PodDisruptionBudget",
+            Remedy::TwoReplicas { .. } => {
+                "run two replicas on different nodes, with a PodDisruptionBudget, if the program can run twice"
+            }
             Remedy::PreStopSleep { seconds, .. } => return write!(f, "add a preStop sleep of {seconds} s"),
             Remedy::AddNodes => "add nodes first, in the pools and zones that these pods may use",
             Remedy::RaiseQuota { .. } => "raise the quota first",

@@ -303,7 +303,7 @@ impl Workloads {
     /// after [`JOB_RUNS_FOR`], unless they have another end, or belong to a Job of the plan.
     pub fn introduce(&mut self, pod: &PodIdentity, Introduction { is_meant_to_end, behaviour, edition }: Introduction) {
         self.of_jobs.remove(pod);
-        let planned = self.behaviour(&pod.namespace, &pod.workload);
+        let planned = self.planned(pod);
         let is_complete = match edition {
             Edition::First => !std::ptr::eq(planned, &self.default),
             Edition::Second | Edition::Third => planned.stop_code == TERMINATED,
@@ -334,7 +334,14 @@ impl Workloads {
     pub fn of(&self, pod: &PodIdentity) -> &Behaviour {
         let changed = self.changed.values().rev().find(|(on, _)| on.has(pod)).map(|(_, behaviour)| behaviour);
         let given = changed.or_else(|| if self.annotated.is_empty() { None } else { self.annotated.get(pod) });
-        given.map_or_else(|| self.behaviour(&pod.namespace, &pod.workload), |given| &**given)
+        given.map_or_else(|| self.planned(pod), |given| &**given)
+    }
+
+    /// The behaviour of a pod's workload. The end that is assumed for a Job does not hold for
+    /// another workload of the same name.
+    fn planned(&self, pod: &PodIdentity) -> &Behaviour {
+        let named = self.behaviour(&pod.namespace, &pod.workload);
+        if named.is_end_assumed && pod.always_restarts { &self.default } else { named }
     }
 
     /// Whether a fault keeps this pod from passing its readiness probes and answering requests.
@@ -479,13 +486,13 @@ impl Workloads {
 
     /// The fault that makes a container use other memory than the scenario has planned.
     pub fn memory_changed_by(&self, pod: &PodIdentity, container: &str) -> Cause {
-        let planned = &self.behaviour(&pod.namespace, &pod.workload).of_container(container).usage;
+        let planned = &self.planned(pod).of_container(container).usage;
         if self.usage(pod, container).memory == planned.memory { Cause::NONE } else { self.changed_by(pod) }
     }
 
     /// How much longer a container takes for a request than the scenario has planned.
     pub fn added_service_time(&self, pod: &PodIdentity, container: &str) -> Duration {
-        let planned = self.behaviour(&pod.namespace, &pod.workload).of_container(container).service_time.mean();
+        let planned = self.planned(pod).of_container(container).service_time.mean();
         let current = self.of(pod).of_container(container).service_time.mean();
         current.saturating_sub(planned)
     }
@@ -494,13 +501,13 @@ impl Workloads {
     pub fn work(&self, pod: &PodIdentity, container: &str) -> (Option<&Arc<[Arc<Call>]>>, f64) {
         let own = self.of(pod).of_container(container);
         let is_replaced = !(self.changed.is_empty() && self.annotated.is_empty());
-        let planned = || is_replaced.then(|| self.behaviour(&pod.namespace, &pod.workload).of_container(container));
+        let planned = || is_replaced.then(|| self.planned(pod).of_container(container));
         (own.calls.as_ref().or_else(|| planned()?.calls.as_ref()), own.error_rate)
     }
 
     /// What a container needs. An init container needs only what its own entry says.
     pub fn needs(&self, pod: &PodIdentity, container: &str, init: bool) -> &[Need] {
-        let behaviours = [self.of(pod), self.behaviour(&pod.namespace, &pod.workload)];
+        let behaviours = [self.of(pod), self.planned(pod)];
         let mut own = behaviours.into_iter().filter_map(|it| it.containers.get(container).or((!init).then_some(it)));
         own.find_map(|own| own.needs.as_deref()).unwrap_or_default()
     }
@@ -539,6 +546,7 @@ mod tests {
 
     fn identity(workload: &str, pod: &str) -> PodIdentity {
         PodIdentity {
+            always_restarts: false,
             namespace: "default".into(),
             pod: pod.into(),
             workload: workload.into(),

@@ -16,16 +16,19 @@ mod undo;
 use bench::{Scenario, Settings};
 use clustersim_analysis::Analysis;
 pub use clustersim_analysis::harms::Measures;
+use clustersim_analysis::symptoms::of_lost_node;
 use clustersim_base::{SortedMap, SortedSet};
+use clustersim_objects::Key;
 use clustersim_report::Report;
 use clustersim_scenario::Loaded;
+use clustersim_simulator::engine::plan::symptom::Symptom;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::record::advice::{Advice, Difference, Harm, Helpful};
-use clustersim_whatif::advice::search;
-use clustersim_whatif::advice::site::{Change, Place, Site};
+use clustersim_whatif::advice::site::{Change, Edit, Place, Site};
 use clustersim_whatif::advice::suspects::Suspects;
 use clustersim_whatif::advice::table::{self, Knob};
 use clustersim_whatif::advice::trial::{Outcome, Trial};
+use clustersim_whatif::advice::{repairs, search};
 use compare::Differences;
 use rayon::prelude::*;
 
@@ -68,6 +71,10 @@ pub fn advise(
     let signs = Vec::from_iter(all().filter_map(|it| it.kind.weighing().sign));
     let sites = Site::of_scenario(&loaded.resolved);
     let knobs = table::knobs(&sites, &Suspects::new(&report.model, &loaded.plan, &harmed, &signs));
+    let mut knobs = with_repairs(knobs, &sites, &record.inventory.symptoms);
+    for stranded in harmed.iter().filter(|workload| of_lost_node(&report.model, workload).is_some()) {
+        knobs.retain(|knob| !knob.changes[0].edits.iter().any(|edit| only_starts_a_pod(edit, &sites, stranded)));
+    }
     let undos = undo::candidates(&report, loaded, &sites);
 
     if knobs.is_empty() && undos.is_empty() {
@@ -109,6 +116,28 @@ pub fn advise(
             budget,
         }
     })
+}
+
+/// Whether an edit of a workload whose node was down in a dump would only start the replacement
+/// that its pod gets anyway.
+fn only_starts_a_pod(edit: &Edit, sites: &[Site], workload: &Key) -> bool {
+    let opens_nodes = ["nodeSelector", "affinity", "nodeName"].iter().any(|field| edit.path.as_str().contains(field));
+    !opens_nodes && edit.site.is_some_and(|site| sites[site].is(workload))
+}
+
+/// Replaces the knobs of the workloads whose pods were broken in a dump by their repairs.
+fn with_repairs(mut knobs: Vec<Knob>, sites: &[Site], symptoms: &[Symptom]) -> Vec<Knob> {
+    let rank = knobs.first().map_or(0, |knob| knob.rank) + 1;
+    let mut broken = SortedSet::new();
+    let mut all = Vec::new();
+    for symptom in symptoms.iter().filter(|symptom| symptom.is_of_unready_pod()) {
+        if repairs::site_of(sites, symptom).is_some_and(|site| broken.insert(site)) {
+            all.extend(repairs::changes(sites, symptom).into_iter().map(|change| Knob { changes: vec![change], rank }));
+        }
+    }
+    knobs.retain(|knob| !knob.changes[0].edits.iter().any(|edit| edit.site.is_some_and(|site| broken.contains(&site))));
+    all.extend(knobs);
+    all
 }
 
 /// Whether further values of `--set` pass the trial against the harm in the run of `load`.

@@ -9,6 +9,7 @@ use super::safety::Review;
 use super::site::{self, Edit};
 use super::table::{self, RowName};
 use crate::change::made;
+use crate::run::state;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Fix {
@@ -64,13 +65,10 @@ impl Fix {
     /// The same fix for a HorizontalPodAutoscaler that would take the added pods away again. `None`
     /// for any other object.
     pub fn for_autoscaler(&self, object: &Object) -> Option<Fix> {
-        let target = &object.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
         let Setting::Number(pods) = self.to else { return None };
-        let scales_it = *object.meta().namespace == *self.object.namespace()
-            && target.name == self.object.name()
-            && target.kind == self.object.kind().name();
         let least = || object.to_json()["spec"]["minReplicas"].as_u64().unwrap_or(1);
-        (self.adds_pods() && scales_it && least() < pods).then(|| Fix::new(RowName::Scale, &object.key(), pods))
+        (self.adds_pods() && state::scales(object, &self.object) && least() < pods)
+            .then(|| Fix::new(RowName::Scale, &object.key(), pods))
     }
 
     /// Whether the conditions of a row with this name allow it for an object.

@@ -6,6 +6,33 @@ use serde::Deserialize;
 
 use crate::run::state;
 
+/// The annotation of a workload with the user's word: any other value than `"true"` is a no.
+pub const RUNS_TWICE: &str = "clustersim.io/can-run-twice";
+
+/// Images whose copies don't share their data by themselves. Any other one may be like them.
+const STORES: [&str; 18] = [
+    "cassandra",
+    "clickhouse-server",
+    "cp-kafka",
+    "elasticsearch",
+    "etcd",
+    "kafka",
+    "mariadb",
+    "memcached",
+    "minio",
+    "mongo",
+    "mongodb",
+    "mysql",
+    "postgres",
+    "postgresql",
+    "rabbitmq",
+    "redis",
+    "valkey",
+    "zookeeper",
+];
+/// The usual ports of such stores, which also show them in images with other names.
+const STORE_PORTS: [u16; 9] = [1433, 2181, 2379, 3306, 5432, 5672, 6379, 11_211, 27_017];
+
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Condition {
@@ -16,6 +43,8 @@ pub(super) enum Condition {
     /// A new template is no outage. Recreate also suggests that two pods must not run at a time.
     RollsOut,
     SeveralPods,
+    /// It has several pods, or nothing says that it must run alone.
+    MayRunTwice,
     /// Its servers have no preStop hook that does more than sleep.
     OnlySleeps,
 }
@@ -35,6 +64,7 @@ impl Condition {
             Condition::OwnVolumes => !has_claims || workload.pods() > 1 || workload.kind().has_stable_identity(),
             Condition::Stateless => workload.kind() == Kind::Deployment && !has_claims,
             Condition::RollsOut => !state::recreates(workload),
+            Condition::MayRunTwice => workload.pods() > 1 || !must_run_alone(workload),
             Condition::SeveralPods => workload.pods() > 1,
             Condition::OnlySleeps => servers(workload).all(|server| {
                 let hook = server.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref());
@@ -55,4 +85,20 @@ pub fn servers(workload: &Object) -> impl Iterator<Item = &Container> {
 pub fn sleep_of(workload: &Object) -> u64 {
     let sleep = |server: &Container| server.lifecycle.as_ref()?.pre_stop.as_ref()?.sleep_seconds();
     servers(workload).filter_map(sleep).max().unwrap_or(0)
+}
+
+/// The user's word on whether a workload can run twice.
+pub(crate) fn declared(workload: &Object) -> Option<bool> {
+    workload.meta().annotation(RUNS_TWICE).map(|word| word.eq_ignore_ascii_case("true"))
+}
+
+/// Whether a second copy is not even worth a question.
+pub(crate) fn must_run_alone(workload: &Object) -> bool {
+    declared(workload).map_or_else(|| is_store(workload), |can_run_twice| !can_run_twice)
+}
+
+/// Only the ports of the first container count, since a sidecar may be a proxy for a store.
+pub(crate) fn is_store(workload: &Object) -> bool {
+    let mut ports = workload.pod_spec().and_then(|spec| spec.containers.first()).into_iter().flat_map(|it| &it.ports);
+    state::runs_any_of(workload, &STORES) || ports.any(|port| STORE_PORTS.contains(&port.container_port))
 }

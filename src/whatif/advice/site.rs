@@ -131,7 +131,7 @@ impl Site {
         }
     }
 
-    pub(super) fn is(&self, key: &Key) -> bool {
+    pub fn is(&self, key: &Key) -> bool {
         let is_like = |pattern: &str, name: &str| match pattern.split_once("{copy}") {
             Some((before, after)) => name.starts_with(before) && name.ends_with(after),
             None if self.address.as_str().starts_with("cluster") => name.starts_with(pattern),
@@ -179,7 +179,9 @@ impl Change {
     /// Its edits of the last version of each manifest, and its new manifests, as YAML.
     pub fn patch(&self, sites: &[Site]) -> String {
         let is_real = |edit: &&Edit| {
+            // A new ConfigMap or Secret only stands for one with the real values.
             edit.place(sites) == Place::Manifest
+                && !(edit.site.is_none() && ["ConfigMap", "Secret"].iter().any(|kind| edit.value["kind"] == *kind))
                 && edit.site.and_then(|site| sites[site].restart(site)).as_ref() != Some(edit)
         };
         let edits = Vec::from_iter(self.edits.iter().filter(is_real).cloned());

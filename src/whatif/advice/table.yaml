@@ -5,16 +5,16 @@
 
 - of: Deployment StatefulSet ReplicaSet ReplicationController
   rows:
-    - { when: [overload], safe: [ownVolumes], vary: { spec.replicas: 1 }, to: [x2, x4] }
-    - { when: [lack, requests, budget, lost, drain], safe: [ownVolumes], vary: { spec.replicas: 1 }, to: ["+1", x1.5],
+    - { when: [overload], safe: [mayRunTwice, ownVolumes], vary: { spec.replicas: 1 }, to: [x2, x4] }
+    - { when: [lack, requests, budget, lost, drain], safe: [mayRunTwice, ownVolumes], vary: { spec.replicas: 1 }, to: ["+1", x1.5],
         is: [lastResort] }
-    - { name: scale, safe: [ownVolumes], vary: { spec.replicas: 1 } }
-    - { when: [webhook], safe: [ownVolumes], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
+    - { name: scale, safe: [mayRunTwice, ownVolumes], vary: { spec.replicas: 1 } }
+    - { when: [webhook], safe: [mayRunTwice, ownVolumes], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
     - name: twoReplicas
       title: run two replicas on different nodes
       when: [lost, drain]
       say: "{to} replicas of {of} on different nodes, with a PodDisruptionBudget"
-      safe: [ownVolumes, rollsOut]
+      safe: [mayRunTwice, ownVolumes, rollsOut]
       safeUnread: [stateless]
       if: { spec.replicas: [1, null] }
       to: [2]
@@ -26,7 +26,7 @@
       add: &budget { apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: { name: $name, namespace: $namespace },
         spec: { maxUnavailable: 1, selector: $selector } }
     # With Recreate, a new template would be an outage.
-    - { name: twoReplicas, safe: [ownVolumes], safeUnread: [stateless], vary: { spec.replicas: 1 } }
+    - { name: twoReplicas, safe: [mayRunTwice, ownVolumes], safeUnread: [stateless], vary: { spec.replicas: 1 } }
     - name: spread
       title: spread the pods over nodes and zones
       safe: [severalPods, stateless, rollsOut]

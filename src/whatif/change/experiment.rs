@@ -169,15 +169,7 @@ pub struct Experiment {
 impl Experiment {
     pub fn new(source: &Source, mut question: Question) -> Result<Experiment, Vec<InputError>> {
         super::removal::check(&question)?;
-        let has_stand_ins = question.inputs.values().flat_map(|it| &it.documents).any(|it| it.stands_for().is_some());
-        if has_stand_ins && question.manifests.is_none() {
-            let namespace = question.namespace.as_deref().unwrap_or("default");
-            super::stand_ins::yield_to(
-                &clustersim_scenario::load(source, &[])?.plan,
-                question.inputs.values_mut(),
-                namespace,
-            );
-        }
+        super::stand_ins::fit_to_cluster(source, &mut question)?;
         let mut inputs = Inputs::read(&mut question)?;
         let (loaded, added) = loop {
             match load(source, &question, &inputs) {

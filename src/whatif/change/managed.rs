@@ -43,7 +43,7 @@ impl Manager {
     }
 }
 
-/// Who deploys an object, and would undo a patch: `the Helm release shop`.
+/// Names the tool that deploys an object, and would undo a patch: `the Helm release shop`.
 pub fn deployer(object: &Object) -> Option<String> {
     let meta = object.meta();
     let manager = Manager::of(object)?;

@@ -1,11 +1,15 @@
 //! Adds what the table of custom kinds says to the manifests of a question.
 
-use clustersim_base::SortedSet;
-use clustersim_manifest::Node;
-use clustersim_objects::{Kind, Object};
+use clustersim_base::{SortedMap, SortedSet};
+use clustersim_manifest::{InputError, Node, parse_path};
+use clustersim_objects::print::look::Look;
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_scenario::Source;
 use clustersim_scenario::custom_kinds::{self, CustomKinds, STANDS_FOR, identity, qualified_kind};
 use clustersim_simulator::engine::plan::Plan;
+use serde_json::json;
 
+use super::experiment::Question;
 use super::input::{Document, Input};
 
 const RESTARTED_AT: &str = "spec.template.metadata.annotations[\"kubectl.kubernetes.io/restartedAt\"]";
@@ -14,6 +18,10 @@ impl Document {
     /// `KIND.GROUP/NAME` of the custom object, if this is its stand-in.
     pub(crate) fn stands_for(&self) -> Option<&str> {
         self.node.at("metadata.annotations")?.get(STANDS_FOR)?.as_str()
+    }
+
+    fn stands_for_members(&self) -> bool {
+        self.stands_for().is_some() && self.text("kind") == Kind::StatefulSet.name()
     }
 }
 
@@ -93,11 +101,45 @@ fn uses(workload: &Document, kind: &str, name: &str) -> bool {
     })
 }
 
+/// Adapts the stand-ins of a question to the cluster of `source`.
+pub(super) fn fit_to_cluster(source: &Source, question: &mut Question) -> Result<(), Vec<InputError>> {
+    let may_have_real_ones = question.manifests.is_none();
+    let mut documents = question.inputs.values().flat_map(|input| &input.documents);
+    if !documents.any(|it| it.stands_for_members() || (may_have_real_ones && it.stands_for().is_some())) {
+        return Ok(());
+    }
+    let plan = clustersim_scenario::load(source, &[])?.plan;
+    let namespace = question.namespace.as_deref().unwrap_or("default");
+    if may_have_real_ones {
+        yield_to(&plan, question.inputs.values_mut(), namespace);
+    }
+    let (base, others): (Vec<_>, Vec<_>) =
+        question.inputs.iter_mut().partition(|(name, _)| Some(*name) == question.base.as_ref());
+    keep_claims(&plan, base.into_iter().chain(others).map(|(_, input)| input), namespace);
+    Ok(())
+}
+
 /// Takes out the stand-ins for what the cluster really has.
-pub(super) fn yield_to<'i>(plan: &Plan, inputs: impl Iterator<Item = &'i mut Input>, namespace: &str) {
+fn yield_to<'i>(plan: &Plan, inputs: impl Iterator<Item = &'i mut Input>, namespace: &str) {
     for input in inputs {
         input
             .documents
             .retain(|it| it.stands_for().is_none() || !custom_kinds::is_in_cluster(plan, &it.node, namespace));
+    }
+}
+
+/// Gives all versions of a stand-in the claims of the first: that of the cluster, or else the first
+/// of the `inputs`. A StatefulSet would refuse other claims, but an operator resizes its own.
+fn keep_claims<'i>(plan: &Plan, inputs: impl Iterator<Item = &'i mut Input>, namespace: &str) {
+    const CLAIMS: &str = "spec.volumeClaimTemplates";
+    let path = parse_path(CLAIMS).expect("the path is valid");
+    let sets =
+        plan.manifests().filter(|it| it.kind() == Kind::StatefulSet && it.meta().annotation(STANDS_FOR).is_some());
+    let mut first = SortedMap::from_iter(sets.map(|set| (set.key(), json!(set.to_json().list(CLAIMS)))));
+    for document in inputs.flat_map(|input| &mut input.documents).filter(|it| it.stands_for_members()) {
+        let [.., own, name] = document.id();
+        let key = Key::new(Kind::StatefulSet, if own.is_empty() { namespace } else { own }, name);
+        let claims = first.entry(key).or_insert_with(|| json!(document.node.to_json().list(CLAIMS)));
+        _ = clustersim_manifest::set(&mut document.node, &path, Node::from_json(claims));
     }
 }

@@ -3,6 +3,7 @@
 
 use rayon::prelude::*;
 
+use super::reach::Reach;
 use super::{CaseId, Round};
 use crate::NoAnswer;
 use crate::advice::question::{ask, sufferings};
@@ -17,6 +18,12 @@ pub(super) struct Rounds<'r> {
     sample: Vec<CaseId>,
 }
 
+pub(super) struct Patched {
+    pub cluster: Experiment,
+    /// `None` if the patches can change any case.
+    pub reach: Option<Reach>,
+}
+
 pub(super) enum Asked {
     /// The round without the fixes.
     Now,
@@ -29,9 +36,9 @@ impl<'r> Rounds<'r> {
         Trial::new(Rounds { cluster, seeds, now, sample }, Asked::Now, &seeds[seeds.len() - 1..])
     }
 
-    fn ask(&self, cluster: &Experiment, setup: Setup) -> Result<Asked, NoAnswer> {
+    fn ask(&self, cluster: &Experiment, reach: Option<&Reach>, setup: Setup) -> Result<Asked, NoAnswer> {
         if self.seeds.contains(&setup.seed) {
-            return Round::ask(cluster, self.seeds, &|_| {}).map(Asked::All);
+            return Round::ask(cluster, self.seeds, reach.map(|reach| (self.now, reach)), &|_| {}).map(Asked::All);
         }
         let answer = |case: &CaseId| {
             let survey = case.topic.survey(cluster).expect("all rounds have the same topics");
@@ -43,17 +50,17 @@ impl<'r> Rounds<'r> {
 }
 
 impl Bench for Rounds<'_> {
-    type Remedy = Experiment;
+    type Remedy = Patched;
     type Run = Asked;
     type Detail = Asked;
     type Failure = NoAnswer;
 
     fn without_remedy(&self, setup: Setup) -> Result<Asked, NoAnswer> {
-        self.ask(self.cluster, setup)
+        self.ask(self.cluster, None, setup)
     }
 
-    fn with_remedy(&self, fixed: &Experiment, setup: Setup, _: &Control<Self>) -> Result<Asked, NoAnswer> {
-        self.ask(fixed, setup)
+    fn with_remedy(&self, patched: &Patched, setup: Setup, _: &Control<Self>) -> Result<Asked, NoAnswer> {
+        self.ask(&patched.cluster, patched.reach.as_ref(), setup)
     }
 
     fn harms(&self, asked: &Asked) -> Vec<Suffering> {
@@ -66,7 +73,7 @@ impl Bench for Rounds<'_> {
     }
 
     /// Each fix has findings of its own, so the proposals judge the benefit of each.
-    fn benefit(&self, _: &Experiment, asked: Asked, _: Setup, _: &Control<Self>) -> Result<Benefit<Asked>, NoAnswer> {
+    fn benefit(&self, _: &Patched, asked: Asked, _: Setup, _: &Control<Self>) -> Result<Benefit<Asked>, NoAnswer> {
         Ok(Benefit { helps: true, share: 1.0, detail: asked })
     }
 

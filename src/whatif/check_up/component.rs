@@ -4,7 +4,7 @@
 //! overlay, and says nothing if a target matches no object. So a target lists all names that the
 //! object may have at that time, apart from those that could be another object's.
 
-use clustersim_objects::Key;
+use clustersim_objects::{Key, Object};
 use serde_json::{Value, json};
 
 use super::patches::Patch;
@@ -16,22 +16,34 @@ pub(super) fn text(patches: &[Patch]) -> String {
         if *is_new {
             resources += &format!("- {file}\n");
         } else {
+            if target["name"].as_str().is_some_and(|name| name.contains('|')) {
+                targets += "# The object may have a shorter name in your base. Delete the names of other objects.\n";
+            }
             targets += &format!("- path: {file}\n  target: {target}\n");
         }
     }
     format!("apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\nresources:\n{resources}patches:\n{targets}")
 }
 
-pub(super) fn target<'k>(object: &Key, all: impl Iterator<Item = &'k Key>) -> Value {
+pub(super) fn target<'k>(manifest: &Object, all: impl Iterator<Item = &'k Key>) -> Value {
+    let object = &manifest.key();
     let others = Vec::from_iter(all.filter(|it| *it != object && it.kind() == object.kind()).map(Key::name));
+    let names = if has_its_own_name(manifest) { vec![object.name()] } else { earlier_names(object.name(), &others) };
     // Kustomize reads the name as a regular expression.
-    let names = Vec::from_iter(earlier_names(object.name(), &others).iter().map(|name| name.replace('.', "[.]")));
+    let names = Vec::from_iter(names.iter().map(|name| name.replace('.', "[.]")));
     let name = if let [only] = &names[..] { only.clone() } else { format!("({})", names.join("|")) };
     let mut target = json!({ "kind": object.kind().name(), "name": name });
     if others.contains(&object.name()) {
         target["namespace"] = object.namespace().into();
     }
     target
+}
+
+/// Whether a container or a label of the pods has the whole name. These get no prefix or suffix.
+fn has_its_own_name(object: &Object) -> bool {
+    let containers = object.pod_spec().into_iter().flat_map(|spec| &spec.containers).map(|container| &container.name);
+    let labels = ["app", "app.kubernetes.io/name"].into_iter().filter_map(|label| object.pod_labels()?.get(label));
+    containers.chain(labels).any(|name| *name == object.meta().name)
 }
 
 /// A name, and what is left of it without each prefix and suffix that a hyphen sets off.

@@ -4,36 +4,12 @@
 //! Deployment without claims that is known to run more than once. Leader election is no evidence:
 //! some programs are not ready while they stand by, and a budget would then block each drain.
 
-use clustersim_objects::image_reference::repository;
-use clustersim_objects::{Container, Kind, Object};
+use clustersim_objects::{Kind, Object};
 use serde::Serialize;
 
+use crate::advice::safety::{declared, must_run_alone};
 use crate::advice::table::RowName;
-
-/// The annotation of a workload with the user's word: any other value than `"true"` is a no.
-pub const RUNS_TWICE: &str = "clustersim.io/can-run-twice";
-
-/// Images whose copies don't share their data by themselves. Any other one may be like them.
-const STORES: [&str; 18] = [
-    "cassandra",
-    "clickhouse-server",
-    "cp-kafka",
-    "elasticsearch",
-    "etcd",
-    "kafka",
-    "mariadb",
-    "memcached",
-    "minio",
-    "mongo",
-    "mongodb",
-    "mysql",
-    "postgres",
-    "postgresql",
-    "rabbitmq",
-    "redis",
-    "valkey",
-    "zookeeper",
-];
+use crate::run::state;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -56,25 +32,10 @@ impl Doubt {
     }
 }
 
-/// The user's word on whether a workload can run twice.
-fn declared(workload: &Object) -> Option<bool> {
-    workload.meta().annotation(RUNS_TWICE).map(|word| word.eq_ignore_ascii_case("true"))
-}
-
-/// Whether a second copy is not even worth a question.
-pub(super) fn must_run_alone(workload: &Object) -> bool {
-    let is_store = |container: &Container| {
-        repository(&container.image).rsplit('/').next().is_some_and(|name| STORES.contains(&name))
-    };
-    let has_store = workload.pod_spec().is_some_and(|spec| spec.containers.iter().any(is_store));
-    declared(workload).map_or(has_store, |can_run_twice| !can_run_twice)
-}
-
 /// Whether an object of a workload's namespace is an autoscaler that may give it several pods.
 pub(super) fn may_scale(neighbour: &Object, workload: &Object) -> bool {
-    let Some(autoscaler) = neighbour.as_horizontal_pod_autoscaler() else { return false };
-    let target = &autoscaler.spec.scale_target_ref;
-    target.name == workload.meta().name && target.kind == workload.kind().name() && autoscaler.spec.max_replicas > 1
+    neighbour.as_horizontal_pod_autoscaler().is_some_and(|it| it.spec.max_replicas > 1)
+        && state::scales(neighbour, &workload.key())
 }
 
 /// Whether the pods of a workload are known to stand in for each other.

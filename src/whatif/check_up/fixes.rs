@@ -9,11 +9,12 @@ use clustersim_analysis::model::path_name;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::node::labels::{HOSTNAME, ZONE};
 use clustersim_objects::{Key, Kind, Object};
+use clustersim_scenario::custom_kinds::STANDS_FOR;
 
 use super::doubts::{self, Doubt};
 use crate::advice::SLEEP;
 use crate::advice::fix::{Fix, Setting, budget_for};
-use crate::advice::safety::{Review, servers, sleep_of};
+use crate::advice::safety::{Review, must_run_alone, servers, sleep_of};
 use crate::advice::table::RowName;
 use crate::change::experiment::Experiment;
 use crate::change::{made, managed};
@@ -101,7 +102,7 @@ impl Manifests {
     /// The objects that a fix changes or adds. `None` if it is not safe, or not valid.
     pub fn changed_by(&self, fix: &Fix) -> Option<Vec<Object>> {
         let object = &**self.objects.get(&fix.object).filter(|object| self.may_patch(object))?;
-        if Doubt::about(fix.row) == Doubt::RunTwice && doubts::must_run_alone(object) {
+        if Doubt::about(fix.row) == Doubt::RunTwice && must_run_alone(object) {
             return None;
         }
         let new = match fix.row {
@@ -154,10 +155,14 @@ impl Manifests {
     }
 
     fn may_patch(&self, object: &Object) -> bool {
-        let key = object.key();
+        self.is_the_users(object) && !self.unsettled.contains(&object.key())
+    }
+
+    /// Whether the object really exists, and neither an operator nor the provider writes it.
+    pub fn is_the_users(&self, object: &Object) -> bool {
         object.meta().controller().is_none()
-            && !self.assumed.contains(&key)
-            && !self.unsettled.contains(&key)
+            && object.meta().annotation(STANDS_FOR).is_none()
+            && !self.assumed.contains(&object.key())
             && !managed::is_of_provider(object)
     }
 

@@ -1,20 +1,23 @@
 //! The check-up: drains and loses each node, loses each zone, and restarts each workload. Then it
 //! applies the safe fixes and asks again, and does the same with those that need a decision.
 //!
-//! `round` simulates the cases, and `verdicts` makes their table. `fixes` edits manifests, `doubts`
-//! says which edits become `questions`, and `bench` tries them. `rows` folds the findings, and
-//! [`patches`] and `component` make the files. [`CheckUp`] is also the format of `--json`.
+//! `broken` looks at the cluster as it is. `round` simulates the cases, and `verdicts` makes their
+//! table. `fixes` edits manifests, `doubts` says which edits become `questions`, and `bench` tries
+//! them in the cases within their `reach`. `rows` folds the findings, and [`patches`] and
+//! `component` make the files. [`CheckUp`] is also the format of `--json`.
 //!
 //! Invariants: the figures with the fixes come from runs with exactly the patches that are written,
-//! and no cell of their table is worse than without them.
+//! or from cases that those can't change. No cell of their table is worse than without them.
 
 mod bench;
+mod broken;
 mod component;
 mod doubts;
 mod fixes;
 mod limits;
 pub mod patches;
 mod questions;
+mod reach;
 mod round;
 mod rows;
 mod verdicts;
@@ -23,23 +26,23 @@ use std::sync::Arc;
 
 use clustersim_analysis::model::path_name;
 use clustersim_base::SortedSet;
-use clustersim_objects::Object;
-use clustersim_simulator::engine::plan::{Action, Plan};
+use clustersim_objects::{Kind, Object};
 use serde::Serialize;
 
 use crate::advice::table::RowName;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
-use crate::judge::{Finding, present};
-use crate::run::simulation::Simulation;
-use crate::run::state;
+use crate::judge::Finding;
 use crate::{Assumption, NoAnswer, advice};
-use bench::{Asked, Rounds};
-pub use doubts::{Doubt, RUNS_TWICE};
+use bench::{Asked, Patched, Rounds};
+use broken::Present;
+pub use broken::Repair;
+pub use doubts::Doubt;
 use fixes::Manifests;
 pub use limits::Limits;
 use patches::Patch;
 pub use questions::{QUESTIONS, Question, Sign};
+use reach::Reach;
 pub(crate) use round::CaseId;
 pub use round::{Round, Topic, TopicResult};
 use rows::{Consent, Proposals};
@@ -61,6 +64,7 @@ pub struct CheckUp {
     pub seeds: Vec<u64>,
     /// What is wrong before any disruption, the gravest first.
     pub broken: Vec<Finding>,
+    pub repairs: Vec<Repair>,
     pub now: Round,
     /// `None` without a fix.
     pub with_fixes: Option<Round>,
@@ -94,11 +98,16 @@ impl CheckUp {
     ) -> Result<Option<CheckUp>, NoAnswer> {
         let is_asked =
             |it: &&Object| cluster.question.namespace.as_ref().is_none_or(|name| it.meta().namespace == **name);
-        if !cluster.plan.manifests().filter(is_asked).any(|object| object.kind().has_rollouts()) {
+        let has_gap = |kind: Kind| {
+            cluster.question.manifests.iter().flat_map(|it| &it.gaps).any(|gap| gap.name == kind.qualified_name())
+        };
+        let runs_pods =
+            |kind: Kind| kind.has_rollouts() || kind == Kind::ReplicaSet || (kind.is_custom() && has_gap(kind));
+        if !cluster.plan.manifests().filter(is_asked).any(|object| runs_pods(object.kind())) {
             return Ok(None);
         }
         let threads = crate::threads(jobs);
-        let now = threads.install(|| Round::ask(cluster, seeds, report))?;
+        let now = threads.install(|| Round::ask(cluster, seeds, None, report))?;
 
         let manifests = Manifests::new(cluster, now.unsettled());
         let mut safe = Proposals::new(Consent::Needless, &manifests);
@@ -111,19 +120,20 @@ impl CheckUp {
         let with_questions = threads.install(|| revise(&fixed_cluster, seeds, last, &fixed, &mut doubtful))?;
         let questions = questions::all(&doubtful, &fixed, last);
         let mut check_up = CheckUp { questions, with_questions, ..CheckUp::new(now, with_fixes, &safe, &manifests) };
-        if !check_up.unhealthy_before.is_empty() {
-            threads.install(|| check_up.add_broken())?;
+        if Reach::applies_to(cluster) && check_up.with_questions.is_some() {
+            let sentence = "the patches of questions leave room for the drains and restarts of other workloads (--exact simulates each)";
+            check_up.assumptions.push(sentence.to_owned());
         }
+        threads.install(|| check_up.add_broken(cluster, &manifests))?;
         Ok(Some(check_up))
     }
 
-    fn add_broken(&mut self) -> Result<(), NoAnswer> {
-        let first = &self.now.topics[0];
-        let experiment = first.survey.experiment(0);
-        let seed = first.answers[0].shown_seed;
-        let (steady, ()) = Simulation::run_seed(&experiment, seed, &|_| Ok(()))?;
-        for finding in present::broken(&steady) {
-            if let Some(acceptance) = experiment.question.accepted.iter().find(|it| it.covers(&finding)) {
+    fn add_broken(&mut self, cluster: &Experiment, manifests: &Manifests) -> Result<(), NoAnswer> {
+        let seed = self.now.topics[0].answers[0].shown_seed;
+        let present = Present::simulate(cluster, seed)?;
+        self.repairs = present.repairs(cluster, manifests, seed)?;
+        for finding in present.findings {
+            if let Some(acceptance) = cluster.question.accepted.iter().find(|it| it.covers(&finding)) {
                 self.unmatched.retain(|entry| Some(entry) != acceptance.as_entry().as_ref());
                 self.assumptions.extend(acceptance.record(&finding).1.map(Assumption::sentence));
             } else {
@@ -131,6 +141,7 @@ impl CheckUp {
                 self.broken.push(Finding { seeds: vec![seed], ..finding });
             }
         }
+        self.repairs.retain(|repair| self.broken.iter().any(|finding| repair.is_for(finding)));
         Ok(())
     }
 
@@ -139,6 +150,9 @@ impl CheckUp {
         let mut files = patches::files(patches::FIXES, &self.patches);
         for question in &self.questions {
             files.extend(patches::files(&question.folder, &question.patches));
+        }
+        for repair in &self.repairs {
+            files.extend(patches::files(&repair.folder, &repair.patches));
         }
         files
     }
@@ -162,6 +176,7 @@ impl CheckUp {
             assumptions: assumptions(&now, &fixes),
             unmatched,
             broken: Vec::new(),
+            repairs: Vec::new(),
             questions: Vec::new(),
             with_questions: None,
             limits: Limits::new(manifests, &now),
@@ -188,7 +203,8 @@ fn revise(
     while !proposals.is_empty() {
         rounds += 1;
         let fixed = proposals.applied();
-        let changed = with_manifests(cluster, manifests, &fixed);
+        let reach = Reach::new(cluster, manifests, &fixed, proposals.consent);
+        let changed = Patched { cluster: with_manifests(cluster, manifests, &fixed), reach };
         let outcome = trial.attempt(&changed, 0)?;
         let Asked::All(round) = outcome.benefit.detail else { unreachable!("the first setup has the user's seeds") };
         let mut is_revised = proposals.withdraw_for(&round.unsettled().difference(&now.unsettled()).cloned().collect());
@@ -225,23 +241,9 @@ fn with_manifests(cluster: &Experiment, old: &Manifests, new: &Manifests) -> Exp
         }
     }
     for key in changed.into_iter().filter(|key| !old.objects.contains_key(*key)) {
-        add_budget(&mut experiment.plan, Arc::clone(&new.objects[key]));
+        advice::add_with_workload(&mut experiment.plan, Arc::clone(&new.objects[key]));
     }
     experiment
-}
-
-/// A new budget is applied with its workload. Before that, its namespace may not exist.
-fn add_budget(plan: &mut Plan, budget: Arc<Object>) {
-    if !advice::is_used_from_the_start(plan, &budget.meta().namespace) {
-        for step in &mut plan.steps {
-            if let Action::Apply(objects) = &mut step.action
-                && objects.iter().any(|workload| state::covers(&budget, workload))
-            {
-                return objects.push(budget);
-            }
-        }
-    }
-    plan.workload.push(budget);
 }
 
 fn assumptions(round: &Round, fixes: &[FixRow]) -> Vec<String> {

@@ -61,7 +61,7 @@ pub(super) fn between(before: &Manifests, after: &Manifests) -> Vec<Patch> {
             object: key.clone(),
             managed_by: managed::deployer(new),
             reverse: old.map(|old| patch::yaml(&[(new.to_json(), old.to_json())])),
-            target: component::target(key, before.objects.keys()),
+            target: component::target(new, before.objects.keys()),
         });
     }
     patches

@@ -4,6 +4,7 @@ use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::Key;
 use serde::Serialize;
 
+use super::reach::Reach;
 use super::verdicts::{self, WorkloadRow};
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
@@ -97,16 +98,19 @@ pub struct Round {
 }
 
 impl Round {
+    /// `earlier` has the round without some patches, and the cases that those can change.
     pub(super) fn ask(
         cluster: &Experiment,
         seeds: &[u64],
+        earlier: Option<(&Round, &Reach)>,
         report: &(dyn Fn(&TopicResult) + Sync),
     ) -> Result<Round, NoAnswer> {
         let mut round =
             Round { verdict: Verdict::NoHarmFound, topics: Vec::new(), workloads: Vec::new(), cycles: Vec::new() };
         for topic in Topic::ALL {
             let Some(survey) = topic.survey(cluster) else { continue };
-            let Answers { answers, cases, shortcuts } = survey.answers(seeds)?;
+            let kept = earlier.and_then(|(round, reach)| Some(reach.kept(round.topic(topic)?, &survey, seeds)));
+            let Answers { answers, cases, shortcuts } = survey.answers(seeds, kept.transpose()?.unwrap_or_default())?;
             round.cycles = ranking::cycles(&survey, &answers).into_iter().map(|point| point.finding).collect();
             let with = |verdict| cases.iter().filter(|case| case.verdict == verdict).count();
             let result = TopicResult {
@@ -147,9 +151,11 @@ impl Round {
         &self.topic(case.topic).expect("all rounds have the same topics").survey
     }
 
-    /// The workloads that lack pods or are still rolling out before any question.
+    /// The workloads that lack pods, keep restarting, or are still rolling out before any question.
     pub(super) fn unsettled(&self) -> SortedSet<Key> {
-        self.topics[0].answers[0].unsettled.iter().cloned().collect()
+        let first = &self.topics[0];
+        let restarting = first.survey.common.knowledge.symptoms.iter().filter(|symptom| symptom.restarts.is_some());
+        first.answers[0].unsettled.iter().cloned().chain(restarting.filter_map(|it| it.subject().key())).collect()
     }
 }
 

@@ -107,7 +107,7 @@ pub(super) enum Consent {
 }
 
 pub(super) struct Proposals<'m> {
-    consent: Consent,
+    pub consent: Consent,
     /// The manifests without any of these fixes.
     original: &'m Manifests,
     fixes: SortedMap<Fix, SortedMap<HarmId, Reason>>,

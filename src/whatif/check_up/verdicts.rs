@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::{Round, Topic};
 use crate::answer::Verdict;
 use crate::change::experiment::Experiment;
-use crate::judge::{About, Class, FOR_GOOD, Finding, Remainder};
+use crate::judge::{About, Class, FOR_GOOD, Finding, Remainder, Risk};
 use crate::run::state;
 
 /// The name of the row for harm that belongs to no workload, such as a stopped control plane.
@@ -27,7 +27,7 @@ pub enum Fate {
         missing: u64,
         wanted: u64,
     },
-    /// It lacks pods even before the disruption.
+    /// It is broken even before the disruption, or only its operator knows.
     NotJudged,
     Unsure,
     OtherHarm,
@@ -144,7 +144,13 @@ impl WorkloadRow {
 }
 
 pub(super) fn rows(cluster: &Experiment, round: &Round) -> Vec<WorkloadRow> {
-    let wanted = |it: &&Object| it.kind().has_rollouts() || it.kind() == Kind::PodDisruptionBudget;
+    let owners = owners_of_pods(cluster);
+    let wanted = |it: &&Object| {
+        let kind = it.kind();
+        kind.has_rollouts()
+            || kind == Kind::PodDisruptionBudget
+            || (kind == Kind::ReplicaSet && owners.contains_key(&path_name(&it.key())))
+    };
     let objects: SortedMap<Key, &Object> = cluster.plan.manifests().filter(wanted).map(|it| (it.key(), it)).collect();
     let is_asked = |key: &&Key| cluster.question.namespace.as_ref().is_none_or(|name| name == key.namespace());
     let unsettled = round.unsettled();
@@ -153,9 +159,18 @@ pub(super) fn rows(cluster: &Experiment, round: &Round) -> Vec<WorkloadRow> {
         let fate = if unsettled.contains(key) { Fate::NotJudged } else { Fate::Ok };
         rows.insert(path_name(key), WorkloadRow::new(&path_name(key), fate, round));
     }
+    for key in objects.keys().filter(|key| key.kind() == Kind::ReplicaSet).filter(is_asked) {
+        let name = &owners[&path_name(key)];
+        rows.entry(name.clone()).or_insert_with(|| WorkloadRow::new(name, Fate::NotJudged, round));
+    }
     for (case, answer) in round.answers() {
         for finding in answer.findings.iter().filter(|finding| Fate::of(finding) != Fate::Ok) {
+            // The column is about a workload's own restart, and not about those of its callees.
+            if case.topic == Topic::Restart && finding.name.risk == Risk::ENTRY && finding.class == Class::Unknown {
+                continue;
+            }
             for name in victims(finding, &objects) {
+                let name = owners.get(&name).cloned().unwrap_or(name);
                 let row = rows.entry(name.clone()).or_insert_with(|| WorkloadRow::new(&name, Fate::Ok, round));
                 row.add(case.topic, Fate::of(finding), finding);
             }
@@ -165,6 +180,18 @@ pub(super) fn rows(cluster: &Experiment, round: &Round) -> Vec<WorkloadRow> {
     // Everybody expects a single pod to go down with its node. A lost majority is news.
     rows.order_by_key(|row| (row.verdict(), row.worst() != Fate::LostMajority, Reverse(row.worst())));
     rows
+}
+
+/// The ReplicaSets that the import has made for the pods of a custom object, each with the name of
+/// that object. They share its row.
+fn owners_of_pods(cluster: &Experiment) -> SortedMap<String, String> {
+    let mut owners = SortedMap::new();
+    for controller in &cluster.knowledge.custom_controllers {
+        for key in controller.workloads.iter().filter_map(|it| it.key()).filter(|key| key.kind() == Kind::ReplicaSet) {
+            owners.insert(path_name(&key), format!("{}/{}", key.namespace(), controller.owner.name));
+        }
+    }
+    owners
 }
 
 /// The rows to which a finding belongs. A doubt about no particular workload has none.

@@ -10,7 +10,7 @@ mod side_by_side;
 
 use clustersim_analysis::model::path_name;
 use clustersim_base::text::quoted;
-use clustersim_base::{Name, Order, SortedSet, Time};
+use clustersim_base::{Name, Order, SortedMap, SortedSet, Time};
 use clustersim_manifest::InputError;
 use clustersim_objects::node::labels::ZONE;
 use clustersim_objects::{Key, Object};
@@ -28,6 +28,7 @@ use crate::run::SharedSeeds;
 use crate::run::warm_up::SharedPlan;
 
 pub use ranking::{Case, Ranking, WeakPoint};
+pub(crate) use shortcuts::LEAST_NODES;
 use shortcuts::Shortcuts;
 
 /// With more questions, the answers keep no gauges: each has those of the whole cluster.
@@ -157,6 +158,11 @@ impl Survey {
         }
     }
 
+    /// The workload that a question restarts.
+    pub(crate) fn workload_of(&self, number: usize) -> Key {
+        self.restarted(&self.questions[number].1)
+    }
+
     fn restarted(&self, planned: &PlannedChange) -> Key {
         targets(self.common.action(planned.steps[0])).remove(0)
     }
@@ -164,7 +170,7 @@ impl Survey {
     /// Simulates all questions on `jobs` threads. The result does not depend on their number.
     pub fn run(&self, seeds: &[u64], jobs: usize) -> Result<Ranking, NoAnswer> {
         let threads = crate::threads(jobs);
-        let Answers { mut answers, cases, shortcuts } = threads.install(|| self.answers(seeds))?;
+        let Answers { mut answers, cases, shortcuts } = threads.install(|| self.answers(seeds, SortedMap::new()))?;
         let mut points = ranking::weak_points(self, &answers);
         self.try_advice(&mut points, &mut answers, jobs)?;
         points.extend(ranking::cycles(self, &answers));
@@ -182,10 +188,12 @@ impl Survey {
     }
 
     /// Answers all questions on the current threads, and tries no advice.
-    pub(crate) fn answers(&self, seeds: &[u64]) -> Result<Answers, NoAnswer> {
+    /// The questions with a `kept` answer are not simulated.
+    pub(crate) fn answers(&self, seeds: &[u64], kept: SortedMap<usize, Answer>) -> Result<Answers, NoAnswer> {
         let shared = SharedSeeds::new(seeds, self.questions());
-        let mut shortcuts = Shortcuts::new(self, seeds)?;
+        let mut shortcuts = Shortcuts::new(self, seeds, &kept)?;
         let mut known = shortcuts.drain_together(&shared)?;
+        known.extend(kept);
         shortcuts.ask_side_by_side(&shared, &mut known)?;
         let open = Vec::from_iter((0..self.questions()).filter(|it| !known.contains_key(it) && shortcuts.is_own(*it)));
         let keeps_runs = self.questions() <= MOST_MEASURED;

@@ -27,7 +27,7 @@ use crate::run::simulation::Simulation;
 use crate::run::{ObservedRun, SharedSeeds, state};
 
 /// With fewer nodes, each gets runs of its own.
-const LEAST_NODES: usize = 21;
+pub(crate) const LEAST_NODES: usize = 21;
 /// A group has at most this many nodes, and at most one in so many nodes of the cluster.
 pub(super) const MOST_TOGETHER: usize = 16;
 pub(super) const ONE_IN: usize = 10;
@@ -64,7 +64,7 @@ pub(super) struct Shortcuts<'s> {
 
 impl<'s> Shortcuts<'s> {
     /// Looks at the steady cluster of each seed, and plans the runs of the survey.
-    pub fn new(survey: &'s Survey, seeds: &[u64]) -> Result<Shortcuts<'s>, NoAnswer> {
+    pub fn new(survey: &'s Survey, seeds: &[u64], kept: &SortedMap<usize, Answer>) -> Result<Shortcuts<'s>, NoAnswer> {
         let (common, profiles) = (&survey.common, vec![Profile::default(); survey.questions()]);
         let mut it = Shortcuts {
             survey,
@@ -74,6 +74,12 @@ impl<'s> Shortcuts<'s> {
             groups: Vec::new(),
             side_by_side: None,
         };
+        if kept.len() == survey.questions() {
+            return Ok(it);
+        }
+        for number in kept.keys() {
+            it.profiles[*number].goes_alone = true;
+        }
         // Other changes, faults and steps would move the pods first.
         let is_still = common.changes.is_empty() && common.own_end.is_none();
         let size = if survey.each == Each::Node { survey.questions() } else { common.plan.nodes.len() };
@@ -95,7 +101,7 @@ impl<'s> Shortcuts<'s> {
             }
         }
         let saved = it.alike.len() + it.groups.iter().map(|group| group.len() - 1).sum::<usize>();
-        it.plan(survey.questions() - saved);
+        it.plan(survey.questions() - saved - kept.keys().filter(|number| it.is_own(**number)).count());
         Ok(it)
     }
 

@@ -126,8 +126,14 @@ fn about_objects(run: &ObservedRun) -> Vec<Premise> {
         let mut words = containers.flat_map(|container| [container.rest.get("command"), container.rest.get("args")]);
         words.any(|words| words.is_some_and(|words| words[0] == REDACTED))
     });
-    let (masked, unhealthy) =
-        (masked.map(|key| path_name(&key)), ended(&|pod| pod.meta.annotation(UNHEALTHY).is_some()));
+    let has_recovered = |pod: &Pod| {
+        let mut pods = run.owners.get(&pod.key()).into_iter().flat_map(|workload| run.pods(workload));
+        pods.any(|new| new.is_ready() && run.old(&new.key()).is_none_or(|old| old.meta().uid != new.meta.uid))
+    };
+    let (masked, unhealthy) = (
+        masked.map(|key| path_name(&key)),
+        ended(&|pod| pod.meta.annotation(UNHEALTHY).is_some() && has_recovered(pod)),
+    );
     let given = |template: &str, names: Vec<String>| Premise::given(Assumption::naming(template, names));
     vec![
         given("the new template of {} works: the change creates no pod of it", untried.collect()),
@@ -148,6 +154,6 @@ fn about_objects(run: &ObservedRun) -> Vec<Premise> {
         selections::relabelled(run),
         load::autoscalers(run),
         given("{} can lose the data in emptyDir volumes", ended(&has_local_data)),
-        given("the replacements of unhealthy pods of {} start normally, if their image can be pulled", unhealthy),
+        given("the new pods of {} work, although they replace pods that were not ready in the dump", unhealthy),
     ]
 }

@@ -75,8 +75,10 @@ fn held_by_terminating_pod(run: &ObservedRun, drain: &Drain) -> Option<Explanati
 
 fn held_by_budgets(run: &ObservedRun, drain: &Drain) -> Option<Explanation> {
     let (held, _) = steps::pods_left(drain, run.observer());
-    let each =
-        held.iter().map(|(key, (budget, pods))| budgets::with_witness(budget, held_by(run, key, budget, pods.len())));
+    let each = held.iter().map(|(key, (budget, pods))| {
+        let why = budgets::with_witness(budget, held_by(run, key, budget, pods.len()));
+        super::operators::unless_role_moves(run, key, why)
+    });
     each.reduce(|all, next| Explanation {
         cause: format!("{}; {}", all.cause, next.cause),
         instead: all.instead.or(next.instead),

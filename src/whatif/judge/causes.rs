@@ -15,6 +15,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 
 use super::Explanation;
 use super::autoscaled::no_node::without_new_node;
+use super::finding::is_assumed_from_dump;
 use super::growth::helped_by_growth;
 use super::inputs::{NO_DUMP, lacks_dump, may_exist};
 use crate::change::experiment::PlannedChange;
@@ -55,7 +56,8 @@ pub fn why_missing(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
     }
     let of_pods = waits.iter().filter_map(|(_, obstacle)| obstacle.clone());
     let obstacles = of_workload.flatten().into_iter().chain(of_pods);
-    let obstacle = obstacles.min_by_key(|it| (it.remedy(workload).is_none(), it.may_pass()))?;
+    let obstacle =
+        obstacles.min_by_key(|it| (!is_assumed_from_dump(it), it.remedy(workload).is_none(), it.may_pass()))?;
     let why = Explanation::new(waiting::words(groups.iter().copied(), run.measured.begin)).due_to(&obstacle, workload);
     Some(match obstacle {
         Obstacle::VolumeInUse { holder: Some(holder), .. } => without_overlap(run, workload, &holder, why),

@@ -60,6 +60,9 @@ pub fn unexplained(run: &ObservedRun, key: &Key) -> Option<String> {
     if row.gives(&old).as_ref() != Ok(&given) && !given.iter().all(|stand_in| is_simulated(run, key, stand_in)) {
         return Some("the inputs have the real objects that it gives, and only its controller changes them".to_owned());
     }
+    if given.is_empty() && row.lacks_pods(&new) {
+        return Some("the row of its kind does not describe its pods".to_owned());
+    }
     if fields::is_surely_new(run, key) && !row.is_pointer() {
         return None;
     }
@@ -101,7 +104,7 @@ pub fn naming_removed(run: &ObservedRun) -> Vec<Finding> {
             let mut json = object.to_json();
             let is_covered = |row: &Row| {
                 row.may_be_removed
-                    || row.gives(&json).is_ok_and(|all| !all.is_empty())
+                    || row.gives(&json).is_ok_and(|all| all.iter().any(|given| has_text(given, removed.name())))
                     || clustersim_clients::network::routes::has_routes(key.kind())
             };
             if row(run, key.kind()).is_some_and(is_covered) || references::is_needed_by(run, object, removed) {

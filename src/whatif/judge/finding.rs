@@ -292,9 +292,16 @@ impl Explanation {
     /// Adds the remedy for the obstacle of a workload's pods, and whether it lasts.
     pub fn due_to(self, obstacle: &Obstacle, workload: &Key) -> Explanation {
         // The program may listen on a port that its pod does not declare.
-        let is_unsure = self.is_unsure || matches!(obstacle, Obstacle::Hindered(Hindrance::UndeclaredPort { .. }));
+        let is_unsure = self.is_unsure
+            || matches!(obstacle, Obstacle::Hindered(Hindrance::UndeclaredPort { .. }))
+            || is_assumed_from_dump(obstacle);
         Explanation { instead: obstacle.remedy(workload), is_unsure, is_lasting: !obstacle.may_pass(), ..self }
     }
+}
+
+/// Whether a new pod fails only on the assumption that the cause of a broken one is still there.
+pub(super) fn is_assumed_from_dump(obstacle: &Obstacle) -> bool {
+    matches!(obstacle, Obstacle::Hindered(Hindrance::InDump(diagnosis)) if diagnosis.is_assumed)
 }
 
 impl<T: Into<String>> From<T> for Explanation {

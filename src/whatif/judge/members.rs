@@ -5,6 +5,7 @@ use clustersim_analysis::levels::{Floor, Level};
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::span_rounded_up as span;
 use clustersim_objects::{Key, Kind, Object};
+use clustersim_scenario::custom_kinds::STANDS_FOR;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::causes::why_fewer;
@@ -13,6 +14,37 @@ use crate::run::{ObservedRun, state};
 
 /// The labels by which a Service selects one member of a StatefulSet.
 const MEMBER_LABELS: [&str; 2] = ["statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"];
+
+/// The annotation of a workload with the word of its user, or of its kind's row.
+const NEEDS_MAJORITY: &str = "clustersim.io/needs-majority";
+/// Images whose members stop without a majority, whatever a budget allows.
+const VOTING: [&str; 7] =
+    ["cockroach", "cp-zookeeper", "etcd", "mariadb-galera", "percona-xtradb-cluster", "rqlite", "zookeeper"];
+/// Images of which each replica does all the work.
+const INDEPENDENT: [&str; 2] = ["alertmanager", "prometheus"];
+
+/// How the pods of a workload depend on each other.
+#[derive(Clone, Copy)]
+enum Members {
+    /// They have no identity, and share the load.
+    None,
+    Independent,
+    Voting,
+    Unknown,
+}
+
+impl Members {
+    fn of(workload: &Object) -> Members {
+        match workload.meta().annotation(NEEDS_MAJORITY) {
+            Some(word) if word.eq_ignore_ascii_case("false") => Members::Independent,
+            Some(_) => Members::Voting,
+            None if !workload.kind().has_stable_identity() => Members::None,
+            None if state::runs_any_of(workload, &VOTING) => Members::Voting,
+            None if state::runs_any_of(workload, &INDEPENDENT) => Members::Independent,
+            None => Members::Unknown,
+        }
+    }
+}
 
 /// The pods that a workload has left.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -25,11 +57,17 @@ pub enum Remainder {
 
 impl Remainder {
     /// `keeps_budget` is `None` without a budget.
-    fn new(level: Level, has_members: bool, keeps_budget: Option<bool>) -> Remainder {
+    fn new(level: Level, members: Members, keeps_budget: Option<bool>) -> Remainder {
         let has_majority = 2 * level.ready > level.wanted;
-        if keeps_budget.unwrap_or(has_members && has_majority) {
+        let (suffices, is_minority) = match members {
+            Members::None => (keeps_budget == Some(true), false),
+            Members::Independent => (keeps_budget != Some(false), false),
+            Members::Unknown => (keeps_budget.unwrap_or(has_majority), level.wanted >= 3 && !has_majority),
+            Members::Voting => (has_majority && keeps_budget != Some(false), !has_majority),
+        };
+        if suffices {
             Remainder::Enough(level)
-        } else if has_members && level.wanted >= 3 && !has_majority {
+        } else if is_minority {
             Remainder::Minority(level)
         } else {
             Remainder::TooFew(level)
@@ -53,7 +91,7 @@ impl Remainder {
                 keeps_budget.get_or_insert(true);
             }
         }
-        Some(Remainder::new(level, key.kind().has_stable_identity(), keeps_budget))
+        Some(Remainder::new(level, Members::of(workload), keeps_budget))
     }
 }
 
@@ -72,7 +110,7 @@ pub(super) fn judge_lasting_lacks(run: &ObservedRun, found: &mut [Finding]) {
 /// Excuses the Services of single members, and adds the majorities that are lost for a time.
 pub(super) fn judge(run: &ObservedRun, found: &mut Vec<Finding>) {
     for finding in found.iter_mut() {
-        qualify_advice(finding);
+        qualify_advice(run, finding);
         if matches!(&finding.subject, About::Object(key) if follows_one_member(run, key, finding)) {
             finding.class = Class::Dip;
         }
@@ -86,9 +124,13 @@ pub(super) fn judge(run: &ObservedRun, found: &mut Vec<Finding>) {
 }
 
 /// Adds the condition under which a second pod helps.
-fn qualify_advice(finding: &mut Finding) {
+fn qualify_advice(run: &ObservedRun, finding: &mut Finding) {
     if let Some(Remedy::TwoReplicas { workload } | Remedy::Scale { workload, n: 2 }) = &finding.remedy {
-        let advice = if workload.kind().has_stable_identity() {
+        let is_of_operator =
+            |it: &Object| it.meta().annotation(STANDS_FOR).is_some() || it.meta().controller().is_some();
+        let advice = if run.get(workload).is_some_and(is_of_operator) {
+            "ask for more pods in its custom resource, if its operator offers that"
+        } else if workload.kind().has_stable_identity() {
             "add members, if the program can replicate its data; a majority needs three"
         } else {
             "run two replicas on different nodes, but only if the program can run twice"
@@ -139,18 +181,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_budget_decides_before_the_majority() {
+    fn a_budget_decides_unless_the_members_are_known_to_vote() {
         use Remainder::{Enough, Minority, TooFew};
-        let check = |ready, wanted, has_members, keeps_budget, expected: fn(Level) -> Remainder| {
+        let check = |ready, wanted, members, keeps_budget, expected: fn(Level) -> Remainder| {
             let level = Level { ready, wanted, ..Level::default() };
-            assert_eq!(Remainder::new(level, has_members, keeps_budget), expected(level));
+            assert_eq!(Remainder::new(level, members, keeps_budget), expected(level));
         };
-        check(2, 3, true, None, Enough);
-        check(2, 3, false, None, TooFew);
-        check(2, 3, true, Some(false), TooFew);
-        check(1, 2, true, None, TooFew);
-        check(2, 4, true, None, Minority);
-        check(1, 3, true, Some(false), Minority);
-        check(1, 3, true, Some(true), Enough);
+        check(2, 3, Members::Unknown, None, Enough);
+        check(2, 3, Members::None, None, TooFew);
+        check(2, 3, Members::Unknown, Some(false), TooFew);
+        check(1, 2, Members::Unknown, None, TooFew);
+        check(2, 4, Members::Unknown, None, Minority);
+        check(1, 3, Members::Unknown, Some(false), Minority);
+        check(1, 3, Members::Unknown, Some(true), Enough);
+        check(1, 3, Members::Voting, Some(true), Minority);
+        check(1, 2, Members::Voting, None, Minority);
+        check(1, 3, Members::Independent, None, Enough);
+        check(1, 3, Members::Independent, Some(false), TooFew);
     }
 }

@@ -12,10 +12,11 @@
 //! | `later`, `later_pods`, `policies` | harm to the next drain or pod |
 //! | `removals`, `premises` | what is removed, and what contradicts an assumption |
 //! | `unknown`, `arrival`, `fields`, `masked`, `references`, `services`, `webhooks` | what is not known |
-//! | `budgets` | PodDisruptionBudgets whose numbers can't be trusted |
+//! | `budgets`, `witness` | decisions in which the dump contradicts the simulation |
 //! | `members` | for the check-up, whether the pods that are left are enough |
 //! | `present` | for the check-up, what is broken before any change |
 //! | `custom` | what the table of custom kinds explains |
+//! | `operators` | what the operators of pods may do, and are assumed to do |
 //! | `start_ups` | verdicts that depend on an estimated start-up time |
 //! | [`autoscaled`] | all of these for node autoscalers |
 //! | `causes`, `growth` | why pods are missing, and what helps |
@@ -46,6 +47,7 @@ mod later_pods;
 mod masked;
 mod members;
 mod names;
+mod operators;
 mod other_harm;
 mod own_outage;
 mod policies;
@@ -60,6 +62,7 @@ mod start_ups;
 mod system;
 mod unknown;
 mod webhooks;
+mod witness;
 
 use clustersim_analysis::difference::Course;
 
@@ -87,6 +90,7 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
     other_harm::blame_crashes(run, &difference, &told, &mut found);
     found.extend(later::blocking_budgets(run));
     found.extend(budgets::contradicted(run));
+    found.extend(witness::judge(run));
     found.extend(later_pods::judge(run));
     found.extend(unknown::judge(run, alone));
     found.extend(autoscaled::pools::judge(run, alone));
@@ -124,7 +128,10 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
             finding.class = Class::Dip;
         }
     }
+    operators::doubt_roles(run, &mut found);
+    assumed.extend(operators::assumptions(run));
     if run.experiment.is_check_up {
+        present::drop_repetitions(run, &mut found);
         members::judge(run, &mut found);
     }
     for finding in &mut found {

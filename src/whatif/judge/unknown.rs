@@ -61,6 +61,10 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
         .custom_controllers
         .iter()
         .find(|it| it.workloads.iter().any(is_it) || (it.owner.namespace == key.namespace() && owns(&it.pods)));
+    // The restart of a check-up stands for one that the operator makes.
+    let is_left_alone = !is_written || run.experiment.is_check_up;
+    let is_passive = || super::operators::row_of_owner(run, object).is_some_and(|row| row.only_restores_pods);
+    let custom = custom.filter(|_| !(is_left_alone && is_passive()));
     let own_pod = custom.zip(touched).and_then(|(custom, touched)| {
         touched.ended.iter().find(|pod| custom.pods.iter().any(|name| name == pod.name()))
     });

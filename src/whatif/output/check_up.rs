@@ -12,9 +12,9 @@ use super::page::{self, caveats, list, tone};
 use super::table::{WIDTH, titled, wrapped};
 use super::text::{some, word};
 use crate::advice::fix::Fix;
+use crate::advice::safety::RUNS_TWICE;
 use crate::answer::{Answer, Verdict};
-use crate::check_up::{CaseId, CheckUp, Doubt, FixRow, LeftRow, Question, RUNS_TWICE, Sign, Topic, TopicResult};
-use crate::each::By;
+use crate::check_up::{CaseId, CheckUp, Doubt, FixRow, LeftRow, Question, Sign, Topic, TopicResult};
 use crate::judge::Finding;
 use crate::{NoAnswer, advice};
 
@@ -47,34 +47,13 @@ pub fn page_file(number: usize) -> String {
 }
 
 impl TopicResult {
-    fn event(&self) -> &'static str {
-        match self.topic.by() {
-            By::Drain => "drain",
-            By::Loss => "loss",
-            By::Restart => "restart",
-        }
-    }
-
-    /// The cases that are nearly survived: ` (2 more with fewer pods, 1 unsure)`.
-    fn doubts(&self) -> String {
-        let parts = [(self.degraded, "more with fewer pods"), (self.unsure, "unsure")];
-        let parts = Vec::from_iter(
-            parts.iter().filter(|(cases, _)| *cases > 0).map(|(cases, words)| format!("{cases} {words}")),
-        );
-        if parts.is_empty() { String::new() } else { format!(" ({})", parts.join(", ")) }
-    }
-
-    /// `survives the loss of 3 of 5 nodes`
-    fn words(&self) -> String {
-        let all = count(self.cases.len(), self.topic.each().noun());
-        format!("survives the {} of {} of {all}{}", self.event(), self.survived, self.doubts())
-    }
-
-    /// The count and the gravest finding, for a user who waits.
+    /// The number of workloads at risk and the gravest finding, for a user who waits.
     pub fn news(&self) -> String {
-        let firsts = self.answers.iter().filter_map(|answer| answer.judged_and_dips().0.first());
-        let gravest = firsts.min_by_key(|finding| finding.gravity());
-        format!("{}{}", self.words(), gravest.map(|it| format!("; {}", with_cause(it))).unwrap_or_default())
+        let findings = || self.answers.iter().flat_map(|answer| answer.judged_and_dips().0);
+        let harms = findings().filter(|finding| finding.class.verdict() <= Verdict::Harm);
+        let at_risk = SortedSet::from_iter(harms.flat_map(|finding| &finding.workloads)).len();
+        let gravest = findings().min_by_key(|finding| finding.gravity()).map(|it| format!("; {}", with_cause(it)));
+        format!("a {} harms {}{}", self.topic.title(), count(at_risk, "workload"), gravest.unwrap_or_default())
     }
 }
 
@@ -144,6 +123,7 @@ impl CheckUp {
             format!("{some} of {} {}", count(all, "workload"), if some == 1 || all == 1 { "is" } else { "are" })
         };
         let mut text = match (self.now.at_risk(), self.now.verdict) {
+            (0, Verdict::NoHarmFound | Verdict::Unsure) if fine == 0 => "no workload can be judged".to_owned(),
             (0, Verdict::NoHarmFound) => format!("{} ok", share(fine)),
             (0, Verdict::Unsure) => format!("{} ok, but not all is known", share(fine)),
             (0, Verdict::Harm | Verdict::Blocked) => "the cluster as a whole is at risk".to_owned(),
@@ -170,7 +150,14 @@ impl CheckUp {
     }
 
     fn broken_now(&self) -> Vec<String> {
-        self.broken.iter().map(with_cause).collect()
+        self.broken.iter().map(|finding| self.paragraphs_of_broken(finding).join("; ")).collect()
+    }
+
+    fn paragraphs_of_broken(&self, finding: &Finding) -> Vec<String> {
+        let repair = self.repairs.iter().find(|repair| repair.is_for(finding));
+        let tried = repair.map(|repair| format!("tried repair: {}", repair.summary));
+        let advice = tried.or(finding.instead.as_ref().map(|instead| format!("not tried: {instead}")));
+        [with_cause(finding)].into_iter().chain(advice).collect()
     }
 
     /// A question, and what its patches do.
@@ -198,7 +185,8 @@ impl CheckUp {
     /// The patched objects, by the tool or the release that would undo the patches.
     fn deployers(&self) -> Vec<String> {
         let mut all: SortedMap<&String, SortedSet<String>> = SortedMap::new();
-        for patch in self.patches.iter().chain(self.questions.iter().flat_map(|question| &question.patches)) {
+        let of_questions = self.questions.iter().flat_map(|question| &question.patches);
+        for patch in self.patches.iter().chain(of_questions).chain(self.repairs.iter().flat_map(|it| &it.patches)) {
             if let Some(deployer) = &patch.managed_by {
                 all.entry(deployer).or_default().insert(path_name(&patch.object));
             }
@@ -206,16 +194,19 @@ impl CheckUp {
         all.into_iter().map(|(deployer, names)| format!("{deployer} ({})", some_of(names.into_iter()))).collect()
     }
 
-    fn notes(&self) -> [(&'static str, Vec<String>); 9] {
+    fn notes(&self) -> [(&'static str, Vec<String>); 12] {
         let untried = Topic::ALL.into_iter().filter(|topic| self.now.topic(*topic).is_none());
         let untried = untried.map(|topic| format!("{} (there is no {})", topic.title(), topic.each().noun()));
         [
             ("Skipped", self.skipped.clone()),
             ("Not tried", untried.collect()),
             ("Patches last only if they go into", self.deployers()),
+            ("Scaled to 0", self.limits.without_replicas.clone()),
             ("Left to the provider", self.limits.of_provider.clone()),
+            ("No PersistentVolumeClaim, so their data may end with the pod", self.limits.without_claim.clone()),
             ("No requests, so they fit anywhere", self.limits.without_requests.clone()),
             ("No readiness probe, so new pods may fail requests", self.limits.without_readiness_probe.clone()),
+            ("No rule for zones, so real pods may share one", self.limits.without_zone_rule.clone()),
             ("Unhealthy before", if self.broken.is_empty() { self.unhealthy_before.clone() } else { Vec::new() }),
             ("Unhealthy with the fixes", self.unhealthy_with_fixes.clone()),
             ("Accepted, but not found", self.unmatched.clone()),
@@ -242,7 +233,8 @@ impl CheckUp {
                 lines.extend(block);
             }
         };
-        add(titled(&format!("{BROKEN}:"), &some(&self.broken_now(), most)));
+        let broken = self.broken.iter().map(|finding| titled("  -", &self.paragraphs_of_broken(finding)));
+        add(section(BROKEN, broken.collect(), most));
         add(self.now.table_lines(most.max(FEW_WORKLOADS)));
         let fixes = (1..).zip(&self.fixes).map(|(number, row)| titled(&format!("  {number}."), &row.paragraphs(most)));
         add(section(SAFE, fixes.collect(), usize::MAX));

@@ -79,7 +79,7 @@ impl Round {
         ["workload"].into_iter().chain(self.topics.iter().map(|it| it.topic.title())).map(str::to_owned).collect()
     }
 
-    /// The rows to show, and a sentence about the others. Plain rows go first if there are many.
+    /// The rows to show, and a sentence about the others. A long table omits those that are ok.
     fn first_rows(&self, most: usize) -> (&[WorkloadRow], Option<String>) {
         if self.workloads.len() <= most {
             return (&self.workloads, None);

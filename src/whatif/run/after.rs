@@ -65,7 +65,7 @@ impl ObservedRun<'_> {
                 config.first_pools = pools.map(|pool| (pool.meta().name.clone(), Arc::clone(pool))).collect();
             }
         }
-        plan.imported = Some(Imported { objects, knowledge: self.experiment.knowledge.clone() });
+        plan.imported = Some(Imported { objects, knowledge: self.experiment.knowledge.clone(), dead_ends: Vec::new() });
         (next.question.changes, next.changes, next.bad_images, next.arrival) = Default::default();
         (next.base, next.own_end, next.ready_at) = (None, None, now);
         next

@@ -113,7 +113,7 @@ pub fn of_pod(observer: &Observer, key: &Key, pod: &Pod) -> Motion {
         Motion::Moving
     } else if pod.is_ready() || pod.meta.annotation(UNHEALTHY).is_some() {
         Motion::Still
-    } else if is_retried(observer, pod) {
+    } else if is_retried(observer, pod) || waits_for_lost_pod(observer, key, pod) {
         Motion::Retrying
     } else if is_of_job() && pod.status.phase == Phase::Running {
         Motion::Still
@@ -134,4 +134,16 @@ fn is_retried(observer: &Observer, pod: &Pod) -> bool {
         || pod.spec.pod_memory_limit().is_some_and(|limit| limit.value() < LEAST_MEMORY)
         || pod.waiting_reasons().any(|reason| !matches!(reason, "" | "ContainerCreating" | "PodInitializing"))
         || (pod.status.phase == Phase::Pending && claim_holder(observer, pod).is_some())
+}
+
+/// Whether a new pod needs a claim of the pod that it replaces, whose end no kubelet can confirm.
+fn waits_for_lost_pod(observer: &Observer, key: &Key, pod: &Pod) -> bool {
+    let holds_claim = |other: &Pod| {
+        other.meta.is_deleting()
+            && other.node.as_ref().and_then(|name| state::node(observer, name)).is_some_and(|node| !node.is_ready())
+            && other.claims().any(|used| pod.claims().any(|own| own.name == used.name))
+    };
+    pod.status.phase == Phase::Pending
+        && pod.spec.uses_claims()
+        && observer.workload_of_pod(key).is_some_and(|workload| observer.pods(workload).any(holds_claim))
 }

@@ -6,6 +6,7 @@ use std::cell::OnceCell;
 use clustersim_analysis::Analysis;
 use clustersim_analysis::difference::Course;
 use clustersim_analysis::model::path_name;
+use clustersim_analysis::symptoms;
 use clustersim_base::{FactId, Name, Set, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind, Node, Object, Pod, Stored};
 use clustersim_protocol::wire::Address;
@@ -13,6 +14,7 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_simulator::engine::obstacle::Finder;
+use clustersim_simulator::engine::plan::symptom::Symptom;
 use clustersim_simulator::engine::plan::{Action, Behaviour};
 use clustersim_simulator::engine::record::recorder::Recorder;
 use clustersim_simulator::engine::record::{Ending, Record};
@@ -91,6 +93,9 @@ pub struct ObservedRun<'e> {
     pub moved: Vec<(Key, Moved)>,
     /// The workloads for whose moves the changes are not blamed.
     pub excused: SortedSet<Key>,
+    /// The decisions of the real control plane that the simulated one has taken in another way.
+    /// Set at the end.
+    pub contradicted: Vec<&'e Symptom>,
     coverage: OnceCell<Coverage>,
     troubles: OnceCell<Troubles>,
     record: OnceCell<Record>,
@@ -113,6 +118,7 @@ impl<'e> ObservedRun<'e> {
             last_motion: experiment.ready_at,
             measured: Course::starting(Time::NEVER),
             marks: Vec::new(),
+            contradicted: Vec::new(),
             unsettled: Vec::new(),
             before: SortedMap::new(),
             owners: SortedMap::new(),
@@ -326,6 +332,7 @@ impl<'e> ObservedRun<'e> {
         let analysis = Analysis::new(self.record());
         let mut measured = Course::new(&analysis, self.measured.begin);
         measured.gauges.extend(drains::gauges(self, &analysis.model));
+        self.contradicted = symptoms::contradicted(&analysis.model, &self.experiment.knowledge.symptoms);
         self.measured = measured;
         self.moved = fleet::moved(self);
     }

@@ -3,6 +3,7 @@
 use std::ops::Bound;
 
 use clustersim_base::SortedMap;
+use clustersim_objects::image_reference::repository;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::selects;
 use clustersim_objects::{Container, Key, Kind, Node, Object, Pod, RolloutState, Stored};
@@ -61,11 +62,7 @@ pub fn containers(object: &Object) -> impl Iterator<Item = &Container> {
 
 /// The HorizontalPodAutoscaler of a workload.
 pub fn autoscaler<'o>(observer: &'o Observer, workload: &Key) -> Option<&'o Key> {
-    all(observer, Kind::HorizontalPodAutoscaler).find_map(|(key, object)| {
-        let target = &object.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
-        let is_named = target.name == *workload.name() && target.kind == *workload.kind().name();
-        (is_named && key.namespace() == workload.namespace()).then_some(key)
-    })
+    all(observer, Kind::HorizontalPodAutoscaler).find(|(_, object)| scales(object, workload)).map(|(key, _)| key)
 }
 
 /// The state of a pod in trouble that the numbers of no workload show. Its `owner` may be itself.
@@ -94,4 +91,20 @@ pub fn has_other_strategy(old: &Object, new: &Object) -> bool {
 /// Whether a workload ends all its old pods before it starts new ones.
 pub fn recreates(workload: &Object) -> bool {
     workload.as_deployment().is_some_and(|it| it.spec.strategy.kind == StrategyKind::Recreate)
+}
+
+/// Whether a container of a workload has an image with one of these names, from any registry.
+pub fn runs_any_of(workload: &Object, names: &[&str]) -> bool {
+    let mut containers = workload.pod_spec().into_iter().flat_map(|spec| &spec.containers);
+    containers.any(|it| repository(&it.image).rsplit('/').next().is_some_and(|name| names.contains(&name)))
+}
+
+/// Whether an object is the HorizontalPodAutoscaler of a workload.
+pub fn scales(object: &Object, workload: &Key) -> bool {
+    object.as_horizontal_pod_autoscaler().is_some_and(|autoscaler| {
+        let target = &autoscaler.spec.scale_target_ref;
+        *autoscaler.meta.namespace == *workload.namespace()
+            && target.name == workload.name()
+            && target.kind == workload.kind().name()
+    })
 }

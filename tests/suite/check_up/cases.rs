@@ -4,21 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::{check_up, fragile, with_word};
-use crate::whatif::list;
-
-fn read(file: &str) -> String {
-    fs::read_to_string(format!("tests/whatif/check-up/{file}")).unwrap()
-}
-
-fn of_file(file: &str) -> (i32, Value) {
-    check_up(&read(file), if file.ends_with(".json") { &["--complete"] } else { &[] })
-}
-
-fn first_row(found: &Value) -> [&str; 4] {
-    ["nodeDrain", "nodeLoss", "zoneLoss", "restart"]
-        .map(|it| found["now"]["workloads"][0][it]["result"].as_str().unwrap())
-}
+use super::{check_up, first_row, fragile, of_file, read, with_word};
 
 #[test]
 fn a_second_replica_without_evidence_is_a_question_with_a_tried_patch() {
@@ -36,13 +22,16 @@ fn a_second_replica_without_evidence_is_a_question_with_a_tried_patch() {
 fn a_known_store_is_not_doubled_even_in_a_question() {
     let (status, found) = of_file("store-without-claim.yaml");
     assert_eq!(json!([status, found["patches"], found["questions"]]), json!([1, [], []]));
+    assert!(found["withoutClaim"][0].is_string());
+    let renamed = read("store-without-claim.yaml").replace("image: ", "image: our-own #");
+    assert_eq!(check_up(&renamed, &[]).1["questions"], json!([]));
 }
 
 #[test]
 fn a_broken_workload_fails_the_check_up_and_gets_no_patch() {
     let (status, found) = of_file("secret-missing.json");
     assert_eq!(json!([status, found["patches"], found["questions"]]), json!([1, [], []]));
-    assert!(found["broken"][0]["cause"].to_string().contains("CreateContainerConfigError"), "{:#}", found["broken"]);
+    assert!(found["broken"][0]["cause"].to_string().contains("the Secret db-login"), "{:#}", found["broken"]);
     let name = found["broken"][0]["name"].as_str().unwrap();
     assert_eq!(check_up(&read("secret-missing.json"), &["--complete", "--accept", name]).0, 0);
 }
@@ -123,17 +112,6 @@ fn a_drain_of_two_members_at_once_loses_the_majority_and_a_budget_is_offered() {
 fn the_image_that_a_dump_cannot_pull_is_named() {
     let dump = read("secret-missing.json").replace("CreateContainerConfigError", "ErrImagePull");
     assert!(check_up(&dump, &["--complete"]).1["broken"][0]["cause"].to_string().contains("image api:1"));
-}
-
-#[test]
-fn an_operators_pods_are_named_once_and_void_no_other_verdict() {
-    for file in ["one-custom-kind.yaml", "operator-database.yaml"] {
-        let (_, found) = of_file(file);
-        assert_eq!(
-            (&found["verdict"], first_row(&found), list(&found["left"]).len()),
-            (&json!("unsure"), ["ok"; 4], 1)
-        );
-    }
 }
 
 #[test]

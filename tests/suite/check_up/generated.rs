@@ -104,6 +104,7 @@ fn no_patch_doubles_without_evidence_selects_a_job_or_worsens_a_cell() {
     for_seeds(effort(4, 12), |seed| {
         let components = application(seed, 3);
         let (_, found) = check_up(&manifests(&components), &["--nodes", &(1 + seed % 4).to_string()]);
+        assert_eq!(found["broken"], json!([]), "seed {seed}");
         let safe = found["patches"].to_string();
         let all = format!("{safe}{}", found["questions"]);
         for it in &components {
@@ -141,6 +142,26 @@ fn one_more_spread_replica_or_node_makes_no_verdict_worse() {
 }
 
 #[test]
+fn the_cases_beyond_the_reach_of_patches_keep_their_answers() {
+    for_seeds(effort(1, 6), |seed| {
+        let manifests = manifests(&application(seed, 4));
+        let [quick, exact] =
+            [&["--nodes", "21"][..], &["--nodes", "21", "--exact"]].map(|it| check_up(&manifests, it).1);
+        assert_eq!(
+            [&quick["patches"], &quick["questions"]],
+            [&exact["patches"], &exact["questions"]],
+            "seed {seed}:\n{manifests}"
+        );
+        for round in ["withFixes", "withQuestions"].into_iter().filter(|round| exact[round].is_object()) {
+            for component in &application(seed, 4) {
+                assert_no_worse(&quick[round], &exact[round], component, &format!("seed {seed}, {round}"));
+                assert_no_worse(&exact[round], &quick[round], component, &format!("seed {seed}, {round}"));
+            }
+        }
+    });
+}
+
+#[test]
 #[ignore = "real-cluster: needs .ci/cluster"]
 fn a_real_cluster_with_the_patches_can_be_drained_and_gets_its_old_specs_back() {
     let cluster = fs::read_to_string("/run/real-cluster").expect("the test runs inside `.ci/cluster run`");
@@ -158,4 +179,12 @@ fn a_real_cluster_with_the_patches_can_be_drained_and_gets_its_old_specs_back() 
         println!("{}", printed(&output));
         assert!(output.status.success(), "seed {seed}: {}", complaints(&output));
     }
+}
+
+#[test]
+fn a_deployment_does_not_exit_like_the_job_with_its_name() {
+    let component =
+        Component { kind: "Deployment", replicas: 2, budget: None, has_job: true, ..application(1, 1).remove(0) };
+    let (status, found) = check_up(&manifests(&[component]), &[]);
+    assert_eq!(json!([status, found["broken"], found["left"]]), json!([0, [], []]));
 }

@@ -1,7 +1,9 @@
 //! `sim whatif` without a change. tests/serve/check_up.sh applies its patches with kubectl.
 
+mod broken;
 mod cases;
 mod generated;
+mod operators;
 
 use std::fs;
 
@@ -27,6 +29,19 @@ fn check_up(manifests: &str, options: &[&str]) -> (i32, Value) {
     (status(&output), serde_json::from_str(printed(&output)).unwrap_or_else(|_| panic!("{}", complaints(&output))))
 }
 
+fn read(file: &str) -> String {
+    fs::read_to_string(format!("tests/whatif/check-up/{file}")).unwrap()
+}
+
+fn of_file(file: &str) -> (i32, Value) {
+    check_up(&read(file), if file.ends_with(".json") { &["--complete"] } else { &[] })
+}
+
+fn first_row(found: &Value) -> [&str; 4] {
+    ["nodeDrain", "nodeLoss", "zoneLoss", "restart"]
+        .map(|it| found["now"]["workloads"][0][it]["result"].as_str().unwrap())
+}
+
 #[test]
 fn findings_with_one_remedy_are_one_row_and_the_fixes_remove_them() {
     let (status, found) = check_up(&fragile(), &[]);
@@ -42,8 +57,15 @@ fn the_same_seed_gives_the_same_files_and_a_page_for_each_row() {
         let out = tempfile::tempdir().unwrap();
         let output = sim(".", &["whatif", "tests/whatif/fragile.yaml", "--out", out.path().to_str().unwrap()]);
         assert!(printed(&output).lines().count() <= 40, "{}", printed(&output));
-        ["whatif.json", "report.html", "case-1.html", "fixes/apply.sh", "questions/deployment.default.api/undo.sh"]
-            .map(|file| fs::read(out.path().join(file)).expect(file))
+        [
+            "whatif.json",
+            "report.html",
+            "case-1.html",
+            "fixes/apply.sh",
+            "questions/deployment.default.api/deployment.default.api.yaml",
+            "questions/deployment.default.api/undo.sh",
+        ]
+        .map(|file| fs::read(out.path().join(file)).expect(file))
     });
     assert!(one == other);
 }

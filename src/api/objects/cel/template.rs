@@ -5,6 +5,7 @@
 //! - An item `{ each: EXPRESSION, give: TEMPLATE }` of a list is repeated for the items of a list.
 //!   They are `x`, and in nested repetitions `y` and `z`.
 //! - An item `{ if: EXPRESSION, give: TEMPLATE }` is left out unless the condition holds.
+//! - The field `...` inserts the fields of a map, apart from those that stand beside it.
 
 use serde_json::Value;
 
@@ -79,7 +80,14 @@ impl Part {
             Part::Map(parts) => {
                 let mut fields = serde_json::Map::new();
                 for (name, part) in parts {
-                    fields.extend(part.fill(machine, bound)?.pop().map(|value| (name.clone(), value)));
+                    match part.fill(machine, bound)?.pop() {
+                        Some(Value::Object(inserted)) if name == "..." => {
+                            for (name, value) in inserted {
+                                fields.entry(name).or_insert(value);
+                            }
+                        }
+                        value => fields.extend(value.map(|value| (name.clone(), value))),
+                    }
                 }
                 values.push(fields.into());
             }

@@ -207,6 +207,9 @@ pub struct PodIdentity {
     pub host_network: bool,
     #[serde(default)]
     pub volumes: Volumes,
+    /// Whether its restart policy is `Always`, unlike that of a Job with its workload's name.
+    #[serde(default)]
+    pub always_restarts: bool,
 }
 
 /// What a kubelet must mount for a pod.
@@ -251,6 +254,7 @@ impl PodIdentity {
             workload,
             host_network,
             volumes: Volumes::of(pod),
+            always_restarts: pod.spec.restart_policy() == clustersim_objects::pod::RestartPolicy::Always,
         }
     }
 }

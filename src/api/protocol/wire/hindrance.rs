@@ -49,6 +49,17 @@ pub enum Hindrance {
     ProbeCannotStart,
     /// The node can't mount the pod's volumes.
     Mount { hangs: bool },
+    /// The pod was broken in the dump of a real cluster, or replaces one that was.
+    InDump(Box<Diagnosis>),
+}
+
+/// What a dump shows about a broken pod, in words.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Diagnosis {
+    pub cause: Name,
+    pub advice: Name,
+    /// Whether the pod is a new one, and the cause may be outside of its spec.
+    pub is_assumed: bool,
 }
 
 /// What the containers of a starved node leave too little of.
@@ -104,6 +115,8 @@ impl fmt::Display for Hindrance {
             }
             Hindrance::Mount { hangs: true } => f.write_str("the mounts of its node hang"),
             Hindrance::Mount { hangs: false } => f.write_str("its node fails to mount volumes"),
+            Hindrance::InDump(it) if it.is_assumed => write!(f, "it is assumed to fail as in the dump: {}", it.cause),
+            Hindrance::InDump(it) => f.write_str(&it.cause),
             Hindrance::DiskFull => f.write_str("the node's disk is full"),
             Hindrance::NoAddress => f.write_str("no IP address is left for the pod"),
             Hindrance::NoNetworkAgent => f.write_str("the network plugin's agent does not run on its node"),

@@ -52,11 +52,10 @@ pub(super) fn age(meta: &Meta) -> (Option<Time>, &Name) {
 
 /// Whether two templates are equal, apart from the `pod-template-hash` label.
 pub fn equal_but_for_hash(a: &PodTemplate, b: &PodTemplate) -> bool {
-    let labels = |template: &PodTemplate| {
-        let mut labels = template.meta.labels.iter().filter(|(key, _)| **key != *TEMPLATE_HASH_LABEL).peekable();
-        std::iter::from_fn(move || labels.next().map(|(key, value)| (key.clone(), value.clone()))).collect::<Vec<_>>()
-    };
-    a.spec == b.spec && a.meta.annotations == b.meta.annotations && a.meta.rest == b.meta.rest && labels(a) == labels(b)
+    let [own, others] =
+        [a, b].map(|template| template.meta.labels.iter().filter(|(key, _)| **key != *TEMPLATE_HASH_LABEL));
+    // The specs take the longest to compare.
+    a.meta.annotations == b.meta.annotations && a.meta.rest == b.meta.rest && own.eq(others) && a.spec == b.spec
 }
 
 /// The highest revision of the old ReplicaSets plus one.

@@ -288,7 +288,8 @@ impl Controller for DisruptionController {
         let Some((budget, known)) = budget_of(cache, key).zip(self.budgets.get(key)) else { return false };
         let scale = || expected_scale(&known.census, key.namespace(), cache);
         let expected = counts(&budget.spec, known.census.pods as u64, scale).map(|(expected, _)| expected);
-        expected != Some(budget.status.expected_pods) || budget.status.sync_failure().is_some()
+        let reported = budget.status.sync_failure().is_none().then_some(budget.status.expected_pods);
+        expected != reported
     }
 
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<()> {

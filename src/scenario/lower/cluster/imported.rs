@@ -81,7 +81,7 @@ impl Lowering<'_> {
         }
         timings.controllers.imported_at = Some(self.start);
         self.first_node_pools(&objects);
-        Imported { objects, knowledge: written.knowledge.clone() }
+        Imported { objects, knowledge: written.knowledge.clone(), dead_ends: Vec::new() }
     }
 
     /// Whether the object comes from the dump, and no manifest has changed it so far.

@@ -13,20 +13,8 @@ use clustersim_simulator::engine::plan::{Action, FaultPlan, LookupOf, Step};
 
 use super::doubts::Doubt;
 use crate::file;
+use crate::graph::OF_CONTROLLERS;
 use crate::lower::Lowering;
-
-/// Labels that controllers add to the pods that they create.
-const OF_CONTROLLERS: [&str; 9] = [
-    "apps.kubernetes.io/pod-index",
-    "batch.kubernetes.io/controller-uid",
-    "batch.kubernetes.io/job-completion-index",
-    "batch.kubernetes.io/job-name",
-    "controller-revision-hash",
-    "controller-uid",
-    "job-name",
-    "pod-template-hash",
-    "statefulset.kubernetes.io/pod-name",
-];
 
 /// The pods and workloads of a scenario, with an index of the labels of their pods.
 pub(in crate::lower) struct PodOwners {

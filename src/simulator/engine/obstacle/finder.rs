@@ -13,6 +13,7 @@ use clustersim_protocol::wire::reasons::PullError;
 use clustersim_scheduler::{DEFAULT_SCHEDULER, Unfit};
 
 use super::Obstacle;
+use super::claims::Storage;
 use crate::engine::record::{Entry, EventObject};
 use crate::engine::run::observer::Observer;
 
@@ -22,8 +23,9 @@ pub struct Finder<'r> {
     observer: &'r Observer,
     facts: &'r [Entry],
     events: &'r [EventObject],
-    /// Collected when the first pod needs it.
+    /// These two are collected when the first pod needs them.
     past: OnceCell<Past<'r>>,
+    storage: OnceCell<Storage<'r>>,
 }
 
 /// What the status of pods does not say.
@@ -41,7 +43,7 @@ struct Past<'r> {
 
 impl<'r> Finder<'r> {
     pub fn new(now: Time, observer: &'r Observer, facts: &'r [Entry], events: &'r [EventObject]) -> Finder<'r> {
-        Finder { now, observer, facts, events, past: OnceCell::new() }
+        Finder { now, observer, facts, events, past: OnceCell::new(), storage: OnceCell::new() }
     }
 
     /// The obstacles that keep workloads from having pods at all. The API server has refused their
@@ -138,6 +140,12 @@ impl<'r> Finder<'r> {
             {
                 Obstacle::NoStorageClass(class)
             }
+            Obstacle::Unschedulable { why, .. }
+                if why.any(|it| matches!(it, Unfit::UnboundClaim | Unfit::NoVolume | Unfit::NoClaim(_))) =>
+            {
+                let detail = self.storage.get_or_init(|| Storage::new(self.observer)).why_unbound(pod);
+                Obstacle::Unschedulable { why, detail }
+            }
             other => other,
         }
     }
@@ -145,6 +153,10 @@ impl<'r> Finder<'r> {
     /// The obstacle of a pod whose containers don't all run and serve.
     fn of_containers(&self, key: &Key, pod: &Pod) -> Obstacle {
         let past = self.past.get_or_init(|| Past::new(self.facts, self.events));
+        // The import has read more than the status still has.
+        if let Some(by @ Hindrance::InDump(_)) = past.hindrances.get(key) {
+            return Obstacle::Hindered((*by).clone());
+        }
         let statuses = || pod.status.init_container_statuses.iter().chain(&pod.status.container_statuses);
         if let Some(obstacle) = statuses().find_map(|status| self.of_container(past, key, pod, status)) {
             return obstacle;

@@ -3,6 +3,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `finder` | the obstacle of a pod, from the objects of a run in progress |
+//! | `claims` | why a PersistentVolumeClaim has no volume |
 //! | `messages` | the obstacles that only Event objects report |
 //! | `words` | the sentences |
 //!
@@ -11,6 +12,7 @@
 //! To add a cause, add a variant: the compiler asks for its words, its remedy, and whether time may
 //! remove it.
 
+mod claims;
 mod finder;
 mod messages;
 mod words;
@@ -314,6 +316,7 @@ fn against(hindrance: &Hindrance) -> Remedy {
             let restore = || format!("restore {}", call.deepest().map(|hop| hop.callee_name()).unwrap_or_default());
             call.setback.blockage().map_or_else(|| restore().into(), Remedy::of_blockage)
         }
+        Hindrance::InDump(diagnosis) => diagnosis.advice.to_string().into(),
         Hindrance::DiskFull => "free space on the node's disk".into(),
         Hindrance::NoAddress => "enlarge the subnet, or lower maxPods to the addresses of a node".into(),
         Hindrance::Mount { .. } => "cordon that node, and delete the pod".into(),

@@ -6,6 +6,7 @@ use std::fmt;
 use clustersim_base::words::{count, listed};
 use clustersim_base::{Name, Order};
 use clustersim_objects::node::taints::UNREACHABLE;
+use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::container::RuntimeError;
 use clustersim_protocol::wire::reasons::PullError;
 use clustersim_scheduler::{Unfit, Unschedulable};
@@ -24,7 +25,7 @@ impl Obstacle {
             Rejected { .. } => "refused",
             NodeLost { .. } => "on a lost node",
             Image { .. } => "without image",
-            Hindered(clustersim_protocol::wire::Hindrance::ReadinessGate { .. }) | Unready(_) => "not ready",
+            Hindered(Hindrance::ReadinessGate { .. } | Hindrance::InDump(_)) | Unready(_) => "not ready",
             VolumeInUse { .. } | Hindered(_) | NotStarted { .. } => "not started",
             Starting => "starting",
             Exits { .. } | OutOfMemory { .. } => "crashing",
@@ -46,7 +47,10 @@ impl Obstacle {
                 message.to_string()
             }
             Untried { scheduler: None } => "the scheduler has not handled it yet".to_owned(),
-            Unschedulable { why, .. } => why.reasons.iter().map(brief).collect::<Vec<_>>().join(", "),
+            Unschedulable { why, detail } => {
+                let reasons = why.reasons.iter().map(brief).collect::<Vec<_>>().join(", ");
+                reasons + &detail.as_ref().map(|detail| format!(" ({detail})")).unwrap_or_default()
+            }
             NodeLost { node, .. } => Obstacle::on_lost_nodes(node, false, false),
             Unconfirmed { node } => Obstacle::on_lost_nodes(node, false, true),
             Image { image, error } => match error {

@@ -6,9 +6,11 @@ use std::sync::Arc;
 
 pub use clustersim_apiserver::webhooks::ADMISSION_GROUP;
 use clustersim_base::SortedMap;
-use clustersim_objects::{Key, Object};
+use clustersim_objects::{Key, Kind, Object};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use super::symptom::Symptom;
 
 /// The names of the node autoscalers in [`Knowledge`].
 pub const CLUSTER_AUTOSCALER: &str = "cluster-autoscaler";
@@ -22,6 +24,8 @@ pub struct Imported {
     /// The objects as the API server has stored them, with UIDs, times and statuses.
     pub objects: Vec<Arc<Object>>,
     pub knowledge: Knowledge,
+    /// The references between the objects that lead nowhere.
+    pub dead_ends: Vec<Symptom>,
 }
 
 impl Imported {
@@ -75,6 +79,9 @@ pub struct Knowledge {
     pub managed_by: Option<String>,
     /// The nodes and pods that were unhealthy.
     pub unhealthy: Vec<Unhealthy>,
+    /// What statuses, Events and settings show to be broken.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub symptoms: Vec<Symptom>,
     /// The number of objects without simulated behaviour, by `KIND.GROUP`.
     pub not_modelled: SortedMap<String, u64>,
     /// What the containers of workloads need, for `sim whatif --savings`.
@@ -136,6 +143,11 @@ pub struct ObjectName {
 impl ObjectName {
     pub fn from_key(key: &Key) -> ObjectName {
         ObjectName { kind: key.kind().name().into(), namespace: key.namespace().into(), name: key.name().into() }
+    }
+
+    /// `None` for a custom kind.
+    pub fn key(&self) -> Option<Key> {
+        Some(Key::new(Kind::from_name(&self.kind)?, &self.namespace, &self.name))
     }
 
     pub fn is(&self, key: &Key) -> bool {

@@ -117,6 +117,7 @@ impl Writer<'_> {
             Hindrance::SlowAnswer { takes, timeout } => self.number(13u8).number(takes.nanos()).number(timeout.nanos()),
             Hindrance::ProbeCannotStart => self.number(14u8),
             Hindrance::Mount { hangs } => self.number(15u8).number(u8::from(*hangs)),
+            Hindrance::InDump(_) => self.number(16u8),
             Hindrance::NoAddress => self.number(40u8),
             Hindrance::NoNetworkAgent => self.number(41u8),
             Hindrance::Needs(call) => self.number(61u8).text(&call.path()),

@@ -4,6 +4,7 @@
 
 use clustersim_base::words::count;
 use clustersim_base::{Name, SortedMap, Time};
+use clustersim_kubelet::BROKEN_IN_DUMP;
 use clustersim_objects::{Conditions, Key, Kind, Pod, RolloutState};
 
 use super::{Ending, Entry, EventObject, HeldObject, MissedRuns, UnfinishedRollout, WaitingPods};
@@ -127,6 +128,7 @@ fn state<'p>(pod: &'p Pod, obstacle: &Obstacle) -> &'p str {
         _ if pod.meta.is_deleting() => TERMINATING,
         _ if pod.node.is_none() => PENDING,
         Obstacle::NodeLost { .. } => NOT_READY,
+        _ if pod.waiting_reasons().any(|reason| reason == BROKEN_IN_DUMP) => NOT_RUNNING,
         Obstacle::Young(_) => READY,
         // One word for a pod that alternates between this and ErrImagePull.
         Obstacle::Image { .. } => "ImagePullBackOff",

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::FinalObject;
 use super::statuses::Statuses;
 use crate::engine::plan::Plan;
+use crate::engine::plan::symptom::Symptom;
 use crate::engine::run::observer::Observer;
 
 /// Empty in records of earlier versions and of real runs.
@@ -25,6 +26,9 @@ pub struct Inventory {
     /// the input adds them.
     pub unsimulated: Vec<Name>,
     pub statuses: Statuses,
+    /// What was broken in the dump from which the run began.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub symptoms: Vec<Symptom>,
 }
 
 impl Inventory {
@@ -44,7 +48,9 @@ impl Inventory {
         let objects = if is_small { observer.truth().select(is_kept) } else { Vec::new() };
         let objects = objects.into_iter().map(without_heartbeats).collect();
         let statuses = observer.statuses.all.clone();
-        Inventory { processes: processes.collect(), objects, unsimulated: Vec::new(), statuses }
+        let symptoms = plan.imported.iter().flat_map(|it| it.knowledge.symptoms.iter().chain(&it.dead_ends));
+        let symptoms = symptoms.cloned().collect();
+        Inventory { processes: processes.collect(), objects, unsimulated: Vec::new(), statuses, symptoms }
     }
 }
 

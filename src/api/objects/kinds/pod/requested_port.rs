@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Container, PodSpec};
+use super::{Container, PodSpec, Probe};
 use crate::imported::REDACTED;
 
 /// A port in the pod's own network.
@@ -14,6 +14,21 @@ pub struct RequestedPort {
     /// can name this one. Many programs have an undeclared port for paths such as `/healthz`, so a
     /// request with a path never counts.
     pub is_undeclared: bool,
+}
+
+impl Container {
+    /// The port to which a probe connects. `None` for a command, or a name that no port has.
+    pub fn port_of(&self, probe: &Probe) -> Option<u16> {
+        let action = [&probe.http_get, &probe.tcp_socket, &probe.grpc].into_iter().flatten().next()?;
+        self.port_number(action.get("port")?)
+    }
+
+    fn port_number(&self, port: &Value) -> Option<u16> {
+        match port.as_u64() {
+            Some(number) => u16::try_from(number).ok(),
+            None => Some(self.ports.iter().find(|it| it.name == *port.as_str().unwrap_or_default())?.container_port),
+        }
+    }
 }
 
 impl PodSpec {
@@ -28,10 +43,7 @@ impl PodSpec {
         if self.host_network || !text("host").is_empty() {
             return None;
         }
-        let number = match field("port")?.as_u64() {
-            Some(number) => u16::try_from(number).ok()?,
-            None => container.ports.iter().find(|port| port.name == *text("port"))?.container_port,
-        };
+        let number = container.port_number(field("port")?)?;
         let is_undeclared = !container.ports.is_empty()
             && matches!(text("path"), "" | "/")
             && !self.containers.iter().chain(&self.init_containers).any(|other| may_open(other, number));
