@@ -10,9 +10,10 @@ use crate::run::state;
 pub const RUNS_TWICE: &str = "clustersim.io/can-run-twice";
 
 /// Images whose copies don't share their data by themselves. Any other one may be like them.
-const STORES: [&str; 18] = [
+const STORES: [&str; 19] = [
     "cassandra",
     "clickhouse-server",
+    "couchdb",
     "cp-kafka",
     "elasticsearch",
     "etcd",

@@ -23,7 +23,7 @@ pub struct Limits {
     pub without_readiness_probe: Vec<String>,
     /// These have several pods, which only the simulated scheduler has spread.
     pub without_zone_rule: Vec<String>,
-    /// These are single stores that have no PersistentVolumeClaim.
+    /// These are stores that have no PersistentVolumeClaim.
     pub without_claim: Vec<String>,
     /// These suffer harm, and get no patch because the cluster's provider owns them.
     pub of_provider: Vec<String>,
@@ -56,7 +56,7 @@ impl Limits {
             }
             let has_claims = spec.uses_claims()
                 || workload.as_stateful_set().is_some_and(|set| !set.spec.volume_claim_templates.is_empty());
-            if workload.pods() == 1 && !has_claims && is_store(workload) {
+            if !has_claims && is_store(workload) {
                 limits.without_claim.push(name.clone());
             }
             if managed::is_of_provider(workload)
