@@ -33,7 +33,7 @@ pub use queue::Queue;
 pub use random::Stream;
 pub use sorted::{Order, SortedMap, SortedSet};
 pub use time::{Duration, Time};
-pub use version::KubernetesVersion;
+pub use version::{Gate, KubernetesVersion};
 
 /// A hash map whose iteration order is the same in every process. Even so, don't iterate over it
 /// where the order could reach an output.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clustersim_base::Name;
+use clustersim_manifest::Concern;
 use clustersim_report::folder::Reserved;
 use clustersim_report::{Report, ReportError, SCENARIO_FILE, summary};
 use clustersim_scenario::compose::ComposeFiles;
@@ -381,7 +382,7 @@ pub(super) fn check_memory(plan: &Plan, is_forced: bool) -> Result<(), Outcome> 
 
 /// The warnings about workloads that are not simulated, without the paths of their files.
 pub(super) fn unsimulated(loaded: &Loaded) -> Vec<Name> {
-    let all = loaded.warnings.iter().filter(|it| matches!(it.concern, clustersim_manifest::Concern::Workload(_)));
+    let all = loaded.warnings.iter().filter(|it| matches!(it.concern, Concern::Workload(_) | Concern::Undecided(_)));
     all.map(|warning| warning.message.as_str().into()).collect()
 }
 

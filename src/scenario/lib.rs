@@ -48,6 +48,8 @@ mod shipped;
 #[doc(hidden)]
 pub mod timings;
 #[doc(hidden)]
+pub mod undecided;
+#[doc(hidden)]
 pub mod units;
 mod valid_part;
 mod validator;

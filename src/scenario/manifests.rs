@@ -11,10 +11,11 @@ use std::sync::Arc;
 use clustersim_base::Name;
 use clustersim_manifest::check::{self, Check, Unknown};
 use clustersim_manifest::kinds::{self, UsedKinds};
-use clustersim_manifest::upstream::{Type, without_nulls};
+use clustersim_manifest::upstream::{Type, newer_fields, without_nulls};
 use clustersim_manifest::violations::{Written, quoted, warning};
 use clustersim_manifest::{
-    Concern, Entry, Errors, InputError, NOT_MODELLED, Node, Path, Place, Pruned, Value, Warning, refusal, short,
+    Concern, Entry, Errors, InputError, NOT_MODELLED, Node, Path, Place, Pruned, Value, Warning, may_be_served,
+    refusal, short,
 };
 use clustersim_objects::intake::paths::{part, put};
 use clustersim_objects::intake::{Intake, Reading};
@@ -24,6 +25,8 @@ use clustersim_objects::scheduling::NodeAffinity;
 use clustersim_objects::validation::Violation;
 use clustersim_objects::{Kind, Object, validation};
 use serde::de::DeserializeOwned;
+
+use crate::undecided::{self, Undecided};
 
 /// The objects of a document, and the warnings about it.
 #[derive(Clone, Debug, Default)]
@@ -144,6 +147,7 @@ impl Reader<'_> {
         }
         let api_version = node.get("apiVersion").and_then(Node::as_str).unwrap_or_default();
         if let Some(kind) = self.kinds.find(api_version, kind_name) {
+            self.warn_of_newer_fields(node, path);
             match kind {
                 Kind::Data(_) => self.data(kind, node, path),
                 modelled => self.object(modelled, node, path),
@@ -156,6 +160,20 @@ impl Reader<'_> {
                 format!("\"{kind_name}\" is not a kind of Kubernetes 1.34"),
             );
             self.errors.push(error.suggesting(kind_name, kinds::known()));
+        }
+    }
+
+    fn warn_of_newer_fields(&mut self, node: &Node, path: &Path) {
+        for field in newer_fields(node) {
+            let name = node.at("metadata.name").and_then(Node::as_str).unwrap_or_default();
+            let concern = if undecided::is_about_placement(&field) {
+                Concern::Undecided(name.to_owned())
+            } else {
+                Concern::Other
+            };
+            let message = format!("{}: {}", short(name), undecided::words_for(&field));
+            let (file, path) = (self.file.to_owned(), path.as_str().to_owned());
+            self.read.warnings.push(Warning { concern, file, place: field.entry.key_place, path, message });
         }
     }
 
@@ -203,6 +221,11 @@ impl Reader<'_> {
                 false => (Concern::Field, NOT_MODELLED),
             };
             self.warn(concern, (node, path), &Path::new(&at).key(&field), message.to_owned());
+        }
+        if let Some(rule) = Undecided::of(&object) {
+            let name = object.meta().name.to_string();
+            let message = format!("the pods of {name} {}, and {}", rule.predicate(), rule.gap());
+            self.warn(Concern::Undecided(name), (node, path), &Path::new("spec"), message);
         }
         let spec_path = kind.template_path().map_or_else(|| "spec".to_owned(), |path| format!("{path}.spec"));
         for port in object.pod_spec().into_iter().flat_map(|spec| spec.unknown_probe_ports(&spec_path)) {
@@ -309,11 +332,11 @@ impl Reader<'_> {
         let unknown = reading.unknown_fields.iter().filter_map(|field| written.unknown_field(version?, field));
         let mut errors: Vec<InputError> = unknown.chain(self.wrong_version(kind, node, path)).collect();
         let is_fatal = reading.is_unusable || (is_read && (object.is_none() || !errors.is_empty()));
-        let is_unstable = api_version.contains("alpha") || api_version.contains("beta");
+        let is_further = may_be_served(api_version, kind.name());
         match refusal(self.file, node, path) {
             Some(error) if !is_fatal => errors = vec![error],
-            // The rules of a version that is not stable yet are unknown.
-            _ if is_unstable && !kind.is_custom() && !kind.has_version(api_version) && !is_fatal => {}
+            // The rules of a version that is newer, or not stable yet, are unknown.
+            _ if is_further && !kind.is_custom() && !kind.has_version(api_version) && !is_fatal => {}
             _ => errors.extend(reading.violations.iter().map(|violation| written.error(violation))),
         }
         self.refuse(kind, errors, is_fatal);

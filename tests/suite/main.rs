@@ -49,6 +49,7 @@ mod metric_bounds;
 mod metrics;
 mod minimize;
 mod network;
+mod newer_kubernetes;
 mod node_groups;
 mod node_needs;
 mod node_pools;

@@ -21,6 +21,7 @@ pub mod check;
 pub mod custom;
 #[cfg(test)]
 mod decode_tests;
+pub mod newer;
 pub mod openapi;
 pub mod patch;
 pub mod protobuf;

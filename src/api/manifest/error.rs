@@ -87,6 +87,8 @@ pub enum Concern {
     CustomKind(String),
     /// The selector of this object matches no pod.
     Selector(String),
+    /// Something that is not simulated decides where or when the pods of this object run.
+    Undecided(String),
     /// A valid setting that is probably a mistake.
     Mistake,
     /// An admission policy refuses this manifest.
@@ -106,7 +108,7 @@ impl Concern {
             Concern::Workload(_) => 0,
             Concern::CustomKind(_) => 1,
             Concern::Selector(_) => 2,
-            Concern::Mistake | Concern::Denied => 3,
+            Concern::Undecided(_) | Concern::Mistake | Concern::Denied => 3,
             Concern::Other => 4,
             Concern::StoredKind(_) => 5,
             Concern::Field => 6,

@@ -38,7 +38,7 @@ pub use error::{Concern, Errors, InputError, MAX_ERRORS, NOT_MODELLED, Warning, 
 pub use kinds::UsedKinds;
 pub use path::{Path, Step, indexed, parse_path, set};
 pub use prune::Pruned;
-pub use refusal::refusal;
+pub use refusal::{may_be_served, refusal};
 pub use stream::{Stream, parse_manifests};
 pub use text::text;
 pub use tree::{Entry, Node, Place, Value};

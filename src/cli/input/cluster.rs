@@ -168,6 +168,8 @@ impl Wanted<'_> {
             if let Concern::Workload(kind) = &warning.concern {
                 let summary = format!("the pods of the kind {kind} are not simulated");
                 gaps.push(Gap { name: kind.clone(), summary, instead: None });
+            } else if let Concern::Undecided(name) = &warning.concern {
+                gaps.push(Gap { name: name.clone(), summary: warning.message.clone(), instead: None });
             }
         }
         gaps

@@ -34,6 +34,9 @@ pub struct Premises {
     pub defined: SortedSet<Key>,
     /// The namespaces of which a dump has all ServiceAccounts.
     pub with_all_accounts: SortedSet<Name>,
+    /// In a served cluster, the only ServiceAccounts that may exist without being stored: those of
+    /// the scenario's own pods. A client must create the others.
+    pub assumed_accounts: Option<SortedSet<Key>>,
     pub has_all_runtime_classes: bool,
     /// By namespace and workload.
     pub amendments: SortedMap<(Name, Name), Amendment>,
@@ -139,11 +142,18 @@ impl Premises {
         !self.unknown_namespaces.contains(namespace)
     }
 
+    /// Requires each ServiceAccount that no pod of these objects names.
+    pub fn assume_only_accounts_of<'o>(&mut self, objects: impl Iterator<Item = &'o Object>) {
+        let accounts = objects.filter_map(|object| service_account_of(&object.meta().namespace, object.pod_spec()?));
+        self.assumed_accounts = Some(accounts.collect());
+    }
+
     /// Whether a ServiceAccount or RuntimeClass really does not exist if it is not stored.
     pub fn knows_about(&self, key: &Key) -> bool {
         self.defined.contains(key)
             || if key.kind().namespaced() {
                 self.with_all_accounts.contains(key.namespace())
+                    || self.assumed_accounts.as_ref().is_some_and(|it| !it.contains(key))
             } else {
                 self.has_all_runtime_classes
             }
@@ -183,7 +193,11 @@ impl Premises {
 
     /// The ServiceAccount or RuntimeClass of a pod that is known not to exist, with the refusal.
     pub(super) fn missing(&self, namespace: &str, spec: &PodSpec, find: Lookup) -> Option<(Key, Refusal)> {
-        if self.defined.is_empty() { None } else { self.first_missing(namespace, spec, find) }
+        if self.defined.is_empty() && self.assumed_accounts.is_none() {
+            None
+        } else {
+            self.first_missing(namespace, spec, find)
+        }
     }
 
     /// The same, even if no ServiceAccount or RuntimeClass is defined.

@@ -184,15 +184,24 @@ pub fn adopt_all<P>(
     if meta.is_deleting() || cache.get(owner).is_none_or(|stored| stored.object.meta().uid != meta.uid) {
         return SyncResult::Done;
     }
-    for orphan in orphans.iter().filter_map(|orphan| cache.get(orphan)) {
+    // The cache may have caught up with an earlier adoption since the orphans were listed.
+    for orphan in
+        orphans.iter().filter_map(|orphan| cache.get(orphan)).filter(|it| it.object.meta().controller().is_none())
+    {
         out.send(adopt(orphan, owner.kind(), meta));
+    }
+    if out.sent() == 0 {
+        return SyncResult::Retry;
     }
     SyncResult::Await(claiming)
 }
 
 /// The request that makes `owner` the object's controller.
 fn adopt(stored: &Stored, kind: Kind, owner: &Meta) -> Verb {
-    rewrite(stored, |meta| meta.owner_references.push(OwnerReference::controller(kind, owner)))
+    rewrite(stored, |meta| {
+        meta.owner_references.retain(|reference| reference.uid != owner.uid);
+        meta.owner_references.push(OwnerReference::controller(kind, owner));
+    })
 }
 
 /// The request that removes the references to `owner` from the object.

@@ -36,15 +36,22 @@ pub(super) enum SummaryState {
     Terminated(i32),
 }
 
+impl ContainerSummary {
+    /// `None` if the container runs, or has never run.
+    fn exit_code(&self) -> Option<i32> {
+        match self.state {
+            SummaryState::Terminated(code) => Some(code),
+            SummaryState::Waiting => self.last,
+            SummaryState::Running => None,
+        }
+    }
+}
+
 /// Computes the phase of a pod (`kubelet_pods.go`, getPhase). `ended`: the pod was deleted or
 /// stopped, and all of its containers have exited.
 pub(super) fn phase(policy: RestartPolicy, containers: &[ContainerSummary], ended: bool) -> Phase {
     let of = |role: Role| containers.iter().filter(move |container| container.role == role);
-    let finished = |container: &ContainerSummary| match container.state {
-        SummaryState::Terminated(code) => Some(code),
-        SummaryState::Waiting => container.last,
-        SummaryState::Running => None,
-    };
+    let finished = ContainerSummary::exit_code;
     if policy == RestartPolicy::Never && of(Role::Init).any(|init| finished(init).is_some_and(|code| code != 0)) {
         return Phase::Failed;
     }
@@ -117,9 +124,23 @@ impl PodWorker {
         if self.failure.is_some() && self.stage == Stage::Terminated {
             return Phase::Failed;
         }
-        let phase = phase(self.pod().spec.restart_policy(), &self.shown(), self.stage == Stage::Terminated);
+        let shown = self.shown();
+        let phase = phase(self.policy_for_phase(&shown), &shown, self.stage == Stage::Terminated);
         // The pod can't continue after its worker has terminated.
         if self.stage == Stage::Terminated && !phase.is_terminal() { Phase::Failed } else { phase }
+    }
+
+    /// With restart rules, a pod goes on as long as any container that has exited is restarted.
+    fn policy_for_phase(&self, shown: &[ContainerSummary]) -> RestartPolicy {
+        let spec = &self.pod().spec;
+        if !spec.has_restart_rules() {
+            return spec.restart_policy();
+        }
+        let goes_on = |(container, index): (&ContainerSummary, u16)| match (container.role, container.exit_code()) {
+            (Role::Sidecar, _) | (Role::Init, Some(0)) | (_, None) => false,
+            (Role::Init | Role::App, Some(code)) => self.restarts_after(index, code),
+        };
+        if shown.iter().zip(0..).any(goes_on) { RestartPolicy::Always } else { RestartPolicy::Never }
     }
 
     /// The status to report, if it differs from the one in the API.
@@ -274,6 +295,7 @@ impl PodWorker {
             return false;
         }
         match self.pod().spec.restart_policy() {
+            _ if self.pod().spec.has_restart_rules() => self.restarts_after(index, exit.code),
             RestartPolicy::Always => exit.code != 0 || !self.spec(index).1,
             RestartPolicy::OnFailure => exit.code != 0,
             RestartPolicy::Never => false,

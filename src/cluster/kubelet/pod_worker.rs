@@ -421,12 +421,12 @@ impl PodWorker {
         init && container.is_sidecar()
     }
 
-    /// The restart policy of a container: always for a sidecar, until success for a regular init
-    /// container unless the pod's policy is Never.
+    /// The restart policy of a container: its own, or else the pod's. A regular init container is
+    /// restarted only until it succeeds.
     pub fn restart_policy(&self, index: u16) -> RestartPolicy {
         match (self.spec(index), self.pod().spec.restart_policy()) {
             _ if index >= self.regular_count() => RestartPolicy::Never,
-            ((container, true), _) if container.is_sidecar() => RestartPolicy::Always,
+            ((container, _), _) if let Some(own) = container.restart_policy => own,
             ((_, true), RestartPolicy::Always) => RestartPolicy::OnFailure,
             (_, policy) => policy,
         }
@@ -435,8 +435,13 @@ impl PodWorker {
     /// Whether the container is to be restarted after its exit.
     pub fn is_restarted(&self, index: u16) -> bool {
         let code = self.containers[usize::from(index)].exit.map_or(0, |exit| exit.code);
+        self.is_outdated(index) || self.restarts_after(index, code)
+    }
+
+    pub fn restarts_after(&self, index: u16, code: i32) -> bool {
+        let container = self.spec(index).0;
         match self.restart_policy(index) {
-            _ if self.is_outdated(index) => true,
+            _ if container.restart_policy.is_some() && container.has_restart_rule_for(code) => true,
             RestartPolicy::Always => true,
             RestartPolicy::OnFailure => code != 0,
             RestartPolicy::Never => false,

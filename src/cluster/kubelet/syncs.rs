@@ -5,13 +5,13 @@
 //! failed only in the next sync, and may never show the exit of a container that a sync replaces.
 //! A terminating pod has one long sync.
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Gate, Time};
 use clustersim_objects::pod::RestartPolicy;
 use clustersim_protocol::wire::container::ProbeKind;
 
 use super::pod_manager::Shared;
 use super::pod_worker::{Observed, Operation, PodWorker, Stage, State, Waiting};
-use super::{Config, Env, KubernetesVersion};
+use super::{Config, Env};
 
 impl Shared {
     /// The first relist that begins after `time`.
@@ -65,7 +65,7 @@ impl PodWorker {
     /// (`kubelet.go`, RequestPodRelist).
     pub fn relist_after_start(&mut self, shared: &mut Shared, env: &mut Env) {
         let is_over = self.has_started && self.operation == Operation::None && !env.runtime.is_unresponsive();
-        if is_over && env.config.version >= KubernetesVersion::V1_36 && !self.containers.iter().any(|it| it.is_held) {
+        if is_over && env.config.version.has(Gate::PlegOnDemandRelist) && !self.containers.iter().any(|it| it.is_held) {
             self.observe(shared, false, env);
             self.relist_at = Time::NEVER;
             if self.phase().is_terminal() {

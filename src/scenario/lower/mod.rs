@@ -370,6 +370,7 @@ impl Lowering<'_> {
         plan.timings.kubelet.strict_references |= scenario.strict_references;
         plan.timings.kubelet.doubtful_references = Arc::new(self.doubtful_references(&plan));
         self.symptoms(&mut plan);
+        self.closed_gates(plan.timings.kubelet.version);
         let mut kinds = ServedKinds::of(plan.manifests());
         if scenario.strict_references || !symptoms::missing_configs(&plan).is_empty() {
             // A kubelet can only read objects of kinds that are served.

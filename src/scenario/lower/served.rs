@@ -27,6 +27,9 @@ impl Lowering<'_> {
         plan.timings.etcd.snapshot_bytes = kinds.is_open_since(Edition::Second).then_some(16 << 20);
         plan.timings.set_kinds(kinds);
         if edition >= Edition::Second {
+            let mut admission = Arc::clone(&plan.timings.apiserver.admission);
+            Arc::make_mut(&mut admission).assume_only_accounts_of(plan.manifests());
+            plan.timings.apiserver.admission = admission;
             let missing = super::symptoms::missing_configs(plan);
             let mut assumed = implied::references(plan);
             assumed.retain(|key| !missing.contains(key));

@@ -16,6 +16,7 @@
 //! | `members` | for the check-up, whether the pods that are left are enough |
 //! | `present` | for the check-up, what is broken before any change |
 //! | `custom` | what the table of custom kinds explains |
+//! | `newer` | the fields and API versions of later releases |
 //! | `operators` | what the operators of pods may do, and are assumed to do |
 //! | `start_ups` | verdicts that depend on an estimated start-up time |
 //! | [`autoscaled`] | all of these for node autoscalers |
@@ -47,6 +48,7 @@ mod later_pods;
 mod masked;
 mod members;
 mod names;
+mod newer;
 mod operators;
 mod other_harm;
 mod own_outage;

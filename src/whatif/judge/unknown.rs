@@ -5,6 +5,7 @@ use clustersim_analysis::model::path_name;
 use clustersim_base::SortedSet;
 use clustersim_base::words::span_rounded_up as span;
 use clustersim_objects::{Key, Kind, Pod};
+use clustersim_scenario::undecided::Undecided;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::plan::imported::ObjectName;
 
@@ -34,6 +35,7 @@ pub fn judge(run: &ObservedRun, alone: Option<&Alone>) -> Vec<Finding> {
     found.extend(control_plane::replaced(run));
     found.extend(references::judge(run));
     found.extend(fields::judge(run));
+    found.extend(super::newer::judge(run));
     found.extend(services::judge(run));
     found.extend(masked::judge(run));
     found.extend(webhooks::judge(run));
@@ -116,12 +118,8 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
             format!("new pods of {name} have readiness gates"),
             "the controller that sets them is not modelled",
         )
-    } else if has("resourceClaims") {
-        (
-            Risk::CustomController,
-            format!("new pods of {name} claim devices"),
-            "dynamic resource allocation is not modelled",
-        )
+    } else if let Some(rule) = Undecided::of(object).filter(|_| creates) {
+        (Risk::CustomController, format!("new pods of {name} {}", rule.predicate()), rule.gap())
     } else {
         return None;
     };

@@ -127,6 +127,12 @@ fn the_patches_of_a_live_check_up_keep_its_promise() {
 }
 
 #[test]
+#[ignore = "kubectl: needs SIM_KUBECTL"]
+fn controllers_follow_the_rare_rules_of_a_real_cluster() {
+    passes(&["--paused"], &["bash", "tests/serve/rules.sh"]);
+}
+
+#[test]
 #[ignore = "clients: needs SIM_KUBECTL, and helm in SIM_PROGRAMS"]
 fn helm_installs_upgrades_rolls_back_and_uninstalls() {
     passes(&["--skip-waits"], &["bash", "tests/serve/helm.sh"]);

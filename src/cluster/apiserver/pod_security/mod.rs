@@ -54,11 +54,7 @@ impl Standard {
 
     /// The checks that a pod or a template fails, each as `reason (details)`.
     pub fn violations(self, release: KubernetesVersion, annotations: &Labels, spec: &PodSpec) -> Vec<String> {
-        let latest = match release {
-            KubernetesVersion::V1_34 => 34,
-            KubernetesVersion::V1_35 => 35,
-            KubernetesVersion::V1_36 => 36,
-        };
+        let latest = release.minor();
         let mut spec = spec.clone();
         spec.set_defaults(true);
         let spec = serde_json::to_value(spec).expect("a spec is valid JSON");

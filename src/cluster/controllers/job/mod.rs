@@ -9,7 +9,7 @@
 //!
 //! Therefore no pod is counted twice or lost, whenever the controller stops.
 //!
-//! Simplified: a Job doesn't adopt or release pods, because its selector contains its UID. With
+//! Simplified: a Job doesn't adopt pods, because its selector contains its UID. With
 //! `manualSelector`, upstream adopts other pods that match. After a failed deletion, the whole sync
 //! starts again; upstream writes the status first.
 //!
@@ -40,7 +40,7 @@ use self::decision::{JobDecision, JobMemory, decide};
 pub use self::pods::FINALIZER;
 use self::pods::is_tracked;
 use super::expectations::Expectations;
-use super::ownership::{living_owner, owner_of};
+use super::ownership::{self, living_owner, owner_of};
 use super::{Answers, Controller, Items, Requests, SyncResult, WorkItem};
 
 /// Changes of pods and of the status are collected for this time before a sync
@@ -107,6 +107,7 @@ pub enum JobWait {
         /// The event that reports the end of the Job.
         end: Option<Box<ObjectEvent>>,
     },
+    /// Pods lose their Job, or an orphan its finalizer.
     Orphan,
 }
 
@@ -230,6 +231,16 @@ impl JobController {
     }
 }
 
+/// Gives up the pods that the selector no longer matches (`job_controller.go`, getPodsForJob).
+fn release_strays(job: &Job, cache: &Cache, out: &mut Requests<Item>) {
+    let Some(selector) = job.spec.selector.as_ref().filter(|_| !job.meta.is_deleting()) else { return };
+    for (_, pod) in cache.controlled_by(&job.meta.uid, Kind::Pod) {
+        if !selector.matches(&pod.object.meta().labels) {
+            out.send(ownership::release(pod, &job.meta.uid));
+        }
+    }
+}
+
 impl Controller for JobController {
     type Item = Item;
     type Progress = JobWait;
@@ -280,6 +291,10 @@ impl Controller for JobController {
             .controlled_by(&job.meta.uid, Kind::Pod)
             .filter_map(|(key, stored)| Some((key, stored.object.as_pod()?)))
             .collect();
+        release_strays(job, cache, out);
+        if out.sent() > 0 {
+            return SyncResult::Await(JobWait::Orphan);
+        }
         let memory = self.memories.entry(job.meta.uid.clone()).or_default();
         let decision = decide(job, &pods, memory, self.expectations.satisfied(key, now), now);
         if let Some(delay) = decision.again {

@@ -1,7 +1,7 @@
 //! Decides which pods of a StatefulSet to create and delete, and its status (k/k
 //! `pkg/controller/statefulset/stateful_set_control.go`).
 
-use clustersim_base::{KubernetesVersion, Name};
+use clustersim_base::{Gate, KubernetesVersion, Name};
 use clustersim_objects::pod::{ClaimVolume, Volume};
 use clustersim_objects::workload::{PodManagementPolicy, SetStrategyKind, StatefulSetStatus};
 use clustersim_objects::{ControllerRevision, Kind, Meta, OwnerReference, Pod, StatefulSet};
@@ -88,12 +88,14 @@ pub(super) fn outdated(set: &StatefulSet, roster: &Roster, version: KubernetesVe
     let rolling = strategy.rolling_update.clone().unwrap_or_default();
     let first = set.ordinals().start.saturating_add(rolling.partition.unwrap_or(0));
     let targets = outdated.range(first..).rev().copied();
-    // Since 1.35, the feature gate MaxUnavailableStatefulSet is on. A pod that isn't available then
-    // blocks the update even if a newer template would replace it.
-    if rolling.max_unavailable.is_some() || version >= KubernetesVersion::V1_35 {
+    if version.has(Gate::MaxUnavailableStatefulSet) {
         let limit = rolling.max_unavailable.as_ref().and_then(|limit| limit.of(set.replicas(), false));
         let room = (limit.unwrap_or(1).max(1) as usize).saturating_sub(unsettled.len());
-        return targets.take(room).collect();
+        // A pod that is not available anyway is replaced without regard to the limit.
+        let is_parallel = set.spec.pod_management_policy != PodManagementPolicy::OrderedReady;
+        let broken =
+            unsettled.range(first..).rev().copied().filter(|ordinal| is_parallel && outdated.contains(ordinal));
+        return broken.chain(targets.filter(|ordinal| !unsettled.contains(ordinal)).take(room)).collect();
     }
     // One pod at a time. A later pod that doesn't become available blocks the update.
     targets.take(1).filter(|next| unsettled.last().is_none_or(|last| last <= next)).collect()
@@ -119,8 +121,7 @@ fn status(set: &StatefulSet, roster: &Roster, revisions: &Revisions) -> Stateful
 /// (`completeRollingUpdate`).
 fn complete(set: &StatefulSet, status: &mut StatefulSetStatus) {
     if set.spec.update_strategy.kind == SetStrategyKind::RollingUpdate
-        && status.updated_replicas == status.replicas
-        && status.ready_replicas == status.replicas
+        && [status.replicas, status.updated_replicas, status.ready_replicas] == [set.replicas(); 3]
     {
         status.current_replicas = status.updated_replicas;
         status.current_revision = status.update_revision.clone();

@@ -196,12 +196,12 @@ fn check_max_unavailable(case: &Value) -> Result<(), String> {
     }
     let new = history::new(&owner(&model.set), 2);
     let revisions = Revisions { current: &model.revisions[0], update: &new };
-    let deleted = outdated(&model.set, &model.roster(&revisions), KubernetesVersion::default());
+    let deleted = outdated(&model.set, &model.roster(&revisions), KubernetesVersion::V1_37);
     expect("deleted", deleted.len(), case["want"]["deleted"].clone())
 }
 
 #[test]
-fn a_new_template_frees_a_stuck_parallel_update_only_before_1_35() {
+fn a_new_template_frees_a_stuck_parallel_update_in_each_release() {
     let mut model = updating(&json!({"replicas": 3}));
     model.set.spec.pod_management_policy = PodManagementPolicy::Parallel;
     model.pods[2].status.phase = Phase::Pending;
@@ -211,8 +211,9 @@ fn a_new_template_frees_a_stuck_parallel_update_only_before_1_35() {
         let deletions = decide(&model.set, &model.roster(&revisions), &revisions, version).deletions;
         deletions.iter().map(ToString::to_string).collect::<Vec<_>>()
     };
-    assert_eq!(deleted(KubernetesVersion::V1_34), ["web-2"]);
-    assert_eq!(deleted(KubernetesVersion::V1_35), [""; 0]);
+    for (name, version) in KubernetesVersion::ALL {
+        assert_eq!(deleted(version), ["web-2"], "{name}");
+    }
 }
 
 fn check_max_unavailable_steps(case: &Value) -> Result<(), String> {

@@ -345,7 +345,12 @@ impl CustomKinds {
         }
         let group = group_of(api_version);
         // The group of a custom resource must be a domain.
-        if !group.contains('.') || name.is_empty() || Kind::built_in().any(|kind| kind.group() == group) {
+        if !group.contains('.') || name.is_empty() {
+            return None;
+        }
+        // A kind that a later release adds to a built-in group is stored like a custom one.
+        let is_newer = || clustersim_fields::newer::release_of_kind(api_version, name).is_some();
+        if Kind::built_in().any(|kind| kind.group() == group) && !is_newer() {
             return None;
         }
         let key = (group.to_owned(), name.to_owned());

@@ -13,6 +13,7 @@ mod ports;
 mod pull_secrets;
 mod references;
 mod requested_port;
+mod restart_rules;
 mod spec;
 mod start;
 mod status;
@@ -30,6 +31,7 @@ pub use ports::HostPort;
 pub use pull_secrets::pull_secrets;
 pub use references::Reference;
 pub use requested_port::RequestedPort;
+pub use restart_rules::RESTART_ALL;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value, json};
 pub use spec::{

@@ -38,6 +38,7 @@ impl WithoutEffect {
         let of_process = [
             "args",
             "command",
+            "restartPolicyRules",
             "env",
             "envFrom",
             "securityContext",

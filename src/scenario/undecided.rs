@@ -1,0 +1,73 @@
+//! What decides where or when pods run, and is not simulated. A verdict about such pods is unsure.
+
+use clustersim_manifest::upstream::NewerField;
+use clustersim_objects::Object;
+use clustersim_objects::pod::RESTART_ALL;
+
+const QUEUE_LABEL: &str = "kueue.x-k8s.io/queue-name";
+/// The labels of the coscheduling plugin. Volcano and YuniKorn have a `schedulerName` instead.
+const GANG_LABELS: [&str; 2] = ["scheduling.x-k8s.io/pod-group", "pod-group.scheduling.sigs.k8s.io"];
+const GANG_FIELDS: [&str; 2] = ["schedulingGroup", "workloadRef"];
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Undecided {
+    Devices,
+    Queue,
+    Gang,
+    RestartOfAll,
+}
+
+impl Undecided {
+    /// `None` if all rules for the pods of a workload, or for a pod, are simulated.
+    pub fn of(object: &Object) -> Option<Undecided> {
+        let (spec, labels) = (object.pod_spec()?, object.pod_labels()?);
+        let job_labels = object.as_cron_job().map(|cron_job| &cron_job.spec.job_template.meta.labels);
+        let has_label = |name: &str| {
+            labels.contains_key(name)
+                || object.meta().label(name).is_some()
+                || job_labels.is_some_and(|labels| labels.contains_key(name))
+        };
+        let mut rules =
+            spec.init_containers.iter().chain(&spec.containers).flat_map(|container| container.restart_rules());
+        if spec.rest.get("resourceClaims").and_then(|claims| claims.get(0)).is_some() {
+            Some(Undecided::Devices)
+        } else if has_label(QUEUE_LABEL) {
+            Some(Undecided::Queue)
+        } else if GANG_LABELS.into_iter().any(has_label) || GANG_FIELDS.iter().any(|it| spec.rest.get(it).is_some()) {
+            Some(Undecided::Gang)
+        } else {
+            rules.any(|rule| rule["action"] == RESTART_ALL).then_some(Undecided::RestartOfAll)
+        }
+    }
+
+    /// What the pods do.
+    pub fn predicate(self) -> &'static str {
+        match self {
+            Undecided::Devices => "claim devices",
+            Undecided::Queue => "wait in a queue of Kueue",
+            Undecided::Gang => "belong to a gang",
+            Undecided::RestartOfAll => "restart all their containers together",
+        }
+    }
+
+    /// What the simulation lacks.
+    pub fn gap(self) -> &'static str {
+        match self {
+            Undecided::Devices => "dynamic resource allocation is not modelled",
+            Undecided::Queue => "its quotas are not modelled",
+            Undecided::Gang => "the simulated scheduler places each pod by itself",
+            Undecided::RestartOfAll => "the simulated kubelet restarts only the one that exits",
+        }
+    }
+}
+
+/// Whether a field of a later release is about gangs or evictions.
+pub fn is_about_placement(field: &NewerField) -> bool {
+    let name = field.entry.key.as_str();
+    GANG_FIELDS.contains(&name)
+        || [("JobSpec", "scheduling"), ("PodSpec", "evictionResponders")].contains(&(field.of, name))
+}
+
+pub fn words_for(field: &NewerField) -> String {
+    format!("the field {} is not simulated, and Kubernetes before 1.{} refuses it", field.entry.key, field.release)
+}

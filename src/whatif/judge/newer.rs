@@ -1,0 +1,49 @@
+//! Finds the manifests that need a later release than 1.34. The simulated API server takes them in
+//! each release, and drops their new fields.
+
+use clustersim_manifest::upstream::{newer_fields, release_of_kind};
+use clustersim_objects::{Key, Object};
+use clustersim_scenario::undecided::words_for;
+
+use super::{Class, Finding, Risk};
+use crate::change::input::Document;
+use crate::run::ObservedRun;
+
+pub(super) fn judge(run: &ObservedRun) -> Vec<Finding> {
+    let has_base = run.experiment.question.base.is_some();
+    let (base, applied) = run.experiment.inputs.all.split_at(usize::from(has_base));
+    let base = base.first().map_or(&[][..], |input| &input.documents);
+    let mut found = Vec::new();
+    for document in applied.iter().flat_map(|input| &input.documents) {
+        let old = || base.iter().find(|old| old.id() == document.id());
+        for field in newer_fields(&document.node) {
+            let known = old().map(|old| newer_fields(&old.node)).unwrap_or_default();
+            if !known
+                .iter()
+                .any(|it| it.entry.key == field.entry.key && it.entry.node.to_json() == field.entry.node.to_json())
+            {
+                found.extend(finding(run, document, &field.entry.key, words_for(&field)));
+            }
+        }
+        let (version, own) = (document.text("apiVersion"), run.experiment.plan.timings.kubelet.version.minor());
+        if let Some(release) = release_of_kind(version, document.text("kind")).filter(|release| *release > own)
+            && old().is_none_or(|old| old.text("apiVersion") != version)
+        {
+            let cause =
+                format!("Kubernetes before 1.{release} lacks it in {version}, and the cluster is taken for 1.{own}");
+            found.extend(finding(run, document, "apiVersion", cause));
+        }
+    }
+    found
+}
+
+fn finding(run: &ObservedRun, document: &Document, field: &str, cause: String) -> Option<Finding> {
+    let [_, kind, namespace, name] = document.id();
+    let is_it = |key: &Key| {
+        (key.kind().name(), key.name()) == (kind, name)
+            && (namespace == key.namespace() || namespace.is_empty() || !key.kind().namespaced())
+    };
+    let key = run.applied().map(Object::key).find(is_it)?;
+    let summary = format!("{key} needs a recent release of Kubernetes");
+    Some(Finding::contradiction(Class::Unknown, Risk::UnknownField, &key, summary, cause).detailed(field))
+}

@@ -1,0 +1,115 @@
+//! The fields, kinds and feature gates of the releases after 1.34.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::program::{complaints, printed, sim, status};
+
+fn deployment(labels: Value, mut spec: Value) -> Value {
+    spec["containers"] = json!([{ "name": "web", "image": "web:1" }]);
+    let template = json!({ "metadata": { "labels": { "app": "web" } }, "spec": spec });
+    json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "web", "labels": labels },
+        "spec": { "replicas": 2, "selector": { "matchLabels": { "app": "web" } }, "template": template } })
+}
+
+/// Runs `sim` beside `new.json`, and `old.json` with a plain Deployment. Returns all its output.
+fn ask(new: &Value, arguments: &[&str]) -> (i32, String) {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("new.json"), new.to_string()).unwrap();
+    fs::write(folder.path().join("old.json"), deployment(json!({}), json!({})).to_string()).unwrap();
+    let output = sim(folder.path(), &[arguments, &["--no-output", "--seed", "1"]].concat());
+    (status(&output), format!("{}{}", printed(&output), complaints(&output)))
+}
+
+const RUN: [&str; 4] = ["run", "new.json", "--check", "full"];
+const APPLY: [&str; 4] = ["whatif", "old.json", "--apply", "new.json"];
+
+#[test]
+fn devices_queues_and_gangs_are_unsure_in_each_subcommand() {
+    for (labels, spec, words) in [
+        (json!({}), json!({ "resourceClaims": [{ "name": "gpu", "resourceClaimName": "gpu" }] }), "claim devices"),
+        (json!({ "kueue.x-k8s.io/queue-name": "a" }), json!({ "hostname": "a" }), "queue of Kueue"),
+        (json!({}), json!({ "schedulingGroup": { "podGroupName": "a" } }), "the field schedulingGroup"),
+    ] {
+        for arguments in [&RUN[..], &APPLY, &["whatif", "new.json"]] {
+            let (status, text) = ask(&deployment(labels.clone(), spec.clone()), arguments);
+            assert!(status != 0 && text.contains("UNSURE") && text.contains(words), "{arguments:?}: {text}");
+        }
+    }
+}
+
+#[test]
+fn a_newer_field_is_named_and_a_misspelt_one_is_still_an_error() {
+    let with = |field: &str| deployment(json!({}), json!({ "volumes": [{ "name": "a", "emptyDir": { field: 448 } }] }));
+    let (status, text) = ask(&with("mode"), &RUN);
+    assert!(status == 0 && text.contains("Kubernetes before 1.37 refuses it"), "{text}");
+    assert_eq!(ask(&with("mode"), &RUN).1, text);
+    assert!(ask(&with("mode"), &APPLY).1.contains("unknown-field.mode:Deployment/default/web"));
+    assert_eq!(ask(&with("mood"), &RUN).0, 2);
+}
+
+#[test]
+fn each_newer_kind_loads() {
+    let table = fs::read_to_string("src/api/fields/newer.txt").unwrap();
+    let mut items = vec![deployment(json!({}), json!({}))];
+    for (number, line) in table.lines().skip(1).filter(|line| line.contains('/') && !line.ends_with(" 34")).enumerate()
+    {
+        let words = Vec::from_iter(line.split(' '));
+        items.push(json!({ "apiVersion": words[0], "kind": words[1], "metadata": { "name": format!("a{number}") } }));
+    }
+    let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
+    let (status, text) = ask(&list, &RUN);
+    assert!(status == 0 && items.len() > 10, "{text}");
+    let (_, text) = ask(&list, &[&APPLY[..], &["--json"]].concat());
+    assert!(
+        text.contains("unknown-field.apiVersion:DeviceTaintRule") && !text.contains("apiVersion:MutatingAdm"),
+        "{text}"
+    );
+}
+
+fn scenario(release: &str, manifest: &Value, steps: Value, expectation: Value) -> Value {
+    json!({ "version": 1, "name": "a", "duration": "5m", "workload": [{ "manifest": manifest }], "steps": steps,
+        "cluster": { "kubernetesVersion": release, "nodes": [{ "count": 3 }] }, "expectations": [expectation] })
+}
+
+#[test]
+fn a_stateful_set_updates_several_pods_at_once_only_since_1_37() {
+    let mut set = deployment(json!({}), json!({}));
+    set["kind"] = "StatefulSet".into();
+    set["spec"]["podManagementPolicy"] = "Parallel".into();
+    set["spec"]["updateStrategy"] = json!({ "rollingUpdate": { "maxUnavailable": 2 } });
+    let step = |at: &str, image: &str| json!({ "at": at, "setImage": { "workload": "web", "image": image } });
+    let ready = |pods: u8| json!({ "atEnd": true, "pods": { "workload": "web", "state": "ready", "atLeast": pods, "atMost": pods } });
+    for (release, left) in [("1.34", 1), ("1.35", 1), ("1.36", 1), ("1.37", 0)] {
+        let bad = step("1m", "NO:NAME");
+        for (steps, pods) in [(json!([bad]), left), (json!([bad, step("2m", "web:1")]), 2)] {
+            let (status, text) = ask(&scenario(release, &set, steps, ready(pods)), &RUN);
+            assert!(status == 0 && text.contains("ignores maxUnavailable") == (left == 1), "{release}: {text}");
+        }
+    }
+}
+
+#[test]
+fn the_rules_and_the_policy_of_a_container_come_before_those_of_its_pod() {
+    let rule = |operator: &str| json!([{ "action": "Restart", "exitCodes": { "operator": operator, "values": [42] } }]);
+    for (of_pod, own, rules, code, restarts) in [
+        ("Never", "Never", rule("In"), 42, true),
+        ("Never", "Never", rule("In"), 1, false),
+        ("Never", "Never", rule("NotIn"), 1, true),
+        ("Never", "OnFailure", json!([]), 1, true),
+        ("OnFailure", "Never", json!([]), 1, false),
+        ("Always", "Never", rule("NotIn"), 42, false),
+    ] {
+        for list in ["containers", "initContainers"] {
+            let mut spec = json!({ "restartPolicy": of_pod, "containers": [{ "name": "web", "image": "web:1" }] });
+            spec[list] = json!([{ "name": "a", "image": "busybox", "command": ["sh", "-c", format!("sleep 5; exit {code}")],
+                "restartPolicy": own, "restartPolicyRules": rules }]);
+            let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "a" }, "spec": spec });
+            let failed = u8::from(!restarts);
+            let expectation = json!({ "atEnd": true, "pods": { "workload": "pod/a", "state": "failed", "atLeast": failed, "atMost": failed } });
+            let (status, text) = ask(&scenario("1.36", &pod, json!([]), expectation), &RUN);
+            assert!(status == 0 && text.contains("CrashLoopBackOff") == restarts, "{pod}: {text}");
+        }
+    }
+}
