@@ -40,6 +40,20 @@ fn devices_queues_and_gangs_are_unsure_in_each_subcommand() {
 }
 
 #[test]
+fn a_gang_of_the_base_makes_more_replicas_unsure() {
+    let mut gang = deployment(json!({}), json!({ "schedulingGroup": { "podGroupName": "a" } }));
+    let folder = tempfile::tempdir().unwrap();
+    let base = folder.path().join("base.json");
+    fs::write(&base, gang.to_string()).unwrap();
+    let arguments = [&APPLY[..], &["--base", base.to_str().unwrap()]].concat();
+    for replicas in [2, 3] {
+        gang["spec"]["replicas"] = replicas.into();
+        let (_, text) = ask(&gang, &arguments);
+        assert_eq!(text.contains("unknown-field.schedulingGroup"), replicas == 3, "{text}");
+    }
+}
+
+#[test]
 fn a_newer_field_is_named_and_a_misspelt_one_is_still_an_error() {
     let with = |field: &str| deployment(json!({}), json!({ "volumes": [{ "name": "a", "emptyDir": { field: 448 } }] }));
     let (status, text) = ask(&with("mode"), &RUN);

@@ -1,9 +1,9 @@
 //! Finds the manifests that need a later release than 1.34. The simulated API server takes them in
 //! each release, and drops their new fields.
 
-use clustersim_manifest::upstream::{newer_fields, release_of_kind};
+use clustersim_manifest::upstream::{NewerField, newer_fields, release_of_kind};
 use clustersim_objects::{Key, Object};
-use clustersim_scenario::undecided::words_for;
+use clustersim_scenario::undecided::{is_about_placement, words_for};
 
 use super::{Class, Finding, Risk};
 use crate::change::input::Document;
@@ -17,11 +17,7 @@ pub(super) fn judge(run: &ObservedRun) -> Vec<Finding> {
     for document in applied.iter().flat_map(|input| &input.documents) {
         let old = || base.iter().find(|old| old.id() == document.id());
         for field in newer_fields(&document.node) {
-            let known = old().map(|old| newer_fields(&old.node)).unwrap_or_default();
-            if !known
-                .iter()
-                .any(|it| it.entry.key == field.entry.key && it.entry.node.to_json() == field.entry.node.to_json())
-            {
+            if old().is_none_or(|old| matters(&field, old, document)) {
                 found.extend(finding(run, document, &field.entry.key, words_for(&field)));
             }
         }
@@ -35,6 +31,18 @@ pub(super) fn judge(run: &ObservedRun) -> Vec<Finding> {
         }
     }
     found
+}
+
+/// A field about placement matters to each change of the spec. Another one matters if it is new.
+fn matters(field: &NewerField, old: &Document, new: &Document) -> bool {
+    if is_about_placement(field) {
+        let spec = |document: &Document| document.node.get("spec").map(|spec| spec.to_json());
+        return spec(old) != spec(new);
+    }
+    let value = field.entry.node.to_json();
+    !newer_fields(&old.node)
+        .iter()
+        .any(|known| known.entry.key == field.entry.key && known.entry.node.to_json() == value)
 }
 
 fn finding(run: &ObservedRun, document: &Document, field: &str, cause: String) -> Option<Finding> {
