@@ -17,6 +17,7 @@ mod rollouts;
 mod tests;
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use clustersim_base::{Duration, Map, Name, Set, Time};
 use clustersim_objects::{
@@ -57,6 +58,8 @@ pub struct Controllers {
     /// The end of the last fault that can hold up an etcd member without silencing it. Its API
     /// server keeps waiting for events then, so caches can be behind for any time.
     delayed: Option<Time>,
+    /// The partitions that have an end.
+    partitions: Vec<Range<Time>>,
     faults_read: usize,
     /// The store was restored from a snapshot. The controllers know of changes that it has lost, so
     /// nothing is checked from then on.
@@ -268,6 +271,9 @@ impl Controllers {
             if matches!(fault.variant, FaultKind::DiskStall | FaultKind::SlowDisk) {
                 self.delayed = self.delayed.max(Some(fault.until.unwrap_or(Time::NEVER).max(now)));
             }
+            if let (FaultKind::Partition, Some(until)) = (fault.variant, fault.until) {
+                self.partitions.push(fault.at..until);
+            }
         }
     }
 
@@ -286,17 +292,25 @@ impl Controllers {
         *self = Controllers { is_restored: true, ..Controllers::default() };
     }
 
+    /// An API server that was cut off during a change catches up only after the partition, and a
+    /// new leader may get its first list from that server.
+    fn is_in_every_cache(&self, changed: Time, now: Time) -> bool {
+        let healed = self.partitions.iter().filter(|partition| partition.contains(&changed) && partition.end <= now);
+        let reachable = healed.map(|partition| partition.end).max().unwrap_or(changed);
+        now.since(reachable) > VISIBLE
+    }
+
     /// An EndpointSlice must not contain a pod that is long gone.
     fn outdated_endpoint(&self, sent: &Sent, slice: &EndpointSlice) -> Option<Breach> {
         let targets = slice.endpoints.iter().filter_map(|endpoint| endpoint.target_ref.as_ref());
-        let mut gone = targets.filter_map(|target| Some((target, sent.now.since(*self.removed.get(&target.uid)?))));
-        let (pod, since) = gone.find(|(_, since)| *since > VISIBLE)?;
+        let mut gone = targets.filter_map(|target| Some((target, *self.removed.get(&target.uid)?)));
+        let (pod, removed) = gone.find(|(_, removed)| self.is_in_every_cache(*removed, sent.now))?;
         let (from, slice) = (sent.from, name(&slice.meta));
         Some(breach!(
             "{from} writes EndpointSlice {slice} with the endpoint of Pod {}/{}, which was removed {} s ago",
             pod.namespace,
             pod.name,
-            since.as_secs()
+            sent.now.since(removed).as_secs()
         ))
     }
 }

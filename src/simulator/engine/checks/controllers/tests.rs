@@ -265,6 +265,16 @@ fn a_slice_may_contain_a_removed_pod_only_for_a_while() {
 }
 
 #[test]
+fn a_change_during_a_partition_may_be_unknown_shortly_after_its_end() {
+    let at = Time::from_secs;
+    let mut checks = Controllers::default();
+    checks.partitions.push(at(20)..at(200));
+    for (changed, now, is_known) in [(40, 150, true), (40, 230, false), (40, 291, true), (10, 230, true)] {
+        assert_eq!(checks.is_in_every_cache(at(changed), at(now)), is_known, "{changed}, {now}");
+    }
+}
+
+#[test]
 fn only_pods_of_missing_nodes_are_removed_by_force() {
     let mut world = World { now: Time::from_secs(1000), ..World::default() };
     world.put(Pod { node: Some("n1".into()), ..pod("db-0", None) });
