@@ -1,7 +1,6 @@
 # A StatefulSet with the policy Parallel gets a bad image, and then the good one again.
-# explain sts/kv: the StatefulSet does not replace a pod that is not ready
-# explain sts/kv: What helps: delete the pod kv-1
-# summary does not replace a pod that is not ready
+# explain sts/kv: 2 of 2 wanted pods are available
+# explain sts/kv: because of a step: set the image of StatefulSet default/kv to app:x
 version: 1
 name: parallel-rollback
 duration: 6m
