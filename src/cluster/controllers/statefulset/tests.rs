@@ -40,6 +40,7 @@ fn set_ready(pod: &mut Pod) {
 
 /// A StatefulSet whose creations and deletions succeed at once.
 struct Model {
+    version: KubernetesVersion,
     set: StatefulSet,
     pods: Vec<Pod>,
     revisions: Vec<ControllerRevision>,
@@ -48,7 +49,7 @@ struct Model {
 impl Model {
     /// All pods exist and are ready.
     fn new(set: StatefulSet) -> Model {
-        let mut model = Model { set, pods: Vec::new(), revisions: Vec::new() };
+        let mut model = Model { version: KubernetesVersion::default(), set, pods: Vec::new(), revisions: Vec::new() };
         model.settle();
         model
     }
@@ -68,7 +69,7 @@ impl Model {
         let revisions = Revisions::choose(&self.set, &self.revisions).expect("a revision was recorded");
         let pods: Vec<&Pod> = self.pods.iter().collect();
         let OrdinalPlan { creations, deletions: deleted, status } =
-            decide(&self.set, &self.roster(&revisions), &revisions, KubernetesVersion::default());
+            decide(&self.set, &self.roster(&revisions), &revisions, self.version);
         let has_pods = |name: &_| pods.iter().any(|pod| history::of_pod(&pod.meta) == Some(name));
         let excess = excess_revisions(&self.set, &status, &self.revisions, has_pods);
         let changed = !creations.is_empty() || !deleted.is_empty() || status != self.set.status;
@@ -218,6 +219,7 @@ fn a_new_template_frees_a_stuck_parallel_update_in_each_release() {
 
 fn check_max_unavailable_steps(case: &Value) -> Result<(), String> {
     let mut model = updating(case);
+    model.version = KubernetesVersion::V1_37;
     for (number, step) in case["want"]["syncs"].as_array().expect("a case has steps").iter().enumerate() {
         // A pod that runs but is not ready counts like one that is pending.
         if step.get("podsAfter").is_none() {
