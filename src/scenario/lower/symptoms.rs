@@ -105,18 +105,19 @@ fn diagnosis(symptom: &Symptom, is_assumed: bool) -> Diagnosis {
 
 /// The fields that bear on a cause, as JSON pointers into [`comparable_spec`].
 fn pointers(trouble: &Trouble) -> Vec<String> {
+    use Trouble::*;
     let all = |pointers: &[&str]| Vec::from_iter(pointers.iter().map(|it| (*it).to_owned()));
     let further = match trouble {
-        Trouble::Pull(pull) if trouble.is_in_spec() || pull.error == RegistryError::UnknownHost => {
+        Pull(pull) if trouble.is_in_spec() || pull.error == RegistryError::UnknownHost => {
             return all(&[IMAGE]);
         }
-        Trouble::Pull(_) => {
+        Pull(_) => {
             return all(&[IMAGE, "/container/imagePullPolicy", "/imagePullSecrets", "/serviceAccountName"]);
         }
-        Trouble::MissingConfig(_) => return all(&["/container/env"]),
-        Trouble::OutOfMemory(_) => all(&["/container/resources/limits/memory"]),
-        Trouble::Start(StartError::Hook) => all(&["/container/lifecycle/postStart"]),
-        Trouble::Probe(probe) => {
+        MissingConfig(_) => return all(&["/container/env"]),
+        OutOfMemory(_) => all(&["/container/resources/limits/memory"]),
+        Start(StartError::Hook) => all(&["/container/lifecycle/postStart"]),
+        Probe(probe) => {
             let own = format!("/container/{}", probe.role.field());
             if probe.role != ProbeRole::Readiness && probe.declared.is_empty() {
                 all(&[&own, "/container/startupProbe"])
@@ -124,7 +125,10 @@ fn pointers(trouble: &Trouble) -> Vec<String> {
                 Vec::from_iter(["exec", "grpc", "httpGet", "tcpSocket"].map(|action| format!("{own}/{action}")))
             }
         }
-        _ => Vec::new(),
+        Start(_) | Exit(_) | SharedPort(_) | Starting | Unready => Vec::new(),
+        // No pod that has a node shows these.
+        NoScheduler(_) | Unschedulable | Refused(_) | Node(_) | NoScaling | Address(_) | Selector(_)
+        | TargetPort(_) | Protocol(_) | NoReplicas(_) | Backend(_) => Vec::new(),
     };
     [all(&PROGRAM), further].concat()
 }

@@ -31,7 +31,9 @@ const STORES: [&str; 19] = [
     "valkey",
     "zookeeper",
 ];
-/// The usual ports of such stores, which also show them in images with other names.
+/// The stores that often hold only copies.
+pub(crate) const CACHES: [&str; 3] = ["memcached", "redis", "valkey"];
+/// The usual ports of stores, which also show them in images with other names.
 const STORE_PORTS: [u16; 9] = [1433, 2181, 2379, 3306, 5432, 5672, 6379, 11_211, 27_017];
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -99,7 +101,13 @@ pub(crate) fn must_run_alone(workload: &Object) -> bool {
 }
 
 /// Only the ports of the first container count, since a sidecar may be a proxy for a store.
-pub(crate) fn is_store(workload: &Object) -> bool {
+fn is_store(workload: &Object) -> bool {
     let mut ports = workload.pod_spec().and_then(|spec| spec.containers.first()).into_iter().flat_map(|it| &it.ports);
     state::runs_any_of(workload, &STORES) || ports.any(|port| STORE_PORTS.contains(&port.container_port))
+}
+
+pub(crate) fn is_store_without_claim(workload: &Object) -> bool {
+    let has_claims = workload.pod_spec().is_some_and(|spec| spec.uses_claims())
+        || workload.as_stateful_set().is_some_and(|set| !set.spec.volume_claim_templates.is_empty());
+    !has_claims && is_store(workload)
 }

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::fixes::Manifests;
 use super::{Round, Topic};
-use crate::advice::safety::is_store;
+use crate::advice::safety::is_store_without_claim;
 use crate::answer::Verdict;
 use crate::change::managed;
 use crate::run::state;
@@ -54,9 +54,7 @@ impl Limits {
             if are_places_assumed && key.kind().is_scalable() && workload.pods() > 1 && !has_zone_rule(spec) {
                 limits.without_zone_rule.push(name.clone());
             }
-            let has_claims = spec.uses_claims()
-                || workload.as_stateful_set().is_some_and(|set| !set.spec.volume_claim_templates.is_empty());
-            if !has_claims && is_store(workload) {
+            if is_store_without_claim(workload) {
                 limits.without_claim.push(name.clone());
             }
             if managed::is_of_provider(workload)

@@ -134,6 +134,10 @@ impl WorkloadRow {
         }
     }
 
+    pub(crate) fn has_judged_cell(&self) -> bool {
+        self.cells.values().any(|cell| ![Fate::NotJudged, Fate::Unsure].contains(&cell.fate))
+    }
+
     pub fn worst(&self) -> Fate {
         self.cells.values().map(|cell| cell.fate).max().unwrap_or_default()
     }

@@ -9,7 +9,8 @@ use clustersim_scenario::custom_kinds::STANDS_FOR;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::causes::why_fewer;
-use super::{About, Class, FOR_GOOD, Finding, Risk};
+use super::{About, Class, Explanation, FOR_GOOD, Finding, Risk};
+use crate::advice::safety::{CACHES, is_store_without_claim};
 use crate::run::{ObservedRun, state};
 
 /// The labels by which a Service selects one member of a StatefulSet.
@@ -18,8 +19,12 @@ const MEMBER_LABELS: [&str; 2] = ["statefulset.kubernetes.io/pod-name", "apps.ku
 /// The annotation of a workload with the word of its user, or of its kind's row.
 const NEEDS_MAJORITY: &str = "clustersim.io/needs-majority";
 /// Images whose members stop without a majority, whatever a budget allows.
-const VOTING: [&str; 7] =
-    ["cockroach", "cp-zookeeper", "etcd", "mariadb-galera", "percona-xtradb-cluster", "rqlite", "zookeeper"];
+const VOTING: [&str; 8] =
+    ["cockroach", "consul", "cp-zookeeper", "etcd", "mariadb-galera", "percona-xtradb-cluster", "rqlite", "zookeeper"];
+/// Images in which only the members with one of these roles vote. Charts name a StatefulSet after
+/// its role.
+const VOTING_BY_ROLE: [&str; 2] = ["elasticsearch", "opensearch"];
+const VOTING_ROLES: [&str; 2] = ["manager", "master"];
 /// Images of which each replica does all the work.
 const INDEPENDENT: [&str; 2] = ["alertmanager", "prometheus"];
 
@@ -35,11 +40,13 @@ enum Members {
 
 impl Members {
     fn of(workload: &Object) -> Members {
+        let has_voting_role = VOTING_ROLES.iter().any(|role| workload.meta().name.contains(role));
         match workload.meta().annotation(NEEDS_MAJORITY) {
             Some(word) if word.eq_ignore_ascii_case("false") => Members::Independent,
             Some(_) => Members::Voting,
             None if !workload.kind().has_stable_identity() => Members::None,
             None if state::runs_any_of(workload, &VOTING) => Members::Voting,
+            None if has_voting_role && state::runs_any_of(workload, &VOTING_BY_ROLE) => Members::Voting,
             None if state::runs_any_of(workload, &INDEPENDENT) => Members::Independent,
             None => Members::Unknown,
         }
@@ -120,7 +127,24 @@ pub(super) fn judge(run: &ObservedRun, found: &mut Vec<Finding>) {
         if !found.iter().any(is_told) {
             found.extend(passing_minority(run, key));
         }
+        found.extend(emptied_store(run, key));
     }
+}
+
+/// A store whose members have all come back with empty volumes. Its pods are ready, so no other
+/// finding shows it.
+fn emptied_store(run: &ObservedRun, key: &Key) -> Option<Finding> {
+    let set = run.get(key).filter(|set| is_store_without_claim(set) && !state::runs_any_of(set, &CACHES))?;
+    let has_volume =
+        |kind: &str| set.pod_spec().iter().flat_map(|it| &it.volumes).any(|it| it.rest.get(kind).is_some());
+    let have_all_ended = set.pods() > 1 && run.touched.get(key)?.ended.len() as u64 >= set.pods();
+    if !have_all_ended || !has_volume("emptyDir") || has_volume("hostPath") {
+        return None;
+    }
+    let summary = format!("{} may lose all its data", path_name(key));
+    let why = Explanation::new("each member loses its emptyDir volumes, and may be ready before it has a new copy");
+    let why = why.instead("keep the data in volumeClaimTemplates");
+    Some(Finding::contradiction(Class::Unknown, Risk::LostData, key, summary, why).affecting(key, &[key]))
 }
 
 /// Adds the condition under which a second pod helps.

@@ -119,11 +119,12 @@ impl CheckUp {
     fn summary(&self) -> String {
         let all = self.now.real_workloads().count();
         let fine = self.now.real_workloads().filter(|row| row.verdict() == Verdict::NoHarmFound).count();
+        let has_judged = self.now.real_workloads().any(|row| row.has_judged_cell());
         let share = |some: usize| {
             format!("{some} of {} {}", count(all, "workload"), if some == 1 || all == 1 { "is" } else { "are" })
         };
         let mut text = match (self.now.at_risk(), self.now.verdict) {
-            (0, Verdict::NoHarmFound | Verdict::Unsure) if fine == 0 => "no workload can be judged".to_owned(),
+            (0, Verdict::NoHarmFound | Verdict::Unsure) if !has_judged => "no workload can be judged".to_owned(),
             (0, Verdict::NoHarmFound) => format!("{} ok", share(fine)),
             (0, Verdict::Unsure) => format!("{} ok, but not all is known", share(fine)),
             (0, Verdict::Harm | Verdict::Blocked) => "the cluster as a whole is at risk".to_owned(),

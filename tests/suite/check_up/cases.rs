@@ -133,3 +133,27 @@ fn a_job_blocks_a_budget_and_the_real_status_is_a_witness() {
     let found = drain(&dump);
     assert!(found["verdict"] == "unsure" && found["findings"].to_string().contains("other-status:"), "{found:#}");
 }
+
+fn members(name: &str, image: &str, replicas: u8) -> String {
+    let labels = json!({ "app": "db" });
+    let spec =
+        json!({ "containers": [{ "name": "db", "image": image }], "volumes": [{ "name": "data", "emptyDir": {} }] });
+    let template = json!({ "metadata": { "labels": labels }, "spec": spec });
+    let spec = json!({ "replicas": replicas, "selector": { "matchLabels": labels }, "template": template });
+    json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": { "name": name }, "spec": spec }).to_string()
+}
+
+#[test]
+fn the_restart_of_a_replicated_store_in_empty_dirs_is_unsure() {
+    for (image, expected) in [("couchdb:3", "unsure"), ("memcached:1", "ok"), ("web:1", "ok")] {
+        let (status, found) = check_up(&members("db", image, 3), &[]);
+        assert_eq!((first_row(&found)[3], status == 0), (expected, expected == "ok"), "{image}: {:#}", found["left"]);
+    }
+}
+
+#[test]
+fn only_the_masters_of_a_search_engine_need_a_majority() {
+    for (name, expected) in [("search-master", "lostMajority"), ("search-data", "ok")] {
+        assert_eq!(first_row(&check_up(&members(name, "opensearch:3", 2), &[]).1)[0], expected);
+    }
+}
