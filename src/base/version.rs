@@ -9,6 +9,8 @@ pub enum KubernetesVersion {
     #[default]
     V1_36,
     V1_37,
+    /// This release, or any later one. It has the rules of 1.37, and may have any further field.
+    V1_38,
 }
 
 /// The feature gates of Kubernetes whose effects are simulated.
@@ -34,15 +36,21 @@ impl Gate {
 
 impl KubernetesVersion {
     /// All releases with their names in scenario files.
-    pub const ALL: [(&'static str, KubernetesVersion); 4] = [
+    pub const ALL: [(&'static str, KubernetesVersion); 5] = [
         ("1.34", KubernetesVersion::V1_34),
         ("1.35", KubernetesVersion::V1_35),
         ("1.36", KubernetesVersion::V1_36),
         ("1.37", KubernetesVersion::V1_37),
+        ("1.38", KubernetesVersion::V1_38),
     ];
 
     pub fn has(self, gate: Gate) -> bool {
         self >= gate.since()
+    }
+
+    /// Whether all fields of this release are in our tables.
+    pub fn is_known(self) -> bool {
+        self < KubernetesVersion::V1_38
     }
 
     pub const fn minor(self) -> u32 {
@@ -56,6 +64,7 @@ impl KubernetesVersion {
             KubernetesVersion::V1_35 => "v1.35.8",
             KubernetesVersion::V1_36 => "v1.36.2",
             KubernetesVersion::V1_37 => "v1.37.3",
+            KubernetesVersion::V1_38 => "v1.38.0",
         }
     }
 }

@@ -12,8 +12,9 @@
 //! No input makes this module panic, and no file is accepted in part (`tests/suite/inputs.rs`). The
 //! command line checks whether a plan fits into the machine's memory.
 
-pub mod compose;
 #[doc(hidden)]
+pub mod beyond;
+pub mod compose;
 pub mod custom_kinds;
 #[doc(hidden)]
 pub mod file;

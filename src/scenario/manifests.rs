@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::Name;
+use clustersim_base::{KubernetesVersion, Name};
 use clustersim_manifest::check::{self, Check, Unknown};
 use clustersim_manifest::kinds::{self, UsedKinds};
 use clustersim_manifest::upstream::{Type, newer_fields, without_nulls};
@@ -50,13 +50,15 @@ pub enum Strictness {
 #[derive(Clone, Copy)]
 pub struct Destination<'a> {
     pub strictness: Strictness,
+    pub release: KubernetesVersion,
     /// If the object of a manifest exists: its live version, and what `kubectl apply` makes of it.
     pub update: &'a dyn Fn(&Object) -> Option<LiveAndApplied>,
 }
 
 type LiveAndApplied = (Arc<Object>, Object);
 
-const EMPTY_CLUSTER: Destination = Destination { strictness: Strictness::Ignore, update: &|_| None };
+const EMPTY_CLUSTER: Destination =
+    Destination { strictness: Strictness::Ignore, release: KubernetesVersion::V1_34, update: &|_| None };
 
 /// Reads one document at `path` of a file: an object, or a list of objects. Adds errors to `errors`
 /// and returns only the objects that can be simulated.
@@ -147,6 +149,8 @@ impl Reader<'_> {
         }
         let api_version = node.get("apiVersion").and_then(Node::as_str).unwrap_or_default();
         if let Some(kind) = self.kinds.find(api_version, kind_name) {
+            let rest = self.without_unknown_parts(node, path);
+            let node = rest.as_ref().unwrap_or(node);
             self.warn_of_newer_fields(node, path);
             match kind {
                 Kind::Data(_) => self.data(kind, node, path),
@@ -161,6 +165,17 @@ impl Reader<'_> {
             );
             self.errors.push(error.suggesting(kind_name, kinds::known()));
         }
+    }
+
+    fn without_unknown_parts(&mut self, node: &Node, path: &Path) -> Option<Node> {
+        let (rest, taken) = crate::beyond::take(node, self.destination.release)?;
+        let name = node.at("metadata.name").and_then(Node::as_str).unwrap_or_default();
+        for part in taken {
+            let (concern, message) = (Concern::Undecided(name.to_owned()), format!("{}: {}", short(name), part.why));
+            let (file, path) = (self.file.to_owned(), path.as_str().to_owned());
+            self.read.warnings.push(Warning { concern, file, place: part.place, path, message });
+        }
+        Some(rest)
     }
 
     fn warn_of_newer_fields(&mut self, node: &Node, path: &Path) {

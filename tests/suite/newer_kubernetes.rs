@@ -32,7 +32,8 @@ fn devices_queues_and_gangs_are_unsure_in_each_subcommand() {
         (json!({ "kueue.x-k8s.io/queue-name": "a" }), json!({ "hostname": "a" }), "queue of Kueue"),
         (json!({}), json!({ "schedulingGroup": { "podGroupName": "a" } }), "the field schedulingGroup"),
     ] {
-        for arguments in [&RUN[..], &APPLY, &["whatif", "new.json"]] {
+        for arguments in [&RUN[..], &APPLY, &[&APPLY[..], &["--accept", "program:*"]].concat(), &["whatif", "new.json"]]
+        {
             let (status, text) = ask(&deployment(labels.clone(), spec.clone()), arguments);
             assert!(status != 0 && text.contains("UNSURE") && text.contains(words), "{arguments:?}: {text}");
         }
@@ -64,6 +65,33 @@ fn a_newer_field_is_named_and_a_misspelt_one_is_still_an_error() {
 }
 
 #[test]
+fn unknown_fields_and_new_values_are_unsure_from_their_release_on_and_refused_before() {
+    let metric = json!({ "metric": { "name": "queue" }, "target": { "type": "Value", "value": "1" } });
+    let autoscaler = json!({ "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": { "name": "web" },
+        "spec": { "scaleTargetRef": { "apiVersion": "apps/v1", "kind": "Deployment", "name": "web" }, "minReplicas": 0,
+            "maxReplicas": 3, "metrics": [{ "type": "External", "external": metric }] } });
+    let role = json!({ "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": { "name": "a" }, "expiry": 1 });
+    let with_pods =
+        |object| json!({ "apiVersion": "v1", "kind": "List", "items": [deployment(json!({}), json!({})), object] });
+    let tolerant = deployment(json!({}), json!({ "tolerations": [{ "key": "sla", "operator": "Gt", "value": "9" }] }));
+    for (manifest, since, words) in [
+        (deployment(json!({}), json!({ "nodeSelecter": { "a": "b" } })), 38, "did you mean nodeSelector?"),
+        (with_pods(role), 38, "no field expiry"),
+        (with_pods(autoscaler), 37, "minReplicas 0"),
+        (tolerant, 35, "the operator"),
+    ] {
+        let in_release = |arguments: &[&str], minor: u32| {
+            ask(&manifest, &[arguments, &["--set", &format!("cluster.kubernetesVersion=1.{minor}")]].concat())
+        };
+        for arguments in [RUN, APPLY] {
+            let (status, text) = in_release(&arguments, since);
+            assert!(status != 0 && text.contains("UNSURE") && text.contains(words), "{arguments:?}: {text}");
+        }
+        assert!(in_release(&APPLY, since - 1).1.contains("BLOCKED"), "{manifest}");
+    }
+}
+
+#[test]
 fn each_newer_kind_loads() {
     let table = fs::read_to_string("src/api/fields/newer.txt").unwrap();
     let mut items = vec![deployment(json!({}), json!({}))];
@@ -77,7 +105,7 @@ fn each_newer_kind_loads() {
     assert!(status == 0 && items.len() > 10, "{text}");
     let (_, text) = ask(&list, &[&APPLY[..], &["--json"]].concat());
     assert!(
-        text.contains("unknown-field.apiVersion:DeviceTaintRule") && !text.contains("apiVersion:MutatingAdm"),
+        text.contains("unknown-field.apiVersion:DeviceTaintRule/a") && !text.contains("apiVersion:MutatingAdm"),
         "{text}"
     );
 }

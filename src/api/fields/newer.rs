@@ -27,3 +27,17 @@ pub fn release_of_kind(api_version: &str, kind: &str) -> Option<u32> {
 pub fn release_of_field(of: &Type, field: &str) -> Option<u32> {
     RELEASES.get(&(of.full_name, field)).copied()
 }
+
+/// Whether the objects of a kind of `newer.txt` have no namespace.
+pub fn is_cluster_scoped(api_version: &str, kind: &str) -> bool {
+    const KINDS: [&str; 7] = [
+        "ClusterTrustBundle",
+        "DeviceTaintRule",
+        "MutatingAdmissionPolicy",
+        "MutatingAdmissionPolicyBinding",
+        "ResourcePoolStatusRequest",
+        "StorageVersion",
+        "StorageVersionMigration",
+    ];
+    KINDS.contains(&kind) && release_of_kind(api_version, kind).is_some()
+}

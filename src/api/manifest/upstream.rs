@@ -74,6 +74,11 @@ impl Type {
         applied
     }
 
+    /// Whether a release after 1.34 is known to add this field.
+    pub fn has_newer_field(self, name: &str) -> bool {
+        fields::newer::release_of_field(self.0, name).is_some()
+    }
+
     fn take_newer_fields(self, node: &mut Node, taken: &mut Vec<NewerField>) {
         match &mut node.value {
             Value::List(items) => items.iter_mut().for_each(|item| self.take_newer_fields(item, taken)),

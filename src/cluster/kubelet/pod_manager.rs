@@ -256,7 +256,7 @@ impl PodManager {
             let node = env.session.cache().get(node_key).and_then(|node| node.object.as_node());
             let is_shutting_down = env.runtime.is_shutting_down;
             let place = Place { shape: env.shape, node, pressure: env.pressure, is_shutting_down };
-            let allowed = check_sysctls(worker.pod(), &env.config.allowed_unsafe_sysctls);
+            let allowed = check_sysctls(worker.pod(), &env.config.allowed_unsafe_sysctls, env.config.version);
             match allowed.and_then(|()| self.shared.admitted.admit(worker.pod(), place)) {
                 Ok(()) => worker.admitted = true,
                 Err(rejection)

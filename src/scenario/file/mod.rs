@@ -239,7 +239,7 @@ pub struct Cluster {
     #[serde(default)]
     pub scheduler: SchedulerSettings,
     /// The release of Kubernetes that the controllers and the kubelets follow. The scheduler
-    /// follows 1.34 at every setting. Default 1.36.
+    /// follows 1.34 at every setting. 1.38 stands for each later release, too. Default 1.36.
     #[serde(default)]
     pub kubernetes_version: Release,
     /// How long a `reboot` waits for the pods of a node, by their priority. Replaces

@@ -32,7 +32,7 @@ mod written_out;
 use std::sync::Arc;
 
 use cluster::topology::Topology;
-use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, KubernetesVersion, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_manifest::{Concern, Entry, Errors, InputError, Node, Path, Syntax, Warning, parse_path, short};
 use clustersim_objects::{Key, Kind, Object, ServedKinds};
 use clustersim_simulator::engine::plan::{self, Plan};
@@ -86,6 +86,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         pods: 0,
         graph: crate::graph::Graph::default(),
         seed: scenario.seed,
+        release: scenario.cluster.as_ref().map(|cluster| cluster.kubernetes_version.0).unwrap_or_default(),
         random_streams: SortedMap::new(),
         etcd_steps: Vec::new(),
         etcd_clients_recorded: Vec::new(),
@@ -140,6 +141,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
 /// The state of lowering one scenario.
 pub struct Lowering<'a> {
     source: &'a Source,
+    release: KubernetesVersion,
     /// The manifest files that settings have changed.
     files: &'a ChangedFiles,
     /// The scenario as written. Errors find their places here.

@@ -133,7 +133,8 @@ impl Lowering<'_> {
             let last = self.objects.get(&key).filter(|_| !self.is_imported(&key));
             Some((live.clone(), apply::merged(object, last.map(|last| &**last), &live)))
         };
-        let (destination, written) = (Destination { strictness, update: &update }, Written { file, node, path: &path });
+        let (destination, written) =
+            (Destination { strictness, release: self.release, update: &update }, Written { file, node, path: &path });
         let read = crate::manifests::objects_of(&mut kinds, destination, written, &mut errors);
         (self.used_kinds, self.errors) = (kinds, errors);
         let mut placed = Manifests { warnings: read.warnings, ..Manifests::default() };

@@ -5,7 +5,7 @@
 //! replaces variables. The new manifests may have the same faults.
 
 use clustersim_base::digest::key_hash;
-use clustersim_base::{Order, SortedMap, SortedSet};
+use clustersim_base::{KubernetesVersion, Order, SortedMap, SortedSet};
 use clustersim_manifest::{
     Concern, Errors, InputError, Node, Path, Place, Pruned, Step, UsedKinds, Value, Warning, Written, parse_path,
 };
@@ -23,6 +23,8 @@ const VARIABLE: &str = "${";
 pub struct Document {
     pub file: String,
     pub node: Node,
+    /// Set if wrong values have been removed from `node`.
+    pub as_written: Option<Node>,
     /// Set if a program has rendered it, so that the places in `node` are not those of `file`.
     /// It has the place of the object in that file, if that is known.
     pub origin: Option<Option<Place>>,
@@ -41,6 +43,7 @@ impl Document {
         Document {
             file: file.to_owned(),
             node,
+            as_written: None,
             origin: None,
             prunes: None,
             has_unknown_values: false,
@@ -123,7 +126,8 @@ impl Document {
         if let Some(error) = clustersim_manifest::refusal(file, node, path) {
             return vec![error];
         }
-        let (destination, mut errors) = (Destination { strictness, update: &|_| None }, Errors::default());
+        let (destination, mut errors) =
+            (Destination { strictness, release: KubernetesVersion::V1_34, update: &|_| None }, Errors::default());
         let read =
             clustersim_scenario::manifests::objects_of(kinds, destination, Written { file, node, path }, &mut errors);
         if read.objects.is_empty() && errors.is_empty() {
@@ -286,6 +290,7 @@ impl Input {
                 if fatal.is_empty() {
                     break true;
                 } else if document.remove(&fatal) {
+                    document.as_written = Some(written.node.clone());
                     warnings.extend(fatal.iter().map(|error| document.warning("is simulated without this", error)));
                 } else if new.is_empty() {
                     warnings = vec![document.warning("is left out", &fatal[0])];

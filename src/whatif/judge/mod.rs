@@ -138,8 +138,10 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
     }
     for finding in &mut found {
         let is_unrendered = matches!(&finding.subject, About::Object(key) if custom::hides_manifests(run, key));
-        finding.only_program_knows =
-            finding.would_be == Class::Unknown && finding.name.risk.needs_the_program() && !is_unrendered;
+        finding.only_program_knows = finding.would_be == Class::Unknown
+            && finding.name.risk.needs_the_program()
+            && !is_unrendered
+            && !unknown::is_about_placement(run, finding);
     }
     inputs::locate(run, &mut found);
     (found, assumed)

@@ -1,8 +1,10 @@
 //! Finds the manifests that need a later release than 1.34. The simulated API server takes them in
 //! each release, and drops their new fields.
 
+use clustersim_manifest::Node;
 use clustersim_manifest::upstream::{NewerField, newer_fields, release_of_kind};
 use clustersim_objects::{Key, Object};
+use clustersim_scenario::beyond;
 use clustersim_scenario::undecided::{is_about_placement, words_for};
 
 use super::{Class, Finding, Risk};
@@ -21,7 +23,13 @@ pub(super) fn judge(run: &ObservedRun) -> Vec<Finding> {
                 found.extend(finding(run, document, &field.entry.key, words_for(&field)));
             }
         }
-        let (version, own) = (document.text("apiVersion"), run.experiment.plan.timings.kubelet.version.minor());
+        let cluster = run.experiment.plan.timings.kubelet.version;
+        if let Some((_, taken)) = beyond::take(as_written(document), cluster)
+            && old().is_none_or(|old| as_written(old).to_json() != as_written(document).to_json())
+        {
+            found.extend(taken.into_iter().filter_map(|part| finding(run, document, &part.field, part.why)));
+        }
+        let (version, own) = (document.text("apiVersion"), cluster.minor());
         if let Some(release) = release_of_kind(version, document.text("kind")).filter(|release| *release > own)
             && old().is_none_or(|old| old.text("apiVersion") != version)
         {
@@ -31,6 +39,10 @@ pub(super) fn judge(run: &ObservedRun) -> Vec<Finding> {
         }
     }
     found
+}
+
+fn as_written(document: &Document) -> &Node {
+    document.as_written.as_ref().unwrap_or(&document.node)
 }
 
 /// A field about placement matters to each change of the spec. Another one matters if it is new.

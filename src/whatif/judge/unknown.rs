@@ -126,6 +126,12 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
     Some(Finding::unknown(risk, key, summary, cause))
 }
 
+/// Whether a doubt is about pods that may get no device, no quota of their queue, or no gang.
+pub(super) fn is_about_placement(run: &ObservedRun, finding: &Finding) -> bool {
+    let super::About::Object(key) = &finding.subject else { return false };
+    finding.name.risk == Risk::CustomController && run.object(key).and_then(Undecided::of).is_some()
+}
+
 /// Whether a workload has a VerticalPodAutoscaler, and a pod of it has ended whose requests were
 /// not those of its template.
 fn is_resized_by_autoscaler(run: &ObservedRun, workload: &Key) -> bool {

@@ -8,6 +8,9 @@ use crate::lower::Lowering;
 
 impl Lowering<'_> {
     pub(in crate::lower) fn closed_gates(&mut self, release: KubernetesVersion) {
+        if !release.is_known() {
+            self.assume("cluster.kubernetesVersion", "Kubernetes 1.38 and later follow the rules of 1.37".to_owned());
+        }
         let mut found = Vec::new();
         for (key, object) in self.written_objects() {
             let mut add = |gate: Gate, concern: Concern, effect: &str| {

@@ -359,7 +359,8 @@ impl CustomKinds {
         }
         let of_karpenter = KARPENTER_KINDS.iter().find(|it| (it.0, it.1) == (group, name));
         let plural = of_karpenter.map_or_else(|| guess_plural(name), |it| it.2.to_owned());
-        let kind = DataKind::custom(group, name, &plural, of_karpenter.is_none()).map(Kind::Data)?;
+        let is_namespaced = of_karpenter.is_none() && !clustersim_fields::newer::is_cluster_scoped(api_version, name);
+        let kind = DataKind::custom(group, name, &plural, is_namespaced).map(Kind::Data)?;
         self.known.insert(key, kind);
         Some(kind)
     }

@@ -55,7 +55,7 @@ fn memory(limits: &ResourceList) -> Option<Quantity> {
 }
 
 /// The sysctls that every kubelet and Pod Security allow, with the minor version that added them.
-pub const SAFE_SYSCTLS: [(u32, &str); 5] = [
+pub const SAFE_SYSCTLS: [(u32, &str); 6] = [
     (0, "kernel.shm_rmid_forced net.ipv4.ip_local_port_range net.ipv4.tcp_syncookies net.ipv4.ping_group_range"),
     (0, "net.ipv4.ip_unprivileged_port_start"),
     (27, "net.ipv4.ip_local_reserved_ports"),
@@ -64,4 +64,5 @@ pub const SAFE_SYSCTLS: [(u32, &str); 5] = [
         "net.ipv4.tcp_keepalive_time net.ipv4.tcp_fin_timeout net.ipv4.tcp_keepalive_intvl net.ipv4.tcp_keepalive_probes",
     ),
     (32, "net.ipv4.tcp_rmem net.ipv4.tcp_wmem"),
+    (37, "net.ipv4.tcp_slow_start_after_idle net.ipv4.tcp_notsent_lowat"),
 ];
