@@ -36,7 +36,7 @@ use super::docker::image;
 use super::folder::Folder;
 use super::payload::PAYLOAD;
 use super::runtime::{Runtime, RuntimeKind, RuntimeNotice};
-use super::{children, frame, interrupt, supervisor, threads};
+use super::{busy, children, frame, interrupt, supervisor, threads};
 
 /// The rounds to measure, as (pods at once, number of rounds). About 20 samples of a single pod put
 /// the median between the 7th and the 14th sample (95 % confidence). With more pods at once, a
@@ -80,7 +80,7 @@ pub fn measure(
 ) -> io::Result<Profile> {
     let (rounds, kills): (&[_], &[_]) = if quick { (&QUICK, &QUICK) } else { (&ROUNDS, &KILLS) };
     let folder = Folder::claim()?;
-    let load_before_milli = load_milli();
+    let (load_before_milli, was_busy) = (load_milli(), busy::is_busy());
     let mut profile = Profile { format: FORMAT, runtime: kind.name().to_owned(), ..Profile::default() };
     let steps = rounds.iter().chain(kills).map(|(_, rounds)| rounds).sum::<usize>() + 5;
     let mut done = 0;
@@ -130,6 +130,7 @@ pub fn measure(
         engine: engine_version,
         load_before_milli,
         load_after_milli: load_milli(),
+        was_busy: was_busy || busy::is_busy(),
     };
     Ok(profile)
 }

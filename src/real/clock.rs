@@ -6,7 +6,16 @@ use nix::time::{ClockId, clock_gettime};
 
 /// Returns CLOCK_MONOTONIC in nanoseconds.
 pub fn monotonic() -> u64 {
-    let now = clock_gettime(ClockId::CLOCK_MONOTONIC).expect("Linux has CLOCK_MONOTONIC");
+    nanos_of(ClockId::CLOCK_MONOTONIC)
+}
+
+/// The CPU time of this process in nanoseconds.
+pub fn cpu_time() -> u64 {
+    nanos_of(ClockId::CLOCK_PROCESS_CPUTIME_ID)
+}
+
+fn nanos_of(clock: ClockId) -> u64 {
+    let now = clock_gettime(clock).expect("Linux has this clock");
     now.tv_sec() as u64 * 1_000_000_000 + now.tv_nsec() as u64
 }
 

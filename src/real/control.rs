@@ -104,7 +104,14 @@ pub enum FromChild {
     Container(Cause, ContainerOp),
     Endpoints(Cause, EndpointChange),
     /// The process has sent everything and exits.
-    Ended(Lag),
+    Ended(Lag, Effort),
+}
+
+/// The messages that a process has handled, and its CPU time for them.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Effort {
+    pub messages: u64,
+    pub cpu_nanos: u64,
 }
 
 /// How late the main loop of a process was woken when it waited for a point in time.

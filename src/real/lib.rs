@@ -49,6 +49,7 @@
 
 pub mod addresses;
 pub mod arrival;
+pub mod busy;
 pub mod calibrate;
 pub mod capacity;
 pub mod cgroup;

@@ -17,8 +17,8 @@ use nix::unistd::getppid;
 
 use super::addresses::Addresses;
 use super::arrival::{ActorInput, Caused, InboxMessage, InboxSender};
-use super::clock::MonotonicClock;
-use super::control::{DiskTrouble, FromChild, Lag, Setup, ToChild};
+use super::clock::{MonotonicClock, cpu_time};
+use super::control::{DiskTrouble, Effort, FromChild, Lag, Setup, ToChild};
 use super::disk::Log;
 use super::journal::{self, Journal, Line};
 use super::live::{Backend, LiveHost};
@@ -161,12 +161,13 @@ pub fn run(setup: Setup, plan: Plan, mut input: impl Read + Send + 'static, mut 
         parent: output,
         over: false,
         lag: Lag::default(),
+        messages: 0,
         error: None,
     };
     let mut engine = engine(plan, &setup, at, boot, backend);
     threads::pause(clock.until(at));
     listening.listen()?;
-    let mut sent = 0;
+    let (mut sent, cpu_before) = (0, cpu_time());
     loop {
         engine.turn();
         let facts = engine.recorder.facts();
@@ -190,7 +191,8 @@ pub fn run(setup: Setup, plan: Plan, mut input: impl Read + Send + 'static, mut 
     let backend = &mut engine.host.backend;
     backend.journal.end(outcome)?;
     let lag = Lag { ended: clock.now(), ..backend.lag };
-    frame::write(&mut backend.parent, &FromChild::Ended(lag))?;
+    let effort = Effort { messages: backend.messages, cpu_nanos: cpu_time() - cpu_before };
+    frame::write(&mut backend.parent, &FromChild::Ended(lag, effort))?;
     backend.parent.flush()
 }
 
@@ -205,6 +207,8 @@ struct LiveBackend<W> {
     parent: W,
     over: bool,
     lag: Lag,
+    /// The number of messages that have arrived on connections.
+    messages: u64,
     error: Option<io::Error>,
 }
 
@@ -215,7 +219,10 @@ const TURN_MAX: usize = 256;
 impl<W: Write> LiveBackend<W> {
     fn receive(&mut self, message: InboxMessage, arrivals: &mut Vec<Caused>) {
         match message {
-            InboxMessage::Arrival(arrival) => arrivals.push(arrival),
+            InboxMessage::Arrival(arrival) => {
+                self.messages += u64::from(matches!(arrival.1, ActorInput::Data(..)));
+                arrivals.push(arrival);
+            }
             InboxMessage::Control(ToChild::Container(cause, event)) => {
                 arrivals.push((cause, ActorInput::Container(event)))
             }

@@ -26,7 +26,7 @@ use nix::unistd::Pid;
 
 use super::addresses::{ACTORS_MAX, Addresses, NODES_MAX};
 use super::clock::{MonotonicClock, monotonic};
-use super::control::{Cut, FromChild, Lag, Setup, SlowLink, ToChild};
+use super::control::{Cut, Effort, FromChild, Lag, Setup, SlowLink, ToChild};
 use super::docker::DockerRuntime;
 use super::docker::engine::{DockerEngine, Labels};
 use super::folder::Folder;
@@ -67,6 +67,7 @@ pub struct RealOutcome {
     pub record: Record,
     /// How late each process was woken.
     pub lags: BTreeMap<Address, Lag>,
+    pub efforts: Vec<(Address, Effort)>,
     /// The mechanisms that cut and delayed links between machines.
     pub links: LinkMeans,
     /// The resource usage of the containers that were running at the end of the run.
@@ -293,6 +294,7 @@ pub(crate) struct Supervisor {
     /// The controller managers and schedulers that are currently leading.
     leading: Vec<Address>,
     lags: BTreeMap<Address, Lag>,
+    efforts: Vec<(Address, Effort)>,
     stats: Vec<ContainerStats>,
     /// The number of processes that have reported their end.
     ended: usize,
@@ -355,6 +357,7 @@ impl Supervisor {
             etcd_leader: None,
             leading: Vec::new(),
             lags: BTreeMap::new(),
+            efforts: Vec::new(),
             stats: Vec::new(),
             ended: 0,
             troubles: Vec::new(),
@@ -543,7 +546,8 @@ impl Supervisor {
                     process.send(&message);
                 }
             }
-            FromChild::Ended(lag) => {
+            FromChild::Ended(lag, effort) => {
+                self.efforts.push((process.address, effort));
                 self.lags.insert(process.address, lag);
                 self.ended += 1;
             }
@@ -651,7 +655,8 @@ impl Supervisor {
         };
         let (lags, links, stats) =
             (std::mem::take(&mut self.lags), self.means.clone(), std::mem::take(&mut self.stats));
-        RealOutcome { record, lags, links, stats, troubles: std::mem::take(&mut self.troubles) }
+        let efforts = std::mem::take(&mut self.efforts);
+        RealOutcome { record, lags, efforts, links, stats, troubles: std::mem::take(&mut self.troubles) }
     }
 }
 

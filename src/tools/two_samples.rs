@@ -14,6 +14,10 @@ pub enum Ruling {
     /// More runs are needed.
     Inconclusive,
     Refuted,
+    /// The phase is shorter than the noise of the host.
+    NotMeasurable,
+    /// Chance alone explains the difference, and exceeds the tolerance in so few runs.
+    WithinChance,
 }
 
 impl Ruling {
@@ -22,6 +26,20 @@ impl Ruling {
             Ruling::Confirmed => "confirmed",
             Ruling::Inconclusive => "inconclusive",
             Ruling::Refuted => "refuted",
+            Ruling::NotMeasurable => "not measurable",
+            Ruling::WithinChance => "within chance",
+        }
+    }
+
+    /// The verdict on a difference with this interval.
+    pub fn of(difference: i64, (low, high): (i64, i64), tolerance: u64) -> Ruling {
+        let d = i64::try_from(tolerance).unwrap_or(i64::MAX);
+        if low > d || high < -d {
+            Ruling::Refuted
+        } else if high - low > d.saturating_mul(4) || difference.abs() > d {
+            Ruling::Inconclusive
+        } else {
+            Ruling::Confirmed
         }
     }
 }
@@ -36,6 +54,11 @@ pub struct SampleComparison {
     pub distance: f64,
     pub p: f64,
     pub verdict: Ruling,
+}
+
+/// If fewer than four of five runs reach a milestone, their times don't represent all runs.
+pub fn mostly(reached: usize, runs: usize) -> bool {
+    reached * 5 >= runs * 4
 }
 
 /// Bootstrap resamples: 20 of them lie beyond each end of a 99 % interval.
@@ -57,17 +80,13 @@ pub fn compare(
     let interval = interval(name, predicted, measured);
     let distance = distance(predicted, measured);
     let p = significance(distance, predicted.len(), measured.len());
-    let d = i64::try_from(tolerance).unwrap_or(i64::MAX);
-    // If fewer than four of five runs reach a milestone, their times don't represent all runs.
-    let mostly = |reached: usize, runs: usize| reached * 5 >= runs * 4;
+    let of_values = Ruling::of(median(measured).cast_signed() - median(predicted).cast_signed(), interval, tolerance);
     let verdict = match (predicted.len(), measured.len()) {
         (all, 0) if all == runs.0 => Ruling::Refuted,
         (0, all) if all == runs.1 => Ruling::Refuted,
         (0, _) | (_, 0) => Ruling::Inconclusive,
-        _ if interval.0 > d || interval.1 < -d => Ruling::Refuted,
-        _ if interval.1 - interval.0 > 4 * d => Ruling::Inconclusive,
-        _ if median(measured).abs_diff(median(predicted)) > tolerance => Ruling::Inconclusive,
-        (some, others) if mostly(some, runs.0) && mostly(others, runs.1) => Ruling::Confirmed,
+        _ if of_values == Ruling::Refuted => of_values,
+        (some, others) if mostly(some, runs.0) && mostly(others, runs.1) => of_values,
         _ => Ruling::Inconclusive,
     };
     SampleComparison { interval, tolerance, distance, p, verdict }

@@ -3,6 +3,7 @@
 #![cfg(all(feature = "real", target_os = "linux"))]
 
 mod builds;
+mod predictions;
 
 use std::collections::BTreeSet;
 use std::path::Path;

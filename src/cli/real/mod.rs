@@ -31,16 +31,17 @@ enum Links {
 /// several times in real time, with a process for each component and a Docker container or process
 /// for each container. Everything stays on this machine.
 ///
-/// The command compares how long the phase before each milestone took. A milestone is refuted if
-/// the 99 % confidence interval of the difference between the medians lies outside the tolerance,
-/// and inconclusive if the interval is too wide to decide.
+/// The command compares what the scenario asks, such as the duration of a drain, and the phase
+/// before each other milestone. A milestone is refuted if the 99 % confidence interval of the
+/// difference lies outside the tolerance, and inconclusive if the interval is too wide or the
+/// machine is busy. A phase below the machine's noise is not measurable.
 ///
 /// With --kubeconfig, it deploys the workloads to a new namespace of that cluster, with a test
 /// server as their program. It imports the cluster, saves a prediction, and then plays the steps
 /// and faults. It never drains or stops a node with other workloads, and undoes its changes.
 #[derive(Args)]
 #[command(after_help = "\
-Exit status: 0 all milestones are confirmed; 1 some are not; 2 the scenario or the command line is wrong, or the \
+Exit status: 0 the prediction is confirmed; 1 a milestone is refuted or inconclusive; 2 the scenario or the command line is wrong, or the \
 scenario can only be simulated; 3 this machine can't run it.
 
 Examples:
@@ -51,11 +52,10 @@ pub struct Validate {
     /// A scenario file, the name of a shipped scenario, or the folder of a run.
     #[arg(required_unless_present = "clean")]
     scenario: Option<String>,
-    /// The number of real runs. Each takes as long as the scenario. With --kubeconfig, the default
-    /// is 1.
-    #[arg(long, value_name = "N", default_value_t = 5, value_parser = from_one())]
-    #[arg(default_value_if("kubeconfig", IsPresent, "1"))]
-    repeat: usize,
+    /// The number of real runs. Each takes as long as the scenario. Default: 5, and more while a
+    /// milestone is inconclusive, within 20 minutes. With --kubeconfig, the default is 1.
+    #[arg(long, value_name = "N", value_parser = from_one(), default_value_if("kubeconfig", IsPresent, "1"))]
+    repeat: Option<usize>,
     /// The number of simulated runs. With --kubeconfig, the default is 20.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = from_one())]
     #[arg(default_value_if("kubeconfig", IsPresent, "20"))]
@@ -133,8 +133,8 @@ struct ClusterFlags {
 /// `sim validate --profile` and the field "profile" of a scenario use this file. The command
 /// creates, starts, probes, stops and removes containers, one at a time and then 2, 4, 8 and 16 at
 /// once. It also measures disk syncs, the loopback network, process starts, timer delays and, with
-/// Docker, the unpacking of an image. This takes about two minutes with Docker, and ten seconds
-/// without.
+/// Docker, the unpacking of an image. A small cluster then shows the CPU time of the components,
+/// and the noise. This takes about three minutes with Docker, and half a minute without.
 #[derive(Args)]
 #[command(after_help = "\
 Exit status: 0 the profile is written; 2 the command line is wrong; 3 this machine can't be measured, or the file \

@@ -21,6 +21,7 @@ pub mod presets;
 pub mod registry;
 pub mod script;
 pub mod server;
+pub mod shared_cores;
 pub mod shared_daemon;
 pub mod start_ups;
 pub mod workload;

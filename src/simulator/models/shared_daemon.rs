@@ -4,13 +4,17 @@
 //!
 //! An operation's length is the time that it takes alone. While n operations are in progress, each
 //! advances at the speed that was measured for its verb and n. The speeds change whenever an
-//! operation begins or ends. Not modelled: operations with different verbs may slow each other down
-//! differently.
+//! operation begins or ends. The oldest operation of a verb may be faster than the others, so that
+//! simultaneous ones end as far apart as they did in the measurement.
+//!
+//! Not modelled: operations with different verbs may slow each other down differently.
 //!
 //! Invariant: an operation that runs alone takes exactly its length.
 
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::MachineId;
+
+use super::shared_cores::HostCpu;
 
 /// The operations of a daemon that take time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,9 +34,30 @@ impl Verb {
 /// The slowdown of each verb by the number of operations in progress: (number, thousandths of the
 /// time alone), sorted by number, starting with (1, 1000).
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Sharing(pub [Vec<(u64, u64)>; 5]);
+pub struct Slowdowns(pub [Vec<(u64, u64)>; 5]);
+
+/// How the operations and components of all machines share one host.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Sharing {
+    /// The slowdowns of the first and of the last to end, among operations that begin together.
+    pub first: Slowdowns,
+    pub last: Slowdowns,
+    /// `None` if the profile has no CPU times.
+    pub cpu: Option<HostCpu>,
+}
 
 impl Sharing {
+    /// The slowdown of all but the oldest operation. While that one runs, they get just so far
+    /// that the last of them ends at its measured time.
+    fn milli_behind(&self, verb: Verb, under_way: u64) -> u64 {
+        let (first, last) = (self.first.milli(verb, under_way), self.last.milli(verb, under_way));
+        let of_the_rest = self.last.milli(verb, under_way - 1);
+        let done_meanwhile = of_the_rest.saturating_sub(last.saturating_sub(first));
+        first.saturating_mul(of_the_rest) / done_meanwhile.max(1)
+    }
+}
+
+impl Slowdowns {
     /// The slowdown in thousandths. Interpolates between measurements. Beyond the last one it grows
     /// in proportion to the number of operations.
     fn milli(&self, verb: Verb, under_way: u64) -> u64 {
@@ -80,15 +105,38 @@ impl SharedDaemon {
         self.pieces.push(Piece { machine, number, verb, left: length.nanos() });
     }
 
+    pub fn under_way(&self) -> u64 {
+        self.pieces.len() as u64
+    }
+
+    /// Stops all operations for a time, in which the cores do other work.
+    pub fn pause(&mut self, now: Time, length: Duration) {
+        self.advance(now);
+        self.since += length;
+    }
+
+    /// The present slowdown of each operation, in thousandths.
+    fn slowdowns(&self) -> Vec<u64> {
+        let mut has_older = [false; Verb::ALL.len()];
+        let mut all = Vec::new();
+        for Piece { verb, .. } in &self.pieces {
+            if std::mem::replace(&mut has_older[*verb as usize], true) {
+                all.push(self.sharing.milli_behind(*verb, self.under_way()));
+            } else {
+                all.push(self.sharing.first.milli(*verb, self.under_way()));
+            }
+        }
+        all
+    }
+
     pub fn deadline(&self) -> Time {
-        let count = self.pieces.len() as u64;
-        let takes = |piece: &Piece| Duration::from_nanos(piece.left).scale(self.sharing.milli(piece.verb, count), 1000);
         // Add a nanosecond for the fraction that was rounded down.
-        self.pieces
-            .iter()
-            .map(|piece| self.since + takes(piece) + Duration::from_nanos(u64::from(piece.left > 0)))
-            .min()
-            .unwrap_or(Time::NEVER)
+        let end = |(piece, milli): (&Piece, u64)| {
+            self.since
+                + Duration::from_nanos(piece.left).scale(milli, 1000)
+                + Duration::from_nanos(u64::from(piece.left > 0))
+        };
+        self.pieces.iter().zip(self.slowdowns()).map(end).min().unwrap_or(Time::NEVER)
     }
 
     /// Returns the operations that are done, in the order in which they began.
@@ -104,11 +152,11 @@ impl SharedDaemon {
     }
 
     fn advance(&mut self, now: Time) {
-        let (count, passed) = (self.pieces.len() as u64, now.since(self.since));
-        for piece in &mut self.pieces {
-            piece.left = piece.left.saturating_sub(passed.scale(1000, self.sharing.milli(piece.verb, count)).nanos());
+        let (slowdowns, passed) = (self.slowdowns(), now.since(self.since));
+        for (piece, milli) in self.pieces.iter_mut().zip(slowdowns) {
+            piece.left = piece.left.saturating_sub(passed.scale(1000, milli).nanos());
         }
-        self.since = now;
+        self.since = self.since.max(now);
     }
 }
 
@@ -116,11 +164,27 @@ impl SharedDaemon {
 mod tests {
     use super::*;
 
+    /// Two operations at once take 1.5 times as long, four take 3 times as long.
+    const LAST: [(u64, u64); 3] = [(1, 1000), (2, 1500), (4, 3000)];
+
+    fn of_starts(steps: &[(u64, u64)]) -> Slowdowns {
+        let mut slowdowns = Slowdowns::default();
+        slowdowns.0[Verb::Start as usize] = steps.to_vec();
+        slowdowns
+    }
+
     fn ends(requests: &[(u64, u64)]) -> Vec<(u64, u64)> {
-        // Two operations at once take 1.5 times as long, four take 3 times as long.
-        let mut sharing = Sharing::default();
-        sharing.0[Verb::Start as usize] = vec![(1, 1000), (2, 1500), (4, 3000)];
-        let mut daemon = SharedDaemon::new(sharing);
+        ends_with(&LAST, requests)
+    }
+
+    #[test]
+    fn simultaneous_operations_end_as_far_apart_as_the_measured_ones() {
+        let ends = ends_with(&[(1, 1000), (2, 1200), (4, 1600)], &[(0, 100); 4]);
+        assert!(ends[0] == (0, 160) && ends[3].1.abs_diff(300) <= 1, "{ends:?}");
+    }
+
+    fn ends_with(first: &[(u64, u64)], requests: &[(u64, u64)]) -> Vec<(u64, u64)> {
+        let mut daemon = SharedDaemon::new(Sharing { first: of_starts(first), last: of_starts(&LAST), cpu: None });
         let (mut ended, mut due) = (Vec::new(), requests.iter().enumerate().peekable());
         while let Some(next) =
             due.peek().map(|(_, (at, _))| Time::from_millis(*at)).into_iter().chain([daemon.deadline()]).min()
@@ -148,8 +212,7 @@ mod tests {
 
     #[test]
     fn frequent_wakes_do_not_delay_an_operation() {
-        let mut sharing = Sharing::default();
-        sharing.0[Verb::Start as usize] = vec![(1, 3500)];
+        let sharing = Sharing { first: of_starts(&[(1, 3500)]), ..Sharing::default() };
         let mut daemon = SharedDaemon::new(sharing);
         daemon.request(Time::ZERO, MachineId(0), 1, Verb::Start, Duration::from_nanos(100));
         let woken =
@@ -159,8 +222,7 @@ mod tests {
 
     #[test]
     fn slowdowns_are_interpolated_and_extrapolated() {
-        let mut sharing = Sharing::default();
-        sharing.0[Verb::Start as usize] = vec![(1, 1000), (2, 1500), (4, 3000)];
+        let sharing = of_starts(&LAST);
         let milli = |count| sharing.milli(Verb::Start, count);
         assert_eq!([1, 2, 3, 4, 8].map(milli), [1000, 1500, 2250, 3000, 6000]);
         assert_eq!(sharing.milli(Verb::Create, 7), 1000, "this verb has no measurements");

@@ -1,9 +1,11 @@
 //! The milestones that are compared, read from the record of a simulated or real run. Times are
 //! microseconds since the start, or since the fault that a milestone belongs to.
 
-use clustersim_analysis::model::Model;
+use clustersim_analysis::metrics::{BatchPods, rollouts};
+use clustersim_analysis::model::{Model, path_name};
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_report::Report;
 use clustersim_simulator::engine::record::Record;
 
@@ -14,9 +16,17 @@ pub enum MilestoneUnit {
     Count,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum MilestoneRank {
+    /// The scenario asks for it: the duration of a step, or of the recovery from a fault.
+    Question,
+    Detail,
+}
+
 /// Something that happens in a run. Milestones sort in the order of reports.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Milestone {
+    pub rank: MilestoneRank,
     pub order: (usize, usize),
     pub name: String,
     pub unit: MilestoneUnit,
@@ -45,11 +55,61 @@ impl Milestones {
     pub fn time(&mut self, order: (usize, usize), name: String, origin: Time, begin: Option<Time>, end: Option<Time>) {
         let Some(end) = end else { return };
         let reached = Reached { value: micros(end.since(origin)), phase: micros(end.since(begin.unwrap_or(origin))) };
-        self.0.push((Milestone { order, name, unit: MilestoneUnit::Time }, reached));
+        self.0.push((Milestone { rank: MilestoneRank::Detail, order, name, unit: MilestoneUnit::Time }, reached));
     }
 
     pub fn amount(&mut self, order: (usize, usize), name: String, unit: MilestoneUnit, value: u64) {
-        self.0.push((Milestone { order, name, unit }, Reached { value, phase: value }));
+        self.0.push((Milestone { rank: MilestoneRank::Detail, order, name, unit }, Reached { value, phase: value }));
+    }
+
+    /// Adds a duration that the scenario asks for.
+    fn question(&mut self, order: (usize, usize), name: String, begin: Time, end: Option<Time>) {
+        let first_new = self.0.len();
+        self.time(order, name, begin, None, end);
+        for (milestone, _) in &mut self.0[first_new..] {
+            milestone.rank = MilestoneRank::Question;
+        }
+    }
+
+    /// The same for something that is meant to finish. That it does not is an answer, too.
+    fn task(&mut self, model: &Model, order: (usize, usize), name: &str, begin: Time, end: Option<Time>) {
+        let outcome = if end.is_some() { "finished" } else { "still unfinished" };
+        self.question(order, format!("{name}: {outcome}"), begin, end.or(Some(model.end)));
+    }
+
+    /// The drains, roll-outs and batch pods of a run.
+    fn of_tasks(&mut self, model: &Model) {
+        for step in model.steps.iter().filter(|step| step.role == StepRole::Drain) {
+            let ended = step.ended.filter(|_| !step.has_failed);
+            self.task(model, (0, step.number as usize), step.description, step.began, ended);
+        }
+        let all = rollouts(model);
+        for (position, rollout) in all.iter().enumerate() {
+            let number = all[..=position].iter().filter(|earlier| earlier.workload == rollout.workload).count();
+            let name = format!("roll-out {number} of {}", path_name(rollout.workload));
+            self.task(model, (0, usize::MAX), &name, rollout.began, rollout.finished);
+        }
+        if let Some(batch) = BatchPods::of(model).filter(|batch| batch.ended > 0) {
+            self.task(model, (0, usize::MAX), "all batch pods", batch.first_arrival, batch.last_end);
+        }
+    }
+
+    /// The time that each workload needs for its last number of replicas. The first start counts
+    /// only if the scenario does nothing else.
+    fn of_sizes(&mut self, model: &Model) {
+        let only_starts = model.faults().is_empty() && model.steps.iter().all(|step| step.role == StepRole::Workload);
+        for (number, workload) in model.workloads.iter().enumerate().filter(|(_, it)| !it.key.kind().is_finite()) {
+            let Some(wanted) = workload.steps.last().map(|step| step.wanted) else { continue };
+            let unchanged = workload.steps.iter().rev().take_while(|step| step.wanted == wanted).count();
+            let (earlier, since) = workload.steps.split_at(workload.steps.len() - unchanged);
+            let is_scaled = workload.key.kind().is_scalable() && earlier.iter().any(|step| step.wanted > 0);
+            if is_scaled || only_starts {
+                let name =
+                    format!("{} of {}", if is_scaled { "scaling" } else { "start" }, model.workload_name(number));
+                let end = since.iter().find(|step| step.available == wanted).map(|step| step.at);
+                self.task(model, (0, usize::MAX), &name, since[0].at, end);
+            }
+        }
     }
 
     /// The start of a workload, and its roll-out in a run without faults.
@@ -99,7 +159,8 @@ impl Milestones {
             };
             let detected =
                 report.recovery.iter().filter(|other| other.origin == row.origin).filter_map(|row| row.detected).min();
-            self.time((number + 1, 0), format!("{fault}: detected"), row.at, None, detected);
+            self.question((number + 1, 0), format!("{fault}: detected"), row.at, detected);
+            self.question((number + 1, order), format!("{what} recovered"), row.at, row.ready_again);
             let phases = [
                 ("first evicted", detected, row.evicted),
                 ("last evicted", detected, row.evicted_last),
@@ -130,12 +191,14 @@ pub fn reached_in(record: &Record) -> Milestones {
     for number in 0..model.workloads.len() {
         reached.of_workload(model, number);
     }
+    reached.of_tasks(model);
+    reached.of_sizes(model);
     reached.of_recoveries(&report);
     for (number, fault) in model.faults().iter().enumerate() {
         let next = model.faults().get(number + 1).map_or(Time::NEVER, |next| next.at);
         let mut elected = record.facts.iter().filter(|entry| matches!(entry.fact.what, What::BecameLeader { .. }));
         let leader = elected.find(|entry| entry.at > fault.at && entry.at < next).map(|entry| entry.at);
-        reached.time((number + 1, 1), format!("{}: etcd has a leader", fault.description), fault.at, None, leader);
+        reached.question((number + 1, 1), format!("{}: etcd has a leader", fault.description), fault.at, leader);
     }
     for (number, traffic) in model.traffic.iter().enumerate() {
         let failed = traffic.buckets.iter().map(|bucket| u64::from(bucket.sent - bucket.ok)).sum();
@@ -156,11 +219,31 @@ pub fn reached_in(record: &Record) -> Milestones {
 mod tests {
     use super::*;
 
+    fn of_smoke(sets: &[String]) -> Vec<(Milestone, Reached)> {
+        let plan = clustersim_scenario::load(&clustersim_scenario::find("validate-smoke").unwrap(), sets).unwrap().plan;
+        reached_in(&clustersim_simulator::host::sim::run(plan, Default::default(), &mut |_| {})).0
+    }
+
+    #[test]
+    fn the_first_milestone_is_what_the_scenario_asks() {
+        for (step, expected) in [
+            ("", "start of default/web: finished"),
+            (r#"{"at":"30s","drain":"worker-1"}"#, "drain worker-1: finished"),
+            (r#"{"at":"30s","scale":{"workload":"web","replicas":9}}"#, "scaling of default/web: finished"),
+            (
+                r#"{"at":"30s","setImage":{"workload":"web","image":"NO:NAME"}}"#,
+                "roll-out 1 of default/web: still unfinished",
+            ),
+        ] {
+            let all = of_smoke(&[format!("steps=[{step}]"), "duration=1m".to_owned()]);
+            assert_eq!((all[0].0.name.as_str(), all[1].0.rank), (expected, MilestoneRank::Detail));
+        }
+    }
+
     #[test]
     fn the_wait_before_a_workload_is_no_part_of_its_phases() {
-        let plan = clustersim_scenario::load(&clustersim_scenario::find("validate-smoke").unwrap(), &[]).unwrap().plan;
-        let record = clustersim_simulator::host::sim::run(plan, Default::default(), &mut |_| {});
-        let times = Vec::from_iter(reached_in(&record).0.into_iter().filter(|(it, _)| it.unit == MilestoneUnit::Time));
+        let mut times = of_smoke(&[]);
+        times.retain(|(it, _)| (it.rank, it.unit) == (MilestoneRank::Detail, MilestoneUnit::Time));
         assert_eq!(times.len(), 5);
         for (milestone, reached) in times {
             assert!(reached.value - reached.phase >= 7_000_000, "{milestone:?} {reached:?}");

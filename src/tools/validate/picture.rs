@@ -37,7 +37,7 @@ pub fn draw(validation: &Validation) -> Canvas {
 
 fn header(canvas: &mut Canvas, validation: &Validation) {
     canvas.text(MARGIN, 34.0, "Predicted and measured").size(25.0).bold().draw();
-    let confirmed = validation.rows.iter().filter(|row| row.comparison.verdict == Ruling::Confirmed).count();
+    let confirmed = validation.count(Ruling::Confirmed);
     let subtitle = format!(
         "{}  ·  runtime {}  ·  {} predicted, {} measured  ·  {confirmed} of {} confirmed",
         validation.scenario,
@@ -132,7 +132,7 @@ fn lane(canvas: &mut Canvas, row: &MilestoneResults, top: f64, x: &impl Fn(f64) 
     };
     let colour = match row.comparison.verdict {
         Ruling::Confirmed => palette::GREEN,
-        Ruling::Inconclusive => palette::SUBTLE,
+        Ruling::Inconclusive | Ruling::NotMeasurable | Ruling::WithinChance => palette::SUBTLE,
         Ruling::Refuted => palette::FAULT,
     };
     let text = format!("{} and {}", shown(&row.predicted), shown(&row.measured));

@@ -6,12 +6,14 @@ use std::io;
 use std::path::Path;
 
 use clustersim_base::ranks::{median, percentile};
-use clustersim_base::{Duration, text};
+use clustersim_base::words::some_of;
+use clustersim_base::{Duration, SortedSet, text};
 use clustersim_real::control::Lag;
 use clustersim_report::{ReportError, folder};
 
-use super::milestones::MilestoneUnit;
+use super::milestones::{MilestoneRank, MilestoneUnit};
 use super::{MilestoneResults, Profile, Validation, picture};
+use crate::two_samples::Ruling;
 
 /// Formats microseconds as seconds, and a count as it is.
 pub(super) fn number(unit: MilestoneUnit, value: i64) -> String {
@@ -40,8 +42,69 @@ fn cells(row: &MilestoneResults) -> [String; 9] {
         format!("{} .. {}", number(unit, low), number(unit, high)),
         number(unit, row.comparison.tolerance.cast_signed()),
         format!("{:.2} ({:.2})", row.comparison.distance, row.comparison.p),
-        row.comparison.verdict.name().to_owned(),
+        row.comparison.verdict.name().to_owned() + if row.is_paired { ", by pairs" } else { "" },
     ]
+}
+
+/// The verdict of the whole.
+fn headline(validation: &Validation) -> String {
+    if validation.is_busy {
+        return "INCONCLUSIVE: this host is too busy; end other programs, and try again".to_owned();
+    }
+    if let Some(verdict) = [Ruling::Refuted, Ruling::Inconclusive].into_iter().find(|it| validation.count(*it) > 0) {
+        let rows = validation.rows.iter().filter(|row| row.comparison.verdict == verdict);
+        let names = some_of(rows.map(|row| format!("\"{}\"", text::printable(&row.milestone.name))));
+        return format!("{}: {names}", verdict.name().to_uppercase());
+    }
+    let (confirmed, all) = (validation.count(Ruling::Confirmed), validation.rows.len());
+    let answers = Vec::from_iter(questions(validation).map(|row| row.comparison.verdict));
+    let is_answered = if answers.is_empty() { confirmed > 0 } else { answers.contains(&Ruling::Confirmed) };
+    if !is_answered {
+        "NOT MEASURABLE: these runs can't answer the scenario's question, and refute nothing".to_owned()
+    } else if confirmed == all {
+        "CONFIRMED: each milestone".to_owned()
+    } else {
+        format!("CONFIRMED: {confirmed} of {all} milestones; the rest is too short or too random to tell")
+    }
+}
+
+fn questions(validation: &Validation) -> impl Iterator<Item = &MilestoneResults> {
+    validation.rows.iter().filter(|row| row.milestone.rank == MilestoneRank::Question)
+}
+
+/// The headline, and the answers to the scenario's question.
+fn lead(validation: &Validation) -> String {
+    let time = |values: &[u64]| match values {
+        [] => "never".to_owned(),
+        values => format!("{} s", number(MilestoneUnit::Time, median(values).cast_signed())),
+    };
+    let mut text = headline(validation);
+    for row in questions(validation) {
+        let mut compared = row.runs.0.clone();
+        compared.retain(|(seed, _)| !row.is_paired || row.runs.1.iter().any(|(real, _)| real == seed));
+        let predicted = time(&super::sorted(&compared, |reached| reached.phase));
+        let seeds = if row.is_paired { " for the same seeds" } else { "" };
+        let (name, verdict) = (text::printable(&row.milestone.name), row.comparison.verdict.name());
+        let _ = write!(text, "\n  {name}: predicted {predicted}{seeds}, measured {} ({verdict})", time(&row.measured));
+    }
+    text + "\n\n"
+}
+
+/// The meaning of the rarer verdicts in the table.
+fn legend(validation: &Validation) -> String {
+    let mut text = match validation.noise {
+        Some(noise) => format!("a phase below this host's noise of {} ms is not measurable\n", noise.as_millis()),
+        None => {
+            "the profile lacks this host's noise, and may predict short phases too quick: calibrate again\n".to_owned()
+        }
+    };
+    if validation.count(Ruling::WithinChance) > 0 {
+        text += "within chance: the seeds differ as much among themselves, so only a larger --repeat can confirm it\n";
+    }
+    if validation.rows.iter().any(|row| row.is_paired) {
+        text += "by pairs: the difference is that between each real run and the simulated run of its seed\n";
+    }
+    text
 }
 
 /// The table for the terminal.
@@ -53,9 +116,8 @@ pub fn text(validation: &Validation) -> String {
         ["milestone", "predicted", "p95", "measured", "p95", "difference, 99 %", "tolerance", "KS (p)", "verdict"];
     let mut lines = vec![heads.map(str::to_owned)];
     lines.extend(validation.rows.iter().map(cells));
-    let mut text = crate::layout::columns(&lines, true);
-    let confirmed =
-        validation.rows.iter().filter(|row| row.comparison.verdict == crate::two_samples::Ruling::Confirmed).count();
+    let mut text = lead(validation) + &crate::layout::columns(&lines, true);
+    let confirmed = validation.count(Ruling::Confirmed);
     let _ = writeln!(
         text,
         "\n{}, runtime {}: {confirmed} of {} milestones confirmed; {} seeds predicted, {} runs measured, {} invalid",
@@ -72,6 +134,7 @@ pub fn text(validation: &Validation) -> String {
         validation.options.tolerance_milli / 10,
         validation.options.tolerance.as_millis()
     );
+    text += &legend(validation);
     validation.links.iter().for_each(|means| text.push_str(&means.line()));
     if let Some((count, cpu, memory)) = most_used(validation) {
         let (cpu, tenths) = (number(MilestoneUnit::Time, (cpu.nanos() / 1000).cast_signed()), (memory * 10) >> 20);
@@ -93,7 +156,7 @@ pub fn text(validation: &Validation) -> String {
         lags.collect::<Vec<_>>().join(", "),
         validation.worst_lag_nanos() / 1_000_000
     );
-    for why in &validation.invalid {
+    for why in SortedSet::from_iter(&validation.invalid) {
         let _ = writeln!(text, "invalid: {why}");
     }
     text
@@ -127,6 +190,18 @@ pub fn profile(profile: &Profile) -> String {
     }
     for (name, samples) in profile.alone().into_iter().filter(|(_, samples)| !samples.is_empty()) {
         let _ = writeln!(text, "{name:<16}{:>20}", both(samples));
+    }
+    if let Some(rehearsal) = &profile.rehearsal {
+        let (cpu, noise) = (rehearsal.cpu_per_message, profile.noise().unwrap_or_default());
+        let [etcd, api_server, others] = [cpu.etcd, cpu.api_server, cpu.others].map(millis);
+        let _ = writeln!(
+            text,
+            "{:<16}{:>20}, with a noise of {}",
+            "six pods ready",
+            both(&rehearsal.starts),
+            millis(noise.nanos())
+        );
+        let _ = writeln!(text, "mean CPU time for a message: etcd {etcd}, API server {api_server}, others {others}");
     }
     let engine = about.engine.as_deref().map(|engine| format!(", engine {engine}")).unwrap_or_default();
     let (before, after) = (load(about.load_before_milli), load(about.load_after_milli));
@@ -198,6 +273,8 @@ pub fn json(validation: &Validation) -> String {
         }),
         "worst_lag_seconds": validation.worst_lag_nanos() as f64 / 1e9,
         "lag": lags,
+        "noise_seconds": validation.noise.map(Duration::as_secs_f64),
+        "busy": validation.is_busy,
         "confirmed": validation.confirmed(),
         "milestones": rows,
     });
@@ -225,6 +302,8 @@ fn json_of_row(row: &MilestoneResults) -> serde_json::Value {
             "interval": interval(comparison.interval),
         },
         "tolerance": of(comparison.tolerance),
+        "asked": row.milestone.rank == MilestoneRank::Question,
+        "paired": row.is_paired,
         "ks": comparison.distance,
         "p": comparison.p,
         "verdict": comparison.verdict.name(),

@@ -3,11 +3,14 @@
 use std::path::Path;
 
 use clustersim_base::Duration;
+use clustersim_base::text::printable;
+use clustersim_base::words::span_rounded_up;
 use clustersim_real::supervisor::Options;
 use clustersim_real::{calibrate, interrupt};
 use clustersim_scenario::Source;
 use clustersim_scenario::{Loaded, secrets};
-use clustersim_tools::validate::{self, Profile, ValidationError, ValidationOptions, ValidationProgress, table};
+use clustersim_tools::validate::host::{Need, Prediction, Subject, ValidationProgress};
+use clustersim_tools::validate::{self, Profile, ValidationError, ValidationOptions, rehearsal, table};
 
 use super::options;
 use crate::input::kinds::{InputKind, explained};
@@ -36,9 +39,8 @@ impl Validate {
             crate::files::warn_of_credentials("the output folder", secrets::plain_credentials(&loaded.resolved));
         }
         let profile = match &self.profile {
-            Some(path) => read(path).map(Some),
-            None if loaded.plan.runtime.sharing.is_some() => Ok(None),
-            None => measure(&options, false).map(Some),
+            Some(path) => read(path),
+            None => own_profile(&loaded).map_or_else(|| measure(&options, false), Ok),
         };
         let profile = match profile {
             Ok(profile) => profile,
@@ -47,7 +49,7 @@ impl Validate {
                 return if self.profile.is_some() { Outcome::BadInput } else { Outcome::Lacking };
             }
         };
-        if let Some(profile) = profile.as_ref().filter(|profile| profile.runtime != options.runtime.name()) {
+        if self.profile.is_some() && profile.runtime != options.runtime.name() {
             fail!(
                 "--profile: the profile was measured with the runtime {}, but this run uses {} (expected the same: see --runtime)",
                 profile.runtime,
@@ -61,30 +63,31 @@ impl Validate {
             fail!("{error}");
             return Outcome::Lacking;
         }
-        let wanted = self.wanted();
-        let bar = crate::run_progress::bar(self.seeds + self.repeat, "{percent:>3}%  {msg}");
-        let validation = validate::validate(&source, &self.set, &wanted, profile.as_ref(), &options, &mut |progress| {
-            let Some(bar) = &bar else { return };
-            match progress {
-                ValidationProgress::Predicted { seed } => {
-                    bar.set_position(seed as u64);
-                    bar.set_message(format!("seed {seed} of {}", self.seeds));
-                }
-                ValidationProgress::Measured { repeat, elapsed, left } => {
-                    bar.set_position((self.seeds + repeat - 1) as u64);
-                    let minutes = format!("{}:{:02}", left.as_secs() / 60, left.as_secs() % 60);
-                    bar.set_message(format!(
-                        "real run {repeat} of {}, {} s; some {minutes} left",
-                        self.repeat,
-                        elapsed.as_secs()
-                    ));
-                }
-            }
-        });
-        if let Some(bar) = bar {
-            bar.finish_and_clear();
-        }
+        let validation = self.on_host(Subject { source: &source, sets: &self.set }, &profile, &options);
         conclude(validation, self.out.as_deref(), self.json)
+    }
+
+    fn on_host(
+        &self,
+        subject: Subject,
+        profile: &Profile,
+        options: &Options,
+    ) -> Result<validate::Validation, ValidationError> {
+        let wanted = self.wanted();
+        let prediction = with_bar(wanted.seeds, |progress| Prediction::simulate(subject, &wanted, profile, progress))?;
+        if let Some(Need { milestone, runs, takes }) = prediction.need() {
+            let advice = if prediction.most_runs() < runs {
+                format!("; allow them with --repeat {runs}")
+            } else {
+                String::new()
+            };
+            eprintln!(
+                "note: \"{}\" depends on chance, and may need {runs} real runs, which take {}{advice}",
+                printable(&milestone),
+                span_rounded_up(takes)
+            );
+        }
+        with_bar(wanted.repeat, |progress| prediction.check(subject, options, progress))
     }
 
     pub(super) fn read(&self, name: &str) -> Result<(Source, Loaded), Outcome> {
@@ -100,12 +103,33 @@ impl Validate {
 
     pub(super) fn wanted(&self) -> ValidationOptions {
         ValidationOptions {
-            repeat: self.repeat,
+            repeat: self.repeat.unwrap_or(ValidationOptions::default().repeat),
+            may_add_runs: self.repeat.is_none(),
             seeds: self.seeds,
             tolerance_milli: self.tolerance.saturating_mul(10),
             tolerance: Duration::from_millis(self.tolerance_ms),
         }
     }
+}
+
+/// Makes this many runs, with a progress bar if standard error is a terminal.
+fn with_bar<T>(runs: usize, work: impl FnOnce(&mut dyn FnMut(ValidationProgress)) -> T) -> T {
+    let Some(bar) = crate::run_progress::bar(runs, "{percent:>3}%  {msg}") else { return work(&mut |_| {}) };
+    let result = work(&mut |progress| match progress {
+        ValidationProgress::Predicted { seed } => {
+            bar.set_position(seed as u64);
+            bar.set_message(format!("seed {seed} of {runs}"));
+        }
+        ValidationProgress::Measured { repeat, elapsed, left } => {
+            let all = runs.max(repeat);
+            bar.set_length(all as u64);
+            bar.set_position(repeat as u64 - 1);
+            let minutes = format!("{}:{:02}", left.as_secs() / 60, left.as_secs() % 60);
+            bar.set_message(format!("real run {repeat} of {all}, {} s; some {minutes} left", elapsed.as_secs()));
+        }
+    });
+    bar.finish_and_clear();
+    result
 }
 
 /// Writes and prints the result of a validation.
@@ -151,6 +175,12 @@ fn clean() -> Outcome {
     }
 }
 
+/// The profile that a scenario names. Its resolved text has the contents.
+fn own_profile(loaded: &Loaded) -> Option<Profile> {
+    let scenario: serde_json::Value = loaded.resolved.parse().ok()?;
+    Profile::parse(scenario["profile"].as_str()?).ok()
+}
+
 fn read(path: &Path) -> Result<Profile, String> {
     let shown = path.display().to_string();
     let bytes = std::fs::read(path).map_err(|error| format!("--profile: {shown} cannot be read: {error}"))?;
@@ -162,8 +192,7 @@ fn read(path: &Path) -> Result<Profile, String> {
 /// Measures this machine, with a progress bar if standard error is a terminal.
 fn measure(options: &Options, quick: bool) -> Result<Profile, String> {
     let bar = crate::run_progress::bar(1, "{percent:>3}%  {eta} left  {msg}");
-    // The measurements use the workload and the components of this scenario.
-    let source = clustersim_scenario::find("validate-smoke").expect("it is shipped");
+    let source = clustersim_scenario::find(rehearsal::SCENARIO).expect("it is shipped");
     let Loaded { plan, resolved, .. } = clustersim_scenario::load(&source, &[]).expect("what is shipped is valid");
     let measured =
         calibrate::measure(&options.program, &options.runtime, &resolved, &plan, quick, &mut |done, all, what| {
@@ -173,8 +202,13 @@ fn measure(options: &Options, quick: bool) -> Result<Profile, String> {
                 bar.set_message(what.to_owned());
             }
         });
+    bar.iter().for_each(|bar| bar.set_message("a small cluster"));
+    let measured = measured.and_then(|mut profile| rehearsal::add_to(&mut profile, options, quick).map(|()| profile));
     if let Some(bar) = bar {
         bar.finish_and_clear();
+    }
+    if measured.as_ref().is_ok_and(|profile| profile.provenance.was_busy) {
+        eprintln!("warning: other programs use the cores, so a validation with this profile is inconclusive");
     }
     measured.map_err(|error| format!("cannot measure this machine: {error}"))
 }

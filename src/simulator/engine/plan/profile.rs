@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Plan, Starts};
 use crate::models::distribution::Distribution;
+use crate::models::shared_cores::{HostCpu, MessageTimes};
 use crate::models::shared_daemon::{Sharing, Verb};
 
 /// The version of the profile format. Other versions are rejected.
@@ -51,6 +52,18 @@ pub struct Provenance {
     /// processes on the machine increase all latencies.
     pub load_before_milli: u64,
     pub load_after_milli: u64,
+    /// Whether other programs took a large part of the cores.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_busy: bool,
+}
+
+/// The measurements of a small real cluster that starts the same pods several times.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Rehearsal {
+    pub cpu_per_message: MessageTimes,
+    /// The times from the creation of the first pod until all were ready.
+    pub starts: Samples,
 }
 
 /// The measured latencies, as in the JSON file.
@@ -81,6 +94,9 @@ pub struct Profile {
     pub process_start: Samples,
     /// How late a sleeping thread wakes up.
     pub jitter: Samples,
+    /// The profiles of release 0.5 and earlier have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rehearsal: Option<Rehearsal>,
 }
 
 /// The median of sorted samples.
@@ -89,12 +105,37 @@ fn middle(samples: &[u64]) -> u64 {
 }
 
 /// For each level: the number of operations at once, and their time in thousandths of one alone.
-fn slowdowns(levels: &Levels) -> Vec<(u64, u64)> {
+fn slowdowns(levels: &Levels, time: fn(&Level) -> u64) -> Vec<(u64, u64)> {
     let first = levels.first().map_or(1, |level| middle(&level.nanos)).max(1);
-    levels.iter().map(|level| (level.at_once, middle(&level.nanos) * 1000 / first)).collect()
+    levels.iter().map(|level| (level.at_once, time(level) * 1000 / first)).collect()
+}
+
+impl Level {
+    fn median(&self) -> u64 {
+        middle(&self.nanos)
+    }
+
+    /// The number of samples for each place in the order in which simultaneous operations end.
+    fn rounds(&self) -> usize {
+        self.nanos.len().div_ceil(usize::try_from(self.at_once).unwrap_or(usize::MAX))
+    }
+
+    fn first_end(&self) -> u64 {
+        middle(&self.nanos[..self.rounds()])
+    }
+
+    pub fn last_end(&self) -> u64 {
+        middle(&self.nanos[self.nanos.len() - self.rounds()..])
+    }
 }
 
 impl Profile {
+    /// How much the same start of pods differs on this host from one time to the next.
+    pub fn noise(&self) -> Option<Duration> {
+        let starts = &self.rehearsal.as_ref()?.starts;
+        Some(Duration::from_nanos(starts.iter().max()? - starts.iter().min()?))
+    }
+
     /// The latencies for a Docker host. `None` if another container runtime was measured.
     pub fn of_docker(&self) -> Option<Calibration> {
         let alone = |levels: &Levels| levels[0].nanos.iter().copied().map(Duration::from_nanos).collect();
@@ -103,7 +144,7 @@ impl Profile {
             start: alone(&self.start),
             stop: alone(&self.stop),
             remove: alone(&self.remove),
-            starts: slowdowns(&self.start),
+            starts: slowdowns(&self.start, Level::median),
         })
     }
 
@@ -158,6 +199,11 @@ impl Profile {
         if let Some((name, _)) = flawed {
             return Some(format!("\"{name}\": expected sorted samples"));
         }
+        if let Some(Rehearsal { cpu_per_message: MessageTimes { etcd, api_server, others }, starts }) = &self.rehearsal
+            && [etcd, api_server, others].into_iter().chain(starts).any(|nanos| *nanos > LONGEST)
+        {
+            return Some("\"rehearsal\": expected times of an hour or less".to_owned());
+        }
         let of_verbs =
             self.verbs().into_iter().flat_map(|(name, levels)| levels.iter().map(move |level| (name, &level.nanos)));
         let long =
@@ -195,7 +241,12 @@ impl Profile {
         runtime.remove = alone(&self.remove);
         runtime.probe = alone(&self.probe);
         runtime.exit = alone(&self.stop);
-        let mut sharing = Sharing::default();
+        let cores = self.provenance.cores.max(1);
+        let cpu = self.rehearsal.as_ref().map(|it| HostCpu { cores, per_message: it.cpu_per_message });
+        // The saved runs of an older profile keep their digests.
+        let [first, last] =
+            if cpu.is_some() { [Level::first_end, Level::last_end] } else { [Level::median as fn(&_) -> _; 2] };
+        let mut sharing = Sharing { cpu, ..Sharing::default() };
         for verb in Verb::ALL {
             let levels = match verb {
                 Verb::Sandbox => &self.sandbox,
@@ -204,7 +255,8 @@ impl Profile {
                 Verb::Stop => &self.stop_sandbox,
                 Verb::Remove => &self.remove,
             };
-            sharing.0[verb as usize] = slowdowns(levels);
+            sharing.first.0[verb as usize] = slowdowns(levels, first);
+            sharing.last.0[verb as usize] = slowdowns(levels, last);
         }
         runtime.sharing = Some(Arc::new(sharing));
         plan.starts = Starts { within: Starts::APART, again: of(&self.process_start) };

@@ -60,6 +60,7 @@ use crate::models::container_engine::ends::EndedBy;
 use crate::models::container_engine::{Answer, ContainerEngine};
 use crate::models::network::{Links, Place};
 use crate::models::registry::{PullResult, Registry, Trouble};
+use crate::models::shared_cores::SharedCores;
 use crate::models::shared_daemon::SharedDaemon;
 use crate::models::workload::Workloads;
 
@@ -126,6 +127,8 @@ pub struct SimHost {
     shared_runtime: SharedDaemon,
     /// When the shared daemon will be woken.
     shared_runtime_armed: Time,
+    /// The cores that all components share, if the plan's profile has their CPU times.
+    shared_cores: Option<Box<SharedCores>>,
     pub(super) workloads: Workloads,
     /// All changes of the endpoints of services.
     log: EndpointLog,
@@ -212,6 +215,7 @@ impl SimHost {
             registry_armed: Time::NEVER,
             shared_runtime: SharedDaemon::new(plan.runtime.sharing.as_deref().cloned().unwrap_or_default()),
             shared_runtime_armed: Time::NEVER,
+            shared_cores: plan.runtime.sharing.as_ref().and_then(|it| it.cpu).map(SharedCores::new).map(Box::new),
             workloads,
             log: EndpointLog::default(),
             way: way::Network::new(&plan, shells.are_used),

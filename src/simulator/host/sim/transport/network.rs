@@ -286,7 +286,13 @@ impl SimHost {
         if !is_plain {
             return None;
         }
-        let at = peer.arrival(now + self.links.delay_on(link, own.machine, peer.machine));
+        let mut handled = now;
+        if let Some(cores) = &mut self.shared_cores {
+            let (at, taken) = cores.handle(now, peer.address, self.shared_runtime.under_way());
+            self.shared_runtime.pause(now, taken);
+            handled = at;
+        }
+        let at = peer.arrival(handled + self.links.delay_on(link, own.machine, peer.machine));
         if delays_heartbeats(from, peer.address) {
             self.busy_until = self.busy_until.max(at);
         }
