@@ -2,6 +2,8 @@
 //! time, so the CPU time for a message passes before the message arrives.
 //!
 //! A component handles one message at a time, and all of them together get no more than the cores.
+//! They compete for those like one thread for each core, and each operation of the container
+//! runtime like one more.
 
 use clustersim_base::{Duration, Map, Time};
 use clustersim_protocol::wire::Address;
@@ -54,10 +56,10 @@ impl SharedCores {
     pub fn handle(&mut self, now: Time, to: Address, operations: u64) -> (Time, Duration) {
         let (cores, length) = (self.cpu.cores, Duration::from_nanos(*self.cpu.per_message.of(to)));
         let of_all_cores = length.scale(1, cores);
-        self.free_at = self.free_at.max(now) + of_all_cores;
+        self.free_at = self.free_at.max(now) + of_all_cores.scale(cores.saturating_add(operations), cores);
         let own = self.components.entry(to).or_default();
         *own = self.free_at.max(now.max(*own) + length.scale((operations + 1).max(cores), cores));
-        (*own, if operations >= cores { of_all_cores } else { Duration::ZERO })
+        (*own, of_all_cores.scale(operations.min(cores), cores))
     }
 }
 
@@ -75,7 +77,7 @@ mod tests {
         };
         assert_eq!(ends(&[1, 1], 0), [(10, 0), (20, 0)]);
         assert_eq!(ends(&[1, 2, 3, 4], 0), [(10, 0), (10, 0), (15, 0), (20, 0)]);
-        assert_eq!(ends(&[1], 1), [(10, 0)]);
+        assert_eq!(ends(&[1, 2], 1), [(10, 2), (14, 2)]);
         assert_eq!(ends(&[1], 3), [(20, 5)]);
     }
 }
