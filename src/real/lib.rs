@@ -53,7 +53,7 @@ pub mod busy;
 pub mod calibrate;
 pub mod capacity;
 pub mod cgroup;
-mod children;
+pub mod children;
 pub mod clock;
 pub mod control;
 pub mod disk;

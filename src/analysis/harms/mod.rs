@@ -153,13 +153,18 @@ impl Answer {
         let (dips, harms): (Vec<Harm>, Vec<Harm>) = all.into_iter().partition(|harm| harm.measure.is_dip);
         let mut doubts = doubts(analysis, measures.starting.clone());
         doubts.extend(measures.step_under_way.clone().map(Doubt::UnderWay));
-        let verdict = match (harms.first(), doubts.first()) {
+        let verdict = Answer::verdict_of(&harms, &doubts);
+        Answer { verdict, harms, dips, doubts, settings: deciding::all(&analysis.model) }
+    }
+
+    /// The verdict of a run with these harms and doubts.
+    pub fn verdict_of(harms: &[Harm], doubts: &[Doubt]) -> Verdict {
+        match (harms.first(), doubts.first()) {
             (_, Some(Doubt::BrokenInvariant(_))) | (None, Some(_)) => Verdict::Unsure,
             (Some(_), _) if harms.iter().any(Harm::is_blockage) => Verdict::Blocked,
             (Some(_), _) => Verdict::Harm,
             (None, None) => Verdict::NoHarmFound,
-        };
-        Answer { verdict, harms, dips, doubts, settings: deciding::all(&analysis.model) }
+        }
     }
 
     /// The harms, and then the dips.

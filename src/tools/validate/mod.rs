@@ -104,6 +104,8 @@ pub struct Validation {
     pub seeds: usize,
     /// Why each invalid real run is invalid.
     pub invalid: Vec<String>,
+    /// How the copy on a real cluster differs from the scenario, and the verdicts of both.
+    pub notes: Vec<String>,
     /// The container runtime of the real runs.
     pub runtime: &'static str,
     /// The means by which links between machines were cut and delayed, over all real runs.

@@ -268,6 +268,7 @@ pub fn json(validation: &Validation) -> String {
         "seeds": validation.seeds,
         "repeats": validation.repeats,
         "invalid": validation.invalid,
+        "notes": validation.notes,
         "containers": most_used(validation).map(|(count, cpu, memory)| {
             serde_json::json!({ "atEnd": count, "cpuSeconds": cpu.nanos() as f64 / 1e9, "memoryBytes": memory })
         }),
