@@ -4,13 +4,13 @@
 //! Otherwise kubectl would fall back to `localhost:8080`, or to the cluster in which it runs.
 
 use std::io::{self, BufRead, BufReader, Write};
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 
 use serde_json::Value;
 
+use super::children::Group;
 use super::clock::monotonic;
 use super::threads;
 
@@ -47,24 +47,26 @@ impl Kubectl {
         Ok(kubectl)
     }
 
-    /// The process gets a group of its own, so that Ctrl-C does not end it halfway.
-    fn command(&self, arguments: &[&str]) -> Command {
+    fn command(&self, arguments: &[&str], group: &Group) -> Command {
         let mut command = Command::new("kubectl");
         command.arg("--kubeconfig").arg(&self.kubeconfig).arg(format!("--context={}", self.context)).args(arguments);
         // A kuberc file could add flags.
-        command.env("KUBERC", "off").env_remove("KUBERNETES_MASTER").process_group(0).stdout(Stdio::piped());
+        command.env("KUBERC", "off").env_remove("KUBERNETES_MASTER");
+        group.add(&mut command).stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     }
 
     /// Runs kubectl with an input, and returns its output.
     pub fn run(&self, arguments: &[&str], input: &str) -> io::Result<Vec<u8>> {
-        let spawned =
-            self.command(arguments).arg("--request-timeout=60s").stdin(Stdio::piped()).stderr(Stdio::piped()).spawn();
+        let group = Group::new()?;
+        let spawned = self.command(arguments, &group).arg("--request-timeout=60s").stdin(Stdio::piped()).spawn();
         let mut child =
             spawned.map_err(|error| io::Error::new(error.kind(), format!("cannot run kubectl: {error}")))?;
         // A kubectl that does not read its input has failed, and says why.
         _ = child.stdin.take().expect("the input is a pipe").write_all(input.as_bytes());
         let output = child.wait_with_output()?;
+        // A credential plugin may have opened a browser.
+        group.release();
         if output.status.success() {
             return Ok(output.stdout);
         }
@@ -82,7 +84,11 @@ impl Kubectl {
 
     /// Starts a kubectl that goes on, such as a drain or a watch.
     pub fn follow(&self, arguments: &[&str]) -> io::Result<Followed> {
-        let mut child = self.command(arguments).stdin(Stdio::null()).stderr(Stdio::null()).spawn()?;
+        let group = Group::new()?;
+        let mut child = self.command(arguments, &group).stdin(Stdio::null()).spawn()?;
+        let error_output = child.stderr.take().expect("the error output is a pipe");
+        let (sender, errors) = channel();
+        threads::spawn(move || _ = sender.send(io::read_to_string(error_output).unwrap_or_default()));
         let output = BufReader::new(child.stdout.take().expect("the output is a pipe"));
         let (sender, lines) = channel();
         threads::spawn(move || {
@@ -92,7 +98,7 @@ impl Kubectl {
                 }
             }
         });
-        Ok(Followed { child, lines, has_ended: false })
+        Ok(Followed { child, _group: group, errors, lines, has_ended: false })
     }
 
     /// Watches the objects at a path of the API, beginning with those that exist.
@@ -105,11 +111,20 @@ impl Kubectl {
 /// A running kubectl, which is ended with this value.
 pub struct Followed {
     child: Child,
+    _group: Group,
+    /// Gets the whole error output at the end.
+    errors: Receiver<String>,
     lines: Receiver<(u64, Value)>,
     pub has_ended: bool,
 }
 
 impl Followed {
+    /// Returns the result once, after kubectl has ended. A failure has its error output.
+    pub fn result(&mut self) -> io::Result<Option<Result<(), String>>> {
+        let Some(status) = self.child.try_wait()? else { return Ok(None) };
+        Ok(self.errors.try_recv().ok().map(|errors| if status.success() { Ok(()) } else { Err(errors) }))
+    }
+
     /// The new lines of JSON, each with the [`monotonic`] time of its arrival.
     pub fn take_lines(&mut self) -> Vec<(u64, Value)> {
         let mut lines = Vec::new();

@@ -19,6 +19,8 @@ const LOOKS: u32 = 10;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum PodRole {
     Server(Server),
+    /// An init container, which succeeds after this time.
+    Init(Duration),
     Client(Vec<Requests>),
 }
 
@@ -50,10 +52,15 @@ pub struct ClientSecond {
     pub lag: Duration,
 }
 
-/// Returns only if there is an error.
+/// Only an init container returns without an error.
 pub fn run(role: PodRole) -> io::Result<()> {
     match role {
         PodRole::Server(server) => serve(&server),
+        PodRole::Init(takes) => {
+            exit_after_signal(Duration::ZERO)?;
+            threads::pause(span(takes));
+            Ok(())
+        }
         PodRole::Client(all) => send(&all),
     }
 }
