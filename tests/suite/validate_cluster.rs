@@ -6,11 +6,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
+use clustersim_real::kubectl::Kubectl;
 use clustersim_real::threads;
 use serde_json::{Value, json};
 
 use crate::program::{SIM, complaints, printed, sim, status};
 use crate::serve::Server;
+
+const COPIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/real/copies");
 
 /// A served cluster, and a folder in which a file stands for the power of a node.
 struct Bench {
@@ -55,22 +58,24 @@ impl Bench {
     }
 
     /// Returns once the node is off.
-    fn begin_outage(&self) -> Child {
-        let mut child = self.command(&OUTAGE).arg("--power-off=touch $NODE").spawn().unwrap();
+    fn begin_outage(&self, power_off: &str) -> Child {
+        let mut child = self.command(&OUTAGE).args(["--power-off", power_off]).spawn().unwrap();
         while !self.folder.path().join("worker-3").exists() {
             if child.try_wait().unwrap().is_some() {
                 panic!("{:?}", child.wait_with_output());
             }
             threads::pause(Duration::from_millis(50));
         }
-        assert_eq!(self.changes(), [true; 4]);
+        assert_eq!(self.changes(), [true; 5]);
         child
     }
 
-    /// Whether there is a namespace, a cordon, a node without power, and an undo log.
-    fn changes(&self) -> [bool; 4] {
+    /// Whether there is a namespace, a PriorityClass, a cordon, a node without power, and an undo
+    /// log.
+    fn changes(&self) -> [bool; 5] {
         [
             self.server.get("/api/v1/namespaces").to_string().contains("sim-validate"),
+            self.server.get("/apis/scheduling.k8s.io/v1/priorityclasses").to_string().contains("sim-validate"),
             self.server.get("/api/v1/nodes/worker-2")["spec"]["unschedulable"] == true,
             self.folder.path().join("worker-3").exists(),
             fs::read_dir(self.folder.path().join(".local/state/clustersim/undo")).is_ok_and(|logs| logs.count() > 0),
@@ -82,7 +87,7 @@ impl Bench {
             status(output) == expected && format!("{}{}", printed(output), complaints(output)).contains(text),
             "{text}: {output:?}"
         );
-        assert_eq!(self.changes(), [false; 4], "{text}");
+        assert_eq!(self.changes(), [false; 5], "{text}");
     }
 }
 
@@ -114,8 +119,9 @@ fn a_validation_refuses_before_it_changes_anything() {
         ("etcd-leader-loss", "can't be played"),
         ("bad-rollout", "\"missing\" can't be played"),
         ("validate-smoke", "nothing to predict"),
-        (&format!("{pod}.hostNetwork=true"), "\"hostNetwork\" can't be played"),
-        (&format!("{pod}.priorityClassName=system-node-critical"), "\"priorityClassName\" can't be played"),
+        (&format!("{pod}.nodeName=worker-1"), "\"nodeName\" can't be played"),
+        (&format!("{pod}.containers[0].command=[\"false\"]"), "a copy would answer another question"),
+        ("rolling-update --set=workload[0].manifest.spec.replicas=201", "at most 200"),
     ] {
         let output =
             bench.command(&Vec::from_iter(arguments.split(' '))).arg("--load-image=touch worker-3").output().unwrap();
@@ -127,7 +133,7 @@ fn a_validation_refuses_before_it_changes_anything() {
 #[ignore = "kubectl: needs SIM_KUBECTL"]
 fn a_validation_undoes_its_changes_on_ctrl_c() {
     let bench = Bench::new();
-    let child = bench.begin_outage();
+    let child = bench.begin_outage("touch $NODE");
     assert!(bench.folder.path().join("output/node-failure-validation/prediction-1/prediction.json").exists());
     assert!(Command::new("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().unwrap().success());
     bench.assert_ends_clean(&child.wait_with_output().unwrap(), 3, "interrupted");
@@ -145,20 +151,50 @@ fn a_validation_undoes_its_changes_after_an_error() {
 #[ignore = "kubectl: needs SIM_KUBECTL"]
 fn clean_undoes_the_changes_of_a_killed_validation_but_not_of_a_living_one() {
     let bench = Bench::new();
-    let mut child = bench.begin_outage();
+    let mut child = bench.begin_outage("touch $NODE");
     assert!(bench.command(&["--clean"]).status().unwrap().success());
     child.kill().unwrap();
     child.wait().unwrap();
-    assert_eq!(bench.changes(), [true; 4]);
+    assert_eq!(bench.changes(), [true; 5]);
     bench.assert_ends_clean(&bench.command(&["--clean"]).output().unwrap(), 0, "what 1 run had left");
+}
+
+#[test]
+#[ignore = "kubectl: needs SIM_KUBECTL"]
+fn no_child_outlives_a_killed_validation() {
+    let bench = Bench::new();
+    let mut child = bench.begin_outage("touch $NODE; sleep 600");
+    let folder = bench.folder.path().canonicalize().unwrap();
+    let processes = || {
+        let all = fs::read_dir("/proc").unwrap().flatten();
+        all.filter(|process| fs::read_link(process.path().join("cwd")).is_ok_and(|it| it == folder)).count()
+    };
+    assert!(processes() >= 4, "sim, two watches and the command run in the folder");
+    child.kill().unwrap();
+    child.wait().unwrap();
+    for _ in 0..100 {
+        if processes() == 0 {
+            return;
+        }
+        threads::pause(Duration::from_millis(100));
+    }
+    panic!("{} processes are left", processes());
+}
+
+fn real_kubeconfig() -> PathBuf {
+    let cluster = fs::read_to_string("/run/real-cluster").expect("the test runs inside `.ci/cluster run`");
+    Path::new(cluster.trim()).join("kubeconfig")
 }
 
 /// The verdict of each row of a validation on `.ci/cluster`.
 fn verdicts(arguments: &[&str]) -> Vec<String> {
-    let cluster = fs::read_to_string("/run/real-cluster").expect("the test runs inside `.ci/cluster run`");
+    rows(arguments).iter().map(|row| row["verdict"].as_str().unwrap().to_owned()).collect()
+}
+
+fn rows(arguments: &[&str]) -> Vec<Value> {
     let out = tempfile::tempdir().unwrap();
     let mut command = Command::new(SIM);
-    command.arg("validate").args(arguments).arg("--kubeconfig").arg(Path::new(cluster.trim()).join("kubeconfig"));
+    command.arg("validate").args(arguments).arg("--kubeconfig").arg(real_kubeconfig());
     command.args([
         "--context=test",
         "--load-image=cluster load $ARCHIVE",
@@ -172,7 +208,35 @@ fn verdicts(arguments: &[&str]) -> Vec<String> {
     println!("{}{}", complaints(&output), printed(&output));
     let result: Value = fs::read_to_string(out.path().join("validation.json")).unwrap().parse().unwrap();
     assert_eq!(status(&output), i32::from(result["confirmed"] == false));
-    result["milestones"].as_array().unwrap().iter().map(|row| row["verdict"].as_str().unwrap().to_owned()).collect()
+    result["milestones"].as_array().unwrap().clone()
+}
+
+/// Asserts that all rows are confirmed, and returns the real number of ready pods at the end.
+fn confirmed_pods(arguments: &[&str]) -> Value {
+    let rows = rows(arguments);
+    assert!(rows.iter().all(|row| row["verdict"] == "confirmed"), "{rows:?}");
+    rows.iter().find(|row| row["name"] == "ready pods at the end").unwrap()["measured"]["median"].clone()
+}
+
+#[test]
+#[ignore = "real-cluster: needs .ci/cluster"]
+fn a_real_copy_preempts_its_own_pods_and_none_of_others() {
+    let kubectl = Kubectl::new(&real_kubeconfig(), "test").unwrap();
+    let neighbour = format!("--filename={COPIES}/neighbour.yaml");
+    kubectl.run(&["create", &neighbour], "").unwrap();
+    kubectl.run(&["wait", "pod/neighbour-1", "pod/neighbour-2", "--for=condition=Ready"], "").unwrap();
+    let pods = std::panic::catch_unwind(|| confirmed_pods(&[&format!("{COPIES}/crowded.yaml")]));
+    let after = kubectl.json(&["get", "pod/neighbour-1", "pod/neighbour-2"]);
+    kubectl.run(&["delete", "--now", "--ignore-not-found", &neighbour], "").unwrap();
+    assert!(!after.unwrap().to_string().contains("deletionTimestamp"));
+    assert_eq!(pods.unwrap(), 7.0);
+    assert!(!kubectl.json(&["get", "priorityclasses"]).unwrap().to_string().contains("sim-validate"));
+}
+
+#[test]
+#[ignore = "real-cluster: needs .ci/cluster"]
+fn a_real_cluster_confirms_that_a_drain_without_flags_is_blocked() {
+    assert_eq!(confirmed_pods(&[&format!("{COPIES}/crowded.yaml"), "--set=steps[0].drain=worker-3"]), 9.0);
 }
 
 #[test]

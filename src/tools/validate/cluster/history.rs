@@ -26,6 +26,8 @@ pub struct History {
     pub acts: Vec<Time>,
     /// The failed requests of each entry of `traffic`.
     pub failed: Vec<u64>,
+    /// Whether each drain has finished.
+    pub drained: Vec<bool>,
     pub last_change: Time,
 }
 
@@ -97,6 +99,11 @@ impl History {
             MilestoneUnit::Count,
             counts().next_back().unwrap_or(0),
         );
+        let drains = play.acts.iter().filter(|(_, act)| matches!(act, Act::Drain(_)));
+        for (number, ((_, drain), has_finished)) in drains.zip(&self.drained).enumerate() {
+            let name = format!("{}: finished (1) or blocked (0)", drain.description());
+            all.amount((PODS, 2 + number), name, MilestoneUnit::Count, u64::from(*has_finished));
+        }
         for (number, (traffic, failed)) in play.traffic.iter().zip(&self.failed).enumerate() {
             all.amount(
                 (REQUESTS, number),

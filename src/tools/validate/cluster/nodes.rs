@@ -3,7 +3,7 @@
 use std::io;
 
 use clustersim_base::words::some_of;
-use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_base::{Name, SortedMap};
 use clustersim_objects::print::look::Look;
 use clustersim_real::kubectl::Kubectl;
 use serde_json::Value;
@@ -20,7 +20,7 @@ pub fn assign(play: &mut Play, kubectl: &Kubectl, tell: &dyn Fn(&str)) -> Result
     let pods = kubectl.json(&["get", "pods", "--all-namespaces"])?;
     let mut spared: SortedMap<&str, &Value> =
         list.list("items").iter().map(|node| (node.text("metadata.name"), node)).collect();
-    let wanted: SortedSet<Name> = play.acts.iter_mut().filter_map(|(_, act)| act.node_mut().cloned()).collect();
+    let wanted = play.nodes();
     let mut chosen = SortedMap::new();
     for name in &wanted {
         let others = spared.iter().filter(|(other, _)| !wanted.contains(**other)).map(|(_, node)| *node);

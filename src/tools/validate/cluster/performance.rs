@@ -12,7 +12,8 @@ use clustersim_simulator::engine::plan::Drain;
 use super::history::History;
 use super::nodes;
 use super::play::{Act, LEAD, Outage};
-use super::prediction::{Prediction, QUIET, reference};
+use super::prediction::{Prediction, QUIET};
+use super::scenarios::reference;
 use super::stage::{CLIENT, Stage};
 use super::undo::{Undo, UndoLog, shell};
 use super::workloads::LABEL;
@@ -23,6 +24,8 @@ const LOAD_SECONDS: usize = 20;
 const MOST_LAG: Duration = Duration::from_secs(1);
 /// The watches list what exists within this time.
 const SETTLING: Duration = Duration::from_secs(5);
+/// kubectl's errors about pods that need a flag begin like this (`pkg/drain/filters.go`).
+const REFUSED: &str = "\ncannot delete ";
 
 /// A real run.
 pub struct Performance {
@@ -39,7 +42,8 @@ struct Performer<'a> {
     start: u64,
     watches: [Followed; 2],
     client: Followed,
-    drains: Vec<Followed>,
+    /// Each with the time at which kubectl gives up.
+    drains: Vec<(Followed, Duration)>,
     history: History,
     seconds: Vec<ClientSecond>,
     /// The requests that failed before the first act.
@@ -74,8 +78,11 @@ pub fn perform(
     performer.watch_until(prediction.length)?;
     // A cluster that is slower than predicted gets the rest of the scenario's time.
     let expected = prediction.histories.iter().map(|history| history.milestones(play).0.len()).min().unwrap_or(0);
+    let finished = |history: &History| history.drained.iter().filter(|it| **it).count();
+    let drains = prediction.histories.iter().map(finished).min().unwrap_or(0);
     while performer.elapsed() < play.length
         && (performer.history.milestones(play).0.len() < expected
+            || finished(&performer.history) < drains
             || Time::ZERO + performer.elapsed() < performer.history.last_change + QUIET)
     {
         performer.watch_until(performer.elapsed() + Duration::from_secs(1))?;
@@ -100,8 +107,24 @@ impl Performer<'_> {
             for (arrival, line) in self.client.take_lines() {
                 self.count(time(arrival), serde_json::from_value(line)?);
             }
+            self.watch_drains()?;
             if self.watches.iter().any(|watch| watch.has_ended) {
                 return Err(io::Error::other("the API server has ended a watch"));
+            }
+        }
+        Ok(())
+    }
+
+    /// A drain that fails for another reason, such as a lack of permissions, is not blocked.
+    fn watch_drains(&mut self) -> io::Result<()> {
+        let now = self.elapsed();
+        for ((drain, deadline), has_finished) in self.drains.iter_mut().zip(&mut self.history.drained) {
+            match drain.result()? {
+                Some(Ok(())) => *has_finished = true,
+                Some(Err(errors)) if now < *deadline && !errors.contains(REFUSED) => {
+                    return Err(io::Error::other(format!("kubectl drain: {}", errors.trim())));
+                }
+                Some(Err(_)) | None => {}
             }
         }
         Ok(())
@@ -172,15 +195,21 @@ impl Performer<'_> {
         self.log.prepare(Undo::Uncordon(drain.node.to_string()))?;
         // The drain runs in the background, so this call shows a lack of permissions.
         self.stage.kubectl(&["cordon", &drain.node], "")?;
-        self.drains.push(self.stage.options.kubectl.follow(&[
+        let timeout = drain.timeout.unwrap_or(self.stage.play.length);
+        let deadline = self.elapsed() + timeout;
+        let process = self.stage.options.kubectl.follow(&[
             "drain",
             &drain.node,
             &format!("--pod-selector={LABEL}={}", self.stage.namespace),
             &format!("--force={}", drain.force),
+            &format!("--ignore-daemonsets={}", drain.ignore_daemonsets),
+            &format!("--delete-emptydir-data={}", drain.delete_emptydir_data),
             &format!("--disable-eviction={}", drain.disable_eviction),
-            &format!("--timeout={}ms", drain.timeout.unwrap_or(self.stage.play.length).as_millis()),
+            &format!("--timeout={}ms", timeout.as_millis()),
             &grace_flag(drain.grace_period_seconds),
-        ])?);
+        ])?;
+        self.drains.push((process, deadline));
+        self.history.drained.push(false);
         Ok(())
     }
 

@@ -18,12 +18,17 @@ pub const LEAD: Duration = Duration::from_secs(10);
 /// The client starts a thread for each request.
 const MOST_REQUESTS_MILLI: u64 = 200_000;
 
+#[derive(Clone)]
 pub struct Play {
     pub name: String,
     pub workloads: Workloads,
     pub traffic: Vec<Traffic>,
     /// In the order of their times, which count from the start of the real run.
     pub acts: Vec<(Duration, Act)>,
+    /// The time of the first act in the scenario.
+    pub skipped: Duration,
+    /// Whether all steps have `mayFail`.
+    pub may_fail: bool,
     pub length: Duration,
     /// The scenario's field `cluster`, whose settings the prediction keeps.
     pub cluster: Value,
@@ -106,7 +111,8 @@ impl Refusals {
     /// Refuses each field of `value` that is set, and is not among the words of `allowed`.
     pub fn allow_only(&mut self, path: &str, value: &Value, allowed: &str) {
         for (name, field) in value.as_object().into_iter().flatten() {
-            let is_empty = field.is_null() || *field == false || field.as_array().is_some_and(Vec::is_empty);
+            let is_empty =
+                field.is_null() || *field == "" || *field == false || field.as_array().is_some_and(Vec::is_empty);
             if !is_empty && !allowed.split_whitespace().any(|word| word == name) {
                 self.add(path, &format!("\"{name}\""));
             }
@@ -115,13 +121,18 @@ impl Refusals {
 }
 
 impl Play {
+    /// The nodes that the acts name.
+    pub fn nodes(&self) -> SortedSet<Name> {
+        self.acts.iter().filter_map(|(_, act)| act.clone().node_mut().cloned()).collect()
+    }
+
     pub fn read(loaded: &Loaded, options: &ClusterOptions) -> Result<Play, Vec<String>> {
         let plan = &with_initial_workload(loaded.plan.clone());
-        let scenario: Value = loaded.resolved.parse().expect("a resolved scenario is JSON");
+        let scenario = super::scenarios::written(loaded);
         let mut refusals = Refusals::default();
         check_fields(&scenario, &mut refusals);
         let workloads = Workloads::read(plan, &mut refusals);
-        let mut acts = steps(plan, &mut refusals);
+        let mut acts = steps(plan, &workloads, &mut refusals);
         for (index, fault) in scenario.list("faults").iter().enumerate() {
             acts.extend(outage(&format!("faults[{index}]"), fault, options, &mut refusals));
         }
@@ -151,6 +162,8 @@ impl Play {
             workloads,
             traffic: plan.traffic.clone(),
             acts,
+            skipped: first,
+            may_fail: plan.steps.iter().all(|step| step.may_fail),
             length: plan.length().saturating_sub(first) + LEAD,
             cluster: scenario["cluster"].clone(),
         })
@@ -158,7 +171,7 @@ impl Play {
 }
 
 /// With `workloadAt`, the first step applies the workload. A real run deploys it before it begins.
-fn with_initial_workload(mut plan: Plan) -> Plan {
+pub fn with_initial_workload(mut plan: Plan) -> Plan {
     if plan.workload.is_empty()
         && let Some(Action::Apply(objects)) = plan.steps.first().map(|step| &step.action)
     {
@@ -183,7 +196,7 @@ fn check_fields(scenario: &Value, refusals: &mut Refusals) {
     }
 }
 
-fn steps(plan: &Plan, refusals: &mut Refusals) -> Vec<(Duration, Act)> {
+fn steps(plan: &Plan, workloads: &Workloads, refusals: &mut Refusals) -> Vec<(Duration, Act)> {
     for step in &plan.etcd_steps {
         refusals.add("steps", &format!("\"{}\"", step.description));
     }
@@ -198,10 +211,7 @@ fn steps(plan: &Plan, refusals: &mut Refusals) -> Vec<(Duration, Act)> {
             }
             Action::Delete { key, grace_seconds, propagation: Propagation::Background }
                 if key.kind() == Kind::Pod
-                    && plan
-                        .workload
-                        .iter()
-                        .any(|it| it.pod_spec().is_some() && key.name().starts_with(&*it.meta().name)) =>
+                    && workloads.behaviours.iter().any(|(owner, _)| key.name().starts_with(owner.name())) =>
             {
                 Act::DeletePod { name: key.name().to_owned(), grace_seconds: *grace_seconds }
             }

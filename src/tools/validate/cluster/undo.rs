@@ -7,10 +7,10 @@
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use clustersim_real::children::Group;
 use clustersim_real::clock::unix_seconds;
 use clustersim_real::kubectl::Kubectl;
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,8 @@ use super::workloads::LABEL;
 #[serde(rename_all = "camelCase")]
 pub(super) enum Undo {
     DeleteNamespace(String),
+    /// The classes of the run with this namespace.
+    DeletePriorityClasses(String),
     Uncordon(String),
     /// The user's command that brings a node back.
     Command {
@@ -89,6 +91,9 @@ impl UndoLog {
                     .kubectl
                     .run(&["delete", "namespace", &format!("--selector={LABEL}={name}"), "--timeout=3m"], "")?
             }
+            Undo::DeletePriorityClasses(name) => {
+                self.kubectl.run(&["delete", "priorityclasses", &format!("--selector={LABEL}={name}")], "")?;
+            }
             Undo::Uncordon(node) => _ = self.kubectl.run(&["uncordon", node], "")?,
             Undo::Command { command, node, folder } => shell(command, folder, &[("NODE", node)])?,
         }
@@ -150,6 +155,9 @@ pub fn pending(folder: &Path) -> Vec<String> {
 pub(super) fn shell(command: &str, folder: &Path, variables: &[(&str, &str)]) -> io::Result<()> {
     let mut shell = Command::new("/bin/sh");
     shell.args(["-c", command]).current_dir(folder).envs(variables.iter().copied());
-    let status = shell.process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).status()?;
+    let group = Group::new()?;
+    let status = group.add(&mut shell).stdin(Stdio::null()).stdout(Stdio::null()).status()?;
+    // The command may have started a node in the background.
+    group.release();
     if status.success() { Ok(()) } else { Err(io::Error::other(format!("`{command}` failed ({status})"))) }
 }

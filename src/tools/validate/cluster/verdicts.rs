@@ -44,16 +44,17 @@ pub fn compare(play: &Play, runs: &[(Prediction, Performance)], wanted: &Validat
         validation.invalid.extend(real.invalid.clone());
         validation.length = validation.length.max(real.length);
     }
-    // Unchanged counts alone confirm nothing.
-    let has_phases = all.keys().any(|milestone| milestone.unit == MilestoneUnit::Time);
-    if !has_phases {
+    // Unchanged counts alone confirm nothing, unless a drain was blocked.
+    let has_effect = all.keys().any(|milestone| milestone.unit == MilestoneUnit::Time)
+        || runs.iter().any(|(_, real)| real.history.drained.contains(&false));
+    if !has_effect {
         validation.invalid.push("no step or fault has changed a pod or a node".to_owned());
     }
     for (milestone, (sides, rulings)) in all {
         let mut row = MilestoneResults::new(milestone, sides, (wanted.seeds * runs.len(), runs.len()), wanted);
         row.comparison.tolerance = tolerance(&row.milestone, &row.predicted, &row.measured, wanted);
         let is_unanimous = rulings.iter().all(|ruling| *ruling == rulings[0]);
-        row.comparison.verdict = if is_unanimous && has_phases { rulings[0] } else { Ruling::Inconclusive };
+        row.comparison.verdict = if is_unanimous && has_effect { rulings[0] } else { Ruling::Inconclusive };
         validation.rows.push(row);
     }
     two_samples::correct(&mut Vec::from_iter(validation.rows.iter_mut().map(|row| &mut row.comparison.p)));
@@ -117,7 +118,10 @@ pub fn text(validation: &Validation, cluster: &str) -> String {
         validation.options.tolerance.as_millis(),
         validation.options.tolerance_milli / 10
     );
-    text += "each container ran our test server, with the mean times of its behaviour and small resource requests\n";
+    text += "each container ran our test server, with the mean times of its behaviour\n";
+    for note in &validation.notes {
+        text += &format!("{note}\n");
+    }
     for why in &validation.invalid {
         text += &format!("inconclusive: {why}\n");
     }
