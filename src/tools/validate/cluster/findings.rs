@@ -38,11 +38,20 @@ pub enum Nodes {
 }
 
 impl Topic {
-    fn is_comparable(&self, nodes: Nodes) -> bool {
+    /// Whether other nodes or another placement must keep this finding, or its absence.
+    fn is_general(&self, original: &[Findings]) -> bool {
         match self {
             Topic::Harm { name: None, .. } | Topic::Verdict(_) => true,
-            Topic::Harm { name: Some(_), .. } | Topic::Drain(_) | Topic::Pods => nodes == Nodes::Same,
+            Topic::Harm { name: Some(_), lasts, .. } => {
+                let seeds = self.seeds_in(original);
+                seeds == original.len() || (seeds == 0 && *lasts)
+            }
+            Topic::Drain(_) | Topic::Pods => false,
         }
+    }
+
+    fn seeds_in(&self, seeds: &[Findings]) -> usize {
+        seeds.iter().filter(|seed| seed.all.contains_key(self)).count()
     }
 }
 
@@ -90,7 +99,8 @@ impl Findings {
         let unsimulated = analysis.model.record.inventory.unsimulated.clone();
         let mut findings = Findings { verdict: answer.verdict, unsimulated, all: SortedMap::new() };
         if answer.verdict != Verdict::NoHarmFound {
-            findings.add(Topic::Verdict(answer.verdict), Size::Unknown, &headline(analysis, &answer));
+            let words = format!("{}: {}", answer.verdict.word(), headline(analysis, &answer));
+            findings.add(Topic::Verdict(answer.verdict), Size::Unknown, &words);
         }
         for harm in &answer.harms {
             let lasts = harm.measure.lasts;
@@ -160,7 +170,7 @@ pub struct Difference {
 /// Returns the strongest difference. The first seed of `original` is the one that the user sees.
 pub fn difference(original: &[Findings], copy: &[Findings], nodes: Nodes) -> Option<Difference> {
     let topics: SortedSet<&Topic> = original.iter().chain(copy).flat_map(|seed| seed.all.keys()).collect();
-    let comparable = topics.into_iter().filter(|topic| topic.is_comparable(nodes));
+    let comparable = topics.into_iter().filter(|topic| nodes == Nodes::Same || topic.is_general(original));
     comparable.filter_map(|topic| difference_in(topic, original, copy, nodes)).min_by_key(|it| it.strength)
 }
 
@@ -170,6 +180,7 @@ fn difference_in(topic: &Topic, original: &[Findings], copy: &[Findings], nodes:
         large.iter().all(|one| small.iter().all(|other| one.size.exceeds(other.size)))
     };
     if let (Some(one), Some(other)) = (before.first(), after.first())
+        && nodes == Nodes::Same
         && (exceeds(&before, &after) || exceeds(&after, &before))
     {
         let words = format!("in the scenario, {}; in the copy, {}", one.words, other.words);
@@ -203,15 +214,14 @@ fn difference_in(topic: &Topic, original: &[Findings], copy: &[Findings], nodes:
 /// Compares the prediction for one placement of the pods with the scenario. It must have the kinds
 /// of harm that the user sees, and may have others only if some seed of the scenario has them.
 pub fn misplacement(original: &[Findings], predicted: &[Findings]) -> Option<String> {
-    let seeds_with = |side: &[Findings], topic| side.iter().filter(|seed| seed.all.contains_key(topic)).count();
     for (topic, finding) in original.first()?.all.iter() {
-        if topic.is_comparable(Nodes::Other) && seeds_with(predicted, topic) == 0 {
+        if topic.is_general(original) && topic.seeds_in(predicted) == 0 {
             return Some(format!("only the scenario has this result: {}", finding.words));
         }
     }
     for (topic, finding) in predicted.iter().flat_map(|seed| seed.all.iter()) {
-        let is_usual = seeds_with(predicted, topic) * 2 > predicted.len();
-        if topic.is_comparable(Nodes::Other) && is_usual && seeds_with(original, topic) == 0 {
+        let is_usual = topic.seeds_in(predicted) * 2 > predicted.len();
+        if topic.is_general(original) && is_usual && topic.seeds_in(original) == 0 {
             return Some(format!("only the copy has this result: {}", finding.words));
         }
     }
@@ -250,6 +260,21 @@ mod tests {
             let found = difference(&seeds(original), &seeds(copy), nodes).map(|it| it.strength);
             assert_eq!(found, expected, "{original} {copy}");
         }
+    }
+
+    #[test]
+    fn the_same_verdict_for_another_workload_or_a_far_longer_time_is_a_difference() {
+        let outage = |name: &str, seconds: f64| {
+            let mut all = seeds("xxx");
+            for seed in &mut all {
+                let topic = Topic::Harm { kind: HarmKind::SecondsWithoutPods, lasts: false, name: Some(name.into()) };
+                seed.add(topic, Size::Seconds(seconds), "");
+            }
+            all
+        };
+        assert!(difference(&outage("web", 9.0), &outage("db", 9.0), Nodes::Other).is_some());
+        assert!(difference(&outage("web", 90.0), &outage("web", 2.0), Nodes::Same).is_some());
+        assert!(difference(&outage("web", 9.0), &outage("web", 2.0), Nodes::Same).is_none());
     }
 
     #[test]

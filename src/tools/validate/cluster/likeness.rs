@@ -119,7 +119,7 @@ impl<'a> Likeness<'a> {
         let seeds = &self.original.findings;
         let unsimulated = seeds.iter().take(1).flat_map(|seed| &seed.unsimulated);
         let mut notes = Vec::from_iter(unsimulated.map(|why| format!("neither simulated nor played: {why}")));
-        notes.push(format!("the scenario: {}", verdicts(seeds)));
+        notes.push(format!("verdict of the scenario: {}", verdicts(seeds)));
         notes
     }
 }

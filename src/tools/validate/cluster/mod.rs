@@ -133,7 +133,7 @@ pub fn validate(
                 tell(&why);
                 return Ok(None);
             }
-            notes.push(format!("the copy, as placed in run {number}: {}", likeness::verdicts(&prediction.findings)));
+            notes.push(format!("verdict of the copy in run {number}: {}", likeness::verdicts(&prediction.findings)));
             tell(&format!(
                 "the prediction is in {}; the run takes about {} s",
                 options.out.join(Prediction::folder(number)).display(),

@@ -106,9 +106,9 @@ fn refusal<T>(result: Result<T, ValidationError>) -> Option<String> {
 }
 
 fn assert_valid_and_safe(copy: &[Value]) {
-    const UNSAFE: &str = "private hostPath hostPort hostNetwork hostPID \"host\" privileged \"exec\" \"env\" \"args\" \
+    const UNSAFE: &str = "private hostPath hostPort hostNetwork hostPID \"host\" \"privileged\" \"exec\" \"env\" \
                           nodePort LoadBalancer externalIPs Secret Claim \"namespaces\" namespaceSelector nodeName \
-                          annotations finalizers globalDefault";
+                          \"args\" annotations finalizers globalDefault";
     let workload = Value::from_iter(copy.iter().map(|manifest| json!({ "manifest": manifest })));
     let text = workload.to_string();
     load(FULL, &[format!("workload={text}")]);
