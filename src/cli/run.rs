@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clustersim_base::Name;
-use clustersim_manifest::Concern;
 use clustersim_report::folder::Reserved;
 use clustersim_report::{Report, ReportError, SCENARIO_FILE, summary};
 use clustersim_scenario::compose::ComposeFiles;
@@ -19,6 +18,7 @@ use clustersim_simulator::host::sim;
 use clustersim_tools::causes;
 use clustersim_tools::sweep;
 use clustersim_tools::sweep::slide::{self, WantedFigure};
+pub(super) use clustersim_tools::unsimulated;
 
 use super::advise::AdviseOptions;
 use super::compose::{ComposeOptions, shell_variable};
@@ -378,12 +378,6 @@ pub(super) fn check_memory(plan: &Plan, is_forced: bool) -> Result<(), Outcome> 
         ))),
         None => Ok(()),
     }
-}
-
-/// The warnings about workloads that are not simulated, without the paths of their files.
-pub(super) fn unsimulated(loaded: &Loaded) -> Vec<Name> {
-    let all = loaded.warnings.iter().filter(|it| matches!(it.concern, Concern::Workload(_) | Concern::Undecided(_)));
-    all.map(|warning| warning.message.as_str().into()).collect()
 }
 
 fn write_audit(path: &Path, audit: &Audit, record: &Record) -> Result<(), ReportError> {
