@@ -4,7 +4,7 @@
 use clustersim_analysis::Analysis;
 use clustersim_analysis::harms::{Answer, Doubt, Harm, Scope, Verdict};
 use clustersim_analysis::metrics::HarmKind;
-use clustersim_base::{Name, SortedMap, SortedSet, Time};
+use clustersim_base::{SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_report::answer::{cause, headline, sentence};
@@ -81,8 +81,6 @@ struct Finding {
 /// The findings of one seed.
 pub struct Findings {
     pub verdict: Verdict,
-    /// The workloads of unknown kinds.
-    pub unsimulated: Vec<Name>,
     all: SortedMap<Topic, Finding>,
 }
 
@@ -96,8 +94,7 @@ impl Findings {
             answer.doubts.retain(|doubt| !matches!(doubt, Doubt::InDump(_) | Doubt::NotSimulated(_)));
             answer.verdict = Answer::verdict_of(&answer.harms, &answer.doubts);
         }
-        let unsimulated = analysis.model.record.inventory.unsimulated.clone();
-        let mut findings = Findings { verdict: answer.verdict, unsimulated, all: SortedMap::new() };
+        let mut findings = Findings { verdict: answer.verdict, all: SortedMap::new() };
         if answer.verdict != Verdict::NoHarmFound {
             let words = format!("{}: {}", answer.verdict.word(), headline(analysis, &answer));
             findings.add(Topic::Verdict(answer.verdict), Size::Unknown, &words);
@@ -170,8 +167,10 @@ pub struct Difference {
 /// Returns the strongest difference. The first seed of `original` is the one that the user sees.
 pub fn difference(original: &[Findings], copy: &[Findings], nodes: Nodes) -> Option<Difference> {
     let topics: SortedSet<&Topic> = original.iter().chain(copy).flat_map(|seed| seed.all.keys()).collect();
-    let comparable = topics.into_iter().filter(|topic| nodes == Nodes::Same || topic.is_general(original));
-    comparable.filter_map(|topic| difference_in(topic, original, copy, nodes)).min_by_key(|it| it.strength)
+    let mut topics = Vec::from_iter(topics.into_iter().filter(|it| nodes == Nodes::Same || it.is_general(original)));
+    // The cause of a harm in the original names what the copy lacks, so such a harm comes first.
+    topics.sort_by_key(|topic| topic.seeds_in(original) == 0);
+    topics.into_iter().filter_map(|topic| difference_in(topic, original, copy, nodes)).min_by_key(|it| it.strength)
 }
 
 fn difference_in(topic: &Topic, original: &[Findings], copy: &[Findings], nodes: Nodes) -> Option<Difference> {
@@ -235,8 +234,7 @@ mod tests {
     /// One seed for each character: `x` is harm, and `.` is none.
     fn seeds(pattern: &str) -> Vec<Findings> {
         let seed = |character| {
-            let mut findings =
-                Findings { verdict: Verdict::NoHarmFound, unsimulated: Vec::new(), all: SortedMap::new() };
+            let mut findings = Findings { verdict: Verdict::NoHarmFound, all: SortedMap::new() };
             if character == 'x' {
                 findings.add(Topic::Verdict(Verdict::Harm), Size::Unknown, "");
             }

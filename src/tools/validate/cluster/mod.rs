@@ -107,7 +107,7 @@ pub fn validate(
     likeness::check_safety(&play, &dump)?;
     tell("simulating the scenario and its copy");
     let interruption = || options.pause(0);
-    let mut likeness = Likeness::check(&loaded.plan, &unassigned, &interruption)?;
+    let mut likeness = Likeness::check(loaded, &unassigned, &interruption)?;
     let ready = likeness.fit(&mut play, dump)?;
     let mut notes = play.workloads.notes();
     notes.extend(likeness.notes());

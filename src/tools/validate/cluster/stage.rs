@@ -23,7 +23,7 @@ pub const CLIENT: &str = "sim-client";
 /// How long no further pod may become ready, besides the start-up of its program.
 const PATIENCE: Duration = Duration::from_secs(120);
 /// How often the copy is created until a pod is on a node that the acts name. A single pod misses
-/// one of three nodes as often in less than one run of a hundred.
+/// one of three nodes in all these tries with a probability below 1 %.
 const PLACEMENTS: usize = 12;
 
 pub struct Stage<'a> {

@@ -168,16 +168,24 @@ fn a_copy_is_refused_only_if_the_verdict_depends_on_what_it_lacks() {
         (r#"volumes=[{"name":"a","emptyDir":{}}]"#, vec![], false),
     ] {
         let loaded = full(&["containers[0].resources={}", setting], &manifests);
-        let why = refusal(Likeness::check(&loaded.plan, &play(&loaded), &|| Ok(())));
+        let why = refusal(Likeness::check(&loaded, &play(&loaded), &|| Ok(())));
         assert_eq!(why.is_some(), is_refused, "{setting}: {why:?}");
     }
+}
+
+#[test]
+fn a_scenario_that_is_unsure_about_the_pods_of_an_operator_is_refused() {
+    let pool = object("kafka.strimzi.io/v1beta2", "KafkaNodePool", json!({ "spec": { "replicas": 3 } }));
+    let loaded = full(&["containers[0].resources={}"], &[pool]);
+    let why = refusal(Likeness::check(&loaded, &play(&loaded), &|| Ok(()))).unwrap();
+    assert!(why.contains("unsure"), "{why}");
 }
 
 #[test]
 fn requests_follow_the_size_of_the_nodes_and_a_spare_node_is_refused() {
     let loaded = full(&[], &[]);
     let mut play = play(&loaded);
-    let Ok(mut likeness) = Likeness::check(&loaded.plan, &play, &|| Ok(())) else { panic!("the copy differs") };
+    let Ok(mut likeness) = Likeness::check(&loaded, &play, &|| Ok(())) else { panic!("the copy differs") };
     for (nodes, cpu, expected) in
         [(3, "2", Some("1200m")), (3, "1", Some("600m")), (3, "8", Some("4800m")), (4, "2", None)]
     {
