@@ -3,7 +3,7 @@
 
 use clustersim_analysis::metrics::{BatchPods, rollouts};
 use clustersim_analysis::model::{Model, path_name};
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_report::Report;
@@ -200,14 +200,10 @@ pub fn reached_in(record: &Record) -> Milestones {
         let leader = elected.find(|entry| entry.at > fault.at && entry.at < next).map(|entry| entry.at);
         reached.question((number + 1, 1), format!("{}: etcd has a leader", fault.description), fault.at, leader);
     }
-    for (number, traffic) in model.traffic.iter().enumerate() {
-        let failed = traffic.buckets.iter().map(|bucket| u64::from(bucket.sent - bucket.ok)).sum();
-        reached.amount(
-            (usize::MAX, number),
-            format!("{}: failed requests", traffic.service),
-            MilestoneUnit::Count,
-            failed,
-        );
+    for (number, service) in SortedSet::from_iter(&record.scenario.traffic).into_iter().enumerate() {
+        let buckets = model.traffic.iter().filter(|traffic| traffic.service == service).flat_map(|it| &it.buckets);
+        let failed = buckets.map(|bucket| u64::from(bucket.sent - bucket.ok)).sum();
+        reached.amount((usize::MAX, number), format!("{service}: failed requests"), MilestoneUnit::Count, failed);
     }
     // A fault that hurt two workloads was detected once.
     reached.0.sort();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::text::printable;
 use clustersim_base::words::count;
 
 use super::history::PODS;
@@ -105,7 +106,7 @@ pub fn text(validation: &Validation, cluster: &str) -> String {
             comparison.verdict.name().to_owned(),
         ]);
     }
-    let confirmed = validation.rows.iter().filter(|row| row.comparison.verdict == Ruling::Confirmed).count();
+    let confirmed = validation.count(Ruling::Confirmed);
     let mut text = crate::layout::columns(&lines, true);
     text += &format!(
         "\n{} on {cluster}: {confirmed} of {} confirmed in {}\n",
@@ -120,7 +121,7 @@ pub fn text(validation: &Validation, cluster: &str) -> String {
     );
     text += "each container ran our test server, with the mean times of its behaviour\n";
     for note in &validation.notes {
-        text += &format!("{note}\n");
+        text += &format!("{}\n", printable(note));
     }
     for why in &validation.invalid {
         text += &format!("inconclusive: {why}\n");
