@@ -2,9 +2,11 @@
 
 use std::fs;
 
+use clustersim_scenario::Source;
 use serde_json::{Value, json};
 
 use crate::program::{complaints, printed, sim, status};
+use crate::runs;
 
 fn deployment(labels: Value, mut spec: Value) -> Value {
     spec["containers"] = json!([{ "name": "web", "image": "web:1" }]);
@@ -129,6 +131,21 @@ fn a_stateful_set_updates_several_pods_at_once_only_since_1_37() {
             let (status, text) = ask(&scenario(release, &set, steps, ready(pods)), &RUN);
             assert!(status == 0 && text.contains("ignores maxUnavailable") == (left == 1), "{release}: {text}");
         }
+    }
+}
+
+#[test]
+fn the_allowance_of_a_stateful_set_follows_the_feature_gate() {
+    let mut set = deployment(json!({}), json!({}));
+    set["kind"] = "StatefulSet".into();
+    set["spec"]["updateStrategy"] = json!({ "rollingUpdate": { "maxUnavailable": 2 } });
+    let steps = json!([{ "at": "1m", "setImage": { "workload": "web", "image": "web:2" } }]);
+    for (release, allowed) in [("1.36", 1), ("1.37", 2)] {
+        let mut scenario = scenario(release, &set, steps.clone(), Value::Null);
+        scenario["expectations"] = json!([]);
+        let source = Source { file: "set.json".into(), text: scenario.to_string().into_bytes(), folder: None };
+        let record = runs::simulate_plan(runs::load_source(&source, &[]).plan);
+        assert_eq!(record.inventory.statuses.allowances[0].value, Some(allowed), "{release}");
     }
 }
 

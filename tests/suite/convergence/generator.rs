@@ -193,7 +193,7 @@ impl Generator {
                 "etcd": etcd, "apiServers": servers, "controllerManagers": replicas, "schedulers": replicas,
             },
             "images": { "defaultSize": self.dice.pick(&["20M", "200M", "800M"]) },
-            "timings": { "kubelet": kubelet }, "kubernetesVersion": self.dice.pick(&["1.34", "1.35", "1.36"]),
+            "timings": { "kubelet": kubelet }, "kubernetesVersion": self.dice.pick(&["1.34", "1.35", "1.36", "1.37"]),
         })
     }
 

@@ -2,7 +2,7 @@
 //! pods request. The facts lack this, and their digests are released. So the observer keeps it
 //! beside them.
 
-use clustersim_base::{FactId, Map, Name, Time};
+use clustersim_base::{FactId, Gate, KubernetesVersion, Map, Name, Time};
 use clustersim_controllers::deployment;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
@@ -85,6 +85,7 @@ struct ServiceState {
 #[derive(Clone, Default)]
 pub(crate) struct StatusLog {
     pub all: Statuses,
+    pub release: KubernetesVersion,
     services: Map<Key, ServiceState>,
     /// The latest allowance of each workload whose template has changed.
     updated: Map<Key, Option<u64>>,
@@ -198,7 +199,7 @@ impl StatusLog {
         }
         let Some(known) = self.updated.get_mut(write.key) else { return };
         let rolling = write.new.filter(|new| new.rollout().is_some_and(|rollout| rollout.is_update));
-        let allowance = rolling.and_then(|new| Some(max_unavailable(new, new.workload()?.replicas)));
+        let allowance = rolling.and_then(|new| Some(max_unavailable_in(self.release, new, new.workload()?.replicas)));
         if *known != allowance {
             *known = allowance;
             self.all.allowances.push(write.version(write.key, allowance));
@@ -211,6 +212,14 @@ fn ready_endpoints(object: &Object) -> Option<(Key, u64)> {
     let slice = object.as_endpoint_slice()?;
     let service = Key::new(Kind::Service, &slice.meta.namespace, slice.meta.label(SERVICE_NAME_LABEL)?);
     Some((service, slice.endpoints.iter().filter(|endpoint| endpoint.conditions.ready).count() as u64))
+}
+
+/// Like [`max_unavailable`], but without the fields that the controllers of a release ignore.
+pub fn max_unavailable_in(release: KubernetesVersion, workload: &Object, wanted: u64) -> u64 {
+    if workload.as_stateful_set().is_some() && !release.has(Gate::MaxUnavailableStatefulSet) {
+        return 1;
+    }
+    max_unavailable(workload, wanted)
 }
 
 /// How many pods the strategy of a workload allows to be missing in a roll-out.

@@ -157,6 +157,8 @@ impl Cluster {
             ranges.push(first..client_plans.len() as u32);
         }
         let etcd_client_plans = etcd_clients(&plan);
+        let mut observer = Observer::new(plan.served.is_some().then_some(EVENT));
+        observer.statuses.release = plan.timings.kubelet.version;
         let mut checks = Checks::default();
         let drifts = plan
             .faults
@@ -195,7 +197,7 @@ impl Cluster {
             etcdctl: None,
             given_usage: Default::default(),
             annotations: Default::default(),
-            observer: Observer::new(plan.served.is_some().then_some(EVENT)),
+            observer,
             requested: Arc::default(),
             expectations: Expectations::new(&plan, ranges),
             checks,
