@@ -119,6 +119,8 @@ pub enum Bug {
     ChangeDuringSyncLost,
     /// A kubelet starts no further pull after one whose pod is gone.
     PullQueueStops,
+    /// The status of a Deployment has more ready pods than pods, which the API forbids.
+    MoreReadyThanReplicas,
 }
 
 /// The bug that is planted in a run, if any.

@@ -82,6 +82,7 @@ pub use premises::{Amendment, Lookup, Premises, service_account_of};
 pub use refusal::{CallFailure, Refusal};
 pub use runtime_class::{runtime_class_kind, runtime_class_of};
 pub use server::{ApiServer, uid};
+pub use write::{key_of, version_after};
 
 /// The settings of an API server. The defaults are those of kube-apiserver.
 #[derive(Clone, Debug, PartialEq)]

@@ -109,6 +109,14 @@ pub fn mutate(specs: &mut Specs, now: Time, verb: &Verb, current: &Stored) -> Re
     }
 }
 
+/// The version that an update or a patch would store, without admission. `None` if it stores none.
+pub fn version_after(now: Time, verb: &Verb, current: &Stored) -> Option<Arc<Object>> {
+    match mutate(&mut Specs::default(), now, verb, current).ok()? {
+        Outcome::Put(new) => Some(new),
+        Outcome::Delete(_) | Outcome::Unchanged => None,
+    }
+}
+
 /// Whether the new version of a Lease or Node has no news but its times, if its kubelet reports
 /// nothing else.
 pub fn renews_only(old: &Object, new: &Object) -> bool {

@@ -229,6 +229,9 @@ impl DeploymentController {
         if !without_rollout {
             status::update_progress(view, &mut status, now);
         }
+        if out.planted.has(Bug::MoreReadyThanReplicas) {
+            status.ready_replicas = status.replicas + 1;
+        }
         if status != deployment.status {
             out.send(status_write(view, status));
             return SyncResult::Await(RolloutWait::Last);

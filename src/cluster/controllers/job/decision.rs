@@ -89,8 +89,7 @@ pub fn decide(job: &Job, pods: &[(&Key, &Pod)], memory: &JobMemory, settled: boo
             decision.delete = pods.into_iter().map(|pod| pod.key.clone()).collect();
         }
         Change::Wait(time) => {
-            // Upstream reports 0 active pods during the back-off, even if some are running.
-            status.active = 0;
+            // Before k/k PR 139457, upstream reported no active pods here, which the API refused.
             let time = time.max(BATCH_PERIOD);
             again = Some(again.map_or(time, |again| again.min(time)));
         }

@@ -28,6 +28,7 @@
 //! | 20 | controllers create no pod too many, keep the limits of roll-outs and budgets, count each pod once, delete nothing that is still needed, and stop when their manager loses the lead | cheap: [`controllers`] |
 //! | 21 | node autoscalers keep limits and budgets; every ordered machine joins or is returned | cheap: [`scaling`] |
 //! | 22 | no controller, scheduler or kubelet has work that nothing will wake it for | at the end of a run, if something waits: [`super::Engine::check_stalls`]; full: at every end |
+//! | 23 | the writes of controllers pass the API's validation | full: [`controllers`] |
 //!
 //! Two invariants are checked elsewhere. [`super::run::observer`] checks that a pod is bound only
 //! once. The host checks that no container of a lost machine makes progress. The module `planted`

@@ -72,6 +72,7 @@ impl Run {
         let mut cluster = Cluster::new(plan.clone(), &service_ips);
         cluster.keep_databases();
         cluster.reports_recounts = options.check_full;
+        cluster.checks.controllers.validates_writes = options.check_full;
         let places = cluster.places(outside);
         let mut host = SimHost::new(plan.clone(), &places);
         host.workloads.given_usage = cluster.given_usage.clone();

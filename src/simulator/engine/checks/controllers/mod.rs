@@ -15,10 +15,12 @@ mod pods;
 mod rollouts;
 #[cfg(test)]
 mod tests;
+mod validity;
 
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use clustersim_apiserver::key_of;
 use clustersim_base::{Duration, Map, Name, Set, Time};
 use clustersim_objects::{
     EndpointSlice, Job, Key, Kind, Meta, Object, ObjectsByKey, OwnerReference, Phase, Pod, PodDisruptionBudget, Stored,
@@ -43,6 +45,8 @@ const REMEMBERED: Duration = Duration::from_secs(600);
 /// What the checks remember about controllers and their objects.
 #[derive(Clone, Default)]
 pub struct Controllers {
+    /// Whether writes are validated, which only `--check full` does.
+    pub validates_writes: bool,
     pods: KnownPods,
     rollouts: Rollouts,
     /// By the UID of the Job.
@@ -227,6 +231,9 @@ impl Controllers {
         }
         if self.is_restored {
             return;
+        }
+        if self.validates_writes && key_of(&sent.request.verb).is_some_and(|key| !self.is_overridden(key.namespace())) {
+            violations.extend(validity::invalid_write(sent));
         }
         match &sent.request.verb {
             Verb::Create { object } | Verb::Update { object, .. } => {
