@@ -68,6 +68,26 @@ fn an_answer_sent_during_a_short_partition_arrives_after_it() {
     assert!(failed > 10, "clients with a timeout of 1 s give up: {failed}");
 }
 
+/// On a real cluster, they were ready 5.6 and 1.6 s before their node. Each has a loop of 10 s.
+#[test]
+fn after_a_partition_pods_are_ready_about_as_soon_as_their_node() {
+    let cut = r#"faults=[{ "at": "100s", "for": "70s", "partition": { "from": { "nodes": ["worker-1"] } } }]"#;
+    let lag = |seed: &u64| {
+        let sets = [cut, "duration=4m", "steps=[]", "traffic=[]", "expectations=[]"];
+        let record = crate::runs::simulate("rolling-update", *seed, &sets, Default::default());
+        let end = seconds(&record, 170);
+        let first = |is_meant: fn(&What) -> bool| {
+            let entry = record.facts.iter().find(|entry| entry.at > end && is_meant(&entry.fact.what));
+            entry.unwrap().at.since(end).as_secs_f64()
+        };
+        first(|what| matches!(what, What::PodReady { ready: true, .. }))
+            - first(|what| matches!(what, What::NodeReady { .. }))
+    };
+    let mut lags = crate::runs::for_each(&Vec::from_iter(1..=15), lag);
+    lags.sort_by(f64::total_cmp);
+    assert!(lags[0] < 0.0 && lags[7] < 6.0, "{lags:?}");
+}
+
 #[test]
 fn a_frozen_pod_answers_its_requests_when_it_resumes() {
     let frozen = r#"faults=[{ "at": "3m", "for": "3s", "freeze": { "groups": ["worker"] } }]"#;

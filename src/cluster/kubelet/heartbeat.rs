@@ -504,10 +504,16 @@ impl Heartbeat {
         }
     }
 
+    /// Whether a request has failed, or the kubelet was paused, since it last read its Node.
+    pub fn has_lost_contact(&self) -> bool {
+        self.status.asks
+    }
+
     /// The API server may not have heard of this node for a while, and may have changed its Node.
+    /// The pass waits until the Lease is renewed: a real one reads its cache, and so has no request
+    /// in progress when a partition ends (`tryUpdateNodeStatus`).
     fn ask_for_node(&mut self, env: &Env) {
-        self.status.asks = true;
-        if self.node.is_some() && self.status.next != Time::NEVER {
+        if self.status.asks && self.node.is_some() && self.status.next != Time::NEVER {
             self.status.next = self.status.next.min(self.regular_pass(env.now, env));
         }
     }
@@ -682,13 +688,14 @@ impl Heartbeat {
                 self.lease.tries = 0;
                 self.lease.backoff = LEASE_BACKOFF;
                 self.plan_renewal(env.now);
+                self.ask_for_node(env);
             }
             (LeaseCall::Update, Err(error)) => {
                 self.lease.tries += 1;
                 let is_outdated = matches!(error.reason, Reason::Conflict | Reason::NotFound);
                 let is_repeated = self.lease.tries > 1 && !is_outdated;
                 if !is_outdated {
-                    self.ask_for_node(env);
+                    self.status.asks = true;
                 }
                 if self.lease.tries >= LEASE_RETRIES && self.lease.was_read && !is_outdated {
                     // Reads succeed and writes don't, as when etcd is full. The renewal is given up

@@ -449,6 +449,16 @@ impl Actor for Kubelet {
         if is_of_watch && outputs.is_empty() && self.session_stepped(now) {
             return;
         }
+        if matches!(input, Some(Input::Opened(conn)) if self.heartbeats.owns(conn))
+            && self.active.as_ref().is_some_and(|active| active.heartbeat.has_lost_contact())
+        {
+            // The clients of a real kubelet share one HTTP/2 connection, so a waiting watch gets
+            // the connection that a heartbeat has opened.
+            let cause = out.cause();
+            out.because(cause.without_heartbeat());
+            self.session.restart_dial(out);
+            out.because(cause);
+        }
         let input = input.and_then(|input| self.heartbeats.handle(now, input, out, &mut outputs));
         if matches!(input, Some(Input::Wake)) {
             self.session.wake(now, out, &mut outputs);

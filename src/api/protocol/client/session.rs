@@ -444,6 +444,15 @@ impl<T> Session<T> {
         }
     }
 
+    /// Replaces a dial in progress by a new one, instead of waiting for its next retransmission.
+    pub fn restart_dial(&mut self, out: &mut Outbox) {
+        if let Link::Dialing(conn) = self.link {
+            out.close(conn);
+            self.retired.push(conn);
+            self.dial(out);
+        }
+    }
+
     // Connection.
 
     fn dial_if_idle(&mut self, out: &mut Outbox) {
