@@ -60,6 +60,31 @@ job-releases() {
   each pods '{.metadata.ownerReferences[*].kind}'
 }
 
+resumed() {
+  k create quota none --hard pods=0
+  pause
+  workload Deployment 'paused: true'
+  k rollout resume deployment/w
+  pause
+  each deployments '{.status.conditions[?(@.type=="Progressing")].reason}'
+}
+
+name-label() {
+  workload StatefulSet ''
+  k label pod w-0 statefulset.kubernetes.io/pod-name-
+  pause
+  each pods '{.metadata.labels.statefulset\.kubernetes\.io/pod-name}'
+}
+
+budget-events() {
+  make policy/v1 PodDisruptionBudget 'selector: {}, maxUnavailable: 1'
+  pause
+  k run bare --image app:1
+  pause
+  workload DaemonSet ''
+  show get events --field-selector involvedObject.kind=PodDisruptionBudget -o 'jsonpath={.items[*].reason}' | xargs -n1 | sort -u
+}
+
 status=0
 expect() {
   name=$1
@@ -73,4 +98,7 @@ expect max-unavailable 'app:1 NO:NAME'
 expect no-account 'late'
 expect two-owners 'StatefulSet StatefulSet StatefulSet'
 expect job-releases 'Pod Pod Job'
+expect resumed 'DeploymentResumed'
+expect name-label 'w-0'
+expect budget-events 'CalculateExpectedPodCountFailed NoPods UnmanagedPods'
 exit "$status"

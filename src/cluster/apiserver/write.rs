@@ -391,6 +391,7 @@ fn bind(now: Time, key: &Key, uid: &Uid, node: &Name, old: &Arc<Object>) -> Resu
     }
     let mut new = pod.clone();
     new.node = Some(node.clone());
+    new.status.nominated_node_name = Name::default();
     new.status.conditions.set(Condition::new("PodScheduled", true, "", now));
     Ok(Outcome::Put(Arc::new(new.into())))
 }

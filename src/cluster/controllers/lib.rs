@@ -165,7 +165,7 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
         Adapter::boxed(deployment::DeploymentController::new(config.workers)),
         Adapter::boxed(replicaset::ReplicaSetController::new(config.workers)),
         Adapter::boxed(statefulset::StatefulSetController::new(config.workers, config.version)),
-        Adapter::boxed(daemonset::DaemonSetController::default()),
+        Adapter::boxed(daemonset::DaemonSetController::new(config.kinds.is_open())),
         Adapter::boxed(endpoint_slice::EndpointSliceController::new(config.workers)),
         Adapter::boxed(node_lifecycle::NodeLifecycleController::new(shared, seed.stream("eviction loop"))),
         Adapter::boxed(node_lifecycle::NodeTaintController::default()),

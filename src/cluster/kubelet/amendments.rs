@@ -9,8 +9,8 @@ use std::sync::Arc;
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::print::look::{Look, plain};
 use clustersim_objects::{
-    Condition, Conditions, Container, ContainerState, ContainerStatus, Object, Pod, PodSpec, PodStatus, Quantity,
-    Stored,
+    Condition, Conditions, Container, ContainerState, ContainerStatus, Object, Phase, Pod, PodSpec, PodStatus,
+    Quantity, Stored,
 };
 use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::container::ContainerOp;
@@ -247,6 +247,9 @@ impl PodWorker {
             unready.extend((!own.ready && !self.is_regular_init(index)).then_some(container.name.as_str()));
         }
         for condition in status.conditions.iter_mut() {
+            if let Some(reason) = final_reason(status.phase, &condition.kind) {
+                condition.reason = reason.into();
+            }
             let (state, names) = match &*condition.reason {
                 "ContainersNotInitialized" => ("incomplete", &incomplete),
                 "ContainersNotReady" if !unready.is_empty() => ("unready", &unready),
@@ -262,6 +265,15 @@ impl PodWorker {
         let is_stuck = extras.resizing.values().any(|resize| resize.retry_at.is_some());
         let error = ("Error", "cannot decrease memory limits: the new limit is below the current usage");
         set_resize_condition(status, "PodResizeInProgress", is_stuck.then_some(error), now);
+    }
+}
+
+/// The reason that the end of a pod gives to a condition (k/k `pkg/kubelet/status/generate.go`).
+fn final_reason(phase: Phase, condition: &str) -> Option<&'static str> {
+    match (phase, condition) {
+        (Phase::Succeeded, "Initialized") => Some("PodCompleted"),
+        (Phase::Failed, "Ready" | "ContainersReady") => Some("PodFailed"),
+        _ => None,
     }
 }
 

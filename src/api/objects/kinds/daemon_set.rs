@@ -249,6 +249,13 @@ fn describe(set: &Value, world: &World, page: &mut Page) {
 /// The annotation that counts the changes of the template.
 const TEMPLATE_GENERATION: &str = "deprecated.daemonset.template.generation";
 
+impl DaemonSet {
+    /// The number of the present template. Only the writes of outside clients set it.
+    pub fn template_generation(&self) -> Option<&clustersim_base::Name> {
+        self.meta.annotation(TEMPLATE_GENERATION)
+    }
+}
+
 fn keep_template_generation(set: &mut Value, old: Option<&Value>) {
     match old.map(|old| old["metadata"]["annotations"].get(TEMPLATE_GENERATION)) {
         None => fill(part(part(set, "metadata"), "annotations"), TEMPLATE_GENERATION, "1".into()),

@@ -92,7 +92,12 @@ pub fn new_pod(set: &DaemonSet, node: &Name, hash: &Name) -> Pod {
         owner_references: vec![OwnerReference::controller(Kind::DaemonSet, &set.meta)].into(),
         ..Meta::default()
     });
-    pod.meta.labels.update(|labels| drop(labels.insert(REVISION_LABEL.into(), hash.clone())));
+    pod.meta.labels.update(|labels| {
+        labels.insert(REVISION_LABEL.into(), hash.clone());
+        if let Some(generation) = set.template_generation() {
+            labels.insert("pod-template-generation".into(), generation.clone());
+        }
+    });
     pod.spec.update(|spec| {
         spec.tolerations = tolerations(spec);
         let field = Requirement { key: NODE_NAME.into(), operator: Operator::In, values: vec![node.clone()] };

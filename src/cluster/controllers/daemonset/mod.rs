@@ -7,7 +7,7 @@
 //! Invariant: the controller doesn't create or delete pods while the cache does not yet show the
 //! result of an earlier decision ([`Expectations`]).
 //!
-//! Not modelled: the label `pod-template-generation`.
+//! Not modelled: a pod counts as updated only by its hash, and not by `pod-template-generation`.
 
 mod decision;
 pub mod eligibility;
@@ -49,6 +49,11 @@ pub struct DaemonSetController {
     rosters: NodeRosters,
     /// By the UID and the generation of the DaemonSet.
     failures: Map<(Uid, u64), FailedDaemonPods>,
+    /// Outside clients see a status that lags behind the nodes, as upstream's does: see
+    /// [`needs_sync`]. Other runs update it at once, since results take the wanted pods from it.
+    is_served: bool,
+    /// The DaemonSets whose eligible nodes have changed without a sync.
+    outdated_statuses: SortedSet<Key>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -108,6 +113,31 @@ fn hash_of(revision: &ControllerRevision) -> &Name {
 }
 
 impl DaemonSetController {
+    pub fn new(is_served: bool) -> DaemonSetController {
+        DaemonSetController { is_served, ..DaemonSetController::default() }
+    }
+
+    /// Queues the DaemonSets that a new node, or new labels or taints of a node, concern.
+    fn queue_for_node(&mut self, old: Option<&Node>, new: &Node, cache: &Cache, items: &mut Items<Key>) {
+        for (key, stored) in cache.list(Kind::DaemonSet) {
+            let set = daemon_set(stored);
+            let spec = &set.spec.template.spec;
+            let tolerations = eligibility::tolerations(spec);
+            let eligibility = |node: &Node| eligibility::eligibility(spec, &tolerations, node);
+            let after = eligibility(new);
+            let has_changed = old.map_or(Eligibility::Never, eligibility) != after;
+            let is_due = match self.rosters.get(&set.meta.uid) {
+                Some(roster) if self.is_served => needs_sync(set, after, roster.has_pod_on(&new.meta.name)),
+                Some(_) | None => has_changed,
+            };
+            if is_due {
+                items.add(key.clone());
+            } else if has_changed {
+                self.outdated_statuses.insert(key.clone());
+            }
+        }
+    }
+
     /// Begins a stage, or ends the sync if earlier decisions have not taken effect yet.
     fn begin(
         &mut self,
@@ -258,7 +288,7 @@ impl Controller for DaemonSetController {
                 let old = change.old.as_ref().and_then(|old| old.object.as_node());
                 if old.is_none_or(|old| old.meta.labels != node.meta.labels || old.spec.taints != node.spec.taints) {
                     self.rosters.node_changed(&node.meta.name, Some(node));
-                    queue_eligible(old, node, cache, items);
+                    self.queue_for_node(old, node, cache, items);
                 }
             }
             Object::DaemonSet(set) => {
@@ -276,10 +306,13 @@ impl Controller for DaemonSetController {
     /// See [`Expectations::are_open`] and [`NodeRoster::has_lost_node`].
     fn may_leave(&self, _now: Time, key: &Key, cache: &Cache) -> bool {
         let roster = cache.get(key).and_then(|stored| self.rosters.get(&stored.object.meta().uid));
-        self.expectations.are_open(key) || roster.is_some_and(NodeRoster::has_lost_node)
+        self.expectations.are_open(key)
+            || self.outdated_statuses.contains(key)
+            || roster.is_some_and(NodeRoster::has_lost_node)
     }
 
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<DaemonWait> {
+        self.outdated_statuses.remove(key);
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let set = daemon_set(stored);
         if set.meta.is_deleting() {
@@ -378,16 +411,12 @@ fn capped(mut all: Vec<Name>) -> Vec<Name> {
     all
 }
 
-/// Queues the DaemonSets for which the node has become eligible or is no longer eligible.
-fn queue_eligible(old: Option<&Node>, new: &Node, cache: &Cache, items: &mut Items<Key>) {
-    for (key, stored) in cache.list(Kind::DaemonSet) {
-        let spec = &daemon_set(stored).spec.template.spec;
-        let tolerations = eligibility::tolerations(spec);
-        let eligibility = |node: &Node| eligibility::eligibility(spec, &tolerations, node);
-        let before = old.map_or(Eligibility::Never, eligibility);
-        if before != eligibility(new) {
-            items.add(key.clone());
-        }
+/// Whether the change of a node starts a sync (`syncNodeUpdate`). A new `NoSchedule` taint doesn't.
+fn needs_sync(set: &DaemonSet, eligibility: Eligibility, has_pod: bool) -> bool {
+    if has_pod {
+        eligibility == Eligibility::Never || set.status.number_misscheduled > 0
+    } else {
+        eligibility == Eligibility::Runs
     }
 }
 

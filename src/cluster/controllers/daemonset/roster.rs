@@ -258,6 +258,12 @@ impl NodeRoster {
         self.results.counts.status(set, self.results.desired)
     }
 
+    /// Whether a pod is bound to this node.
+    pub fn has_pod_on(&self, node: &Name) -> bool {
+        let Some(entry) = self.nodes.get(node) else { return false };
+        entry.pods.iter().chain(entry.failed.values()).any(|pod| as_pod(pod).node.is_some())
+    }
+
     /// Whether a node was deleted since the last sync. That wakes no upstream controller either.
     pub fn has_lost_node(&self) -> bool {
         self.stale.iter().any(|node| self.nodes.get(node).is_some_and(|entry| entry.eligibility.is_none()))

@@ -320,3 +320,13 @@ fn a_recount_finds_a_missed_deletion() {
     world.set_ready(&pods[1].0, true);
     world.run_until_idle();
 }
+
+#[test]
+fn a_node_needs_a_sync_only_for_a_missing_surplus_or_misscheduled_pod() {
+    let mut set = set(&json!({}), &json!({}));
+    let all = [Eligibility::Runs, Eligibility::Keeps, Eligibility::Never];
+    assert_eq!(all.map(|it| needs_sync(&set, it, false)), [true, false, false]);
+    assert_eq!(all.map(|it| needs_sync(&set, it, true)), [false, false, true]);
+    set.status.number_misscheduled = 1;
+    assert_eq!(all.map(|it| needs_sync(&set, it, true)), [true; 3]);
+}

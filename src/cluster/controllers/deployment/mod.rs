@@ -69,6 +69,9 @@ pub enum RolloutWait {
     Adopting(Vec<Key>),
     /// Adoptions or releases of ReplicaSets.
     Claiming,
+    /// The condition for a pause or its end. The view keeps its revision, as in upstream's
+    /// `checkPausedConditions`, so a further write of the Deployment in this sync has a conflict.
+    Pausing(DeploymentView),
     /// Writes whose answers update the view. The sync then continues with this stage.
     Then(DeploymentView, DeploymentStage),
     /// The creation of the new ReplicaSet. If the name is already taken, the existing ReplicaSet is
@@ -338,7 +341,7 @@ impl Controller for DeploymentController {
         }
         if let Some(status) = status::pause_or_resume(view.deployment(), now) {
             out.send(status_write(&view, status));
-            return SyncResult::Await(RolloutWait::Then(view, DeploymentStage::New));
+            return SyncResult::Await(RolloutWait::Pausing(view));
         }
         self.advance(now, DeploymentStage::New, view, cache, out)
     }
@@ -357,6 +360,11 @@ impl Controller for DeploymentController {
             RolloutWait::Claiming => answers.hand_over(),
             RolloutWait::Last => answers.last(),
             RolloutWait::LastThenRetry => SyncResult::Retry,
+            RolloutWait::Pausing(mut view) => {
+                let Some(written) = answers.object(0) else { return SyncResult::Retry };
+                view.deployment.object = written.object.clone();
+                self.advance(now, DeploymentStage::New, view, cache, out)
+            }
             RolloutWait::Then(_, _) if !answers.all_ok() => SyncResult::Retry,
             RolloutWait::Then(mut view, stage) => {
                 for stored in (0..answers.results.len()).filter_map(|number| answers.object(number)) {

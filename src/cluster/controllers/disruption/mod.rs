@@ -5,7 +5,7 @@
 //! As upstream, only changes of pods and budgets trigger an update. After a workload is scaled, the
 //! new replica count takes effect when a pod is created or deleted.
 //!
-//! Not modelled: removal of stale `DisruptionTarget` conditions, Events, owners without behaviour.
+//! Not modelled: removal of stale `DisruptionTarget` conditions, owners without behaviour.
 //!
 //! Invariant: the stored pods of a budget are those that a scan of its namespace with its selector
 //! would find, and its census counts them.
@@ -47,6 +47,9 @@ struct Membership {
     /// The versions that the census counts.
     pods: SortedMap<Key, Arc<Object>>,
     census: Census,
+    /// A pod has lost the selected labels since the last sync. That starts no sync, since upstream
+    /// looks up budgets only by a pod's new labels (`updatePod`).
+    is_stale: bool,
 }
 
 impl Membership {
@@ -106,6 +109,7 @@ impl DisruptionController {
                 selector: budget.spec.selector.clone(),
                 pods: SortedMap::new(),
                 census: Census::default(),
+                is_stale: false,
             };
             if let Some(selector) = &budget.spec.selector {
                 let pods = cache.pods_selected(namespace, selector.required(), |labels| selector.matches(labels));
@@ -136,8 +140,10 @@ impl DisruptionController {
             let Some(membership) = self.budgets.get_mut(key) else { continue };
             let belongs = new.zip(membership.selector.as_ref()).is_some_and(|(labels, it)| it.matches(labels));
             let belonged = membership.set(&change.key, change.new.as_ref().filter(|_| belongs).map(|it| &it.object));
-            if belongs || belonged {
+            if belongs || (belonged && (new.is_none() || change.as_replacement().is_some())) {
                 items.add(key.clone());
+            } else if belonged {
+                membership.is_stale = true;
             }
         }
     }
@@ -211,13 +217,13 @@ fn status<'a>(
     cache: &Cache,
 ) -> (PodDisruptionBudgetStatus, Option<Duration>) {
     let mut status = budget.status.clone();
-    status.observed_generation = budget.meta.generation;
     let Some((expected, desired)) =
         counts(&budget.spec, census.pods as u64, || expected_scale(census, &budget.meta.namespace, cache))
     else {
         status.fail_safe(why_uncounted(census, &budget.meta.namespace), now);
         return (status, None);
     };
+    status.observed_generation = budget.meta.generation;
     status.disrupted_pods.clear();
     let mut again: Option<Duration> = None;
     status.current_healthy = census.healthy as u64;
@@ -236,6 +242,25 @@ fn status<'a>(
     status.disruptions_allowed = if expected == 0 { 0 } else { status.current_healthy.saturating_sub(desired) };
     status.update_condition(now);
     (status, again)
+}
+
+/// The reason and the message of the Event about pods that the budget can't count (`trySync`).
+fn warning(
+    spec: &PodDisruptionBudgetSpec,
+    status: &PodDisruptionBudgetStatus,
+    census: &Census,
+) -> Option<(&'static str, String)> {
+    if let Some(why) = status.sync_failure() {
+        let message = format!("Failed to calculate the number of expected pods: {why}");
+        return Some(("CalculateExpectedPodCountFailed", message));
+    }
+    let needs_scale = counts(spec, 0, || None).is_none();
+    let unmanaged = census.pods - census.owners.values().map(|(_, pods)| pods).sum::<i64>();
+    if !needs_scale || unmanaged == 0 {
+        return None;
+    }
+    let message = "Some selected pods have no controller. Only a whole number in minAvailable counts them correctly";
+    Some(("UnmanagedPods", message.to_owned()))
 }
 
 fn status_of_pods(
@@ -289,19 +314,25 @@ impl Controller for DisruptionController {
         let scale = || expected_scale(&known.census, key.namespace(), cache);
         let expected = counts(&budget.spec, known.census.pods as u64, scale).map(|(expected, _)| expected);
         let reported = budget.status.sync_failure().is_none().then_some(budget.status.expected_pods);
-        expected != reported
+        expected != reported || known.is_stale
     }
 
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<()> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let budget =
             stored.object.as_pod_disruption_budget().expect("an item of this controller is a PodDisruptionBudget");
-        let Some(Membership { pods, census, .. }) = self.budgets.get(key) else { return SyncResult::Done };
+        let Some(Membership { pods, census, is_stale, .. }) = self.budgets.get_mut(key) else {
+            return SyncResult::Done;
+        };
+        *is_stale = false;
         if pods.is_empty() {
             out.event(ObjectEvent::normal(stored, "NoPods", "No matching pods found"));
         }
         let member = |name: &Name| pods.get(&Key::pod(key.namespace(), name))?.as_pod();
         let (status, again) = status(now, budget, census, member, cache);
+        if let Some((reason, message)) = warning(&budget.spec, &status, census) {
+            out.event(ObjectEvent::warning(stored, reason, message));
+        }
         out.recounts.compare(key, || {
             let cached: Vec<&Pod> = pods.keys().filter_map(|pod| cache.pod(pod)).collect();
             (status.clone(), status_of_pods(now, budget, &cached, cache).0)

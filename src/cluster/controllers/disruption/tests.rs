@@ -124,7 +124,8 @@ fn a_change_of_a_pod_queues_the_budgets_that_select_or_selected_it() {
     assert_eq!(write(selecting("all", Some(Labels::new()))), ["all:1"]);
     assert_eq!(write(selecting("none", None)), ["none:0"]);
     pod.meta.labels = Shared::new(app("db"));
-    assert_eq!(write(pod.clone().into()), ["all:1", "db:1", "web:0"]);
+    assert_eq!(write(pod.clone().into()), ["all:1", "db:1"], "the old labels wake no budget");
+    assert_eq!(write(selecting("web", Some(app("web")))), ["web:0"]);
     assert_eq!(write(selecting("db", Some(app("other")))), ["db:0"]);
     assert_eq!(write(pod.into()), ["all:1"]);
 }
@@ -181,4 +182,24 @@ fn a_recount_finds_a_missed_deletion() {
     world.remove_unseen(&keys[0]);
     world.set_ready(&keys[1], false);
     world.run_until_idle();
+}
+
+#[test]
+fn a_budget_warns_of_uncounted_pods_only_if_it_needs_their_owners() {
+    let (set, cache) = owner(1);
+    let managed = pod("web-0", true, &set);
+    let of_lost_owner = pod("web-1", true, &Meta::named("default", "gone"));
+    for (pod, min, reason) in [
+        (&managed, percent("50%"), None),
+        (&Pod::default(), percent("50%"), Some("UnmanagedPods")),
+        (&Pod::default(), Some(IntOrString::Int(1)), None),
+        (&of_lost_owner, percent("50%"), Some("CalculateExpectedPodCountFailed")),
+        (&of_lost_owner, Some(IntOrString::Int(1)), None),
+    ] {
+        let budget = budget(min, None);
+        let mut census = Census::default();
+        census.add(pod, 1);
+        let (status, _) = status_of_pods(Time::ZERO, &budget, &[pod], &cache);
+        assert_eq!(warning(&budget.spec, &status, &census).map(|(reason, _)| reason), reason);
+    }
 }

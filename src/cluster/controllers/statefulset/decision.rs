@@ -11,6 +11,8 @@ use super::super::history::REVISION_LABEL;
 use super::claims::claims;
 use super::roster::{OrdinalSets, Roster};
 
+pub(super) const NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
+
 /// The result of one sync.
 #[derive(Debug)]
 pub struct OrdinalPlan {
@@ -135,6 +137,26 @@ fn versioned_pod(set: &StatefulSet, ordinal: u64, revisions: &Revisions) -> Pod 
     new_pod(set, ordinal, if is_old { revisions.current } else { revisions.update })
 }
 
+/// The ordinals of the pods whose labels are restored now. With `OrderedReady`, a sync does not get
+/// beyond the first pod that is not available (`processReplica`).
+pub(super) fn to_relabel(set: &StatefulSet, roster: &Roster) -> Vec<u64> {
+    let OrdinalSets { mislabelled, unsettled, .. } = &roster.results;
+    match unsettled.first() {
+        Some(first) if set.spec.pod_management_policy == PodManagementPolicy::OrderedReady => {
+            mislabelled.range(..first).copied().collect()
+        }
+        Some(_) | None => mislabelled.iter().copied().collect(),
+    }
+}
+
+/// Sets the labels with a pod's name and ordinal (`updateIdentity`).
+pub(super) fn set_identity(pod: &mut Meta, ordinal: u64) {
+    pod.labels.update(|labels| {
+        labels.insert("apps.kubernetes.io/pod-index".into(), ordinal.to_string().into());
+        labels.insert(NAME_LABEL.into(), pod.name.clone());
+    });
+}
+
 /// A new pod with its fixed name, its host name and the volumes for its claims.
 pub(super) fn new_pod(set: &StatefulSet, ordinal: u64, revision: &ControllerRevision) -> Pod {
     let name = format!("{}-{ordinal}", set.meta.name);
@@ -143,9 +165,8 @@ pub(super) fn new_pod(set: &StatefulSet, ordinal: u64, revision: &ControllerRevi
         owner_references: vec![OwnerReference::controller(Kind::StatefulSet, &set.meta)].into(),
         ..Meta::named(&set.meta.namespace, &name)
     });
+    set_identity(&mut pod.meta, ordinal);
     pod.meta.labels.update(|labels| {
-        labels.insert("apps.kubernetes.io/pod-index".into(), ordinal.to_string().into());
-        labels.insert("statefulset.kubernetes.io/pod-name".into(), pod.meta.name.clone());
         labels.insert(REVISION_LABEL.into(), revision.meta.name.clone());
     });
     pod.spec.update(|spec| {

@@ -8,12 +8,13 @@ use clustersim_protocol::wire::api::{Reason, Verb};
 use super::claims;
 use crate::{Answers, Requests};
 
-/// Reports the answers to `sent`, which are requests that create or delete pods or claims.
+/// Reports the answers to `sent`, which are writes of pods or claims.
 pub(super) fn report(set: &Stored, sent: &[Verb], answers: &Answers, out: &mut Requests<Key>) {
     for (verb, result) in sent.iter().zip(&answers.results) {
         let (action, object) = match verb {
             Verb::Create { object } => ("Create", object.key()),
             Verb::Delete { key, .. } => ("Delete", key.clone()),
+            Verb::Update { object, .. } if object.kind() == Kind::Pod => ("Update", object.key()),
             // Upstream reports no changes of claims.
             _ => continue,
         };

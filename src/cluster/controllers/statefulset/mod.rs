@@ -7,8 +7,7 @@
 //! The controller has no expectations. A request that is based on an old cache is harmless, because
 //! the names of the pods are fixed.
 //!
-//! Not modelled: repairs of a pod's labels and volumes, the status of a StatefulSet that is
-//! being deleted.
+//! Not modelled: repairs of a pod's volumes, the status of a StatefulSet that is being deleted.
 
 mod claims;
 mod decision;
@@ -249,6 +248,12 @@ fn steps(set: &StatefulSet, roster: &mut Roster, decision: &OrdinalPlan, cache: 
         }
     }
     steps.push_back(of_claims);
+
+    for number in decision::to_relabel(set, roster) {
+        if let Some(pod) = roster.pod(number).and_then(|pod| cache.get(&Key::pod(&set.meta.namespace, &pod.name))) {
+            steps.push_back(vec![ownership::rewrite(pod, |meta| decision::set_identity(meta, number))]);
+        }
+    }
 
     let mut creations: &[Pod] = &decision.creations;
     let mut batch = 1;

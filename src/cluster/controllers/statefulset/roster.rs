@@ -9,7 +9,7 @@ use clustersim_protocol::client::{Cache, Change};
 
 use super::super::ownership::owner_of;
 use super::super::{Recounts, history};
-use super::decision::Revisions;
+use super::decision::{NAME_LABEL, Revisions};
 
 /// What decisions need to know about a pod.
 #[derive(Clone, Debug)]
@@ -18,6 +18,7 @@ pub struct OrdinalPod {
     revision: Option<Name>,
     pub is_deleting: bool,
     has_ended: bool,
+    has_name_label: bool,
     is_ready: bool,
     available_at: Option<Time>,
 }
@@ -30,6 +31,7 @@ impl OrdinalPod {
             revision: history::of_pod(&pod.meta).cloned(),
             is_deleting: pod.meta.is_deleting(),
             has_ended: pod.status.phase.is_terminal(),
+            has_name_label: pod.meta.label(NAME_LABEL) == Some(&pod.meta.name),
             is_ready,
             available_at: pod.available_at(min_ready_seconds).filter(|_| is_ready),
         }
@@ -68,6 +70,8 @@ pub struct OrdinalSets {
     pub vacant: SortedSet<u64>,
     /// In the range: the pod has an old revision, and is not being deleted.
     pub outdated: SortedSet<u64>,
+    /// In the range: the pod is active, and lacks the label with its name.
+    pub mislabelled: SortedSet<u64>,
     /// Outside of the range, with a pod.
     pub condemned: SortedSet<u64>,
     /// The condemned pods that are being deleted or are not available.
@@ -197,6 +201,7 @@ impl Roster {
             (&mut results.unsettled, is_wanted && !is_settled),
             (&mut results.vacant, is_wanted && (pod.is_none() || living.is_some_and(|pod| pod.has_ended))),
             (&mut results.outdated, is_wanted && living.is_some_and(|pod| !has(pod, update))),
+            (&mut results.mislabelled, is_wanted && living.is_some_and(|pod| !pod.has_ended && !pod.has_name_label)),
             (&mut results.condemned, is_condemned),
             (&mut results.unavailable, is_condemned && !is_settled),
             (&mut results.surplus, is_condemned && living.is_some()),
