@@ -76,6 +76,7 @@ mod recorded;
 mod registry;
 mod regress;
 mod released;
+mod resize;
 mod running;
 mod scenarios;
 mod scheduling;

@@ -123,6 +123,10 @@ impl Quantity {
         Quantity { nano: self.nano.saturating_add(other.nano), format }
     }
 
+    pub fn saturating_sub(self, other: Quantity) -> Quantity {
+        Quantity { nano: self.nano.saturating_sub(other.nano), ..self }
+    }
+
     /// Rounds up to a multiple of 1/1000, as the API's defaulting does for resource lists.
     pub fn round_up_to_milli(self) -> Quantity {
         let unit = NANO / 1000;

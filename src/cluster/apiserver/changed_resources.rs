@@ -1,4 +1,4 @@
-//! Pod Security and LimitRanges for outside clients that change an existing pod or claim.
+//! Pod Security and LimitRanges for changes of an existing pod or claim.
 
 use clustersim_objects::{Edition, Key, Kind, Object, Pod, Stored};
 use clustersim_protocol::wire::ApiError;
@@ -16,10 +16,15 @@ impl ApiServer {
         outcome: Outcome,
     ) -> Result<Outcome, ApiError> {
         if let Outcome::Put(new) = &outcome
+            && is_resized_pod(&current.object, new)
+        {
+            limit_ranger::check(new, &self.limit_ranges(new))?;
+        }
+        if let Outcome::Put(new) = &outcome
             && self.config.kinds.is_open_since(Edition::Second)
             && self.writes[&number].is_submitted()
         {
-            if is_resized(&current.object, new) {
+            if is_resized_claim(&current.object, new) {
                 limit_ranger::check(new, &self.limit_ranges(new))?;
             }
             if let (Some(old), Some(new)) = (current.object.as_pod(), new.as_pod())
@@ -34,12 +39,14 @@ impl ApiServer {
     }
 }
 
-fn is_resized(old: &Object, new: &Object) -> bool {
-    let amounts = |pod: &Pod| pod.spec.all_containers().into_iter().map(|it| it.resources).collect::<Vec<_>>();
+pub(super) fn is_resized_pod(old: &Object, new: &Object) -> bool {
+    let (Some(old), Some(new)) = (old.as_pod(), new.as_pod()) else { return false };
+    let amounts = |pod: &Pod| pod.spec.all_containers().into_iter().map(|it| it.resources);
+    // Ephemeral containers come last, and have no resources.
+    old.spec != new.spec && amounts(old).zip(amounts(new)).any(|(old, new)| old != new)
+}
+
+fn is_resized_claim(old: &Object, new: &Object) -> bool {
     let request = |object: &Object| object.as_persistent_volume_claim().map(|claim| claim.spec.resources.clone());
-    match (old.as_pod(), new.as_pod()) {
-        // Ephemeral containers come last, and have no resources.
-        (Some(old), Some(new)) => amounts(old).iter().zip(&amounts(new)).any(|(old, new)| old != new),
-        _ => request(old) != request(new),
-    }
+    request(old) != request(new)
 }

@@ -5,18 +5,19 @@
 //!
 //! The server checks the objects of a namespace that arrive in the meantime together, with one
 //! write per quota. If an object is not created after all, its share stays until the quota
-//! controller computes the usage again. Updates of objects are not charged.
+//! controller computes the usage again. The only update that is charged is the resize of a pod.
 
 use std::sync::Arc;
 
 use clustersim_base::{Map, Name, Time};
-use clustersim_objects::{Key, Kind, ResourceQuota, Stored, resource_quota};
+use clustersim_objects::{Key, Kind, Object, ResourceQuota, Stored, resource_quota};
 use clustersim_protocol::wire::api::Scope;
 use clustersim_protocol::wire::etcd::{Answer, EtcdError, LeaseId, Op, OpAnswer, Operation, Response, Txn, Value};
 use clustersim_protocol::wire::{ApiError, Outbox};
 
 use super::ApiServer;
 use super::admission::forbidden;
+use super::changed_resources::is_resized_pod;
 use super::server::Token;
 use super::transaction::write_error;
 use super::webhooks::outside::Stage;
@@ -61,12 +62,51 @@ impl ApiServer {
         if self.quotas_in(&namespace).is_empty() {
             return self.send_create(now, number, out);
         }
+        self.begin_charge(now, number, namespace, out);
+    }
+
+    /// Charges the resize of a pod, once. Returns whether the write now waits for that.
+    pub(super) fn charge_resize(
+        &mut self,
+        now: Time,
+        number: u64,
+        current: &Stored,
+        new: &Arc<Object>,
+        out: &mut Outbox,
+    ) -> bool {
+        if !is_resized_pod(&current.object, new) || self.writes[&number].resized.is_some() {
+            return false;
+        }
+        let namespace = Name::new(current.key.namespace());
+        if self.quotas_in(&namespace).is_empty() {
+            return false;
+        }
+        let write = self.writes.get_mut(&number).expect("the write is in progress");
+        write.object = Some(new.clone());
+        write.resized = Some(Box::new(current.clone()));
+        self.begin_charge(now, number, namespace, out);
+        true
+    }
+
+    /// Continues a write that the quotas have admitted.
+    fn store_charged(&mut self, now: Time, number: u64, out: &mut Outbox) {
+        match self.writes[&number].resized.clone() {
+            Some(current) => self.mutate(now, number, *current, false, out),
+            None => self.send_create(now, number, out),
+        }
+    }
+
+    fn before_resize(&self, number: u64) -> Option<&Object> {
+        Some(&self.writes[&number].resized.as_ref()?.object)
+    }
+
+    fn begin_charge(&mut self, now: Time, number: u64, namespace: Name, out: &mut Outbox) {
         if let Some(object) = self.writes[&number].object.clone().filter(|_| self.writes[&number].is_dry_run()) {
             let quotas = self.quotas_in(&namespace);
             let quotas: Vec<_> =
                 quotas.iter().filter_map(|stored| stored.object.as_resource_quota().cloned()).collect();
-            return match resource_quota::charge(&object, &quotas, now) {
-                Ok(_) => self.send_create(now, number, out),
+            return match resource_quota::charge(&object, self.before_resize(number), &quotas, now) {
+                Ok(_) => self.store_charged(now, number, out),
                 Err(why) => self.refuse(number, forbidden(&object.key(), why), out),
             };
         }
@@ -102,9 +142,9 @@ impl ApiServer {
         let mut charged = Vec::new();
         for number in writes {
             let Some(object) = self.writes.get(&number).and_then(|write| write.object.clone()) else { continue };
-            match resource_quota::charge(&object, &running, now) {
+            match resource_quota::charge(&object, self.before_resize(number), &running, now) {
                 Err(why) => self.refuse(number, forbidden(&object.key(), why), out),
-                Ok(after) if after == running => self.send_create(now, number, out),
+                Ok(after) if after == running => self.store_charged(now, number, out),
                 Ok(after) => {
                     running = after;
                     charged.push(number);
@@ -170,7 +210,7 @@ impl ApiServer {
         match charge.error.take() {
             None => {
                 for number in std::mem::take(&mut charge.writes) {
-                    self.send_create(now, number, out);
+                    self.store_charged(now, number, out);
                 }
                 self.end_charge(now, &namespace, out);
             }

@@ -53,6 +53,8 @@ pub(super) struct Write {
     tries: u32,
     /// The object that the transaction stores, or the last version of the object that it deletes.
     pub object: Option<Arc<Object>>,
+    /// The version of a pod against which quotas have measured its resize.
+    pub resized: Option<Box<Stored>>,
     deletes: bool,
     /// Whether the transaction only marks a pod as deleted, so that another one must remove it.
     marks: bool,
@@ -144,6 +146,7 @@ impl ApiServer {
                 deadline,
                 tries: 0,
                 object: None,
+                resized: None,
                 deletes: false,
                 marks: false,
                 marked: None,
@@ -479,6 +482,11 @@ impl ApiServer {
         if let (true, Ok(effect)) = (is_first_step, &outcome) {
             let new = if let Outcome::Put(new) | Outcome::Delete(new) = effect { new } else { &current.object };
             outcome = self.enforce(number, Some(new), Some(&current), out).and(outcome);
+        }
+        if let Ok(Outcome::Put(new)) = &outcome
+            && self.charge_resize(now, number, &current, new, out)
+        {
+            return;
         }
         let write = self.writes.get_mut(&number).expect("the write is in progress");
         if let (true, Ok(Outcome::Put(new))) = (write.cause.is_heartbeat(), &outcome)

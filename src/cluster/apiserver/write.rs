@@ -17,7 +17,7 @@ use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Propagation, Re
 use super::Config;
 use super::admission::{self, Priority, Specs};
 use super::rest::errors;
-use super::rest::managed;
+use super::rest::{managed, pod_parts};
 
 /// The effect of a write on the stored object.
 #[derive(Clone, PartialEq, Debug)]
@@ -255,7 +255,12 @@ fn apply_patch(
     match part {
         Part::Main => update(specs, current, Arc::new(object)),
         Part::Status | Part::Approval => update_status(current, &object),
-        Part::Resize | Part::EphemeralContainers => amend_pod(current, &object),
+        Part::Resize | Part::EphemeralContainers => {
+            let mut violations = Vec::new();
+            pod_parts::check(part, &object, old, &mut violations);
+            valid(key.kind(), key.name(), &violations)?;
+            amend_pod(current, &object)
+        }
         Part::Scale => update_scale(specs, current, &object),
         Part::Finalize => finalize(old, &object),
     }

@@ -2,7 +2,7 @@
 //! ResourceQuota to its status and computes what the namespace uses.
 //!
 //! Admission adds new objects to that usage. This controller computes it anew when a counted object
-//! goes or a pod ends, when the limits change, and every 5 minutes.
+//! goes, when a pod ends or has been resized, when the limits change, and every 5 minutes.
 
 use std::sync::Arc;
 
@@ -61,7 +61,9 @@ impl ResourceQuotaController {
 fn frees(change: &Change, now: Time) -> bool {
     match (change.old.as_ref().map(|old| &*old.object), change.new.as_ref().map(|new| &*new.object)) {
         (_, None) => true,
-        (Some(Object::Pod(old)), Some(Object::Pod(new))) => is_charged(old, now) && !is_charged(new, now),
+        (Some(Object::Pod(old)), Some(Object::Pod(new))) => {
+            (is_charged(old, now) && !is_charged(new, now)) || new.was_resized_since(old)
+        }
         (Some(Object::Service(old)), Some(Object::Service(new))) => old.spec.kind != new.spec.kind,
         (Some(Object::PersistentVolumeClaim(old)), Some(Object::PersistentVolumeClaim(new))) => {
             old.spec.resources != new.spec.resources

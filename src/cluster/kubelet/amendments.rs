@@ -1,6 +1,7 @@
 //! Changes of a running pod's spec: another image, other resources, and ephemeral containers (k/k
 //! `kuberuntime_manager.go`, computePodActions; `pkg/kubelet/allocation`). Only kubelets with
-//! [`Config::for_clients`](super::Config::for_clients) follow them.
+//! [`Config::for_clients`](super::Config::for_clients) or
+//! [`Config::expects_resizes`](super::Config::expects_resizes) follow them.
 //!
 //! Invariant: the worker's copy of the Pod has the resources that the node has granted.
 
@@ -26,7 +27,7 @@ use super::pod_worker::{ContainerRecord, Observed, Operation, PodWorker, Sandbox
 const RESIZE_RETRY: Duration = Duration::from_secs(10);
 const DEFERRED: &str = "Deferred";
 
-/// What a pod worker keeps only in a cluster with outside clients.
+/// What a pod worker keeps only in a cluster with outside clients or resizes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Extras {
     /// The ConfigMaps and Secrets that have been read for the container that is being created.
@@ -183,7 +184,7 @@ impl PodWorker {
         shared.admitted.release(old);
         let lack = |admitted: &Admitted| admitted.missing(new, env.shape).into_iter().next().map(|(name, _)| name);
         let refusal = match (lack(&Admitted::default()), lack(&shared.admitted)) {
-            (Some(resource), _) => Some(("Infeasible", format!("Node didn't have enough capacity: {resource}"))),
+            (Some(resource), _) => Some((Pod::INFEASIBLE, format!("Node didn't have enough capacity: {resource}"))),
             (_, Some(resource)) => Some((DEFERRED, format!("Node didn't have enough resource: {resource}"))),
             (None, None) => None,
         };

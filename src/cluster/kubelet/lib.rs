@@ -159,6 +159,8 @@ pub struct Config {
     /// variables and files of containers, and follow changes of running pods. The value has the
     /// ConfigMaps and Secrets that are assumed to exist with all keys, as those of a dump are.
     pub for_clients: Option<Arc<SortedSet<Key>>>,
+    /// Whether a step resizes pods, so that kubelets must follow changes of running pods.
+    pub expects_resizes: bool,
     /// No container starts with a lower memory limit, in bytes. Default 6 MiB, which Docker Engine
     /// requires because runc fails with less (moby/moby issue 41167).
     pub least_memory_limit: i64,
@@ -209,6 +211,7 @@ impl Default for Config {
             strict_references: false,
             doubtful_references: Arc::default(),
             for_clients: None,
+            expects_resizes: false,
             least_memory_limit: 6 << 20,
             allowed_unsafe_sysctls: Vec::new(),
             gates: GateDelays::default(),

@@ -234,7 +234,7 @@ impl PodManager {
         if env.config.reads_references() {
             worker.wait_for_references(env.config);
         }
-        if env.config.for_clients.is_some() {
+        if env.config.for_clients.is_some() || env.config.expects_resizes {
             worker.expect_amendments(self.shared.first_start, env.now);
         }
         worker.adopt(sandbox, containers);

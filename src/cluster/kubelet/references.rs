@@ -42,7 +42,7 @@ impl PodWorker {
     /// The ConfigMap or Secret with this number that a container needs.
     fn reference(&self, index: u16, nth: usize, config: &Config) -> Option<Key> {
         let namespace = &self.pod().meta.namespace;
-        if self.extras.is_some() {
+        if config.for_clients.is_some() {
             return self.pod().spec.sources_of(self.spec(index).0, namespace).into_iter().nth(nth);
         }
         Some(self.required_reference(index, nth, config)?.key(namespace))
@@ -61,7 +61,7 @@ impl PodWorker {
     /// The error if a variable needs a key that the object lacks. A kubelet with outside clients
     /// finds it when it resolves all variables.
     fn missing_key(&self, index: u16, nth: usize, found: &Stored, config: &Config) -> Option<String> {
-        if self.extras.is_some() || !config.doubtful_references.contains(&found.key) {
+        if config.for_clients.is_some() || !config.doubtful_references.contains(&found.key) {
             return None;
         }
         let reference = self.required_reference(index, nth, config)?;
@@ -83,7 +83,12 @@ impl PodWorker {
     /// cannot be resolved.
     pub(super) fn configured(&mut self, index: u16, env: &mut Env) -> Option<NewContainer> {
         let mut from = self.new_container(index, env.shape);
-        let Some(assumed) = env.config.for_clients.as_deref() else { return Some(from) };
+        let Some(assumed) = env.config.for_clients.as_deref() else {
+            if let Some(extras) = &mut self.extras {
+                extras.images.insert(index, from.image.clone());
+            }
+            return Some(from);
+        };
         let found = std::mem::take(&mut self.extras.get_or_insert_default().sources);
         let objects: Vec<_> = found.iter().map(|object| &**object).collect();
         let address = if let Sandbox::Running(address) = self.sandbox { Some(address) } else { None };
@@ -118,7 +123,8 @@ impl PodWorker {
             self.record(index).state = State::Absent;
             return;
         }
-        let is_left_open = self.extras.is_some() && result.as_ref().is_err_and(|it| it.reason == Reason::NotFound);
+        let is_left_open =
+            env.config.for_clients.is_some() && result.as_ref().is_err_and(|it| it.reason == Reason::NotFound);
         match if is_left_open { Ok(None) } else { result } {
             Ok(Some(found)) if let Some(why) = self.missing_key(index, nth, &found, env.config) => {
                 self.container_event(index, true, "Failed", format!("Error: {why}"), env);

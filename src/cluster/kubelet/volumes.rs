@@ -216,7 +216,7 @@ impl PodWorker {
 
     /// Reports that a ConfigMap or Secret lacks a key that a volume needs. Returns whether it does.
     fn report_missing_item(&self, object: &Object, env: &mut Env) -> bool {
-        let has_known_keys = self.extras.is_some() || env.config.doubtful_references.contains(&object.key());
+        let has_known_keys = env.config.for_clients.is_some() || env.config.doubtful_references.contains(&object.key());
         let missing = has_known_keys.then(|| self.pod().spec.missing_item(object)).flatten();
         let Some((volume, key)) = missing else { return false };
         let lack = match object.kind().name() {

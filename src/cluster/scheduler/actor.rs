@@ -537,7 +537,7 @@ impl Scheduler {
                 None => {
                     self.queue.on_event(now, ClusterEvent::PodAdded(&new), &self.snapshot, &self.profiles, change.cause)
                 }
-                Some(old) if old.object.meta().labels != stored.object.meta().labels => {
+                Some(old) if old.object.as_pod().is_some_and(|old| may_help_other_pods(old, pod)) => {
                     let old = self.snapshot.pod_info(&old.object);
                     self.queue.on_event(
                         now,
@@ -637,6 +637,12 @@ fn counts_the_same(old: &Pod, new: &Pod) -> bool {
         && super::preemption::ranks_the_same(old, new)
         && old.meta.labels == new.meta.labels
         && old.meta.is_deleting() == new.meta.is_deleting()
+}
+
+/// Whether the change of a bound pod may help a pod that no node has accepted
+/// (`PodSchedulingPropertiesChange`).
+fn may_help_other_pods(old: &Pod, new: &Pod) -> bool {
+    old.meta.labels != new.meta.labels || !old.occupies_the_same_as(new)
 }
 
 fn is_pending(pod: &Pod) -> bool {

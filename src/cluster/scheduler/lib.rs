@@ -11,7 +11,7 @@
 //!   default scores.
 //! - [`study`]: runs the scheduler alone on a trace.
 //!
-//! Not modelled: dynamic resources, extenders, in-place resize.
+//! Not modelled: dynamic resources, extenders.
 //!
 //! Invariants:
 //! - A pod is assumed on at most one node. It is not in the queue while it is assumed.

@@ -31,7 +31,7 @@ pub enum ClusterEvent<'a> {
     NodeRemoved(&'a Node),
     /// A pod was bound.
     PodAdded(&'a PodInfo),
-    /// The labels of a bound pod have changed.
+    /// The labels or the resources of a bound pod have changed.
     PodChanged {
         old: &'a PodInfo,
         new: &'a PodInfo,

@@ -127,7 +127,7 @@ impl Snapshot {
     /// The same for a pod whose key is at hand.
     pub fn keyed_pod_info(&mut self, key: Key, object: &Arc<Object>) -> PodInfo {
         let pod = object.as_pod().expect("the argument of pod_info is a Pod");
-        let shape = self.shapes.shape_for(&pod.spec);
+        let shape = self.shapes.shape_for(pod.spec_during_resize().as_ref().unwrap_or(&pod.spec));
         for constraint in &pod.spec.topology_spread_constraints {
             self.nodes.keep_topology(&constraint.topology_key);
         }

@@ -13,7 +13,7 @@ use super::etcd::{
 };
 use super::maintenance::{AddNodes, ReplaceNodes, Restart, TaintNode};
 use super::traffic::Slo;
-use crate::units::{Percent, Probability, Span};
+use crate::units::{Amount, Percent, Probability, Span};
 
 /// A Kubernetes manifest as JSON.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -119,6 +119,10 @@ pub struct Step {
     /// Sets the image of a workload's container. For a Deployment, this starts a roll-out.
     #[serde(default)]
     pub set_image: Option<SetImage>,
+    /// Changes the CPU or memory of running pods in place, as `kubectl patch --subresource resize`
+    /// does. The template of their workload stays as it is.
+    #[serde(default)]
+    pub resize: Option<Resize>,
     /// Changes fields of an object, as `kubectl patch` does.
     #[serde(default)]
     pub patch: Option<Patch>,
@@ -251,6 +255,39 @@ pub struct SetImage {
     pub container: Option<String>,
     /// The image.
     pub image: String,
+}
+
+/// New resources for a container of running pods. Amounts that are not given stay as they are.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Resize {
+    /// The name of a Pod of the scenario, or of a Deployment, StatefulSet or DaemonSet.
+    pub workload: String,
+    /// The namespace. Default "default".
+    #[serde(default)]
+    pub namespace: Option<String>,
+    /// The name of one pod of the workload, such as "db-0". Default: all pods that it selects.
+    #[serde(default)]
+    pub pod: Option<String>,
+    /// The container's name. Default: the first container.
+    #[serde(default)]
+    pub container: Option<String>,
+    /// The new requests.
+    #[serde(default)]
+    pub requests: Option<ResizedAmounts>,
+    /// The new limits.
+    #[serde(default)]
+    pub limits: Option<ResizedAmounts>,
+}
+
+/// The resources that can change in place.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ResizedAmounts {
+    /// CPU cores.
+    pub cpu: Option<Amount>,
+    /// Memory in bytes.
+    pub memory: Option<Amount>,
 }
 
 /// A change of an object's fields.

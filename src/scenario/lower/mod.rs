@@ -371,6 +371,7 @@ impl Lowering<'_> {
         plan.timings.apiserver.admission = Arc::new(self.admission(&scenario.webhooks, &plan));
         plan.timings.kubelet.strict_references |= scenario.strict_references;
         plan.timings.kubelet.doubtful_references = Arc::new(self.doubtful_references(&plan));
+        plan.timings.kubelet.expects_resizes = plan.steps.iter().any(|step| step.action.is_resize());
         self.symptoms(&mut plan);
         self.closed_gates(plan.timings.kubelet.version);
         let mut kinds = ServedKinds::of(plan.manifests());

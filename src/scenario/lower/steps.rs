@@ -1,7 +1,7 @@
 //! Lowers `steps`: what an operator does with kubectl or etcdctl.
 
 use clustersim_base::Name;
-use clustersim_objects::{Key, Kind};
+use clustersim_objects::{Key, Kind, Resources};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_simulator::engine::plan::{Action, Drain, Step};
 
@@ -57,12 +57,13 @@ impl Lowering<'_> {
     }
 
     /// The fields of a step that are kubectl's.
-    pub fn kubectl_fields(step: &file::Step) -> [(&'static str, bool); 13] {
+    pub fn kubectl_fields(step: &file::Step) -> [(&'static str, bool); 14] {
         [
             ("apply", step.apply.is_some()),
             ("delete", step.delete.is_some()),
             ("scale", step.scale.is_some()),
             ("setImage", step.set_image.is_some()),
+            ("resize", step.resize.is_some()),
             ("patch", step.patch.is_some()),
             ("cordon", step.cordon.is_some()),
             ("uncordon", step.uncordon.is_some()),
@@ -152,6 +153,9 @@ impl Lowering<'_> {
             let image = Name::new(&set_image.image);
             return Some((format!("set the image of {key} to {image}"), Action::SetImage { key, container, image }));
         }
+        if let Some(resize) = &step.resize {
+            return self.resize_pods(resize, &at(path, "resize"));
+        }
         if let Some(patch) = &step.patch {
             let key = self.object_key(&patch.kind, &patch.name, &patch.namespace, &at(path, "patch"))?;
             self.check_patch(&key, &patch.fields.0, &format!("{path}.patch.fields"));
@@ -200,6 +204,34 @@ impl Lowering<'_> {
             }
         };
         Some((format!("drain {}", drain.node), Action::Drain(drain)))
+    }
+
+    fn resize_pods(&mut self, written: &file::Resize, path: &str) -> Option<(String, Action)> {
+        let mut kinds = modelled_workloads(|kind| kind.has_rollouts());
+        kinds.push(Kind::Pod);
+        let mut key = self.workload_key(&written.workload, &written.namespace, &at(path, "workload"), &kinds)?;
+        let list = |amounts: Option<file::ResizedAmounts>| {
+            let file::ResizedAmounts { cpu, memory } = amounts.unwrap_or_default();
+            [("cpu", cpu), ("memory", memory)].into_iter().filter_map(|(name, it)| Some((name.into(), it?.0))).collect()
+        };
+        let resources =
+            Resources { requests: list(written.requests), limits: list(written.limits), ..Resources::default() };
+        if resources == Resources::default() {
+            self.error(path, "the new resources are missing".to_owned(), |error| {
+                error.expecting("\"cpu\" or \"memory\" in \"requests\" or \"limits\"")
+            });
+            return None;
+        }
+        if !self.objects.contains_key(&key) {
+            self.error(&at(path, "workload"), format!("the scenario has no {key}"), |error| {
+                error.expecting("a workload with a manifest")
+            });
+        }
+        let container = self.container(&key, &written.container, &at(path, "container"))?;
+        if let Some(pod) = &written.pod {
+            key = Key::pod(key.namespace(), pod);
+        }
+        Some((format!("resize {key}"), Action::resize(key, &container, &resources)))
     }
 
     /// The key of an object that a step names.

@@ -20,7 +20,7 @@ mod exact;
 pub(crate) mod managed;
 mod mutated;
 mod options;
-mod pod_parts;
+pub(crate) mod pod_parts;
 mod storage;
 mod view;
 

@@ -32,7 +32,7 @@ pub(super) fn narrow(part: Part, document: &mut Value, live: &Value) {
     }
 }
 
-pub(super) fn check(part: Part, new: &Object, old: &Object, found: &mut Vec<Violation>) {
+pub(crate) fn check(part: Part, new: &Object, old: &Object, found: &mut Vec<Violation>) {
     match (part, new.pod_spec(), old.pod_spec()) {
         (Part::Resize, Some(new), Some(old)) => check_resize(new, old, found),
         (Part::EphemeralContainers, Some(new), Some(old)) => check_ephemeral(new, old, found),

@@ -1,6 +1,6 @@
 //! The operator runs the steps of a scenario as a person would with kubectl: apply, delete, scale,
 //! set image, patch, rollout restart, taint, cordon, drain (kubernetes/kubectl `pkg/cmd`). It also
-//! adds and replaces nodes ([`Addition`], [`Replacement`]).
+//! resizes pods, and adds and replaces nodes ([`Addition`], [`Replacement`]).
 //!
 //! Each step is a task of its own, and tasks run side by side. A step ends when its command would
 //! return: `set image` and `scale` at once, `drain` and `delete` when the pods or objects are gone.
@@ -17,6 +17,7 @@ pub mod apply;
 pub mod drain;
 pub mod etcdctl;
 mod replace;
+mod resize;
 mod taint;
 
 use std::sync::Arc;
@@ -30,6 +31,7 @@ use clustersim_protocol::wire::reasons::{Decision, Detail, StepRole};
 use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, MachineOp, Outbox};
 use drain::EvictionAnswer;
 use replace::PairTask;
+use resize::ResizeStage;
 
 pub use add::Addition;
 pub use drain::Drain;
@@ -73,7 +75,7 @@ pub enum Action {
         container: Name,
         image: Name,
     },
-    /// A strategic merge patch.
+    /// A strategic merge patch, or an [`Action::resize`].
     Patch {
         key: Key,
         fields: serde_json::Value,
@@ -123,6 +125,7 @@ enum Stage {
     DrainEvict {
         left: Vec<Key>,
     },
+    Resize(ResizeStage),
     /// Reads a Node, then updates its taints.
     Taint,
     /// The numbers of the pairs of nodes whose replacement has begun, and has ended.
@@ -177,6 +180,7 @@ impl Task {
             Action::Apply(_) => Stage::Apply { nth: 0 },
             Action::Drain(_) => Stage::DrainCordon,
             Action::Taint(_) => Stage::Taint,
+            Action::Patch { .. } if action.is_resize() => Stage::Resize(ResizeStage::Read),
             Action::ReplaceNodes(_) => Stage::Replace { begun: 0, ended: 0 },
             Action::AddNodes(_) => Stage::Order,
             Action::Delete { .. }
@@ -320,6 +324,9 @@ impl Operator {
         let verbs: Vec<(Verb, Token)> = match (&task.stage, &task.action) {
             (Stage::Replace { .. }, _) => return self.start_pairs(now, number, out),
             (Stage::Taint, Action::Taint(change)) => vec![read_node(&change.node)],
+            (Stage::Resize(stage), Action::Patch { key, fields }) => {
+                Vec::from_iter(stage.request(key, fields).map(|verb| (verb, Token::Task(number))))
+            }
             (Stage::Join, _) => pair.iter().map(|pair| read_node(&pair.new_name)).collect(),
             (Stage::JoinAll { nth }, Action::AddNodes(addition)) => {
                 addition.nodes.get(*nth).iter().map(|(_, name)| read_node(name)).collect()
@@ -454,6 +461,7 @@ impl Operator {
             (Stage::Remove, _, Ok(_) | Err(ApiError { reason: Reason::NotFound, .. })) => {
                 self.continue_pair(now, number, out)
             }
+            (Stage::Resize(_), _, result) => self.resize_answered(now, number, result, out),
             (Stage::DrainCordon, _, Ok(_)) => {
                 task.stage = Stage::DrainList;
                 self.go_on(now, number, out);

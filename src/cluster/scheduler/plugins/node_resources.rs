@@ -126,6 +126,9 @@ impl Plugin for NodeResourcesFit {
         };
         match event {
             ClusterEvent::PodRemoved(_) => true,
+            ClusterEvent::PodChanged { old, new } => resources(wanted).any(|(name, request)| {
+                request > 0 && amount(&new.shape.requests, name) < amount(&old.shape.requests, name)
+            }),
             ClusterEvent::NodeAdded(node) => fits_empty(node),
             ClusterEvent::NodeChanged { old, new } => {
                 let (before, after) =

@@ -39,7 +39,8 @@ pub struct PodRequests {
 
 impl PodRequests {
     pub(crate) fn of(pod: &Pod) -> PodRequests {
-        let requests = pod.spec.borrow_requests();
+        let resizing = pod.spec_during_resize();
+        let requests = resizing.as_ref().unwrap_or(&pod.spec).borrow_requests();
         PodRequests {
             cpu_milli: requests.get("cpu").map_or(0, |amount| amount.milli_value()),
             memory_bytes: requests.get("memory").map_or(0, |amount| amount.value()),

@@ -4,7 +4,7 @@
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use super::{Container, ContainerStatus, Pod, PodSpec, PodStatus};
+use super::{Container, ContainerStatus, PodSpec, PodStatus};
 use crate::shared::Rest;
 
 const STATUSES: &str = "ephemeralContainerStatuses";
@@ -61,9 +61,4 @@ impl Container {
         let restarting = policies.filter(|policy| policy["restartPolicy"] == "RestartContainer");
         restarting.filter_map(|policy| policy["resourceName"].as_str()).any(|it| amounts(self, it) != amounts(old, it))
     }
-}
-
-impl Pod {
-    /// The condition of a pod whose new resources its node has not granted.
-    pub const RESIZE_PENDING: &str = "PodResizePending";
 }

@@ -13,6 +13,7 @@ mod ports;
 mod pull_secrets;
 mod references;
 mod requested_port;
+mod resize;
 mod restart_rules;
 mod spec;
 mod start;
@@ -274,6 +275,7 @@ impl Pod {
     pub fn occupies_the_same_as(&self, other: &Pod) -> bool {
         self.node == other.node
             && self.spec == other.spec
+            && self.spec_during_resize() == other.spec_during_resize()
             && self.status.phase.is_terminal() == other.status.phase.is_terminal()
     }
 

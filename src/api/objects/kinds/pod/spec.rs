@@ -282,7 +282,7 @@ fn add(total: &mut ResourceList, more: &ResourceList) {
     }
 }
 
-fn raise(total: &mut ResourceList, other: &ResourceList) {
+pub(super) fn raise(total: &mut ResourceList, other: &ResourceList) {
     for (name, amount) in other {
         let most = total.get(name).copied().unwrap_or_default().max(*amount);
         total.insert(name.clone(), most);

@@ -66,7 +66,8 @@ pub fn usage(object: &Object, now: Time) -> ResourceList {
     }
     match object {
         Object::Pod(pod) if is_charged(pod, now) => {
-            used.extend(compute(&pod.spec.requests(), &pod.spec.limits()));
+            let spec = pod.spec_during_resize().unwrap_or_else(|| pod.spec.clone());
+            used.extend(compute(&spec.requests(), &spec.limits()));
         }
         Object::Service(service) => {
             let spec = &service.spec;
@@ -171,14 +172,24 @@ impl ResourceQuota {
 /// workload do.
 fn is_alike(object: &Object, other: &Object, now: Time) -> bool {
     match (object.as_pod(), other.as_pod()) {
-        (Some(pod), Some(other)) => pod.spec.ptr_eq(&other.spec) && is_charged(pod, now) == is_charged(other, now),
+        (Some(pod), Some(other)) => {
+            pod.spec.ptr_eq(&other.spec)
+                && pod.spec_during_resize() == other.spec_during_resize()
+                && is_charged(pod, now) == is_charged(other, now)
+        }
         _ => false,
     }
 }
 
 /// Adds a new object to the usage of all quotas of its namespace that count it. The error says
 /// which quota refuses the object (apiserver `admission/plugin/resourcequota`, `CheckRequest`).
-pub fn charge(object: &Object, quotas: &[ResourceQuota], now: Time) -> Result<Vec<ResourceQuota>, String> {
+/// An update of the version `old` is charged only for the amounts that grow.
+pub fn charge(
+    object: &Object,
+    old: Option<&Object>,
+    quotas: &[ResourceQuota],
+    now: Time,
+) -> Result<Vec<ResourceQuota>, String> {
     let kind = object.kind();
     let mut relevant = Vec::new();
     for (number, quota) in quotas.iter().enumerate() {
@@ -200,7 +211,12 @@ pub fn charge(object: &Object, quotas: &[ResourceQuota], now: Time) -> Result<Ve
         relevant.push(number);
     }
     let mut charged = quotas.to_vec();
-    let requested = usage(object, now);
+    let mut requested = usage(object, now);
+    for (name, before) in old.map(|old| usage(old, now)).unwrap_or_default() {
+        if let Some(amount) = requested.get_mut(&name) {
+            *amount = amount.saturating_sub(before).max(Quantity::ZERO);
+        }
+    }
     for number in relevant {
         let quota = &mut charged[number];
         let mut exceeded = [Vec::new(), Vec::new(), Vec::new()];
@@ -348,21 +364,36 @@ mod tests {
         let pod: Object =
             pod(json!({"containers": [{"name": "main", "resources": {"requests": {"cpu": "500m"}}}]})).into();
         let free = quota(json!({"requests.cpu": "2", "pods": "4"}), json!({"requests.cpu": "1500m", "pods": "3"}));
-        let charged = charge(&pod, &[free], NOW).expect("the pod fits").remove(0);
+        let charged = charge(&pod, None, &[free], NOW).expect("the pod fits").remove(0);
         assert_eq!(json!(charged.status.used), json!({"pods": "4", "requests.cpu": "2"}));
         assert_eq!(
-            charge(&pod, &[charged], NOW).unwrap_err(),
+            charge(&pod, None, &[charged], NOW).unwrap_err(),
             "exceeded quota: compute, requested: pods=1,requests.cpu=500m, used: pods=4,requests.cpu=2, limited: \
              pods=4,requests.cpu=2"
         );
         let memory =
             quota(json!({"limits.memory": "1Gi", "memory": "1Gi"}), json!({"limits.memory": "0", "memory": "0"}));
         assert_eq!(
-            charge(&pod, &[memory], NOW).unwrap_err(),
+            charge(&pod, None, &[memory], NOW).unwrap_err(),
             "failed quota: compute: must specify limits.memory for: main; memory for: main"
         );
         let unknown = quota(json!({"pods": "1"}), json!({}));
-        assert_eq!(charge(&pod, &[unknown], NOW).unwrap_err(), "status unknown for quota: compute, resources: pods");
+        assert_eq!(
+            charge(&pod, None, &[unknown], NOW).unwrap_err(),
+            "status unknown for quota: compute, resources: pods"
+        );
+    }
+
+    #[test]
+    fn a_resize_is_charged_for_its_growth() {
+        let with = |cpu: &str| -> Object {
+            pod(json!({"containers": [{"name": "main", "resources": {"requests": {"cpu": cpu}}}]})).into()
+        };
+        let quotas = [quota(json!({"cpu": "3", "pods": "1"}), json!({"cpu": "2", "pods": "1"}))];
+        let used =
+            |cpu| charge(&with(cpu), Some(&with("2")), &quotas, NOW).map(|all| all[0].status.used["cpu"].value());
+        assert_eq!([used("1"), used("3")], [Ok(2), Ok(3)]);
+        assert_eq!(used("4").unwrap_err(), "exceeded quota: compute, requested: cpu=2, used: cpu=2, limited: cpu=3");
     }
 
     #[test]
