@@ -65,6 +65,20 @@ fn pods(run: &Run) -> Vec<Pod> {
 }
 
 #[test]
+fn a_provisioner_that_is_no_csi_driver_breaks_no_invariant() {
+    let class = json!({
+        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "local"},
+        "provisioner": "example.com/local-path",
+    });
+    let resources = json!({"requests": {"storage": "1Gi"}});
+    let claim = json!({"storageClassName": "local", "accessModes": ["ReadWriteOnce"], "resources": resources});
+    let mut set = workload("StatefulSet", &json!({}), &json!({}));
+    set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}, "spec": claim}]);
+    let run = run(&set, "empty", &json!([{"at": "1s", "apply": [{"manifest": class}]}]), 90);
+    assert!(run.engine.actors.observer.objects().keys().any(|key| key.kind().name() == "VolumeAttachment"));
+}
+
+#[test]
 fn a_finalizer_of_the_template_keeps_deleted_pods_and_blocks_a_drain() {
     for kind in KINDS {
         let manifest = workload(kind, &json!({"finalizers": ["example.com/hold"]}), &json!({}));

@@ -35,7 +35,13 @@ fn of_document(object: &Object) -> Vec<Violation> {
 
 /// A scenario or a dump may have an invalid template. Its controller is not to blame for the copy.
 fn of_creation(sent: &Sent, object: &Object) -> Vec<Violation> {
-    let found = of_document(object);
+    let mut found = of_document(object);
+    // The model takes each provisioner for a CSI driver, also one such as `rancher.io/local-path`,
+    // whose name no driver can have.
+    found.retain(|violation| !["spec.csi.driver", "spec.attacher"].contains(&&*violation.path));
+    if object.as_volume_attachment().is_some_and(|attachment| attachment.spec.attacher.contains('/')) {
+        found.retain(|violation| !violation.path.starts_with("metadata.finalizers"));
+    }
     let meta = object.meta();
     let may_be_copied = || match meta.controller() {
         Some(owner) => sent.owner(owner, &meta.namespace).is_none_or(|owner| !of_document(&owner.object).is_empty()),
