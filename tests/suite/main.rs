@@ -70,6 +70,7 @@ mod planted_messages;
 mod pulls;
 mod questions;
 mod raft;
+mod real_histories;
 mod real_pods;
 mod reasons;
 mod recorded;

@@ -4,7 +4,7 @@
 mod course;
 mod generator;
 #[cfg(all(feature = "real", target_os = "linux"))]
-mod recorder;
+pub mod recorder;
 mod replay;
 
 use std::collections::BTreeMap;

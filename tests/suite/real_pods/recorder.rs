@@ -1,6 +1,6 @@
 //! Records drawn cases on the cluster of `.ci/cluster`, each twice and in namespaces of its own.
 
-use std::path::Path;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clustersim_objects::print::look::Look;
@@ -13,6 +13,13 @@ use super::{Case, Course, Step, compare, generator};
 
 /// The time between the starts of two runs. It leaves two cores about half idle.
 const SPACING: Duration = Duration::from_millis(1370);
+
+/// The client of the cluster, and the only folder that a test can write to.
+pub fn real_cluster() -> (Kubectl, PathBuf) {
+    let folder = std::fs::read_to_string("/run/real-cluster").expect("the test runs inside `.ci/cluster run`");
+    let folder = PathBuf::from(folder.trim());
+    (Kubectl::new(&folder.join("kubeconfig"), "test").unwrap(), folder)
+}
 
 fn take(kubectl: &Kubectl, namespace: &str, step: &Step) {
     let run = |arguments: &[&str], input: &str| kubectl.run(&[arguments, &["--namespace", namespace]].concat(), input);
@@ -92,10 +99,9 @@ fn record(kubectl: &Kubectl, cases: &mut [Case]) {
 #[test]
 #[ignore = "real-pods: needs .ci/cluster"]
 fn drawn_cases_agree_with_a_real_cluster_or_have_a_named_difference() {
-    let folder = std::fs::read_to_string("/run/real-cluster").expect("the test runs inside `.ci/cluster run`");
-    let folder = Path::new(folder.trim());
+    let (kubectl, folder) = real_cluster();
     let mut cases = Vec::from_iter(crate::runs::seeds(200).into_iter().map(generator::draw));
-    record(&Kubectl::new(&folder.join("kubeconfig"), "test").unwrap(), &mut cases);
+    record(&kubectl, &mut cases);
     std::fs::write(
         folder.join("generated.jsonl"),
         String::from_iter(cases.iter().map(|case| format!("{}\n", json!(case)))),
