@@ -76,7 +76,7 @@ pub fn new(owner: &RevisionOwner, number: u64) -> ControllerRevision {
 }
 
 /// The revisions that exceed `limit`, lowest number first. Revisions that `is_live` accepts don't
-/// count and stay. Upstream counts them for DaemonSets.
+/// count and stay.
 pub fn excess(
     revisions: &[ControllerRevision],
     limit: Option<u64>,

@@ -7,7 +7,7 @@
 //! Invariant: the controller doesn't create or delete pods while the cache does not yet show the
 //! result of an earlier decision ([`Expectations`]).
 //!
-//! Not modelled: a pod counts as updated only by its hash, and not by `pod-template-generation`.
+//! Not modelled: upstream also takes a pod for updated if its `pod-template-generation` is current.
 
 mod decision;
 pub mod eligibility;
@@ -447,7 +447,10 @@ fn finish(
         let hash = revision.meta.label(REVISION_LABEL);
         hash == known.hash() || roster.has_pods_with(hash)
     };
-    for old in history::excess(&known.revisions, set.spec.revision_history_limit, is_live) {
+    // Old revisions that still have pods count towards the limit (`cleanupHistory`).
+    let old_in_use = known.revisions.iter().filter(|revision| is_live(revision)).skip(1).count() as u64;
+    let limit = set.spec.revision_history_limit.map(|limit| limit.saturating_sub(old_in_use));
+    for old in history::excess(&known.revisions, limit, is_live) {
         out.send(Verb::Delete { key: old, options: DeleteOptions::default() });
     }
     if set.status != status {
