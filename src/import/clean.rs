@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 
 use clustersim_objects::Kind;
+use clustersim_objects::Pod;
 use serde_json::{Value, json};
 
 /// `object` must be a JSON object whose `metadata` is one, too.
@@ -55,7 +56,23 @@ fn is_ipv4(value: &Value) -> bool {
     value.as_str().is_some_and(|text| text.parse::<Ipv4Addr>().is_ok())
 }
 
+/// A pod whose resize is infeasible keeps the resources in its status, so only those count.
+fn undo_infeasible_resize(pod: &mut Value) {
+    if !items(pod, "/status/conditions").any(|it| it["type"] == Pod::RESIZE_PENDING && it["reason"] == Pod::INFEASIBLE)
+    {
+        return;
+    }
+    let statuses = Vec::from_iter(items(pod, "/status/containerStatuses").map(|status| status.clone()));
+    for container in items(pod, "/spec/containers").filter(|container| container.is_object()) {
+        let status = statuses.iter().find(|status| status["name"] == container["name"]);
+        if let Some(actual) = status.and_then(|status| status.get("resources")) {
+            container["resources"] = actual.clone();
+        }
+    }
+}
+
 fn pod(pod: &mut Value) {
+    undo_infeasible_resize(pod);
     let lists = ["initContainerStatuses", "containerStatuses"];
     keep(
         pod,

@@ -296,7 +296,7 @@ impl Runtime for ProcessRuntime {
             ContainerOp::Usage => {
                 answers.push(answer(ContainerEvent::Usage { usage: Default::default(), disk: Default::default() }))
             }
-            // Only outside clients resize pods.
+            // Real runs refuse the step that resizes pods.
             ContainerOp::Resize { .. } => {}
             // The payload has no other programs, so a hook only takes the time of its `sleep`.
             ContainerOp::Hook { container, hook } => {

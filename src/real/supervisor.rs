@@ -127,6 +127,9 @@ pub fn unsupported(plan: &Plan) -> Vec<String> {
     if plan.nodes.iter().any(|node| node.joins_later) {
         why.push("\"addNodes\" and \"replaceNodes\" can only be simulated".to_owned());
     }
+    if plan.steps.iter().any(|step| step.action.is_resize()) {
+        why.push("\"resize\" can only be simulated".to_owned());
+    }
     if plan.cloud.is_some() {
         why.push("a cloud and node autoscalers can only be simulated".to_owned());
     }

@@ -265,7 +265,7 @@ impl PodWorker {
         set_resize_condition(status, Pod::RESIZE_PENDING, pending, now);
         let is_stuck = extras.resizing.values().any(|resize| resize.retry_at.is_some());
         let error = ("Error", "cannot decrease memory limits: the new limit is below the current usage");
-        set_resize_condition(status, "PodResizeInProgress", is_stuck.then_some(error), now);
+        set_resize_condition(status, Pod::RESIZE_IN_PROGRESS, is_stuck.then_some(error), now);
     }
 }
 

@@ -29,7 +29,7 @@ pub fn replace_findings(run: &ObservedRun, without: &Course, findings: &mut Vec<
         };
         let old = pods().filter(|pod| pod.is_ready() && bad.in_pod(pod).is_none()).count() as u64;
         let lacking = wanted.saturating_sub(old + missing_anyway(run, without, key));
-        let why = why_unprotected(bad, object, container, wanted, lacking);
+        let why = why_unprotected(run, bad, object, container, wanted, lacking);
         findings.retain(|finding| finding.class != Class::Blocked || finding.subject != key.into());
         let is_own =
             |finding: &Finding| finding.class.verdict() == Verdict::Harm && finding.workloads == [name.clone()];
@@ -52,9 +52,16 @@ pub fn replace_findings(run: &ObservedRun, without: &Course, findings: &mut Vec<
 }
 
 /// `lacking` of the `wanted` pods are missing because of the image.
-fn why_unprotected(bad: &BadImage, workload: &Object, container: &Container, wanted: u64, lacking: u64) -> Explanation {
+fn why_unprotected(
+    run: &ObservedRun,
+    bad: &BadImage,
+    workload: &Object,
+    container: &Container,
+    wanted: u64,
+    lacking: u64,
+) -> Explanation {
     let (key, does) = (&bad.workload, format!("the new image {}", bad.flaw.words().1));
-    let allowed = state::max_unavailable(workload, wanted);
+    let allowed = state::max_unavailable_in(run.experiment.plan.timings.kubelet.version, workload, wanted);
     if lacking == 0 {
         Explanation::new(format!("{does}, and no old pod ends before a new one is ready"))
     } else if state::recreates(workload) {

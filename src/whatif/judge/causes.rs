@@ -276,7 +276,8 @@ pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
             why.instead(Remedy::TwoReplicas { workload: workload.clone() })
         }
     } else if is_updated {
-        let most = count(state::max_unavailable(new, new.pods()) as usize, "pod");
+        let release = run.experiment.plan.timings.kubelet.version;
+        let most = count(state::max_unavailable_in(release, new, new.pods()) as usize, "pod");
         Explanation::new(format!(
             "the roll-out of {name} takes up to {most} at a time, and asks no PodDisruptionBudget"
         ))

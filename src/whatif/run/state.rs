@@ -7,7 +7,7 @@ use clustersim_objects::image_reference::repository;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::selects;
 use clustersim_objects::{Container, Key, Kind, Node, Object, Pod, RolloutState, Stored};
-pub use clustersim_simulator::engine::record::statuses::max_unavailable;
+pub use clustersim_simulator::engine::record::statuses::{max_unavailable, max_unavailable_in};
 use clustersim_simulator::engine::run::observer::Observer;
 
 pub fn all(observer: &Observer, kind: Kind) -> impl Iterator<Item = (&Key, &Object)> {

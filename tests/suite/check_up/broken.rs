@@ -143,6 +143,20 @@ fn a_restart_is_unsure_where_the_real_control_plane_has_decided_otherwise() {
     assert_eq!(restart(&with_quota(1))["verdict"], "noHarmFound");
 }
 
+#[test]
+fn a_pod_of_a_dump_keeps_its_resources_if_its_resize_is_infeasible() {
+    for (reason, counted) in [("Infeasible", "123m"), ("Deferred", "987m")] {
+        let dump = edited("selector.json", |items| {
+            let pod = first(items, "Pod");
+            pod["spec"]["containers"][0]["resources"] = json!({ "requests": { "cpu": "987m" } });
+            pod["status"]["containerStatuses"][0]["resources"] = json!({ "requests": { "cpu": "123m" } });
+            let pending = json!({ "type": "PodResizePending", "status": "True", "reason": reason });
+            pod["status"]["conditions"].as_array_mut().unwrap().push(pending);
+        });
+        assert!(ask("import", &dump, &Value::Null, &["-o", "out.yaml"]).contains(counted), "{reason}");
+    }
+}
+
 /// One way for a container to be broken.
 #[derive(Clone, Debug)]
 struct Fault {

@@ -118,7 +118,8 @@ pub fn roll_outs(run: &ObservedRun) -> Premise {
     let cases = altered(run).filter(|(key, ..)| key.kind().has_rollouts()).filter_map(|(key, old, new)| {
         let old = old.filter(|old| state::same_template(old, new))?;
         let wanted = run.tally(key).wanted;
-        let allowed = [old, new].map(|it| state::max_unavailable(it, wanted));
+        let release = run.experiment.plan.timings.kubelet.version;
+        let allowed = [old, new].map(|it| state::max_unavailable_in(release, it, wanted));
         let mut found = Vec::from_iter(stopped(key, old, new));
         let is_changed = state::has_other_strategy(old, new);
         if is_changed && allowed[0] < wanted && allowed[1] >= wanted {

@@ -10,6 +10,8 @@ use crate::{Conditions, Shared};
 impl Pod {
     /// The condition of a pod whose new resources its node has not granted.
     pub const RESIZE_PENDING: &str = "PodResizePending";
+    /// The condition of a pod whose containers don't have the granted resources yet.
+    pub const RESIZE_IN_PROGRESS: &str = "PodResizeInProgress";
     /// The reason of [`Pod::RESIZE_PENDING`] if even an empty node would be too small.
     pub const INFEASIBLE: &str = "Infeasible";
 
@@ -88,6 +90,15 @@ mod tests {
         {
             let spec = pod(wanted, "2", reason).spec_during_resize();
             assert_eq!(spec.map(|spec| spec.requests()["cpu"].value()), counted, "{wanted}");
+        }
+    }
+
+    #[test]
+    fn a_kubelet_can_remove_only_the_conditions_of_a_resize() {
+        for (kind, left) in [(Pod::RESIZE_PENDING, 0), (Pod::RESIZE_IN_PROGRESS, 0), ("DisruptionTarget", 1)] {
+            let old =
+                crate::PodStatus::deserialize(json!({ "conditions": [{ "type": kind, "status": "True" }] })).unwrap();
+            assert_eq!(old.patched(&Default::default()).conditions.len(), left, "{kind}");
         }
     }
 

@@ -67,10 +67,12 @@ impl PodStatus {
     pub fn patched(&self, sent: &PodStatus) -> PodStatus {
         let mut new = sent.clone();
         keep_unsent(&mut new.conditions, &self.conditions);
-        // This is the only condition that a kubelet removes.
-        let is_pending = |condition: &Condition| condition.kind == super::Pod::RESIZE_PENDING;
-        if self.conditions.iter().any(is_pending) && !sent.conditions.iter().any(is_pending) {
-            new.conditions.retain(|condition| !is_pending(condition));
+        // These are the only conditions that a kubelet removes.
+        for kind in [super::Pod::RESIZE_PENDING, super::Pod::RESIZE_IN_PROGRESS] {
+            let is_it = |condition: &Condition| condition.kind == kind;
+            if self.conditions.iter().any(is_it) && !sent.conditions.iter().any(is_it) {
+                new.conditions.retain(|condition| !is_it(condition));
+            }
         }
         if new.qos_class.is_empty() {
             new.qos_class = self.qos_class.clone();
