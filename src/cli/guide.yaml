@@ -66,6 +66,7 @@ steps:
   #- { at: 3m, uncordon: worker-1 }
   #- { at: 3m, scale: { workload: web, replicas: 6 } }
   #- { at: 3m, setImage: { workload: web, image: nginx:1.30 } }
+  #- { at: 3m, resize: { workload: web, requests: { cpu: 200m } } }
   #- { at: 3m, patch: { kind: Deployment, name: web, fields: {spec: {paused: true}} } }
   #- { at: 3m, delete: { kind: Deployment, name: web } }
   #- { at: 3m, apply: [{ manifest: { apiVersion: ..., kind: ... } }] }

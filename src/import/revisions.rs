@@ -6,6 +6,7 @@ use clustersim_controllers::deployment::{TEMPLATE_HASH_LABEL, equal_but_for_hash
 use clustersim_controllers::history::{self, REVISION_LABEL, RevisionOwner};
 use clustersim_controllers::job::FINALIZER;
 use clustersim_controllers::ownership::annotation_number;
+use clustersim_controllers::statefulset::NAME_LABEL;
 use clustersim_objects::{Deployment, Key, Kind, Object, Pod};
 
 use super::state::ImportState;
@@ -25,6 +26,10 @@ pub fn complete(state: &mut ImportState) {
             controller_revisions(state, &workload, pods);
         } else if workload.as_job().is_some_and(|job| job.finished().is_none()) {
             track(state, pods);
+        }
+        // The controller would add this label, which the pods of an operator lack.
+        for pod in pods.iter().filter(|_| key.kind() == Kind::StatefulSet) {
+            state.set_label(pod, NAME_LABEL, pod.name());
         }
         let now = state.now;
         // The real controller has not made up for a start that it missed, so it had a reason.

@@ -27,14 +27,9 @@ pub fn is_busy() -> bool {
     true
 }
 
-#[expect(clippy::disallowed_methods, reason = "these threads only use up CPU time")]
 fn free_percent() -> u64 {
     let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get().min(MOST_CORES));
     let (cpu_before, end) = (cpu_time(), monotonic() + TRY_NANOS);
-    std::thread::scope(|scope| {
-        for _ in 0..cores {
-            scope.spawn(|| while monotonic() < end {});
-        }
-    });
+    threads::for_all(&vec![end; cores], |end| while monotonic() < *end {});
     (cpu_time() - cpu_before) * 100 / (TRY_NANOS * cores as u64)
 }

@@ -3,7 +3,7 @@
 
 use clustersim_base::KubernetesVersion;
 use clustersim_manifest::upstream::Type;
-use clustersim_manifest::{Entry, Node, Place, Value, short, suggestion};
+use clustersim_manifest::{Entry, InputError, Node, Place, Value, short, suggestion};
 
 /// A field that was taken out. Its effect is not known.
 pub struct Taken {
@@ -19,6 +19,14 @@ pub fn take(manifest: &Node, release: KubernetesVersion) -> Option<(Node, Vec<Ta
     let (mut rest, mut taken) = (manifest.clone(), Vec::new());
     take_from(upstream, &mut rest, release, &mut taken);
     (!taken.is_empty()).then_some((rest, taken))
+}
+
+/// Why kubectl refuses a manifest for a cluster of this release.
+pub fn refusal(file: &str, manifest: &Node, release: KubernetesVersion) -> Option<InputError> {
+    let of = |manifest: &Node| clustersim_manifest::refusal(file, manifest, &Default::default());
+    let error = of(manifest)?;
+    let Some((rest, _)) = take(manifest, release) else { return Some(error) };
+    of(&rest)
 }
 
 fn take_from(upstream: Type, node: &mut Node, release: KubernetesVersion, taken: &mut Vec<Taken>) {

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use clustersim_base::{Order, SortedSet};
+use clustersim_base::{KubernetesVersion, Order, SortedSet};
 use clustersim_manifest::{Concern, InputError, Node, Stream, Value, Warning};
 
 use super::peek_file;
@@ -36,10 +36,10 @@ impl ManifestFile {
     }
 
     /// Removes the objects that kubectl refuses, and adds a warning with the place of each reason.
-    pub fn take_refused(&mut self) -> Vec<Refused> {
+    pub fn take_refused(&mut self, release: KubernetesVersion) -> Vec<Refused> {
         let mut refused = Vec::new();
         let mut is_accepted = |manifest: &Node| {
-            let Some(error) = clustersim_manifest::refusal(&self.shown, manifest, &Default::default()) else {
+            let Some(error) = crate::beyond::refusal(&self.shown, manifest, release) else {
                 return true;
             };
             let text = |path: &str| manifest.at(path).and_then(Node::as_str).unwrap_or_default();

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use clustersim_base::KubernetesVersion;
 use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_manifest::{Concern, InputError, Node, Syntax, Warning};
 use clustersim_objects::volume::annotations::{DEFAULT_CLASS, OLD_CLASS};
@@ -75,6 +76,13 @@ pub fn names_manifests(named: &str) -> bool {
     }
 }
 
+/// The release that the scenario will have. Its manifests are checked before it exists.
+fn release(cluster: Option<&Loaded>, sets: &[String]) -> KubernetesVersion {
+    let set = sets.iter().rev().find_map(|set| set.strip_prefix("cluster.kubernetesVersion="));
+    let given = set.and_then(|value| serde_json::from_str::<crate::file::Release>(value).ok());
+    given.map(|release| release.0).or(cluster.map(|it| it.plan.timings.kubelet.version)).unwrap_or_default()
+}
+
 impl Plain<'_> {
     /// Loads the scenario. `sets` change it as in [`super::load`].
     pub fn load(&self, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
@@ -88,16 +96,17 @@ impl Plain<'_> {
         self.namespace.iter().for_each(|namespace| set_namespace(&mut files, namespace));
         let mut notes = Vec::new();
         remove_hooks(&mut files, &mut notes);
-        let refused: Vec<Refused> = files.iter_mut().flat_map(ManifestFile::take_refused).collect();
+        let cluster = match &self.target {
+            Target::Nodes { .. } | Target::Groups(_) => None,
+            Target::Cluster(source) => Some(super::load(source, &[])?),
+        };
+        let release = release(cluster.as_ref(), sets);
+        let refused: Vec<Refused> = files.iter_mut().flat_map(|file| file.take_refused(release)).collect();
         let of_files: Vec<Warning> = files.iter_mut().flat_map(|file| std::mem::take(&mut file.warnings)).collect();
         remove_repeated(&mut files, &mut notes);
         if !self.recursive && manifest_files::in_subfolders(self.named) > 0 {
             notes.push("its subfolders are not read, as with kubectl: --recursive reads them".to_owned());
         }
-        let cluster = match &self.target {
-            Target::Nodes { .. } | Target::Groups(_) => None,
-            Target::Cluster(source) => Some(super::load(source, &[])?),
-        };
         let mut entries = missing_namespaces(&files, cluster.as_ref().map(|it| &it.plan), &mut notes);
         if cluster.is_none() {
             entries.extend(missing_classes(&files, &mut notes));

@@ -2,8 +2,8 @@
 //! run for real several times.
 //!
 //! [`host`] makes the runs, and [`milestones`] reads the same times from both kinds of records.
-//! `two_samples` and `chance` compare them, and [`table`] writes the results. The simulated runs use
-//! the latencies of this host ([`Profile`]), which a [`rehearsal`] completes; nothing else differs.
+//! `two_samples` and `chance` compare them, and [`table`] writes the results. The simulated runs
+//! differ only in using the latencies of this host ([`Profile`]), which a [`rehearsal`] completes.
 //!
 //! [`cluster`] does the same with a real Kubernetes.
 

@@ -171,10 +171,14 @@ impl Experiment {
         super::removal::check(&question)?;
         super::stand_ins::fit_to_cluster(source, &mut question)?;
         let mut inputs = Inputs::read(&mut question)?;
+        let mut knows_release = false;
         let (loaded, added) = loop {
             match load(source, &question, &inputs) {
                 Ok((loaded, _)) if nodes::needs_karpenter(&loaded.plan, &question) => {
                     question.sets.push(nodes::WITH_KARPENTER.to_owned());
+                }
+                Ok((loaded, _)) if !knows_release && inputs.admit_in(loaded.plan.timings.kubelet.version) => {
+                    knows_release = true;
                 }
                 Ok(loaded) => break loaded,
                 Err(errors) => inputs.refuse(errors)?,

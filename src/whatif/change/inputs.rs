@@ -159,6 +159,20 @@ impl Inputs {
         Err(errors)
     }
 
+    /// Takes back the refusals that don't hold for this release. Returns whether there were any.
+    pub fn admit_in(&mut self, release: clustersim_base::KubernetesVersion) -> bool {
+        let is_admitted = |at: &Position| {
+            let Document { file, node, .. } = self.document(*at);
+            clustersim_manifest::refusal(file, node, &Default::default()).is_some()
+                && clustersim_scenario::beyond::refusal(file, node, release).is_none()
+        };
+        let admitted = Vec::from_iter(self.refused.keys().copied().filter(is_admitted));
+        for at in &admitted {
+            self.refused.remove(at);
+        }
+        !admitted.is_empty()
+    }
+
     fn refusals(&self) -> impl Iterator<Item = (usize, &Document, &InputError)> {
         self.refused.iter().flat_map(|(at, errors)| errors.iter().map(|error| (at.0, self.document(*at), error)))
     }

@@ -11,7 +11,7 @@ use super::super::history::REVISION_LABEL;
 use super::claims::claims;
 use super::roster::{OrdinalSets, Roster};
 
-pub(super) const NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
+pub const NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 
 /// The result of one sync.
 #[derive(Debug)]
