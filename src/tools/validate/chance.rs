@@ -98,8 +98,8 @@ fn is_reached_by_chance(row: &MilestoneResults, (seeds, runs): (usize, usize)) -
 mod tests {
     use clustersim_base::random::Seed;
 
-    use super::super::ValidationOptions;
     use super::super::milestones::{Milestone, Reached};
+    use super::super::{Validation, ValidationOptions};
     use super::*;
 
     /// Times are milliseconds, in the order of the seeds. The noise is 40 ms.
@@ -130,6 +130,18 @@ mod tests {
         assert_eq!(verdict(&[2; 9], &[300; 5]), Ruling::Refuted);
         assert_eq!(verdict(&[300; 9], &[2; 5]), Ruling::Refuted);
         assert_eq!(verdict(&[2; 9], &[]), Ruling::Refuted);
+    }
+
+    #[test]
+    fn a_question_that_is_not_measurable_is_neither_confirmed_nor_a_failure() {
+        let with_question = |millis| {
+            let question = judged(MilestoneRank::Question, &[millis; 9], &[millis; 5]);
+            let rows = vec![question, judged(MilestoneRank::Detail, &[900; 9], &[900; 5])];
+            let validation = Validation { rows, ..Validation::default() };
+            (validation.confirmed(), validation.has_failed())
+        };
+        assert_eq!(with_question(2), (false, false));
+        assert_eq!(with_question(200), (true, false));
     }
 
     #[test]

@@ -23,7 +23,7 @@ use clustersim_real::network::LinkMeans;
 use clustersim_real::runtime::ContainerStats;
 use clustersim_scenario::InputError;
 pub use clustersim_simulator::engine::plan::profile::Profile;
-use milestones::{Milestone, MilestoneUnit, Reached};
+use milestones::{Milestone, MilestoneRank, MilestoneUnit, Reached};
 
 use crate::two_samples::{self, Ruling, SampleComparison};
 
@@ -137,8 +137,20 @@ impl Validation {
         self.rows.iter().filter(|row| row.comparison.verdict == verdict).count()
     }
 
+    /// The milestones that the scenario asks for.
+    fn questions(&self) -> impl Iterator<Item = &MilestoneResults> {
+        self.rows.iter().filter(|row| row.milestone.rank == MilestoneRank::Question)
+    }
+
+    /// Whether the runs speak against the prediction, or say nothing about it.
+    pub fn has_failed(&self) -> bool {
+        self.count(Ruling::Confirmed) == 0 || self.count(Ruling::Inconclusive) + self.count(Ruling::Refuted) > 0
+    }
+
+    /// Confirmed details don't make up for a question that is not measurable.
     pub fn confirmed(&self) -> bool {
-        self.count(Ruling::Confirmed) > 0 && self.count(Ruling::Inconclusive) + self.count(Ruling::Refuted) == 0
+        let answers = Vec::from_iter(self.questions().map(|row| row.comparison.verdict));
+        !self.has_failed() && (answers.is_empty() || answers.contains(&Ruling::Confirmed))
     }
 }
 

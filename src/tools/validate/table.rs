@@ -57,19 +57,13 @@ fn headline(validation: &Validation) -> String {
         return format!("{}: {names}", verdict.name().to_uppercase());
     }
     let (confirmed, all) = (validation.count(Ruling::Confirmed), validation.rows.len());
-    let answers = Vec::from_iter(questions(validation).map(|row| row.comparison.verdict));
-    let is_answered = if answers.is_empty() { confirmed > 0 } else { answers.contains(&Ruling::Confirmed) };
-    if !is_answered {
+    if !validation.confirmed() {
         "NOT MEASURABLE: these runs can't answer the scenario's question, and refute nothing".to_owned()
     } else if confirmed == all {
         "CONFIRMED: each milestone".to_owned()
     } else {
         format!("CONFIRMED: {confirmed} of {all} milestones; the rest is too short or too random to tell")
     }
-}
-
-fn questions(validation: &Validation) -> impl Iterator<Item = &MilestoneResults> {
-    validation.rows.iter().filter(|row| row.milestone.rank == MilestoneRank::Question)
 }
 
 /// The headline, and the answers to the scenario's question.
@@ -79,7 +73,7 @@ fn lead(validation: &Validation) -> String {
         values => format!("{} s", number(MilestoneUnit::Time, median(values).cast_signed())),
     };
     let mut text = headline(validation);
-    for row in questions(validation) {
+    for row in validation.questions() {
         let mut compared = row.runs.0.clone();
         compared.retain(|(seed, _)| !row.is_paired || row.runs.1.iter().any(|(real, _)| real == seed));
         let predicted = time(&super::sorted(&compared, |reached| reached.phase));
@@ -95,7 +89,7 @@ fn legend(validation: &Validation) -> String {
     let mut text = match validation.noise {
         Some(noise) => format!("a phase below this host's noise of {} ms is not measurable\n", noise.as_millis()),
         None => {
-            "the profile lacks this host's noise, and may predict short phases too quick: calibrate again\n".to_owned()
+            "the profile lacks this host's noise, so even the shortest phases are judged: calibrate again, without --quick\n".to_owned()
         }
     };
     if validation.count(Ruling::WithinChance) > 0 {
@@ -192,15 +186,10 @@ pub fn profile(profile: &Profile) -> String {
         let _ = writeln!(text, "{name:<16}{:>20}", both(samples));
     }
     if let Some(rehearsal) = &profile.rehearsal {
-        let (cpu, noise) = (rehearsal.cpu_per_message, profile.noise().unwrap_or_default());
+        let cpu = rehearsal.cpu_per_message;
+        let noise = profile.noise().map(|noise| format!(", with a noise of {}", millis(noise.nanos())));
         let [etcd, api_server, others] = [cpu.etcd, cpu.api_server, cpu.others].map(millis);
-        let _ = writeln!(
-            text,
-            "{:<16}{:>20}, with a noise of {}",
-            "six pods ready",
-            both(&rehearsal.starts),
-            millis(noise.nanos())
-        );
+        let _ = writeln!(text, "{:<16}{:>20}{}", "six pods ready", both(&rehearsal.starts), noise.unwrap_or_default());
         let _ = writeln!(text, "mean CPU time for a message: etcd {etcd}, API server {api_server}, others {others}");
     }
     let engine = about.engine.as_deref().map(|engine| format!(", engine {engine}")).unwrap_or_default();

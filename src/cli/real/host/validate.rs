@@ -158,7 +158,7 @@ pub(super) fn conclude(
         return crate::unwritten(error);
     }
     print_out(&if json { table::json(&validation) } else { table::text(&validation) });
-    if validation.confirmed() { Outcome::Held } else { Outcome::Failed }
+    if validation.has_failed() { Outcome::Failed } else { Outcome::Held }
 }
 
 fn clean() -> Outcome {
