@@ -129,11 +129,16 @@ impl Level {
     }
 }
 
+fn noise_of(sorted_nanos: &[u64]) -> Option<Duration> {
+    let [quickest, .., second_slowest, _] = sorted_nanos else { return None };
+    Some(Duration::from_nanos(second_slowest.saturating_sub(*quickest)))
+}
+
 impl Profile {
-    /// How much the same start of pods differs on this host from one time to the next.
+    /// How much the same start of pods differs on this host from one time to the next. The slowest
+    /// start is left out, so that one disturbance can't excuse every short phase.
     pub fn noise(&self) -> Option<Duration> {
-        let starts = &self.rehearsal.as_ref()?.starts;
-        Some(Duration::from_nanos(starts.iter().max()? - starts.iter().min()?))
+        noise_of(&self.rehearsal.as_ref()?.starts)
     }
 
     /// The latencies for a Docker host. `None` if another container runtime was measured.
@@ -325,5 +330,11 @@ mod tests {
         let mut late = profile();
         late.start.remove(0);
         assert!(late.flaw().is_some_and(|flaw| flaw.contains("start")), "the latency of a single operation is missing");
+    }
+
+    #[test]
+    fn the_noise_needs_several_starts_and_ignores_one_outlier() {
+        assert_eq!(noise_of(&[120]), None);
+        assert_eq!(noise_of(&[120, 130, 150, 900]), Some(Duration::from_nanos(30)));
     }
 }
