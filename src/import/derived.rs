@@ -5,6 +5,7 @@ use clustersim_base::{Name, Order, Set, Time, stable_hash};
 use clustersim_controllers::daemonset::eligibility::{Eligibility, eligibility, target, tolerations};
 use clustersim_controllers::deployment::TEMPLATE_HASH_LABEL;
 use clustersim_controllers::history::REVISION_LABEL;
+use clustersim_objects::kinds::stateful_set::{POD_INDEX_LABEL, POD_NAME_LABEL};
 use clustersim_objects::{Key, Kind, Node, Pod, PodSpec, ReplicaSet, Uid};
 use serde_json::{Value, json};
 
@@ -45,7 +46,7 @@ fn deployment_name<'a>(set: &'a Key, pod: &Pod) -> Option<&'a str> {
 pub fn workload(state: &mut ImportState, key: &Key, uid: &Uid, pods: &[Pod], nodes: &[Node]) -> Value {
     let (kind, newest) = (key.kind(), pods.last().expect("a derived workload has pods"));
     let mut labels = (*newest.meta.labels).clone();
-    let of_one_pod = [REVISION_LABEL, "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"];
+    let of_one_pod = [REVISION_LABEL, POD_NAME_LABEL, POD_INDEX_LABEL];
     labels.retain(|label, value| {
         !of_one_pod.contains(&label.as_str()) && pods.iter().all(|pod| pod.meta.label(label) == Some(value))
     });

@@ -6,7 +6,7 @@ use clustersim_controllers::deployment::{TEMPLATE_HASH_LABEL, equal_but_for_hash
 use clustersim_controllers::history::{self, REVISION_LABEL, RevisionOwner};
 use clustersim_controllers::job::FINALIZER;
 use clustersim_controllers::ownership::annotation_number;
-use clustersim_controllers::statefulset::NAME_LABEL;
+use clustersim_objects::kinds::stateful_set::POD_NAME_LABEL;
 use clustersim_objects::{Deployment, Key, Kind, Object, Pod};
 
 use super::state::ImportState;
@@ -29,7 +29,7 @@ pub fn complete(state: &mut ImportState) {
         }
         // The controller would add this label, which the pods of an operator lack.
         for pod in pods.iter().filter(|_| key.kind() == Kind::StatefulSet) {
-            state.set_label(pod, NAME_LABEL, pod.name());
+            state.set_label(pod, POD_NAME_LABEL, pod.name());
         }
         let now = state.now;
         // The real controller has not made up for a start that it missed, so it had a reason.

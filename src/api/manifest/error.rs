@@ -206,14 +206,33 @@ pub fn nearest<'a>(wrong: &str, candidates: impl IntoIterator<Item = &'a str>) -
         let begins = wrong_lower.len() >= 3
             && (lower.starts_with(&wrong_lower) || (lower.len() >= 3 && wrong_lower.starts_with(&lower)));
         let likeness = strsim::normalized_damerau_levenshtein(&wrong_lower, &lower).max(if begins { 0.6 } else { 0.0 });
-        if likeness >= 0.6 && best.is_none_or(|(most, _)| likeness > most) {
+        let is_nearer =
+            |(most, name)| likeness > most || (likeness == most && is_nearer_number(candidate, name, wrong));
+        if likeness >= 0.6 && best.is_none_or(is_nearer) {
             best = Some((likeness, candidate));
         }
     }
     best.map(|(_, name)| name.to_owned())
 }
 
+/// Whether all three are numbers, and `one` is nearer to `wrong` than `other` is.
+fn is_nearer_number(one: &str, other: &str, wrong: &str) -> bool {
+    let [Ok(one), Ok(other), Ok(wrong)] = [one, other, wrong].map(str::parse::<f64>) else { return false };
+    (one - wrong).abs() < (other - wrong).abs()
+}
+
 /// ` (did you mean web?)`, to follow a wrong name. Empty if no candidate is similar.
 pub fn suggestion<'a>(wrong: &str, candidates: impl IntoIterator<Item = &'a str>) -> String {
     nearest(wrong, candidates).map_or_else(String::new, |near| format!(" (did you mean {near}?)"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_nearest_of_similar_numbers_is_suggested() {
+        let near = |wrong| nearest(wrong, ["1.34", "1.36", "1.38"]).unwrap();
+        assert_eq!([near("1.39"), near("1.31")], ["1.38", "1.34"]);
+    }
 }

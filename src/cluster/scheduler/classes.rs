@@ -10,6 +10,7 @@
 //! spreading, which concerns nearly all pods, counts them in a *merged* class without these labels.
 
 use clustersim_base::{Map, Name, SortedMap, SortedSet, stable_hash};
+use clustersim_objects::kinds::stateful_set::{POD_INDEX_LABEL, POD_NAME_LABEL};
 use clustersim_objects::scheduling::{PodAffinity, PodAffinityTerm};
 use clustersim_objects::{Affinity, LabelIndex, LabelSelector, Labels, Pod, SelectorIndex, Shared};
 
@@ -19,8 +20,7 @@ use super::nodes::Slot;
 const ANY_NAMESPACE: &str = "*";
 
 /// The labels that differ between the pods of one template.
-const INDIVIDUAL: [&str; 3] =
-    ["statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index", "batch.kubernetes.io/job-completion-index"];
+const INDIVIDUAL: [&str; 3] = [POD_NAME_LABEL, POD_INDEX_LABEL, "batch.kubernetes.io/job-completion-index"];
 
 /// A pod affinity or anti-affinity term, after resolving its namespaces.
 #[derive(Clone, Debug)]

@@ -7,6 +7,7 @@ use clustersim_base::{SortedMap, SortedSet};
 use clustersim_clients::network::routes::{Backend, INGRESS, routes_of};
 use clustersim_manifest::nearest;
 use clustersim_objects::int_or_string::IntOrString;
+use clustersim_objects::kinds::stateful_set::{POD_INDEX_LABEL, POD_NAME_LABEL};
 use clustersim_objects::service::{ServicePort, selects};
 use clustersim_objects::{Container, Key, Kind, LabelIndex, Labels, Object, Service};
 use clustersim_simulator::engine::plan::imported::Knowledge;
@@ -16,7 +17,7 @@ use super::Graph;
 
 /// Labels that controllers add to the pods that they create.
 pub(crate) const OF_CONTROLLERS: [&str; 9] = [
-    "apps.kubernetes.io/pod-index",
+    POD_INDEX_LABEL,
     "batch.kubernetes.io/controller-uid",
     "batch.kubernetes.io/job-completion-index",
     "batch.kubernetes.io/job-name",
@@ -24,7 +25,7 @@ pub(crate) const OF_CONTROLLERS: [&str; 9] = [
     "controller-uid",
     "job-name",
     "pod-template-hash",
-    "statefulset.kubernetes.io/pod-name",
+    POD_NAME_LABEL,
 ];
 
 /// How much of a cluster the objects are.

@@ -4,6 +4,7 @@
 use clustersim_analysis::levels::{Floor, Level};
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::span_rounded_up as span;
+use clustersim_objects::kinds::stateful_set::{POD_INDEX_LABEL, POD_NAME_LABEL};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::custom_kinds::STANDS_FOR;
 use clustersim_simulator::engine::remedy::Remedy;
@@ -14,7 +15,7 @@ use crate::advice::safety::{CACHES, is_store_without_claim};
 use crate::run::{ObservedRun, state};
 
 /// The labels by which a Service selects one member of a StatefulSet.
-const MEMBER_LABELS: [&str; 2] = ["statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"];
+const MEMBER_LABELS: [&str; 2] = [POD_NAME_LABEL, POD_INDEX_LABEL];
 
 /// The annotation of a workload with the word of its user, or of its kind's row.
 const NEEDS_MAJORITY: &str = "clustersim.io/needs-majority";

@@ -25,6 +25,10 @@ use crate::validation::{Violation, Violations};
 use crate::volume::class_of;
 use crate::without_effect::WithoutEffect;
 
+/// The labels with the name and the ordinal of each pod.
+pub const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
+pub const POD_INDEX_LABEL: &str = "apps.kubernetes.io/pod-index";
+
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StatefulSet {

@@ -2,6 +2,7 @@
 //! `pkg/controller/statefulset/stateful_set_control.go`).
 
 use clustersim_base::{Gate, KubernetesVersion, Name};
+use clustersim_objects::kinds::stateful_set::{POD_INDEX_LABEL, POD_NAME_LABEL};
 use clustersim_objects::pod::{ClaimVolume, Volume};
 use clustersim_objects::workload::{PodManagementPolicy, SetStrategyKind, StatefulSetStatus};
 use clustersim_objects::{ControllerRevision, Kind, Meta, OwnerReference, Pod, StatefulSet};
@@ -10,8 +11,6 @@ use serde_json::json;
 use super::super::history::REVISION_LABEL;
 use super::claims::claims;
 use super::roster::{OrdinalSets, Roster};
-
-pub const NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 
 /// The result of one sync.
 #[derive(Debug)]
@@ -152,8 +151,8 @@ pub(super) fn to_relabel(set: &StatefulSet, roster: &Roster) -> Vec<u64> {
 /// Sets the labels with a pod's name and ordinal (`updateIdentity`).
 pub(super) fn set_identity(pod: &mut Meta, ordinal: u64) {
     pod.labels.update(|labels| {
-        labels.insert("apps.kubernetes.io/pod-index".into(), ordinal.to_string().into());
-        labels.insert(NAME_LABEL.into(), pod.name.clone());
+        labels.insert(POD_INDEX_LABEL.into(), ordinal.to_string().into());
+        labels.insert(POD_NAME_LABEL.into(), pod.name.clone());
     });
 }
 

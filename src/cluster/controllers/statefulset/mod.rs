@@ -25,7 +25,6 @@ use clustersim_objects::workload::StatefulSetStatus;
 use clustersim_objects::{ControllerRevision, Key, Kind, Object, Pod, StatefulSet, Stored};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Verb};
-pub use decision::NAME_LABEL;
 use decision::{OrdinalPlan, Revisions, decide};
 use roster::{OrdinalRosters, Roster};
 

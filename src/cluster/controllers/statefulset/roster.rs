@@ -4,12 +4,13 @@
 //! Invariant: after [`Roster::refresh`], a roster has the same results as a new one.
 
 use clustersim_base::{Map, Name, SortedMap, SortedSet, Time};
+use clustersim_objects::kinds::stateful_set::POD_NAME_LABEL;
 use clustersim_objects::{Key, Kind, Meta, Phase, Pod, StatefulSet};
 use clustersim_protocol::client::{Cache, Change};
 
 use super::super::ownership::owner_of;
 use super::super::{Recounts, history};
-use super::decision::{NAME_LABEL, Revisions};
+use super::decision::Revisions;
 
 /// What decisions need to know about a pod.
 #[derive(Clone, Debug)]
@@ -31,7 +32,7 @@ impl OrdinalPod {
             revision: history::of_pod(&pod.meta).cloned(),
             is_deleting: pod.meta.is_deleting(),
             has_ended: pod.status.phase.is_terminal(),
-            has_name_label: pod.meta.label(NAME_LABEL) == Some(&pod.meta.name),
+            has_name_label: pod.meta.label(POD_NAME_LABEL) == Some(&pod.meta.name),
             is_ready,
             available_at: pod.available_at(min_ready_seconds).filter(|_| is_ready),
         }
