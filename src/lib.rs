@@ -3,6 +3,7 @@
 //! These items keep their paths and signatures: [`scenario::find`], [`scenario::load`],
 //! [`engine::Options`], [`host::sim::run`], [`engine::record::Record`] with the types of its
 //! fields, [`report::Report`], [`report::write_all`], [`report::text`] and [`report::files`].
+//! So do [`host::sim::run_with`] and [`extensions`], which add plugins to the scheduler.
 //! `docs/reference/library.md` has a complete example. All other items change without notice.
 //!
 //! The code is in the crates below `src/`, which `docs/architecture.md` describes.
@@ -11,6 +12,8 @@
 pub use clustersim_report as report;
 #[doc(inline)]
 pub use clustersim_scenario as scenario;
+#[doc(inline)]
+pub use clustersim_scheduler::extensions;
 #[doc(inline)]
 pub use clustersim_simulator::{engine, host};
 // The types in the fields and signatures of the items above are defined in these modules.

@@ -84,7 +84,7 @@ pub fn failed(record: &Record) -> Vec<Chain<'_>> {
     type Failures = (Tally, SortedSet<Time>);
     let mut all: SortedMap<(&Key, Vec<Hop>), Failures> = SortedMap::new();
     let mut busy: SortedMap<&Key, SortedSet<Time>> = SortedMap::new();
-    for (fact, entry) in record.facts.iter().enumerate() {
+    for (fact, entry) in record.notable_facts() {
         let What::Traffic { until, sent: sent @ 1.., ok, .. } = entry.fact.what else { continue };
         let Some(service) = service_of(record, entry) else { continue };
         busy.entry(service).or_default().insert(until);
@@ -150,7 +150,7 @@ impl Edge<'_> {
 /// All callers and callees of a record, sorted.
 pub fn edges(record: &Record) -> Vec<Edge<'_>> {
     let mut all: SortedMap<&Hop, Vec<(usize, &Calls)>> = SortedMap::new();
-    for (fact, entry) in record.facts.iter().enumerate() {
+    for (fact, entry) in record.notable_facts() {
         if let What::Calls(calls) = &entry.fact.what {
             all.entry(&calls.hop).or_default().push((fact, calls));
         }

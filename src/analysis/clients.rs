@@ -36,7 +36,7 @@ impl<'r> Clients<'r> {
     pub fn new(record: &'r Record) -> Clients<'r> {
         let mut clients = Clients { operations: operations(record), ..Clients::default() };
         let mut buckets: SortedMap<Time, Bucket> = SortedMap::new();
-        for entry in &record.facts {
+        for entry in record.notable_entries() {
             if let What::EtcdOperations { until, sent, ok, failed, unknown, p50, p99 } = entry.fact.what {
                 let more = Bucket { at: until, sent, ok, refused: failed, reset: 0, timeout: unknown, p50, p99 };
                 buckets.entry(until).and_modify(|sum| sum.join(&more)).or_insert(more);

@@ -109,7 +109,7 @@ impl<'m, 'r> Search<'m, 'r> {
             });
             all.get(key)?.iter().copied().rfind(|pod| pod.created <= at)
         };
-        for entry in &model.record.facts {
+        for entry in model.record.notable_entries() {
             let Subject::Object(key) = &entry.fact.subject else { continue };
             match (&entry.fact.what, entry.fact.decision()) {
                 (What::Nominated { victims, .. }, _) => {

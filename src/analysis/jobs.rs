@@ -65,7 +65,7 @@ pub fn all<'r>(model: &Model<'r>) -> Vec<Job<'r>> {
     let mut jobs: Vec<Job<'r>> = Vec::new();
     // All Jobs that had a name, in order of creation.
     let mut named: SortedMap<&'r Key, Vec<usize>> = SortedMap::new();
-    for entry in &model.record.facts {
+    for entry in model.record.notable_entries() {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         if key.kind() != Kind::Job {
             continue;

@@ -10,6 +10,7 @@
 //! | [`model`] | the timelines of pods, nodes, workloads and requests |
 //! | [`jobs`], [`fleet`], [`clients`], [`containers`] | those of Jobs, machines, etcd's clients and Docker containers |
 //! | [`availability`], [`recovery`], [`failures`], [`waiting`] | what was missing or failed, and for how long |
+//! | [`batch`] | the waits of the pods of traces and Jobs |
 //! | [`levels`] | the pods that each workload, Service and PodDisruptionBudget really had |
 //! | [`metrics`] | the figures of a run, from one table |
 //! | [`harms`] | the verdict, and the harms in their order |
@@ -22,6 +23,7 @@
 //! and objects.
 
 pub mod availability;
+pub mod batch;
 pub mod causes;
 pub mod chains;
 pub mod chance;
@@ -86,6 +88,12 @@ impl<'r> Analysis<'r> {
     /// The results of a run that simulated only the scheduler.
     pub fn study(&self) -> Option<&'r Results> {
         self.model.record.study.as_ref()
+    }
+
+    /// Whether the pods of a trace arrived during the run.
+    #[doc(hidden)]
+    pub fn has_trace(&self) -> bool {
+        batch::BatchPods::of(&self.model).is_some_and(|pods| !pods.firsts_of_trace.is_empty())
     }
 
     /// Whether the scenario had clients that used etcd directly.

@@ -43,6 +43,7 @@ pub struct Model<'r> {
     /// When an autoscaler first chose to remove a node, or else the start.
     pub(crate) first_removal: Time,
     pub(crate) answer: std::sync::OnceLock<crate::harms::Answer>,
+    pub(crate) batch: std::sync::OnceLock<crate::batch::BatchPods>,
     pub(crate) blames: std::sync::OnceLock<crate::failures::Blames>,
     pub(crate) levels: std::sync::OnceLock<crate::levels::Levels>,
     pub(crate) measures: std::sync::OnceLock<crate::harms::Measures>,
@@ -338,6 +339,7 @@ impl<'r> Model<'r> {
             failed_requests: Vec::new(),
             steps: steps(record),
             loads: loads(record),
+            batch: Default::default(),
             blames: Default::default(),
             answer: Default::default(),
             levels: Default::default(),
@@ -359,7 +361,7 @@ impl<'r> Model<'r> {
     }
 
     pub(crate) fn position(&self, id: FactId) -> Option<usize> {
-        self.record.facts.binary_search_by_key(&id, |entry| entry.id).ok()
+        position_of(&self.record.facts, id)
     }
 
     /// The first fact in the chain of causes of a fact.
@@ -447,7 +449,11 @@ impl<'r> Model<'r> {
 
     fn read_facts(&mut self) {
         let record = self.record;
+        // A pod has about seven facts or more. Unused room takes no physical memory.
+        _ = self.pods.try_reserve(record.facts.len() / 7);
         let mut pod_of: Map<&'r Key, usize> = Map::default();
+        // Successive facts are often about one pod.
+        let mut last_pod: Option<(&Key, usize)> = None;
         let workload_of: Map<&'r Key, usize> =
             self.workloads.iter().enumerate().map(|(at, workload)| (workload.key, at)).collect();
         let mut traffic: Map<&'r Key, Vec<Bucket>> = Map::default();
@@ -499,6 +505,7 @@ impl<'r> Model<'r> {
                     if let What::Created { uid, owner, .. } = what {
                         let workload = owner.as_ref().and_then(|owner| workload_of.get(owner).copied());
                         pod_of.insert(key, self.pods.len());
+                        last_pod = Some((key, self.pods.len()));
                         if let Some(workload) = workload {
                             self.pods_by_workload[workload].push(self.pods.len());
                         }
@@ -510,7 +517,12 @@ impl<'r> Model<'r> {
                             requests = Some(own);
                         }
                         self.pods.push(Pod { labels, requests, ..Pod::new(key, uid, workload, at) });
-                    } else if let Some(&pod) = pod_of.get(key) {
+                        continue;
+                    }
+                    if last_pod.is_none_or(|(last, _)| last != key) {
+                        last_pod = pod_of.get(key).map(|pod| (key, *pod));
+                    }
+                    if let Some((_, pod)) = last_pod {
                         self.pod_fact(pod, index, at, what);
                     }
                 }
@@ -590,6 +602,9 @@ impl<'r> Model<'r> {
 
 impl<'r> Pod<'r> {
     fn new(key: &'r Key, uid: &'r Name, workload: Option<usize>, created: Time) -> Pod<'r> {
+        // Most pods also start, get ready and end.
+        let mut states = Vec::with_capacity(4);
+        states.push((created, PodState::Pending));
         Pod {
             key,
             uid,
@@ -603,12 +618,21 @@ impl<'r> Pod<'r> {
             restarts: 0,
             phase: Phase::Pending,
             is_ready: false,
-            states: vec![(created, PodState::Pending)],
+            states,
             exits: Vec::new(),
             requests: None,
             labels: None,
         }
     }
+}
+
+/// The position of a fact among some successive ones. Mostly their ids have no gaps.
+pub fn position_of(facts: &[Entry], id: FactId) -> Option<usize> {
+    let first = facts.first()?.id.get();
+    if facts.last()?.id.get().wrapping_sub(first) == facts.len() as u64 - 1 {
+        return Some(id.get().checked_sub(first)? as usize).filter(|position| *position < facts.len());
+    }
+    facts.binary_search_by_key(&id, |entry| entry.id).ok()
 }
 
 /// `default/web`, or `web` for an object without a namespace.
@@ -619,7 +643,7 @@ pub fn path_name(key: &Key) -> String {
 /// The workloads that no other workload controls, such as Deployments.
 fn top_level_workloads(record: &Record) -> Vec<Workload<'_>> {
     let mut owned: SortedMap<&Key, bool> = SortedMap::new();
-    for entry in &record.facts {
+    for entry in record.notable_entries() {
         if let Subject::Object(key) = &entry.fact.subject
             && key.kind().template_path().is_some()
         {
@@ -638,9 +662,9 @@ fn top_level_workloads(record: &Record) -> Vec<Workload<'_>> {
 }
 
 fn loads(record: &Record) -> Map<usize, String> {
-    let all = record.facts.iter().zip(links(record)).enumerate();
-    let roots = all.filter(|(at, (entry, (_, root)))| *root as usize == *at && Source::of(&entry.fact) == Source::Load);
-    roots.map(|(at, (entry, _))| (at, load_words(record, entry))).collect()
+    let loads = record.notable_facts().filter(|(_, entry)| Source::of(&entry.fact) == Source::Load);
+    let roots = loads.filter(|(at, _)| links(record)[*at].1 as usize == *at);
+    roots.map(|(at, entry)| (at, load_words(record, entry))).collect()
 }
 
 /// The Service of a fact about requests.
@@ -662,7 +686,7 @@ pub fn is_chosen_removal(what: &What) -> bool {
 fn steps(record: &Record) -> Vec<Step<'_>> {
     let mut steps: Vec<Step> = Vec::new();
     let mut places: SortedMap<u32, usize> = SortedMap::new();
-    for entry in &record.facts {
+    for entry in record.notable_entries() {
         let (number, description, ended) = match &entry.fact.what {
             What::StepBegan { step, description } => (*step, description, None),
             What::StepDone { step, description } => (*step, description, Some(entry.at)),

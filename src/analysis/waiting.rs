@@ -55,7 +55,7 @@ pub fn refusals(record: &Record) -> Vec<(&Key, &EventObject, Obstacle)> {
     if events.is_empty() {
         return Vec::new();
     }
-    let created = record.facts.iter().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
+    let created = record.notable_entries().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
         (Subject::Object(key), What::Created { owner: Some(owner), .. }) => Some((key, owner)),
         _ => None,
     });

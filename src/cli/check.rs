@@ -49,6 +49,7 @@ pub struct Check {
 impl Check {
     pub fn run(self) -> Outcome {
         let mut outcome = Outcome::Held;
+        super::policy::PolicyOptions::install_placeholder();
         let mut results = Vec::new();
         let compose = ComposeOptions::from(self.compose.clone());
         // `--file` alone names a project.
@@ -124,14 +125,23 @@ fn check(name: &str, loaded: &Loaded, is_project: bool, text: &mut String) -> Ou
         }
     }
     let steps = plan.steps.iter().filter(|step| !step.is_workload);
+    let contents = match &plan.trace {
+        Some(trace) if plan.scheduler_alone.is_some() => count(trace.pods.len(), "pod"),
+        Some(_) | None => format!(
+            "{}, {}",
+            count(plan.manifests().count(), "object"),
+            count(steps.count() + plan.etcd_steps.len(), "step")
+        ),
+    };
+    let length = match plan.expected_length {
+        Some(_) => "until the last pod has ended".to_owned(),
+        None => format!("{} s of virtual time", plan.duration.as_secs()),
+    };
     text.push_str(&format!(
-        "{name}: {}, {}, {}, {}, {}, {} s of virtual time: ok\n",
+        "{name}: {}, {contents}, {}, {}, {length}: ok\n",
         count(plan.first_nodes().count(), "node"),
-        count(plan.manifests().count(), "object"),
-        count(steps.count() + plan.etcd_steps.len(), "step"),
         count(plan.faults.len(), "fault"),
         count(plan.expectations.len(), "expectation"),
-        plan.duration.as_secs()
     ));
     outcome
 }

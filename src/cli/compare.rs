@@ -6,6 +6,8 @@ use clap::Args;
 use clustersim_canvas::Canvas;
 use clustersim_manifest::InputError;
 use clustersim_report::ReportError;
+use clustersim_scenario::{Loaded, names_trace};
+use clustersim_tools::policy::check_policy;
 use clustersim_tools::regress::compare::over_seeds::SeedComparison;
 use clustersim_tools::regress::compare::{self, ComparedRun, RunComparison};
 use clustersim_tools::sweep;
@@ -32,13 +34,15 @@ Examples:
   sim compare output/node-failure-seed1 output/node-failure-seed2
   sim compare node-failure node-failure-fast --out compared
   sim compare node-failure node-failure-fast --seeds 0..20
+  sim compare jobs.csv jobs.csv --nodes 50 --seeds 0..20 -- python3 policy.py
 
 To check that this version of sim still gives the results of an older one:
   sim compare output/node-failure-seed1 node-failure --no-output")]
 pub struct Compare {
     /// The first run: a folder written by `sim run`, or any input of `sim run` to simulate.
     run_a: String,
-    /// The second run.
+    /// The second run. It gets the program after --, unless the first one has the policy
+    /// `external`.
     run_b: String,
     /// The seed for scenarios that are simulated. Default: the seed in the scenario.
     #[arg(long, value_name = "N")]
@@ -61,11 +65,22 @@ pub struct Compare {
     /// Write nothing to disk.
     #[arg(long, conflicts_with = "out")]
     no_output: bool,
+    #[command(flatten)]
+    nodes: super::input::trace::TraceNodes,
+    #[command(flatten)]
+    policy: super::policy::PolicyOptions,
+}
+
+/// One of the two inputs, with the settings that the options add.
+struct Side<'a> {
+    named: &'a str,
+    label: String,
+    sets: Vec<String>,
 }
 
 impl Compare {
     pub fn run(self) -> Outcome {
-        if self.run_a == self.run_b {
+        if self.run_a == self.run_b && !self.policy.is_given() {
             fail!("{}: expected two different runs", self.run_a);
             return Outcome::BadInput;
         }
@@ -77,10 +92,10 @@ impl Compare {
         if let Some(Err(error)) = self.out.as_deref().map(|folder| self.check(folder)) {
             return super::lacking(error);
         }
-        let are_equal = match &self.seeds {
-            Some(seeds) => self.over_seeds(seeds, figure),
-            None => self.two_runs(figure),
-        };
+        let are_equal = self.sides().and_then(|sides| match &self.seeds {
+            Some(seeds) => self.over_seeds(sides, seeds, figure),
+            None => self.two_runs(&sides, figure),
+        });
         match are_equal {
             Ok(true) => Outcome::Held,
             Ok(false) => Outcome::Failed,
@@ -88,8 +103,32 @@ impl Compare {
         }
     }
 
-    fn two_runs(&self, figure: Option<WantedFigure>) -> Result<bool, Outcome> {
-        let [a, b] = [&self.run_a, &self.run_b].map(|name| self.read(name));
+    fn sides(&self) -> Result<[Side<'_>; 2], Outcome> {
+        let mut sides = [&self.run_a, &self.run_b].map(|named| Side {
+            named,
+            label: named.trim_end_matches('/').to_owned(),
+            sets: Vec::new(),
+        });
+        let has_trace = sides.iter().any(|side| names_trace(side.named));
+        for side in sides.iter_mut().filter(|side| names_trace(side.named) || !has_trace) {
+            side.sets = self.nodes.sets(side.named).map_err(|errors| print_errors(&errors))?;
+        }
+        let is_simulated = |side: &Side| self.seeds.is_some() || !input::names_record(side.named);
+        let is_external = |side: &Side| {
+            is_simulated(side) && input::load(side.named, &side.sets).is_ok_and(|it| it.plan.external_policy.is_some())
+        };
+        if let Some(set) = self.policy.install()
+            && !sides.iter().any(is_external)
+        {
+            self.policy.check_use(is_simulated(&sides[1]))?;
+            sides[1].label += " external";
+            sides[1].sets.push(set);
+        }
+        Ok(sides)
+    }
+
+    fn two_runs(&self, sides: &[Side; 2], figure: Option<WantedFigure>) -> Result<bool, Outcome> {
+        let [a, b] = sides.each_ref().map(|side| self.read(side));
         let b = b?;
         let a = a?;
         let comparison = RunComparison::new(&a, &b);
@@ -103,21 +142,23 @@ impl Compare {
         Ok(comparison.equal())
     }
 
-    fn over_seeds(&self, seeds: &str, figure: Option<WantedFigure>) -> Result<bool, Outcome> {
+    fn over_seeds(&self, sides: [Side; 2], seeds: &str, figure: Option<WantedFigure>) -> Result<bool, Outcome> {
         let seeds = Seeds::of_comparison(seeds).map_err(|error| print_errors(&[error]))?;
         let mut jobs = usize::MAX;
-        let mut source = |name: &str| {
-            let source = input::source(name).map_err(|errors| print_errors(&errors))?;
-            let loaded = clustersim_scenario::load(&source, &[]).map_err(|errors| print_errors(&errors))?;
+        let mut source = |side: &Side| {
+            let source = input::source(side.named).map_err(|errors| print_errors(&errors))?;
+            let loaded = clustersim_scenario::load(&source, &side.sets).map_err(|errors| print_errors(&errors))?;
+            warn_of_trace(&loaded);
             super::run::check_memory(&loaded.plan, false)?;
             jobs = jobs.min(super::memory::parallel_runs(&loaded.plan, 1));
             Ok::<_, Outcome>(source)
         };
-        let sources = [source(&self.run_a)?, source(&self.run_b)?];
-        let labels = [&self.run_a, &self.run_b].map(|name| name.trim_end_matches('/'));
+        let sources = [source(&sides[0])?, source(&sides[1])?];
+        let sets = sides.each_ref().map(|side| side.sets.clone());
+        let labels = sides.each_ref().map(|side| side.label.as_str());
         let bar = crate::run_progress::bar(2 * seeds.count as usize, "{pos}/{len} runs  {eta} left");
         let watch = || bar.iter().for_each(|bar| bar.inc(1));
-        let work = || SeedComparison::simulate(labels.map(str::to_owned), &sources, seeds, jobs, &watch);
+        let work = || SeedComparison::simulate(labels.map(str::to_owned), &sources, &sets, seeds, jobs, &watch);
         let simulated =
             super::interrupt::watched(bar.as_ref(), &|_| {}, &|| "before all runs had ended\n".to_owned(), work);
         let comparison = simulated.map_err(|errors| print_errors(&errors))?;
@@ -156,9 +197,10 @@ impl Compare {
     }
 
     /// Reads the record of a folder, or simulates a scenario. Prints any error.
-    fn read(&self, name: &str) -> Result<ComparedRun, Outcome> {
+    fn read(&self, side: &Side) -> Result<ComparedRun, Outcome> {
+        let name = side.named;
         let path = Path::new(name);
-        let label = name.trim_end_matches('/').to_owned();
+        let label = side.label.clone();
         if input::names_record(name) {
             if let Some(warning) = clustersim_report::folder::warning(path) {
                 eprintln!("warning: {warning}");
@@ -168,15 +210,26 @@ impl Compare {
             let scenario = std::fs::read_to_string(path.join("scenario.json")).unwrap_or_default();
             return Ok(ComparedRun { label, scenario, record });
         }
-        let sets: Vec<String> = self.seed.map(|seed| format!("seed={seed}")).into_iter().collect();
+        let sets = Vec::from_iter(side.sets.iter().cloned().chain(self.seed.map(|seed| format!("seed={seed}"))));
         let loaded = input::load(name, &sets).map_err(|errors| print_errors(&errors))?;
         super::run::check_memory(&loaded.plan, false)?;
+        warn_of_trace(&loaded);
         let (seed, scenario) =
             (loaded.plan.seed, clustersim_scenario::secrets::without_values(&loaded.resolved).into_owned());
         match sweep::simulate(loaded.plan) {
+            Ok(record) if let Err(errors) = check_policy(&record) => Err(print_errors(&errors)),
             Ok(record) => Ok(ComparedRun { label: format!("{label} --seed {seed}"), scenario, record }),
             // The panic has printed its message already.
             Err(_) => Err(Outcome::Failed),
+        }
+    }
+}
+
+/// The meaning of a trace's columns, and its nodes, may be guesses.
+fn warn_of_trace(loaded: &Loaded) {
+    if loaded.plan.trace.is_some() {
+        for warning in &loaded.warnings {
+            eprintln!("warning: {warning}");
         }
     }
 }

@@ -67,7 +67,7 @@ impl ComposeOptions {
                 input = Some(EXAMPLE.text.into());
                 vec![format!("{name}.yaml")]
             }
-            Some(file) if !exists(file) => return None,
+            Some(file) if !exists(file) || clustersim_scenario::names_trace(file) => return None,
             Some(file) if !compose::read_disk(file).is_ok_and(|bytes| compose::is_project(file, &bytes)) => {
                 return None;
             }

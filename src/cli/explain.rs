@@ -105,12 +105,14 @@ impl Explain {
             }
         };
         let loaded = loaded.map_err(|errors| print_errors(&errors))?;
-        if loaded.plan.docker.is_none() {
+        if loaded.plan.study.is_some() {
             loaded.needs_cluster("explain").map_err(|error| print_errors(&[error]))?;
         }
         let mut plan = loaded.plan;
         plan.timings.scheduler.explained = self.explained_pods();
-        Ok(sim::run(plan, Options::default(), &mut |_| {}))
+        let record = sim::run(plan, Options::default(), &mut |_| {});
+        clustersim_tools::policy::check_policy(&record).map_err(|errors| print_errors(&errors))?;
+        Ok(record)
     }
 
     /// Adds what a saved record lacks, by simulating its scenario again: how nodes were judged for

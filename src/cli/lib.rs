@@ -39,6 +39,7 @@ mod new;
 mod oracle;
 mod plain;
 mod plan;
+mod policy;
 mod real;
 mod regress;
 mod report;
@@ -103,6 +104,7 @@ Examples:
   sim run k8s/ --nodes 5 --lose node/worker-1@3m
   helm template . | sim run -
   sim run compose.yaml --kill db@30s
+  sim run jobs.csv --nodes 50 -- python3 policy.py
 
 To write your own scenario: sim new --help";
 

@@ -11,16 +11,19 @@ use clustersim_scenario::{InputError, Loaded, Source};
 use clustersim_whatif::change::assumed::{Demands, nodes_beyond_default};
 use serde_json::{Value, json};
 
+use crate::input::trace::TraceNodes;
+
 /// The cluster on which manifests run, and what happens to it.
 #[derive(Args, Clone, Default)]
 #[command(next_help_heading = "Kubernetes manifests")]
 pub struct PlainOptions {
     /// The number of nodes, which are spread over the zones a, b and c. Default 3, or as many as
-    /// the manifests need.
+    /// the manifests need. A trace gets one zone, and enough nodes for a mean load of 80 %.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     nodes: Option<u64>,
     /// The resources of each node: cpu=8,memory=32Gi,nvidia.com/gpu=1. Default
     /// cpu=4,memory=16Gi,pods=110. Without this and --nodes, the nodes grow with the manifests.
+    /// For a trace, the default suits its largest pod.
     #[arg(long, value_name = "RESOURCES", value_parser = node_size)]
     node_size: Option<Value>,
     /// Apply the manifests to this cluster instead: a dump or a scenario.
@@ -77,8 +80,14 @@ impl PlainOptions {
     }
 
     fn load_scenario(&self, source: &Source, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
-        let loaded = plain::load_losing(source, &self.graph.before(sets), &self.lose)?;
-        let Some(option) = self.given().find(|option| *option != "--lose") else { return Ok(loaded) };
+        let mut sets = self.graph.before(sets);
+        let mut allowed = vec!["--lose"];
+        if clustersim_scenario::names_trace(&source.file) {
+            sets.splice(..0, TraceNodes { nodes: self.nodes, node_size: self.node_size.clone() }.sets(&source.file)?);
+            allowed.extend(["--nodes", "--node-size"]);
+        }
+        let loaded = plain::load_losing(source, &sets, &self.lose)?;
+        let Some(option) = self.given().find(|option| !allowed.contains(option)) else { return Ok(loaded) };
         let message = "is for plain manifests, and this is a scenario".to_owned();
         Err(vec![InputError::new(option, None, "", message).expecting("--set 'cluster.nodes[0].count=5'")])
     }

@@ -38,8 +38,8 @@ To record baselines for the scenarios in mine/, and to compare with them later:
 To see what a setting changes, in a clone of sim's repository:
   sim regress node-failure --set cluster.timings.controllerManager.nodeMonitorGracePeriod=40s")]
 pub struct Regress {
-    /// Scenario files, folders of them, or names of shipped scenarios (see `sim list`). Other files
-    /// in a folder, such as manifests, are skipped. Default: all shipped scenarios.
+    /// Scenario files, folders of them, traces, or names of shipped scenarios (see `sim list`).
+    /// Other files in a folder, such as manifests, are skipped. Default: all shipped scenarios.
     #[arg(value_name = "DIR|SCENARIO")]
     scenarios: Vec<String>,
     /// The folder of the baselines. The default is that of the shipped scenarios, in a clone of
@@ -80,6 +80,10 @@ pub struct Regress {
     /// Print no progress bar and no warnings.
     #[arg(long, short)]
     quiet: bool,
+    #[command(flatten)]
+    nodes: super::input::trace::TraceNodes,
+    #[command(flatten)]
+    policy: super::policy::PolicyOptions,
 }
 
 impl Regress {
@@ -101,6 +105,9 @@ impl Regress {
                 return print_errors(&misfit.map_or(errors, |error| vec![error]));
             }
         };
+        if let Err(outcome) = self.policy.check_use(cases.iter().any(regress::Case::has_external_policy)) {
+            return outcome;
+        }
         for (option, file) in [("--junit", &self.junit), ("--markdown", &self.markdown)] {
             if let Err(outcome) = super::files::refuse_input(option, file.as_deref()) {
                 return outcome;
@@ -176,7 +183,19 @@ impl Regress {
 
     fn cases(&self) -> Result<Vec<regress::Case>, Vec<InputError>> {
         let seeds = self.seeds.as_deref().map(Seeds::of_comparison).transpose().map_err(|error| vec![error])?;
-        let cases = regress::cases(&self.scenarios, &self.baselines, &self.set)?;
+        let other = self.scenarios.iter().find(|named| !clustersim_scenario::names_trace(named));
+        let mut sets =
+            self.nodes.sets(other.or(self.scenarios.first()).map_or("a shipped scenario", String::as_str))?;
+        sets.extend(self.set.iter().cloned());
+        let external = self.policy.install();
+        let mut cases = regress::cases(&self.scenarios, &self.baselines, &sets)?;
+        // If no scenario asks for the program, it is meant for all.
+        if let Some(set) = external
+            && !cases.iter().any(regress::Case::has_external_policy)
+        {
+            sets.insert(0, set);
+            cases = regress::cases(&self.scenarios, &self.baselines, &sets)?;
+        }
         let Some(seeds) = seeds else { return Ok(cases) };
         cases.into_iter().map(|case| case.with_seeds(seeds)).collect()
     }
@@ -189,7 +208,7 @@ impl Regress {
             words.extend(["--baselines".to_owned(), self.baselines.display().to_string()]);
         }
         words.push("--bless".to_owned());
-        words.join(" ")
+        words.join(" ") + &self.nodes.words() + &self.policy.suffix()
     }
 }
 

@@ -37,8 +37,8 @@ use super::{Outcome, lacking, print_coloured, print_errors, print_out, saved, un
 #[derive(Args)]
 #[command(after_help = super::RUN_HELP)]
 pub struct Run {
-    /// A scenario (see `sim list`), a dump, manifests, a Compose file, or the folder of a run.
-    /// '-' reads manifests or a Compose file from standard input.
+    /// A scenario (see `sim list`), a dump, manifests, a Compose file, a trace (.csv, .swf), or the
+    /// folder of a run. '-' reads manifests or a Compose file from standard input.
     #[arg(required_unless_present = "files")]
     scenario: Option<String>,
     /// The seed of the run, a whole number. Default: the seed in the scenario, or else 1.
@@ -102,6 +102,8 @@ pub struct Run {
     plain: PlainOptions,
     #[command(flatten)]
     compose: ComposeOptions,
+    #[command(flatten)]
+    policy: super::policy::PolicyOptions,
 }
 
 /// An input that is ready to be simulated.
@@ -129,7 +131,8 @@ impl Output<'_> {
 }
 
 impl Run {
-    pub fn run(self) -> Outcome {
+    pub fn run(mut self) -> Outcome {
+        self.set.splice(..0, self.policy.install());
         self.try_run().unwrap_or_else(|outcome| outcome)
     }
 
@@ -191,6 +194,7 @@ impl Run {
         let project = self.compose.find(self.scenario.as_deref());
         let is_compose = project.is_some();
         let (loaded, loader) = self.read(project)?;
+        self.policy.check_use(loaded.plan.external_policy.is_some())?;
         if self.audit_log.is_some() {
             loaded.needs_cluster("audit").map_err(|error| print_errors(&[error]))?;
         }
@@ -285,7 +289,8 @@ impl Run {
             (false, true) => ProgressDetail::Notes,
             (false, false) => ProgressDetail::BarAndNotes,
         };
-        let mut display = RunProgress::new(plan.length(), shown);
+        let mut display =
+            RunProgress::new(plan.expected_length.map_or(plan.length(), |it| it.min(plan.length())), shown);
         let mut show = |progress| display.show(progress);
         let (record, logged) = match &self.audit_log {
             None => (sim::run(plan, options, &mut show), Ok(())),
@@ -296,6 +301,7 @@ impl Run {
             }
         };
         display.finish();
+        clustersim_tools::policy::check_policy(&record).map_err(|errors| print_errors(&errors))?;
         if let Some(reason) = record.docker.as_ref().and_then(|docker| docker.record.overrun()) {
             fail!("{reason}");
             return Err(Outcome::BadInput);

@@ -32,9 +32,11 @@ command line is wrong; 3 the folder can't be written, or the machine lacks memor
 Examples:
   sim sweep node-failure --seeds 0..1000
   sim sweep node-failure --seeds 1..=20 --vary 'cluster.nodes[0].count=4,6,8'
-  sim sweep my.yaml --seeds 0..100 --vary 'workload[0].copies=1,2' --vary duration=5m,10m")]
+  sim sweep my.yaml --seeds 0..100 --vary 'workload[0].copies=1,2' --vary duration=5m,10m
+  sim sweep jobs.csv --nodes 50 --seeds 0..20 --vary policy=best-fit,external -- python3 policy.py")]
 pub struct Sweep {
-    /// A scenario (see `sim list`), a dump, manifests, a Compose file, or the folder of a run.
+    /// A scenario (see `sim list`), a dump, manifests, a Compose file, a trace, or the folder of a
+    /// run.
     scenario: String,
     /// The seeds: 0..100 means 0 to 99, and 0..=100 means 0 to 100.
     #[arg(long, value_name = "A..B")]
@@ -63,6 +65,10 @@ pub struct Sweep {
     shard: Option<Shard>,
     #[command(flatten)]
     reporting: Reporting,
+    #[command(flatten)]
+    nodes: super::input::trace::TraceNodes,
+    #[command(flatten)]
+    policy: super::policy::PolicyOptions,
 }
 
 /// What is written and printed about a complete sweep.
@@ -130,14 +136,23 @@ impl Sweep {
 
     fn sweep(&self) -> Result<Outcome, Outcome> {
         let figure = self.reporting.figure()?;
+        let mut sets = self.nodes.sets(&self.scenario).map_err(|errors| print_errors(&errors))?;
+        let varies_policy = self.vary.iter().any(|vary| vary.starts_with("policy="));
+        if let Some(set) = self.policy.install()
+            && !varies_policy
+        {
+            sets.push(set);
+        }
+        sets.extend(self.set.iter().cloned());
         let plan = sweep::Sweep::of_source(
             &self.scenario,
             super::input::source(&self.scenario),
             &self.seeds,
             &self.vary,
-            &self.set,
+            &sets,
         );
         let plan = sweep::Sweep { check_full: self.check == "full", ..plan.map_err(|errors| print_errors(&errors))? };
+        self.policy.check_use(plan.variations.iter().any(|variation| !variation.program.is_empty()))?;
         let shard = self.shard.unwrap_or(Shard::WHOLE);
         let runs = shard.runs(plan.len()).len();
         if !self.reporting.quiet {
@@ -158,7 +173,7 @@ impl Sweep {
         folder.extend(self.shard.map(Shard::folder));
         let files = if self.shard.is_some() { shard::output_files() } else { self.reporting.files() };
         let reserved = Reserved::new(&folder, &files).map_err(lacking)?;
-        let build = build(&self.check);
+        let build = build(&self.check, &self.policy);
         if let Ok(count @ 1..) = sweep::resume::of_other_builds(&folder, &build) {
             let file = folder.join(sweep::resume::FILE);
             eprintln!(
@@ -216,12 +231,13 @@ fn show(bar: &ProgressBar, finished: Finished) {
 }
 
 /// Identifies this build and the level of checks, by the version and the digest of the program. A
-/// sweep of another build, or with fewer checks, is not continued.
-fn build(check: &str) -> String {
+/// sweep of another build or external policy, or with fewer checks, is not continued.
+fn build(check: &str, policy: &super::policy::PolicyOptions) -> String {
     let mut digest = Digester::default();
     if let Ok(program) = std::env::current_exe().and_then(std::fs::read) {
         digest.bytes(&program);
     }
+    policy.digest(&mut digest);
     let checked = if check == "full" { " checked in full" } else { "" };
     format!("{} {}{checked}", env!("CARGO_PKG_VERSION"), digest.digest())
 }

@@ -10,7 +10,8 @@ use std::sync::mpsc::{Receiver, TryRecvError, channel};
 
 use serde_json::Value;
 
-use super::children::Group;
+use clustersim_processes::Group;
+
 use super::clock::monotonic;
 use super::threads;
 

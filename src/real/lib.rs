@@ -75,5 +75,5 @@ pub mod replay;
 pub mod role;
 pub mod runtime;
 pub mod supervisor;
-pub mod threads;
+pub use clustersim_processes::threads;
 pub mod transport;

@@ -100,6 +100,9 @@ pub fn unsupported(plan: &Plan) -> Vec<String> {
     if plan.initial == Initial::Running {
         why.push("\"initial\": \"running\" can only be simulated: a real cluster starts empty".to_owned());
     }
+    if plan.external_policy.is_some() || plan.expected_length.is_some() {
+        why.push("an external policy, and a trace without a \"duration\", can only be simulated".to_owned());
+    }
     if plan.imported.is_some() {
         why.push("an imported cluster can only be simulated".to_owned());
     }

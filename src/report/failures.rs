@@ -86,6 +86,9 @@ pub(crate) fn refusal(model: &Model, entry: &Entry) -> Option<String> {
 pub(crate) fn trouble_of_pod(model: &Model, entry: &Entry) -> Option<String> {
     match (&entry.fact.subject, &entry.fact.what, entry.fact.decision()) {
         (_, _, Decision::Evicted(why)) => Some(format!("a kubelet evicted a pod ({why})")),
+        (_, What::Nominated { .. }, _) if !model.record.decisions.is_empty() => {
+            Some("the policy preempted a pod".to_owned())
+        }
         (_, What::Nominated { .. }, _) => Some("a pod with a higher priority preempted one".to_owned()),
         (Subject::Object(pod), ..) => {
             let is_stopped = |cause: &Entry| cause.fact.subject == entry.fact.subject;

@@ -48,7 +48,7 @@ mod run_folder;
 #[doc(hidden)]
 pub mod saved;
 #[doc(hidden)]
-pub mod sheet;
+pub use clustersim_bulk::sheet;
 #[doc(hidden)]
 pub mod story;
 #[doc(hidden)]

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use clustersim_simulator::engine::record::Record;
+use rayon::prelude::*;
 
 use crate::{Exporter, Report, ReportError, exporters, files, folder, saved};
 
@@ -15,6 +16,11 @@ pub const WINDOW_FOLDER: &str = "window-";
 
 /// The tables that grow fastest with the number of pods.
 pub const LARGE_TABLES: [&str; 2] = ["pods.csv", "events.csv"];
+
+/// The files of a run with more facts are written by several threads.
+const MANY_FACTS: usize = 100_000;
+/// Further threads would only wait for the page, which takes longest.
+const THREADS: usize = 3;
 
 /// Which files of a run are written.
 #[derive(Clone, Copy)]
@@ -109,7 +115,11 @@ fn remove_reports(dir: &Path) -> Result<(), ReportError> {
 /// tables, summary and pictures (`sim report`). Returns the first error after it has tried all.
 pub fn write_selected(report: &Report, dir: &Path, selection: Selection) -> Result<(), ReportError> {
     let selected = selection.exporters_of(report);
-    export_all(report, dir, &selected)?;
+    if report.model.record.facts.len() > MANY_FACTS {
+        export_in_parallel(report, dir, selection)?;
+    } else {
+        export_all(report, dir, &selected)?;
+    }
     #[cfg(feature = "parquet")]
     for exporter in selected.iter().filter(|exporter| exporter.applies(report)) {
         if let Some(name) = selection.parquet_file(exporter.file()) {
@@ -117,6 +127,19 @@ pub fn write_selected(report: &Report, dir: &Path, selection: Selection) -> Resu
         }
     }
     Ok(())
+}
+
+fn export_in_parallel(report: &Report, dir: &Path, selection: Selection) -> Result<(), ReportError> {
+    let selected = selection.exporters_of(report);
+    let Ok(pool) = rayon::ThreadPoolBuilder::new().num_threads(THREADS).build() else {
+        return export_all(report, dir, &selected);
+    };
+    // An exporter need not be `Sync`, so each thread makes its own. The page is last, and begins
+    // first.
+    let export = |number: usize| export_all(report, dir, &selection.exporters_of(report)[number..=number]);
+    let numbers = (0..selected.len()).into_par_iter().rev().with_max_len(1);
+    let results: Vec<_> = pool.install(|| numbers.map(export).collect());
+    results.into_iter().rev().collect()
 }
 
 fn export_all(report: &Report, dir: &Path, exporters: &[Box<dyn Exporter>]) -> Result<(), ReportError> {
@@ -153,6 +176,18 @@ mod tests {
             std::fs::write(path, "half")?;
             panic!("a planted bug");
         }
+    }
+
+    #[test]
+    fn several_threads_write_the_same_files_as_one() {
+        let record = Record::default();
+        let report = Report::new(&record);
+        let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        export_all(&report, folders[0].path(), &exporters(true)).unwrap();
+        export_in_parallel(&report, folders[1].path(), Selection::ALL).unwrap();
+        let [one, several] = folders.map(|it| std::fs::read_to_string(it.path().join(".sim-files")).unwrap());
+        assert!(one.lines().count() > 2);
+        assert_eq!(one, several);
     }
 
     #[test]

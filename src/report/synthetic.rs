@@ -1,7 +1,4 @@
-//! Hand-made records for tests, and a full disk. The records resemble the scenario `node-failure`,
-//! in any size.
-
-use std::io::{self, Write};
+//! Hand-made records for tests. They resemble the scenario `node-failure`, in any size.
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Digest, Duration, FactId, Name, Revision, SortedMap, Stream, Term, Time};
@@ -19,19 +16,6 @@ pub const GIB: i64 = 1 << 30;
 /// two fails its test.
 pub fn at(millis: u64) -> Time {
     Time::from_secs(3600) + Duration::from_millis(millis)
-}
-
-/// A writer that fails as if the disk were full.
-pub struct Full;
-
-impl Write for Full {
-    fn write(&mut self, _: &[u8]) -> io::Result<usize> {
-        Err(io::ErrorKind::StorageFull.into())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
 }
 
 /// Builds a record. Facts can be added in any order.

@@ -11,7 +11,7 @@ use clustersim_simulator::engine::record::Record;
 pub(crate) fn at_once(record: &Record, until: Time) -> Vec<(&Key, Time, String)> {
     let facts = &record.facts[..record.facts.partition_point(|entry| entry.at <= until)];
     let (mut found, mut counts, mut owners) = (Vec::new(), SortedMap::<&Key, _>::new(), SortedMap::<&Key, &Key>::new());
-    for (index, entry) in facts.iter().enumerate() {
+    for (index, entry) in record.notable_facts().take_while(|(index, _)| *index < facts.len()) {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         match &entry.fact.what {
             What::Created { owner: Some(owner), .. } if owner.kind().has_pod_per_node() => {

@@ -14,7 +14,7 @@
 mod format2;
 mod reasons;
 
-use std::io::{self, BufWriter, Write};
+use std::io::{self, Write};
 
 use clustersim_simulator::engine::record::Record;
 use serde::Serialize;
@@ -28,21 +28,20 @@ const LEVEL: i32 = 1;
 
 /// Writes a record in the current version.
 pub fn write(record: &Record, output: &mut dyn Write) -> io::Result<()> {
-    pack(VERSION, record, output)
+    frame(VERSION, output, &|body| clustersim_bulk::encode_record(record, body))
 }
 
 /// Writes a zstd frame with a checksum. It holds `version` and `value`, in MessagePack with names.
-pub fn pack(version: u8, value: &impl Serialize, output: impl Write) -> io::Result<()> {
+pub fn pack(version: u8, value: &impl Serialize, mut output: impl Write) -> io::Result<()> {
+    frame(version, &mut output, &|body| clustersim_bulk::encode(value, body))
+}
+
+fn frame(version: u8, output: &mut dyn Write, encode: &dyn Fn(&mut dyn Write) -> io::Result<()>) -> io::Result<()> {
     let mut encoder = zstd::Encoder::new(output, LEVEL)?;
     encoder.include_checksum(true)?;
-    let mut buffer = BufWriter::new(encoder);
-    buffer.write_all(&[version])?;
-    // The kind of an I/O error shows whether the disk is full.
-    rmp_serde::encode::write_named(&mut buffer, value).map_err(|error| match error {
-        rmp_serde::encode::Error::InvalidValueWrite(error) => error.into(),
-        other => io::Error::other(other),
-    })?;
-    buffer.into_inner()?.finish().map(drop)
+    encoder.write_all(&[version])?;
+    encode(&mut encoder)?;
+    encoder.finish().map(drop)
 }
 
 /// Reads a record of any released version. The error says what is wrong with the bytes.

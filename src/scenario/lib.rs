@@ -39,6 +39,7 @@ pub mod memory;
 pub mod node_selection;
 #[doc(hidden)]
 pub mod plain;
+mod plain_trace;
 #[doc(hidden)]
 pub mod pools;
 pub mod secrets;
@@ -64,7 +65,11 @@ use clustersim_manifest::{Errors, Node, Place, Syntax, Value};
 pub use clustersim_manifest::{InputError, Warning};
 use clustersim_simulator::engine::plan::{Plan, PlanKind};
 pub use gzip::unpacked;
+#[doc(hidden)]
+pub use lower::external::use_program;
 use manifest_files::ManifestFile;
+#[doc(hidden)]
+pub use plain_trace::names_trace;
 use settings::ChangedFiles;
 #[doc(hidden)]
 pub use settings::without_nulls;
@@ -114,9 +119,14 @@ impl Source {
 }
 
 impl Loaded {
-    /// An error if the scenario has no cluster, but a Docker host or the scheduler alone.
+    /// An error if the scenario has no cluster, but a Docker host or the scheduler alone. The
+    /// subcommands that change or repeat parts of a run also need a duration and a built-in policy.
     pub fn needs_cluster(&self, verb: &str) -> Result<(), InputError> {
         let (instead, expected) = match self.plan.kind() {
+            PlanKind::Cluster if self.plan.expected_length.is_some() => ("has no fixed end", "--set duration=TIME"),
+            PlanKind::Cluster if self.plan.external_policy.is_some() => {
+                ("has an external policy", "--set policy=default")
+            }
             PlanKind::Cluster => return Ok(()),
             PlanKind::SchedulerAlone(_) => ("tests the scheduler alone", "--set trace.schedulerAlone=null"),
             PlanKind::Study(_) => ("tests the scheduler alone", "a scenario with a \"cluster\""),
@@ -127,8 +137,12 @@ impl Loaded {
     }
 }
 
-/// Finds a scenario by the path of its file, or by the name of a shipped one.
+/// Finds a scenario by the path of its file, or by the name of a shipped one. A trace in CSV or in
+/// the Standard Workload Format stands for a scenario, too.
 pub fn find(name: &str) -> Result<Source, InputError> {
+    if let Some(source) = plain_trace::source(name) {
+        return Ok(source);
+    }
     let path = FilePath::new(name);
     let looks_like_a_file =
         name.contains(['/', '\\']) || name.ends_with(".json") || name.ends_with(".yaml") || path.is_file();

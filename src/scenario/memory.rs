@@ -3,13 +3,12 @@
 
 use std::sync::OnceLock;
 
-/// The bytes for a row of a table, without its text. Measured: 0.7 KB for five columns.
-const PER_ROW: u64 = 256;
-const PER_CELL: u64 = 96;
-/// The text is kept as the file, as cells, and in the resolved scenario.
+/// The bytes for a row, without its text, and for the least that any run needs for its pod.
+const PER_ROW: u64 = 640;
+/// The text is kept as the file, and several times in the resolved scenario.
 const COPIES_OF_TEXT: u64 = 6;
-/// The bytes for the object, the step and the behaviour of an arriving pod. Measured: 1.8 KB.
-const PER_ARRIVAL: u64 = 2048;
+/// The bytes for the object, the step and the behaviour of a pod. Measured: 1.8 KB.
+const PER_OBJECT: u64 = 2048;
 
 /// Gets the bytes that loading will need. Its error says why they are not available.
 pub type Guard = fn(u64) -> Result<(), String>;
@@ -21,13 +20,8 @@ pub fn guard_with(guard: Guard) {
     GUARD.get_or_init(|| guard);
 }
 
-/// Checks that there is memory for a table, and for this many pods from it.
-pub(crate) fn check_trace(text: &str, arrivals: usize) -> Result<(), String> {
-    GUARD.get().map_or(Ok(()), |guard| guard(of_table(text) + arrivals as u64 * PER_ARRIVAL))
-}
-
-fn of_table(text: &str) -> u64 {
-    let ending = if text.contains('\n') { '\n' } else { '\r' };
-    let columns = text.split(ending).next().unwrap_or_default().split([',', ';', '\t']).count() as u64;
-    text.split(ending).count() as u64 * (PER_ROW + columns * PER_CELL) + text.len() as u64 * COPIES_OF_TEXT
+/// Checks that there is memory for a text of this length, its rows, and the objects made of them.
+pub(crate) fn check_trace(length: usize, rows: u64, objects: usize) -> Result<(), String> {
+    let needed = length as u64 * COPIES_OF_TEXT + rows * PER_ROW + objects as u64 * PER_OBJECT;
+    GUARD.get().map_or(Ok(()), |guard| guard(needed))
 }

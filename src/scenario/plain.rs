@@ -54,7 +54,9 @@ pub struct Plain<'a> {
 /// over a folder of the same name.
 pub fn names_manifests(named: &str) -> bool {
     let path = Path::new(named);
-    if path.is_dir() {
+    if crate::names_trace(named) {
+        return false;
+    } else if path.is_dir() {
         return shipped().iter().all(|scenario| scenario.name != named);
     }
     let has_manifests = |text: &[u8]| match clustersim_manifest::parse_manifests(named, text) {
@@ -232,7 +234,9 @@ pub fn load_losing(source: &Source, sets: &[String], losses: &[Loss]) -> Result<
     if losses.is_empty() {
         return Ok(loaded);
     }
-    loaded.needs_cluster("lose").map_err(|error| vec![error])?;
+    if loaded.plan.schedulers.is_empty() {
+        loaded.needs_cluster("lose").map_err(|error| vec![error])?;
+    }
     let mut scenario: Value = serde_json::from_str(&loaded.resolved).expect("a resolved scenario is JSON");
     append(&mut scenario, "faults", losses.iter().map(|loss| loss.fault(loss.at.unwrap_or(LOSE_AT))));
     let sets = [sets, &[format!("faults={}", scenario["faults"])]].concat();

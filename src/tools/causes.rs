@@ -19,7 +19,8 @@ const MOST_RUNS: u64 = 30;
 /// Whether a run of this plan may have a harm whose cause needs repetitions.
 pub fn may_be_needed(plan: &Plan) -> bool {
     let has_steps = plan.steps.iter().any(|step| !step.is_workload) || !plan.etcd_steps.is_empty();
-    plan.faults.len() > 1 || has_steps
+    // Saved decisions fit no other run, and with the scheduler alone each loss names its fault.
+    (plan.faults.len() > 1 || has_steps) && plan.external_policy.is_none() && plan.scheduler_alone.is_none()
 }
 
 /// The causes of the harms in `record`, which is the run of `plan`. At most `jobs` repetitions run

@@ -23,6 +23,7 @@ pub mod causes;
 pub mod differences;
 mod layout;
 pub mod minimize;
+pub mod policy;
 pub mod regress;
 pub mod sizing;
 pub mod sweep;

@@ -99,6 +99,7 @@ mod tables;
 mod templates;
 mod terminal;
 mod tidy;
+mod traces;
 mod traffic;
 #[cfg(all(feature = "real", target_os = "linux"))]
 mod validate_cluster;

@@ -13,8 +13,9 @@ const CODE_LINES_MAX: usize = 650;
 const COMMENT_WIDTH: usize = 100;
 
 /// The allowed entries of the top level, besides those that begin with a dot.
-const TOP_LEVEL: [&str; 13] = [
+const TOP_LEVEL: [&str; 14] = [
     "deploy",
+    "examples",
     "Cargo.toml",
     "Cargo.lock",
     "src",
@@ -218,7 +219,7 @@ fn only_base_cli_serve_and_the_real_host_may_use_what_clippy_toml_bans() {
         let may = file.starts_with("src/serve")
             || file.starts_with("src/base")
             || file.starts_with("src/cli")
-            || file == Path::new("src/real/threads.rs");
+            || file == Path::new("src/processes/threads.rs");
         assert!(may || !read(&file).contains(exception), "{} allows a banned type or method", file.display());
     }
 }

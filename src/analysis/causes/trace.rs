@@ -31,7 +31,7 @@ use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::{faults, last_pull};
-use crate::model::is_chosen_removal;
+use crate::model::{is_chosen_removal, position_of};
 use crate::origin::Source;
 
 /// Within this time after its start, a container without a readiness probe is reported as ready.
@@ -179,7 +179,7 @@ pub(super) fn all(record: &Record) -> Vec<(Option<u32>, u32)> {
 impl<'r> Tracer<'r> {
     /// The position of an earlier fact.
     fn position(&self, id: FactId) -> Link {
-        self.record.facts[..self.links.len()].binary_search_by_key(&id, |it| it.id).ok()
+        position_of(&self.record.facts[..self.links.len()], id)
     }
 
     /// The tables of a run before 0.4.0 keep their figures, so only its stories get other causes.

@@ -67,7 +67,7 @@ impl Measures {
             period.is_harm = period.amount.value >= BRIEF.as_secs_f64();
         }
         self.sampled(model, FullSeconds, "", |sample| sample.etcd.iter().any(|member| member.no_space));
-        let facts = model.record.facts.iter().enumerate();
+        let facts = model.record.notable_facts();
         let elections = facts.filter(|(_, entry)| matches!(entry.fact.what, What::BecameLeader { .. }));
         let later = Vec::from_iter(elections.skip(1).map(|(position, _)| position));
         self.count(LeaderChanges, "", later.len() as f64).shown_by(model, later.first().copied()).is_harm =
@@ -100,7 +100,7 @@ impl Measures {
         // Each gap has its beginning, its end as far as known, and its fact.
         let mut gaps: Vec<(Time, Time, usize)> = Vec::new();
         let mut leader = None;
-        for (fact, entry) in model.record.facts.iter().enumerate() {
+        for (fact, entry) in model.record.notable_facts() {
             let actor = if let Subject::Actor(address) = entry.fact.subject { Some(address) } else { None };
             match entry.fact.what {
                 What::Leading if actor.as_ref().is_some_and(belongs) => {

@@ -14,6 +14,7 @@ use super::pods::is_only_starting;
 use super::{Measure, Scope};
 use crate::Analysis;
 use crate::availability::SLOW;
+use crate::batch::BatchPods;
 use crate::causes::of_machines;
 use crate::jobs::Job;
 use crate::metrics::HarmKind::{self, *};
@@ -21,6 +22,9 @@ use crate::model::{Model, path_name};
 
 /// An election or the start of a pod may take this long.
 pub(super) const BRIEF: Duration = Duration::from_secs(5);
+
+/// The subject of harms to the pods of a trace, which are too many to name each.
+pub(super) const TRACE: &str = "the trace";
 
 /// The measures of a run, and the yardsticks for its repetitions with a change.
 #[derive(Clone, Default)]
@@ -70,6 +74,9 @@ impl Measures {
             jobs.entry(job.workload()).or_default().push(job);
         }
         for (workload, key) in model.workloads.iter().map(|it| it.key).enumerate() {
+            if BatchPods::only_resubmits(model, workload) {
+                continue;
+            }
             if key.kind().is_finite() {
                 self.jobs(model, workload, &jobs.remove(key).unwrap_or_default(), &facts);
             } else {
@@ -181,7 +188,9 @@ impl Measures {
     fn containers<'m>(&mut self, model: &'m Model, facts: &PodFacts<'m>) {
         let mut victims = SortedSet::new();
         let first = model.record.facts.partition_point(|entry| entry.at < self.scope.since);
-        for (position, Entry { fact, at, .. }) in model.record.facts.iter().enumerate().skip(first) {
+        for (position, Entry { fact, at, .. }) in
+            model.record.notable_facts().skip_while(|(position, _)| *position < first)
+        {
             let Subject::Object(pod) = &fact.subject else { continue };
             let (kind, pods) = match &fact.what {
                 What::ContainerStarted { attempt: 1.., .. } => (Restarts, vec![pod]),
@@ -194,7 +203,9 @@ impl Measures {
             };
             for pod in pods {
                 let owner = facts.owner(pod);
-                let measure = self.count_of(kind, owner, 1.0).shown_by(model, Some(position));
+                let is_of_trace = BatchPods::is_only_trace(model);
+                let measure = if is_of_trace { self.count(kind, TRACE, 1.0) } else { self.count_of(kind, owner, 1.0) };
+                let measure = measure.shown_by(model, Some(position));
                 measure.is_dip = kind == Preemptions && facts.is_expendable(owner);
                 measure.cases.push((*at, owner.clone()));
             }

@@ -43,7 +43,7 @@ impl<'m> PodFacts<'m> {
             objects: OnceCell::new(),
         };
         let may_be_missed = |key: &Key| key.kind().always_restarts() || key.kind() == Kind::Service;
-        for (fact, entry) in model.record.facts.iter().enumerate() {
+        for (fact, entry) in model.record.notable_facts() {
             match (&entry.fact.what, &entry.fact.subject) {
                 (What::Removed { .. } | What::DeletionMarked { .. }, Subject::Object(key)) if may_be_missed(key) => {
                     all.removals.entry(key).or_insert(fact);

@@ -4,10 +4,11 @@ use clustersim_base::{Set, Time};
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::reasons::StepRole;
 
-use super::measures::{BRIEF, Measures};
+use super::measures::{BRIEF, Measures, TRACE};
 use super::pod_facts::PodFacts;
 use super::sizes::is_brought_by_step;
 use crate::availability::SLOW;
+use crate::batch::BatchPods;
 use crate::jobs::{Job, JobResult};
 use crate::metrics::HarmKind::*;
 use crate::model::{Model, Pod, PodState};
@@ -63,14 +64,20 @@ impl Measures {
         let bare = || model.pods.iter().filter(|pod| pod.workload.is_none());
         let living: Set<&Key> = bare().filter(|pod| pod.alive_at(model.end)).map(|pod| pod.key).collect();
         let mirrors: Set<&str> = model.record.inventory.statuses.mirror_pods.iter().map(|uid| uid.as_str()).collect();
-        for pod in bare() {
+        let resubmitted: Set<usize> =
+            BatchPods::of(model).iter().flat_map(|it| it.replaced.values().copied()).collect();
+        let is_measured = |pod: &Pod| pod.workload.is_none_or(|workload| BatchPods::only_resubmits(model, workload));
+        for (position, pod) in model.pods.iter().enumerate().filter(|(_, pod)| is_measured(pod)) {
             // A static pod belongs to its node, as the pod of a DaemonSet does.
             if mirrors.contains(pod.uid) && (pod.deleted.is_some() || model.levels().stops.last_of(pod).is_some()) {
                 continue;
             }
             self.wait_of(facts, pod);
             let is_replaced = pod.deleted.is_some() && living.contains(pod.key);
-            if !is_replaced && let Some((at, fact)) = self.loss_of(model, pod) {
+            if resubmitted.contains(&position) {
+                let restarts = self.count(Restarts, TRACE, 1.0).shown_by(model, pod.deleted.map(|it| it.fact));
+                restarts.cases.extend(pod.deleted.map(|it| (it.at, pod.key.clone())));
+            } else if !is_replaced && let Some((at, fact)) = self.loss_of(model, pod) {
                 let lost = self.count(LostPods, "", 1.0).shown_by(model, fact);
                 lost.object.get_or_insert_with(|| pod.key.clone());
                 lost.cases.push((at, pod.key.clone()));
@@ -83,14 +90,15 @@ impl Measures {
         let model = facts.model;
         let waited: f64 = pod.times_in(model.end, PodState::waits).map(|it| it.1.since(it.0).as_secs_f64()).sum();
         let still_waits = pod.alive_at(model.end) && !pod.is_ready;
+        let owner = pod.workload.map_or(pod.key, |workload| model.workloads[workload].key);
         let is_long = waited > SLOW.as_secs_f64()
-            || (still_waits && !facts.obstacles(pod.key).is_empty())
+            || (still_waits && !facts.obstacles(owner).is_empty())
             || (still_waits && pod.ready.is_none() && waited > 30.0);
         let waiting = self.count(WaitingPodSeconds, "", waited);
         if is_long {
             let longest = pod.times_in(model.end, PodState::waits).max_by_key(|(from, until)| until.since(*from));
             waiting.cases.push((longest.map_or(pod.created, |(from, _)| from), pod.key.clone()));
-            waiting.shown_by(model, facts.obstacles(pod.key).first().or(pod.exits.first()).copied());
+            waiting.shown_by(model, facts.obstacles(owner).first().or(pod.exits.first()).copied());
             waiting.lasts |= still_waits;
             waiting.object.get_or_insert_with(|| pod.key.clone());
         }

@@ -22,7 +22,7 @@ pub struct Stops(Vec<Vec<Stop>>);
 impl Stops {
     pub fn new(model: &Model) -> Stops {
         let mut all = Stops(vec![Vec::new(); model.nodes.len()]);
-        for (fact, entry) in model.record.facts.iter().enumerate() {
+        for (fact, entry) in model.record.notable_facts() {
             match (&entry.fact.what, &entry.fact.subject) {
                 (What::FaultInjected { fault, .. }, _) => {
                     let Some(fault) = model.faults().get(model.fault_order(*fault)) else { continue };

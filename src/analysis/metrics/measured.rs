@@ -1,16 +1,17 @@
 //! The functions that the rows of the table name.
 
-use clustersim_base::ranks::percentile;
 use clustersim_base::{Duration, Histogram, Map, Order, SortedMap, Time};
 use clustersim_objects::{Change, Key};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::StepRole;
+use clustersim_simulator::engine::record::statuses::PodRequests;
 use clustersim_simulator::engine::record::{Column, NodeInfo, Sample};
 
 use super::{Millionths, ONE};
 use crate::Analysis;
+use crate::batch::BatchPods;
 use crate::containers::{self, Condition};
-use crate::model::{Bucket, Model, Pod, path_name};
+use crate::model::{Bucket, Model, path_name};
 
 type Values = Vec<(Option<String>, Option<Millionths>)>;
 
@@ -43,7 +44,7 @@ pub struct Rollout<'r> {
 /// All rollouts, in the order in which they began.
 pub fn rollouts<'r>(model: &Model<'r>) -> Vec<Rollout<'r>> {
     let mut changes: SortedMap<&Key, Vec<(Time, usize)>> = SortedMap::new();
-    for (fact, entry) in model.record.facts.iter().enumerate() {
+    for (fact, entry) in model.record.notable_facts() {
         if let (Subject::Object(key), What::Changed { .. }) = (&entry.fact.subject, &entry.fact.what)
             && *entry.fact.change() == Change::Template
             && key.kind().has_rollouts()
@@ -118,55 +119,24 @@ pub fn latency<const PERCENT: u64>(run: &Analysis, all: &mut Values) {
     }
 }
 
-/// The pods of a trace, the other pods without a controller, and those of Jobs.
-pub struct BatchPods {
-    /// How long each one has waited for a node, or until its deletion or the end. Sorted.
-    pub waits: Vec<Duration>,
-    pub bound: usize,
-    pub ended: usize,
-    pub first_arrival: Time,
-    /// `None` unless all have ended.
-    pub last_end: Option<Time>,
-}
-
-impl BatchPods {
-    /// `None` if the run had no such pods. Those that had a node at its start don't count.
-    pub fn of(model: &Model) -> Option<BatchPods> {
-        let is_batch = |pod: &&Pod| {
-            pod.bound.is_none_or(|(at, _)| at > model.start)
-                && pod.workload.is_none_or(|it| model.workloads[it].key.kind().is_finite())
-        };
-        let first_arrival = model.pods.iter().find(is_batch)?.created;
-        let mut found =
-            BatchPods { waits: Vec::new(), bound: 0, ended: 0, first_arrival, last_end: Some(first_arrival) };
-        for pod in model.pods.iter().filter(is_batch) {
-            let deleted = pod.deleted.map(|deleted| deleted.at);
-            let until = pod.bound.map(|(at, _)| at).or(deleted).unwrap_or(model.end);
-            found.waits.push(until.since(pod.created));
-            found.bound += usize::from(pod.bound.is_some());
-            found.ended += usize::from(pod.phase.is_terminal());
-            found.last_end = found.last_end.zip(pod.finished().or(deleted)).map(|(last, own)| last.max(own));
-        }
-        found.waits.order();
-        Some(found)
-    }
-
-    pub fn mean_wait(&self) -> Duration {
-        let sum: u128 = self.waits.iter().map(|wait| u128::from(wait.nanos())).sum();
-        Duration::from_nanos((sum / self.waits.len() as u128) as u64)
-    }
-
-    pub fn makespan(&self) -> Option<Duration> {
-        Some(self.last_end?.since(self.first_arrival))
-    }
-}
-
 pub fn mean_wait(run: &Analysis, all: &mut Values) {
-    all.extend(BatchPods::of(&run.model).map(|pods| (None, Some(seconds(pods.mean_wait())))));
+    all.extend(BatchPods::of(&run.model).map(|pods| (None, Some(seconds(pods.waits.mean())))));
 }
 
 pub fn wait<const PERCENT: usize>(run: &Analysis, all: &mut Values) {
-    all.extend(BatchPods::of(&run.model).map(|pods| (None, Some(seconds(percentile(&pods.waits, PERCENT))))));
+    all.extend(BatchPods::of(&run.model).map(|pods| (None, Some(seconds(pods.waits.percentile(PERCENT))))));
+}
+
+pub fn mean_wait_of_queue(run: &Analysis, all: &mut Values) {
+    for (queue, waits) in BatchPods::of(&run.model).iter().flat_map(|pods| &pods.queues) {
+        all.push((Some(queue.to_string()), Some(seconds(waits.mean()))));
+    }
+}
+
+pub fn wait_of_queue<const PERCENT: usize>(run: &Analysis, all: &mut Values) {
+    for (queue, waits) in BatchPods::of(&run.model).iter().flat_map(|pods| &pods.queues) {
+        all.push((Some(queue.to_string()), Some(seconds(waits.percentile(PERCENT)))));
+    }
 }
 
 pub fn makespan(run: &Analysis, all: &mut Values) {
@@ -174,20 +144,38 @@ pub fn makespan(run: &Analysis, all: &mut Values) {
 }
 
 pub fn cpu_utilisation(run: &Analysis, all: &mut Values) {
-    utilisation(run, all, |node| node.cpu_milli, |sample| sample.nodes.iter().map(|node| node.1).sum());
+    utilisation(
+        run,
+        all,
+        |node| node.cpu_milli,
+        |pod| pod.cpu_milli as f64,
+        |sample| sample.nodes.iter().map(|node| node.1).sum(),
+    );
 }
 
 pub fn memory_utilisation(run: &Analysis, all: &mut Values) {
-    utilisation(run, all, |node| node.memory_bytes, |sample| sample.nodes.iter().map(|node| node.2).sum());
+    utilisation(
+        run,
+        all,
+        |node| node.memory_bytes,
+        |pod| pod.memory_bytes as f64,
+        |sample| sample.nodes.iter().map(|node| node.2).sum(),
+    );
 }
 
 pub fn gpu_utilisation(run: &Analysis, all: &mut Values) {
-    utilisation(run, all, |node| node.gpus, |sample| sample.gpus);
+    utilisation(run, all, |node| node.gpus, |pod| pod.gpu_milli as f64 / 1000.0, |sample| sample.gpus);
 }
 
 /// The mean over the run. If all its pods are batch pods that end, only their makespan counts,
 /// because the idle time after it would make all policies look alike.
-fn utilisation(run: &Analysis, all: &mut Values, allocatable: fn(&NodeInfo) -> i64, requested: fn(&Sample) -> i64) {
+fn utilisation(
+    run: &Analysis,
+    all: &mut Values,
+    allocatable: fn(&NodeInfo) -> i64,
+    of_pod: fn(&PodRequests) -> f64,
+    requested: fn(&Sample) -> i64,
+) {
     let model = &run.model;
     let is_batch_only = model.workloads.iter().all(|workload| workload.key.kind().is_finite());
     let batch = if is_batch_only { BatchPods::of(model) } else { None };
@@ -199,6 +187,30 @@ fn utilisation(run: &Analysis, all: &mut Values, allocatable: fn(&NodeInfo) -> i
         let lifetime = node.lifetime.end.min(until).since(node.lifetime.start.max(from));
         offered += allocatable(info) as f64 * lifetime.as_secs_f64();
     }
+    if offered > 0.0 && !model.record.samples.is_empty() {
+        // The samples of a long trace are far apart, but its pods never change their requests.
+        let is_trace = BatchPods::is_only_trace(model);
+        let used = if is_trace {
+            used_by_pods(model, from, until, of_pod)
+        } else {
+            used_in_samples(model, from, until, requested)
+        };
+        all.push((None, Some((used / offered * 1e8).round() as Millionths)));
+    }
+}
+
+fn used_by_pods(model: &Model, from: Time, until: Time, amount: fn(&PodRequests) -> f64) -> f64 {
+    let mut used = 0.0;
+    for pod in &model.pods {
+        if let Some(((bound, _), requests)) = pod.bound.zip(pod.requests) {
+            let freed = pod.finished().or(pod.removed).unwrap_or(until);
+            used += amount(requests) * freed.min(until).since(bound.max(from)).as_secs_f64();
+        }
+    }
+    used
+}
+
+fn used_in_samples(model: &Model, from: Time, until: Time, requested: fn(&Sample) -> i64) -> f64 {
     let mut used = 0.0;
     let mut last: Option<(&Sample, i64)> = None;
     for sample in &model.record.samples {
@@ -209,9 +221,7 @@ fn utilisation(run: &Analysis, all: &mut Values, allocatable: fn(&NodeInfo) -> i
         let unchanged = last.filter(|(earlier, _)| std::sync::Arc::ptr_eq(&earlier.nodes, &sample.nodes));
         last = Some((sample, unchanged.map_or_else(|| requested(sample), |(_, amount)| amount)));
     }
-    if offered > 0.0 && last.is_some() {
-        all.push((None, Some((used / offered * 1e8).round() as Millionths)));
-    }
+    used
 }
 
 pub fn pod_start(run: &Analysis, all: &mut Values) {
@@ -312,6 +322,6 @@ pub fn restarts(run: &Analysis, all: &mut Values) {
 }
 
 pub fn elections(run: &Analysis, all: &mut Values) {
-    let facts = run.model.record.facts.iter();
+    let facts = run.model.record.notable_entries();
     count(run, all, facts.filter(|entry| matches!(entry.fact.what, What::BecameLeader { .. })).count() as u64);
 }

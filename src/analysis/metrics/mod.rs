@@ -14,7 +14,7 @@ mod tolerance;
 
 pub use figure::{Figure, Observation, Source, figures};
 pub use lookup::{is_named, possible_figures, unmeasured_figures};
-pub use measured::{BatchPods, Rollout, response_times, rollouts, shown_loads};
+pub use measured::{Rollout, response_times, rollouts, shown_loads};
 pub use readings::{Failed, FleetFigures, Readings, RecoveryRow, ServiceRequests};
 pub use table::{HarmKind, Metric};
 pub use tolerance::Tolerance;

@@ -131,6 +131,12 @@ table! {
         WaitLongest: "wait_max_seconds", "longest wait", Seconds, Less,
             "Longest wait of a batch pod for a node",
             Detail(measured::wait::<100>);
+        QueueWaitMean: "queue_wait_mean_seconds", "mean wait", Seconds, Less,
+            "Mean wait of the pods in one queue of a trace",
+            Result(measured::mean_wait_of_queue);
+        QueueWaitP95: "queue_wait_p95_seconds", "p95 wait", Seconds, Less,
+            "95th percentile of the waits in one queue of a trace",
+            Detail(measured::wait_of_queue::<95>);
         Makespan: "makespan_seconds", "makespan", Seconds, Less,
             "Time from the first batch pod until the last one had ended",
             Result(measured::makespan);

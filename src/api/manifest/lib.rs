@@ -9,6 +9,7 @@
 //!
 //! Invariant: no input causes a panic (`tests/suite/inputs.rs`).
 
+pub mod amounts;
 mod block;
 pub mod check;
 mod entries;
@@ -50,7 +51,7 @@ use scalar::Dialect;
 
 /// Maximum size of a file: 64 MiB.
 pub const MAX_BYTES: usize = 64 << 20;
-/// Maximum size of a scenario with an imported cluster: 1 GiB.
+/// Maximum size of a scenario with an imported cluster or a trace: 1 GiB.
 const MAX_IMPORTED_BYTES: usize = 1 << 30;
 /// Maximum depth of nested values.
 pub const MAX_DEPTH: usize = 64;
@@ -136,7 +137,11 @@ fn parse_yaml(file: &str, text: &str, dialect: Dialect, errors: &mut Errors) -> 
 /// The size limit of a file that begins with these bytes.
 pub fn max_bytes(beginning: &[u8]) -> usize {
     let text = String::from_utf8_lossy(beginning);
-    if text.contains("\nimported:") || text.contains("\"imported\":") { MAX_IMPORTED_BYTES } else { MAX_BYTES }
+    if ["\nimported:", "\"imported\":", "\"trace\":"].iter().any(|field| text.contains(field)) {
+        MAX_IMPORTED_BYTES
+    } else {
+        MAX_BYTES
+    }
 }
 
 fn check_size(file: &str, bytes: &[u8]) -> Result<(), InputError> {

@@ -87,6 +87,7 @@ impl Key {
 }
 
 impl PartialEq for Key {
+    #[inline]
     fn eq(&self, other: &Key) -> bool {
         Arc::ptr_eq(&self.path, &other.path) || self.path == other.path
     }
@@ -122,7 +123,9 @@ impl std::borrow::Borrow<str> for Key {
 /// For example `Pod default/web-1` or `Node worker-3`.
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.kind, &self.path[usize::from(self.namespace_at)..])
+        [self.kind.name(), " ", &self.path[usize::from(self.namespace_at)..]]
+            .into_iter()
+            .try_for_each(|it| f.write_str(it))
     }
 }
 

@@ -55,7 +55,7 @@ impl SuiteRow {
         let part = |count: u64| (count / shrink).max(3);
         match self {
             SuiteRow::Trace => BenchWork::trace(part(1_000), part(100_000), 12_000),
-            SuiteRow::Placement => SuiteRow::Trace.work(shrink).with_scheduler_alone(),
+            SuiteRow::Placement => BenchWork::placement(part(1_000), part(100_000), 12_000),
             SuiteRow::Pools => BenchWork::autoscaled("karpenter", part(500), 86_400),
             SuiteRow::Groups => BenchWork::autoscaled("clusterAutoscaler", part(500), 86_400),
             SuiteRow::Idle => BenchWork::idle(part(1_000), 3_600),

@@ -7,10 +7,9 @@ use clustersim_base::{Duration, Order};
 use clustersim_bench::measure;
 use clustersim_clients::operator::{Action, Step};
 use clustersim_report::Report;
-use clustersim_scenario::InputError;
-use clustersim_scheduler::study::timed::FixedDelays;
+use clustersim_scenario::{InputError, Source};
 use clustersim_simulator::engine::Options;
-use clustersim_simulator::engine::plan::{Initial, Plan};
+use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::host::sim;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -33,8 +32,8 @@ pub struct BenchWork {
     seeds: Option<u64>,
     /// Also computes the summary.
     summarises: bool,
-    /// Replaces the control plane and the kubelets by fixed delays.
-    scheduler_alone: bool,
+    /// The scenario, if it is not a shipped one.
+    text: Option<String>,
     pub exact: bool,
 }
 
@@ -61,7 +60,7 @@ impl BenchWork {
             arrivals: 0,
             seeds: None,
             summarises: false,
-            scheduler_alone: false,
+            text: None,
             exact: false,
         }
     }
@@ -79,8 +78,19 @@ impl BenchWork {
         BenchWork { summarises: true, ..self }
     }
 
-    pub fn with_scheduler_alone(self) -> BenchWork {
-        BenchWork { scheduler_alone: true, ..self }
+    /// The pods of [`BenchWork::trace`] as a CSV file, with the scheduler alone and a summary.
+    pub fn placement(nodes: u64, pods: u64, seconds: u64) -> BenchWork {
+        let mut stream = Seed(1).stream("trace");
+        let mut rows = "name,cpu,memory,arrival,duration\n".to_owned();
+        for number in 0..pods {
+            let arrival = number * seconds * 1000 * 5 / 6 / pods;
+            let duration = seconds * 10 + stream.below(seconds * 140);
+            rows += &format!("task-{number},1,2Gi,{arrival}ms,{duration}ms\n");
+        }
+        let trace = json!({ "format": "csv", "pods": "pods", "files": { "pods": rows }, "schedulerAlone": {} });
+        let cluster = json!({ "nodes": [{ "count": nodes, "capacity": { "cpu": "32", "memory": "128Gi" } }] });
+        let scenario = json!({ "version": 1, "name": "placement", "cluster": cluster, "trace": trace });
+        BenchWork { text: Some(scenario.to_string()), ..BenchWork::shipped("placement.json") }.with_summary()
     }
 
     /// A running cluster with 30 pods per node that loses a node.
@@ -177,13 +187,13 @@ impl BenchWork {
     }
 
     fn add_run(&self, cost: &mut MeasuredCost) -> Result<(), Vec<InputError>> {
-        let source = clustersim_scenario::find(&self.scenario).map_err(|error| vec![error])?;
+        let source = match &self.text {
+            Some(text) => Source { file: self.scenario.clone(), text: text.clone().into(), folder: None },
+            None => clustersim_scenario::find(&self.scenario).map_err(|error| vec![error])?,
+        };
         let mut plan = clustersim_scenario::load(&source, &self.sets)?.plan;
         if self.arrivals > 0 {
             spread_arrivals(&mut plan, self.arrivals);
-        }
-        if self.scheduler_alone {
-            (plan.scheduler_alone, plan.initial) = (Some(FixedDelays::default()), Initial::Empty);
         }
         let options = Options { check_full: self.seeds.is_some(), exact: self.exact, ..Options::default() };
         let record = sim::run(plan, options, &mut |_| {});

@@ -34,6 +34,8 @@ impl InputKind {
             return Some(Scenario);
         } else if !path.is_file() && !path.is_dir() {
             return None;
+        } else if clustersim_scenario::names_trace(named) {
+            return Some(Scenario);
         }
         let has_objects = |files: Vec<manifest_files::ManifestFile>| {
             files.iter().flat_map(|file| file.objects()).any(|object| object.get("apiVersion").is_some())

@@ -5,6 +5,7 @@ pub mod cluster;
 pub mod custom_kinds;
 pub mod kinds;
 pub mod live;
+pub mod trace;
 
 use std::path::Path;
 

@@ -64,6 +64,12 @@ impl Creator {
         self.addresses.insert(address.clone());
     }
 
+    /// The UID of the object with this number, from 1.
+    pub fn uid(number: u64) -> Name {
+        let half = |part: u8| stable_hash(&("uid of the start", number, part));
+        super::server::uid(half(0), half(1))
+    }
+
     /// Returns the object as the API server would store it.
     pub fn create(&mut self, object: &Object) -> Result<Object, ApiError> {
         let meta = object.meta();
@@ -81,8 +87,7 @@ impl Creator {
             _ => None,
         };
         self.uids += 1;
-        let half = |part: u8| stable_hash(&("uid of the start", self.uids, part));
-        let uid = super::server::uid(half(0), half(1));
+        let uid = Creator::uid(self.uids);
         let with_class = match object {
             Object::PersistentVolumeClaim(claim) => {
                 let mut claim = claim.clone();

@@ -26,12 +26,13 @@ use clustersim_protocol::wire::{
 
 use super::decide::{Decision, Failure, Nominated, Sampling, decide};
 use super::explain::explain;
+use super::external::EndReason;
 use super::plugins::PluginId;
 use super::pods::PodInfo;
 use super::profile::{Profile, Profiles};
 use super::queue::{BACKOFF_TICK, ClusterEvent, Delays, QueuedPod, SchedulingQueue};
 use super::snapshot::{Snapshot, is_spread_by_default};
-use super::{Config, Explained};
+use super::{Config, Explained, PodVolumes};
 
 /// Index of the rate limiter for all requests except leader election.
 const CLIENT: usize = 0;
@@ -85,6 +86,8 @@ pub struct Scheduler {
     volumes: SortedMap<Key, binding::VolumesBinding>,
     outputs: Vec<SessionOutput<Token>>,
     registration: registration::Registration,
+    /// Only while this replica leads with an external policy.
+    external: Option<Box<external::Delegation>>,
     booted: bool,
 }
 
@@ -115,7 +118,7 @@ impl Scheduler {
             session: Session::new(session_config, session),
             elector: elector(&config, identity(replica, Incarnation::default(), 0), &mut election),
             election,
-            profiles: Profiles::new(&config.profiles).with_policy(config.policy.as_deref()),
+            profiles: Profiles::of(&config),
             snapshot: Snapshot::default(),
             ties,
             cycle: None,
@@ -125,6 +128,7 @@ impl Scheduler {
             volumes: SortedMap::new(),
             outputs: Vec::new(),
             registration: Default::default(),
+            external: None,
             booted: false,
             config,
         }
@@ -223,7 +227,10 @@ impl Actor for Scheduler {
         let mut outputs = std::mem::take(&mut self.outputs);
         for output in outputs.drain(..) {
             match output {
-                SessionOutput::Change(change) => self.changed(now, &change),
+                SessionOutput::Change(change) => {
+                    self.changed(now, &change);
+                    self.announce(now, &change);
+                }
                 SessionOutput::Answer { token, cause, result } => self.answered(now, token, cause, result, out),
                 SessionOutput::Synced => {}
             }
@@ -248,7 +255,8 @@ impl Actor for Scheduler {
         }
         let of_requests = self.session.deadline().min(self.elector.deadline());
         let of_registration = self.registration.holds_until().unwrap_or(Time::NEVER);
-        of_requests.min(self.queue.deadline()).min(self.volumes_deadline()).min(of_registration)
+        let of_policy = self.external.as_ref().map_or(Time::NEVER, |external| external.dialogue.deadline());
+        of_requests.min(self.queue.deadline()).min(self.volumes_deadline()).min(of_registration).min(of_policy)
     }
 }
 
@@ -262,6 +270,7 @@ impl Scheduler {
         self.queue = SchedulingQueue::new(delays(&self.config), phase);
         self.sampling.next = 0;
         self.cycle = None;
+        self.external = None;
         self.is_reporting_failure = false;
         self.assumed.clear();
         self.evicting.clear();
@@ -271,7 +280,11 @@ impl Scheduler {
 
     fn wake(&mut self, now: Time, out: &mut Outbox) {
         self.session.wake(now, out, &mut self.outputs);
+        let ends_backoff = self.queue.deadline() <= now;
         self.queue.wake(now);
+        if ends_backoff {
+            self.announce_queue();
+        }
         self.check_volumes(now, out);
         if let Some(leadership) = self.elector.wake(now) {
             self.lead(now, leadership, out);
@@ -303,10 +316,14 @@ impl Scheduler {
         }
     }
 
+    fn may_schedule(&self) -> bool {
+        self.is_leading() && self.session.is_synced() && self.registration.holds_until().is_none()
+    }
+
     /// Starts the next scheduling cycle if none is running and a pod is waiting.
     fn begin_cycle(&mut self, out: &mut Outbox) {
-        let is_busy = self.cycle.is_some() || self.is_reporting_failure || self.registration.holds_until().is_some();
-        if is_busy || !self.booted || !self.session.is_synced() || !self.elector.is_leading() {
+        let is_busy = self.cycle.is_some() || self.is_reporting_failure;
+        if is_busy || !self.may_schedule() || self.config.external.is_some() {
             return;
         }
         // Skip pods that are being deleted.
@@ -335,19 +352,24 @@ impl Scheduler {
             Decision::Node(slot) => {
                 let node = self.snapshot.nodes().info(slot).name.clone();
                 let volumes = self.snapshot.reserve(profile, &queued.info, slot);
-                let timeout = profile.volume_bind_timeout();
                 self.snapshot.place(queued.info.clone(), &node);
-                let key = queued.info.key.clone();
-                if volumes.is_empty() {
-                    self.bind(now, key.clone(), queued.info.pod().meta.uid.clone(), node, out);
-                } else {
-                    self.bind_volumes(now, &queued, (node, volumes), timeout, out);
-                }
-                let before = self.assumed.insert(key, queued);
-                assert!(before.is_none(), "{} was assumed twice", before.expect("the pod was found above").info.key);
+                self.begin_binding(now, queued, node, volumes, out);
             }
             Decision::Unschedulable(failure) => self.unschedulable(now, queued, failure, out),
         }
+    }
+
+    /// Starts the binding cycle of a pod that the snapshot counts on `node`.
+    fn begin_binding(&mut self, now: Time, queued: QueuedPod, node: Name, volumes: PodVolumes, out: &mut Outbox) {
+        let key = queued.info.key.clone();
+        if volumes.is_empty() {
+            self.bind(now, key.clone(), queued.info.pod().meta.uid.clone(), node, out);
+        } else {
+            let profile = self.profiles.profile_for(queued.info.spec()).expect("a queued pod has a scheduler profile");
+            self.bind_volumes(now, &queued, (node, volumes), profile.volume_bind_timeout(), out);
+        }
+        let before = self.assumed.insert(key, queued);
+        assert!(before.is_none(), "{} was assumed twice", before.expect("the pod was found above").info.key);
     }
 
     /// Records the rejections and scores of all nodes if [`Config::explained`] selects this pod.
@@ -454,6 +476,7 @@ impl Scheduler {
         self.release_volumes(key);
         let Some(mut queued) = self.assumed.remove(key) else { return };
         self.snapshot.remove_pod(key);
+        self.announce_pod(now, key, EndReason::Changed);
         self.queue.on_event(now, ClusterEvent::PodRemoved(&queued.info), &self.snapshot, &self.profiles, cause);
         let stored = self.session.cache().get(key).map(|stored| stored.object.clone());
         let Some(object) = stored.filter(|object| object.as_pod().is_some_and(is_pending)) else { return };
@@ -516,6 +539,7 @@ impl Scheduler {
         let Some(stored) = change.new.as_ref() else { return self.pod_gone(now, change, was_bound) };
         if let Some([deletion, creation]) = change.as_replacement() {
             self.pod_gone(now, &deletion, was_bound);
+            self.announce(now, &deletion);
             return self.pod_changed(now, &creation);
         }
         let pod = stored.object.as_pod().expect("the object under a Pod key is a Pod");
@@ -555,7 +579,9 @@ impl Scheduler {
                 return;
             }
             let info = self.snapshot.keyed_pod_info(key.clone(), &stored.object);
-            self.renominate(now, &info, change);
+            if self.config.external.is_none() {
+                self.renominate(now, &info, change);
+            }
             match &mut self.cycle {
                 Some((_, Some(queued))) if queued.info.key == *key => queued.info = info,
                 _ if self.queue.contains(key) => self.queue.update(now, info, stored.because()),
@@ -661,6 +687,7 @@ fn may_help_pods(old: &Node, new: &Node) -> bool {
 mod binding;
 mod events;
 mod evicting;
+mod external;
 mod registration;
 #[cfg(test)]
 mod tests;

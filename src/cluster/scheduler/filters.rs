@@ -114,7 +114,7 @@ impl<'a> Filters<'a> {
     }
 
     /// The first rejection of a node, or `None` if the node is feasible.
-    fn verdict(&mut self, slot: Slot) -> Option<Rejection> {
+    pub(crate) fn verdict(&mut self, slot: Slot) -> Option<Rejection> {
         if self.narrowed.as_ref().is_some_and(|nodes| !nodes.contains(&slot)) {
             let (plugin, code) = (PluginId::NodeAffinity, Code::UnschedulableAndUnresolvable);
             let reasons = smallvec!["node(s) didn't satisfy plugin(s) [NodeAffinity]".into()];

@@ -6,10 +6,11 @@
 //! The actor ([`Scheduler`]) maintains the snapshot and the queue, and runs leader election and the
 //! binding cycles.
 //!
-//! Two other parts:
+//! Its other parts:
 //! - [`policies`]: other ways to choose a node and its GPUs. A scenario can use them instead of the
 //!   default scores.
-//! - [`study`]: runs the scheduler alone on a trace.
+//! - [`study`]: runs the scheduler alone on a [`trace`].
+//! - [`external`] and [`extensions`]: a user's own program, and a user's own plugins.
 //!
 //! Not modelled: dynamic resources, extenders.
 //!
@@ -23,6 +24,8 @@ mod classes;
 mod columns;
 mod decide;
 mod explain;
+pub mod extensions;
+pub mod external;
 mod filters;
 mod gpus;
 mod nodes;
@@ -40,6 +43,7 @@ mod ring;
 mod snapshot;
 pub mod study;
 mod tables;
+pub mod trace;
 mod unschedulable;
 mod volumes;
 
@@ -81,6 +85,9 @@ pub struct Config {
     pub pod_max_backoff: Duration,
     /// Scores that replace the default ones. Default none.
     pub policy: Option<Arc<PlacementPolicy>>,
+    /// If set, a program takes the decisions. The host must then call [`Scheduler::consult`].
+    pub external: Option<external::RunStart>,
+    pub extensions: extensions::Extensions,
     /// Record every rejection reason and score for these pods. Used to explain a run; it does not
     /// change the run.
     pub explained: Option<Explained>,
@@ -111,6 +118,8 @@ impl Default for Config {
             pod_initial_backoff: Duration::from_secs(1),
             pod_max_backoff: Duration::from_secs(10),
             policy: None,
+            external: None,
+            extensions: Default::default(),
             explained: None,
             kinds: ServedKinds::default(),
             awaited_nodes: 0,

@@ -27,7 +27,7 @@ use super::decide::{Decision, Sampling, decide};
 use super::nodes::{NodeInfo, Slot};
 use super::plugins::{Cycle, Filter, PluginId, PreFilter};
 use super::pods::PodInfo;
-use super::profile::{Profile, ProfileConfig, Profiles};
+use super::profile::{Profile, Profiles};
 use super::snapshot::Snapshot;
 use super::volumes::PodVolumes;
 
@@ -56,11 +56,10 @@ pub fn place_all(
         .map(|(order, slot)| Candidate::from_node(snapshot.nodes().info(*slot), order))
         .collect();
     // No pods are evicted, because the result is the initial state of a running cluster.
-    let configs: Vec<ProfileConfig> =
-        config.profiles.iter().map(|profile| ProfileConfig { preemption: None, ..profile.clone() }).collect();
-    let by_default: Vec<bool> =
-        configs.iter().map(|profile| config.policy.is_none() && profile.chooses_as_default()).collect();
-    let profiles = Profiles::new(&configs).with_policy(config.policy.as_deref());
+    let profiles = Profiles::of(config).without_preemption();
+    let has_own_rules = config.policy.is_some() || !config.extensions.is_empty();
+    let by_default =
+        Vec::from_iter(config.profiles.iter().map(|profile| !has_own_rules && profile.chooses_as_default()));
     let mut sampling = Sampling { percentage: 0, next: 0 };
     let mut placements = Vec::with_capacity(pods.len());
     // Plain pods affect each other only through their requests. If no other pod follows them, they
@@ -138,14 +137,7 @@ fn is_plain(info: &PodInfo) -> bool {
 }
 
 fn is_constrained(info: &PodInfo) -> bool {
-    let spec = info.spec();
-    let (shape, requests) = (&info.shape, &info.shape.requests);
-    !spec.node_selector.is_empty()
-        || spec.affinity.is_some()
-        || !spec.topology_spread_constraints.is_empty()
-        || !shape.ports.is_empty()
-        || !requests.scalars.is_empty()
-        || shape.uses_claims
+    info.has_constraints() || !info.shape.requests.scalars.is_empty()
 }
 
 /// A node in the heap with its load when it was inserted. If the load has grown since, the node is

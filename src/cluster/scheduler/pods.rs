@@ -39,6 +39,16 @@ impl Amounts {
         self.scalars.binary_search_by(|(have, _)| have.as_str().cmp(name)).map_or(0, |at| self.scalars[at].1)
     }
 
+    /// The amount of any resource, by its name.
+    pub fn get(&self, name: &str) -> i64 {
+        match name {
+            "cpu" => self.cpu,
+            "memory" => self.memory,
+            "ephemeral-storage" => self.ephemeral,
+            other => self.scalar(other),
+        }
+    }
+
     /// Whether nothing is requested, not even a zero amount of an extended resource.
     pub fn is_nothing(&self) -> bool {
         self.cpu == 0 && self.memory == 0 && self.ephemeral == 0 && self.scalars.is_empty()
@@ -243,6 +253,16 @@ impl PodInfo {
 
     pub fn namespace(&self) -> &Name {
         &self.pod().meta.namespace
+    }
+
+    /// Whether the pod asks more of a node than resources.
+    pub(crate) fn has_constraints(&self) -> bool {
+        let spec = self.spec();
+        !spec.node_selector.is_empty()
+            || spec.affinity.is_some()
+            || !spec.topology_spread_constraints.is_empty()
+            || !self.shape.ports.is_empty()
+            || self.shape.uses_claims
     }
 
     /// The claims that the pod's volumes use.

@@ -136,12 +136,22 @@ impl Profiles {
         Profiles(configs.iter().zip(0..).map(|(config, number)| Profile::new(config, number)).collect())
     }
 
-    /// Replaces the scores of all profiles by the scenario's placement policy, if there is one.
-    pub fn with_policy(self, policy: Option<&PlacementPolicy>) -> Profiles {
-        match policy {
-            None => self,
-            Some(policy) => Profiles(self.0.into_iter().map(|profile| profile.with_policy(policy)).collect()),
+    /// The profiles of a scheduler, with its placement policy and its extensions.
+    pub fn of(config: &super::Config) -> Profiles {
+        let mut profiles = Profiles::new(&config.profiles);
+        for profile in &mut profiles.0 {
+            if let Some(policy) = &config.policy {
+                *profile = profile.clone().with_policy(policy);
+            }
+            profile.filters.extend(config.extensions.filters.iter().cloned());
+            profile.scores.extend(config.extensions.scores.iter().cloned());
         }
+        // An external policy chooses the victims itself.
+        if config.external.is_some() { profiles.without_preemption() } else { profiles }
+    }
+
+    pub fn without_preemption(self) -> Profiles {
+        Profiles(self.0.into_iter().map(|profile| profile.with_preemption(None)).collect())
     }
 
     /// The profile of a pod. `None` if the pod belongs to another scheduler.

@@ -138,6 +138,16 @@ impl SchedulingQueue {
         self.pods.contains_key(key)
     }
 
+    /// A pod that is neither gated nor in back-off.
+    pub(crate) fn active_pod(&self, key: &Key) -> Option<&QueuedPod> {
+        self.pods.get(key).filter(|queued| queued.place == Place::Active)
+    }
+
+    /// All such pods, in the order in which they would be tried.
+    pub(crate) fn active_pods(&self) -> impl Iterator<Item = &QueuedPod> {
+        self.active.iter().map(|(.., key)| &self.pods[key])
+    }
+
     pub fn len(&self) -> usize {
         self.pods.len()
     }

@@ -113,6 +113,12 @@ impl Snapshot {
         Some(&self.nodes.info(placed.slot).name)
     }
 
+    /// A counted pod, and its node.
+    pub(crate) fn pod(&self, pod: &Key) -> Option<(&PodInfo, Slot)> {
+        let (placed, at) = self.find(pod, stable_hash(pod))?;
+        Some((&self.nodes.info(placed.slot).pods[at], placed.slot))
+    }
+
     /// The entry of a counted pod, and its position among the pods of its node.
     fn find(&self, pod: &Key, hash: u64) -> Option<(Placed, usize)> {
         let mut candidates = self.pods.iter_hash(hash).filter(|placed| placed.hash == hash);

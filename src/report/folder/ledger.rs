@@ -4,6 +4,7 @@
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use clustersim_base::SortedSet;
 use clustersim_base::digest::Digester;
@@ -26,14 +27,17 @@ pub struct Ledger<'a> {
     /// While a file is being replaced, it has two entries.
     entries: SortedSet<Entry>,
     _lock: Option<File>,
+    _turn: Option<MutexGuard<'static, ()>>,
 }
 
 impl<'a> Ledger<'a> {
     /// Reads the ledger. If the folder has none, its files are identified by their signatures.
     pub fn open(dir: &'a Path) -> Result<Ledger<'a>, ReportError> {
-        // Some network file systems have no locks.
+        // Some network file systems have no locks. Our own threads then still take turns.
+        static TURN: Mutex<()> = Mutex::new(());
         let lock = File::open(dir.join(".")).ok().filter(|folder| folder.lock().is_ok());
-        let mut ledger = Ledger { dir, entries: SortedSet::new(), _lock: lock };
+        let turn = lock.is_none().then(|| TURN.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut ledger = Ledger { dir, entries: SortedSet::new(), _lock: lock, _turn: turn };
         let path = dir.join(FILE);
         let text = match path.symlink_metadata() {
             Ok(found) if found.is_file() => fs::read(&path),

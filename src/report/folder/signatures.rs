@@ -8,6 +8,7 @@ use std::io::Read;
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 
+use clustersim_simulator::engine::external_policy::{DECISIONS_FILE, DECISIONS_HEADER};
 use serde_json::Value;
 
 use super::{EXPLANATION, MARKER, entries};
@@ -18,7 +19,7 @@ pub const PROCESSES: &str = "processes";
 const JOURNAL: &str = "journal.jsonl";
 
 /// The columns that the header of each table has had in all versions.
-const TABLES: [(&str, &str); 27] = [
+const TABLES: [(&str, &str); 28] = [
     ("allocation", "workload,sc_policy,tune,seed,total_gpus,0,1,"),
     ("autoscaling", "time,autoscaler,metric,current,target,replicas,wanted,limited_by"),
     ("calls", "time,since,caller,callee,sent,ok,retries,mean,failure"),
@@ -46,6 +47,7 @@ const TABLES: [(&str, &str); 27] = [
     ("traffic", "time,service,sent,ok,refused,reset,timeout,p50,p99"),
     ("unplaced", "cpu_milli,num_gpu,gpu_milli,num_pod"),
     ("validation", "milestone,unit,kind,run,value"),
+    ("waits", "queue,pods,mean,p50,p95,longest"),
 ];
 
 /// JSON files with `"format": 1`, and further keys that they have.
@@ -57,8 +59,8 @@ const JSON_RESULTS: [(&str, &[&str]); 5] = [
     ("validation.json", &["scenario", "milestones"]),
 ];
 
-const PICTURES: &str = "allocation clients compare cost differences docker-containers etcd figure images placement \
-                        recovery sweep traffic utilisation validation whatif";
+const PICTURES: &str = "allocation clients compare cost differences docker-containers etcd figure gantt images \
+                        placement recovery sweep traffic utilisation validation waits whatif";
 /// Our pictures have no metadata, and their pixels begin with the fixed code table of fdeflate.
 const PIXELS: &[u8] = b"IDAT\x78\x01\xed\xc0\x03\xa0\x24\x59";
 const PIXELS_OFFSET: usize = 37;
@@ -86,6 +88,9 @@ pub fn recognised(dir: &Path) -> Vec<String> {
     // Users write files like the following ones, too. So they count only beside their result.
     if (results.contains(&saved::FILE) || is_working_file(dir, JOURNAL)) && is_scenario_of_run(dir) {
         found.push(SCENARIO_FILE.to_owned());
+    }
+    if results.contains(&saved::FILE) && head(&dir.join(DECISIONS_FILE)).starts_with(DECISIONS_HEADER) {
+        found.push(DECISIONS_FILE.to_owned());
     }
     if results.contains(&"whatif.json") {
         found.extend(of_whatif(dir));

@@ -90,7 +90,7 @@ pub fn add(items: &mut Items) {
 }
 
 fn add_starvations(items: &mut Items) {
-    for (number, entry) in items.model.record.facts.iter().enumerate() {
+    for (number, entry) in items.model.record.notable_facts() {
         let (at, Some(node)) = (items.millis(entry.at), items.subjects[number]) else { continue };
         let truths = &mut items[node].truths;
         if let What::Starved { lack, .. } = entry.fact.what {

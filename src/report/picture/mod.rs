@@ -14,6 +14,7 @@ mod placement;
 mod placement_map;
 mod recovery;
 pub mod study;
+mod trace;
 mod traffic;
 mod utilisation;
 
@@ -36,12 +37,14 @@ struct Picture {
     draw: fn(&Report) -> Canvas,
 }
 
-const PICTURES: [Picture; 10] = [
+const PICTURES: [Picture; 12] = [
     Picture { file: "placement.png", applies: |report| report.has_cluster(), draw: placement::draw },
     Picture { file: "recovery.png", applies: |report| report.has_cluster(), draw: recovery::draw },
     Picture { file: "utilisation.png", applies: |report| report.has_cluster(), draw: utilisation::draw },
     Picture { file: "etcd.png", applies: |report| report.has_cluster(), draw: etcd::draw },
     Picture { file: "traffic.png", applies: |report| report.has_cluster(), draw: traffic::draw },
+    Picture { file: "waits.png", applies: |report| report.has_trace(), draw: trace::draw_waits },
+    Picture { file: "gantt.png", applies: |report| report.has_trace(), draw: trace::draw_gantt },
     Picture { file: "cost.png", applies: |report| report.fleet.is_some(), draw: cost::draw },
     Picture { file: "images.png", applies: |report| !report.model.record.images.is_empty(), draw: images::draw },
     Picture { file: "docker-containers.png", applies: |report| report.docker().is_some(), draw: containers::draw },

@@ -67,7 +67,7 @@ pub fn draw(report: &Report) -> Canvas {
 }
 
 pub fn draw_clients(report: &Report) -> Canvas {
-    let facts = report.model.record.facts.iter();
+    let facts = report.model.record.notable_entries();
     // The first leader of a run replaces no other.
     let leaders: Vec<Time> = facts
         .filter(|entry| matches!(entry.fact.what, What::BecameLeader { .. }))

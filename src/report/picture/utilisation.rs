@@ -116,8 +116,8 @@ fn cluster(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resou
     let all = allocatable(report, resource, false);
     let capacity = all.iter().map(|(_, amount)| *amount).fold(0.0, f64::max);
     let requested =
-        |sample: &Sample| sample.nodes.iter().map(resource.requested).sum::<i64>() as f64 / resource.divisor;
-    let most = round_up(samples.iter().map(requested).fold(capacity, f64::max) * 1.05);
+        Vec::from_iter(samples.iter().map(|sample| (resource.requested)(&sample.total()) as f64 / resource.divisor));
+    let most = round_up(requested.iter().copied().fold(capacity, f64::max) * 1.05);
     panel.ground(canvas);
     marks::bands(report, panel, canvas);
     panel.time_grid(canvas);
@@ -127,7 +127,7 @@ fn cluster(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resou
     let mut line = Vec::new();
     for (index, sample) in samples.iter().enumerate() {
         let (from, until) = (panel.x(sample.at), panel.x(samples.get(index + 1).map_or(model.end, |next| next.at)));
-        let y = panel.y(requested(sample), most);
+        let y = panel.y(requested[index], most);
         canvas.rect(from, y, until, panel.bottom, resource.colour.lighter(0.6));
         line.extend([(from, y), (until, y)]);
     }

@@ -53,7 +53,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
 
 fn by_key<'r>(model: &Model<'r>) -> SortedMap<&'r Key, Autoscaler> {
     let mut all: SortedMap<&Key, Autoscaler> = SortedMap::new();
-    for entry in &model.record.facts {
+    for entry in model.record.notable_entries() {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         let What::Autoscaled { current, replicas, wanted, limited_by, .. } = &entry.fact.what else { continue };
         let autoscaler = all.entry(key).or_insert(Autoscaler {

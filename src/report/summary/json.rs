@@ -291,7 +291,7 @@ fn metrics(report: &Report) -> SortedMap<String, Option<f64>> {
 
 fn times_of_steps<'r>(record: &'r record::Record, instant: &impl Fn(Time) -> f64) -> Vec<Step<'r>> {
     let ends: SortedMap<u32, Time> = record.step_ends().collect();
-    let began = record.facts.iter().filter_map(|entry| match &entry.fact.what {
+    let began = record.notable_entries().filter_map(|entry| match &entry.fact.what {
         What::StepBegan { step, description, .. } => {
             let ended = ends.get(step).map(|end| instant(*end));
             Some(Step { description, began: instant(entry.at), ended })

@@ -288,7 +288,7 @@ fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
     let ended: SortedMap<u32, Time> = model.record.step_ends().collect();
     let mut began: SortedMap<u32, Time> = SortedMap::new();
     let mut leaders = 0;
-    for entry in &model.record.facts {
+    for entry in model.record.notable_entries() {
         let (text, grave) = match &entry.fact.what {
             what @ (What::FaultInjected { .. } | What::StepFailed { .. }) => (what.to_string(), true),
             what @ What::FaultEnded { .. } => (what.to_string(), false),
@@ -320,6 +320,9 @@ fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
 
 /// Adds one line per fault after which nodes were no longer Ready.
 fn nodes_lost(model: &Model, lines: &mut Vec<Line>) {
+    if model.faults().is_empty() {
+        return;
+    }
     let not_ready = |&index: &usize| match &model.record.facts[index] {
         Entry { at, fact: Fact { subject: Subject::Object(node), what: What::NodeReady { .. }, .. }, .. } => {
             Some((*at, node.name(), model.fault_of(index)))

@@ -13,7 +13,7 @@ use crate::model::{Pod, path_name};
 /// `4 pods of default/web evicted to make room for default/batch, which has a higher priority`.
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     let model = &report.model;
-    let nominated = model.record.facts.iter().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
+    let nominated = model.record.notable_entries().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
         (Subject::Object(pod), What::Nominated { victims, .. }) if !victims.is_empty() => {
             Some((entry.at, pod, victims))
         }
@@ -40,9 +40,10 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
             found.entry((owner(victim, at), owner(pod, at))).or_insert((at, 0)).1 += 1;
         }
     }
+    let why = if model.record.decisions.is_empty() { "which has a higher priority" } else { "as the policy decided" };
     for ((victim, cause), (at, pods)) in found {
         let pods = count(pods, "pod");
-        let text = format!("{pods} of {victim} evicted to make room for {cause}, which has a higher priority");
+        let text = format!("{pods} of {victim} evicted to make room for {cause}, {why}");
         lines.push(Line { at: Some(at), text, grave: true });
     }
 }

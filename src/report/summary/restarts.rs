@@ -89,7 +89,7 @@ pub(super) fn take_suffix(all: &mut All, workload: &Key) -> String {
 pub(super) fn by_workload<'r>(model: &Model<'r>) -> All<'r> {
     let mut all: SortedMap<&Key, Restarts> = SortedMap::new();
     let mut owners: Map<&Key, &Key> = Map::default();
-    for entry in &model.record.facts {
+    for entry in model.record.notable_entries() {
         let Subject::Object(pod) = &entry.fact.subject else { continue };
         match &entry.fact.what {
             What::Created { owner: Some(owner), .. } => {
@@ -153,6 +153,9 @@ pub(super) fn evictions<'r>(model: &Model<'r>) -> SortedMap<&'r str, Evicted<'r>
     let mut owners: Map<&Key, &Key> = Map::default();
     let mut bound: Map<&Key, &str> = Map::default();
     let mut resources: Map<&Key, &str> = Map::default();
+    if model.pods.iter().all(|pod| !matches!(pod.phase, Phase::Failed)) {
+        return nodes;
+    }
     for entry in &model.record.facts {
         let Subject::Object(pod) = &entry.fact.subject else { continue };
         match &entry.fact.what {

@@ -76,7 +76,8 @@ fn add_replaced(model: &Model, lines: &mut Vec<Line>) {
     let mut going: SortedMap<&Key, Going> = SortedMap::new();
     // The pods that were created during a roll-out, with their workload.
     let mut new_pods: SortedMap<&Key, &Key> = SortedMap::new();
-    for entry in &model.record.facts {
+    let first_change = model.record.notable_facts().find(|(_, entry)| *entry.fact.change() == Change::Template);
+    for entry in first_change.map_or(&[][..], |(first, _)| &model.record.facts[first..]) {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         let what = &entry.fact.what;
         if let What::Changed { .. } = what {

@@ -15,7 +15,7 @@ pub(super) fn add(model: &Model, lines: &mut Vec<Line>) {
     let ending = |since: Time, lost: Option<Time>| {
         lost.map_or_else(String::new, |at| format!("; not Ready after {} s", tenths(at.since(since))))
     };
-    for entry in &model.record.facts {
+    for entry in model.record.notable_entries() {
         let Subject::Object(node) = &entry.fact.subject else { continue };
         match &entry.fact.what {
             What::Starved { lack, by } => {

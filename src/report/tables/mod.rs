@@ -13,19 +13,21 @@ mod images;
 pub(crate) mod parquet;
 mod replicas;
 pub mod study;
+mod trace;
 
 use std::fs::File;
-use std::io::{self, BufWriter};
+use std::io;
 use std::path::Path;
 
 use clustersim_analysis::metrics::response_times;
 use clustersim_base::{Duration, Order, Time};
+use clustersim_bulk::tables as large;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::history::Outcome;
 use clustersim_simulator::engine::record::{Entry, Role};
 
-use super::model::{PodState, path_name};
+use super::model::path_name;
 use super::sheet::Sheet;
 use super::{Exporter, Recovery, Report, clients};
 
@@ -39,7 +41,7 @@ struct Table {
 
 /// The rows of a table.
 struct Rows {
-    sheet: Sheet<BufWriter<File>>,
+    sheet: Sheet<File>,
     /// If set, only rows whose first cell is within these seconds are written.
     times: Option<std::ops::RangeInclusive<f64>>,
 }
@@ -57,19 +59,19 @@ impl Rows {
 const LOSSES: &str = "fault,target,at,workload,detected,evicted,evicted_last,replaced,ready_again,unavailable_seconds,\
                       down_seconds,service,failed_requests,first_failed,last_failed,worst_second,failed_in_worst_second";
 
-const TABLES: [Table; 17] = [
+const TABLES: [Table; 18] = [
     Table {
         file: "pods.csv",
         header: "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end,finished,removed,\
                  kind,cpu_requested,memory_requested,gpus_requested",
         applies: |report| report.has_cluster(),
-        rows: pods,
+        rows: |report, rows| large::pods(report, &mut rows.sheet),
     },
     Table {
         file: "placement.csv",
         header: "time,namespace,pod,node,event",
         applies: |report| report.has_cluster(),
-        rows: placement,
+        rows: |report, rows| large::placement(report, &mut rows.sheet),
     },
     Table {
         file: "replicas.csv",
@@ -82,6 +84,12 @@ const TABLES: [Table; 17] = [
         header: LOSSES,
         applies: |report| report.has_cluster(),
         rows: |report, rows| losses(report, &report.recovery, rows),
+    },
+    Table {
+        file: "waits.csv",
+        header: "queue,pods,mean,p50,p95,longest",
+        applies: |report| report.has_trace(),
+        rows: trace::waits,
     },
     Table { file: "cost.csv", header: fleet::COST, applies: |report| report.fleet.is_some(), rows: fleet::cost },
     Table {
@@ -101,7 +109,7 @@ const TABLES: [Table; 17] = [
         header: "time,node,ready,pods,cpu_requested,memory_requested,zone,cpu_allocatable,memory_allocatable,\
                  gpus_allocatable",
         applies: |report| report.has_cluster(),
-        rows: nodes,
+        rows: |report, rows| large::nodes(report, &mut rows.sheet),
     },
     Table {
         file: "etcd.csv",
@@ -124,7 +132,7 @@ const TABLES: [Table; 17] = [
     Table {
         file: "calls.csv",
         header: "time,since,caller,callee,sent,ok,retries,mean,failure",
-        applies: |report| report.model.record.facts.iter().any(|entry| matches!(entry.fact.what, What::Calls(_))),
+        applies: |report| report.model.record.notable_entries().any(|entry| matches!(entry.fact.what, What::Calls(_))),
         rows: calls,
     },
     Table {
@@ -143,7 +151,7 @@ const TABLES: [Table; 17] = [
         file: "events.csv",
         header: "time,kind,object,what,cause",
         applies: |report| report.has_cluster(),
-        rows: events,
+        rows: |report, rows| large::events(report, &mut rows.sheet),
     },
     Table {
         file: "autoscaling.csv",
@@ -161,7 +169,11 @@ const TABLES: [Table; 17] = [
 
 pub fn exporters() -> Vec<Box<dyn Exporter>> {
     let tables = TABLES.into_iter().map(|table| Box::new(table) as Box<dyn Exporter>);
-    tables.chain(study::exporters()).chain(docker::exporters()).chain([Box::new(docker::Transcript) as _]).collect()
+    tables
+        .chain(study::exporters())
+        .chain(docker::exporters())
+        .chain([Box::new(docker::Transcript) as _, Box::new(trace::Decisions) as _])
+        .collect()
 }
 
 impl Table {
@@ -187,7 +199,7 @@ impl Exporter for Table {
         let [from, until] =
             [report.window.start, report.window.end].map(|at| at.since(report.model.start).as_secs_f64());
         let times = (report.is_part() && self.begins_with_time()).then_some(from..=until);
-        let mut rows = Rows { sheet: Sheet::new(BufWriter::new(File::create(path)?)), times };
+        let mut rows = Rows { sheet: Sheet::new(File::create(path)?), times };
         rows.row(self.header.split(','))?;
         (self.rows)(report, &mut rows)?;
         rows.sheet.finish()
@@ -212,80 +224,6 @@ fn elapsed(duration: Duration) -> String {
 
 fn perhaps(report: &Report, at: Option<Time>) -> String {
     at.map_or_else(String::new, |at| instant(report, at))
-}
-
-fn cores(milli: i64) -> String {
-    format!("{}.{:03}", milli / 1000, milli % 1000)
-}
-
-fn resources(cpu_milli: i64, memory_bytes: i64, gpus: i64) -> [String; 3] {
-    [cores(cpu_milli), memory_bytes.to_string(), gpus.to_string()]
-}
-
-/// One row per pod, in order of creation. `deleted` is the time at which the pod was marked for
-/// deletion, and `end` is its state at the end of the run. `kind` is that of its workload.
-fn pods(report: &Report, rows: &mut Rows) -> io::Result<()> {
-    let model = &report.model;
-    for pod in &model.pods {
-        if report.is_part() && !report.window.overlaps(pod.created, pod.finished().or(pod.removed).unwrap_or(model.end))
-        {
-            continue;
-        }
-        let [cpu, memory, gpus] =
-            pod.requests.map(|it| resources(it.cpu_milli, it.memory_bytes, it.gpus)).unwrap_or_default();
-        rows.row([
-            pod.key.namespace(),
-            pod.key.name(),
-            pod.uid,
-            &pod.workload.map_or_else(String::new, |workload| model.workload_name(workload)),
-            pod.bound.map_or("", |(_, node)| model.nodes[node].name),
-            &instant(report, pod.created),
-            &perhaps(report, pod.bound.map(|(at, _)| at)),
-            &perhaps(report, pod.started),
-            &perhaps(report, pod.ready),
-            &perhaps(report, pod.deleted.map(|deleted| deleted.at)),
-            &pod.restarts.to_string(),
-            pod.end(),
-            &perhaps(report, pod.finished()),
-            &perhaps(report, pod.removed),
-            pod.workload.map_or("", |workload| model.workloads[workload].key.kind().name()),
-            &cpu,
-            &memory,
-            &gpus,
-        ])?;
-    }
-    Ok(())
-}
-
-/// The events of the pods on each node, in order of time. `event` is `bound`, `ready`, `not ready`,
-/// `terminating`, `finished` or `removed`.
-fn placement(report: &Report, rows: &mut Rows) -> io::Result<()> {
-    let model = &report.model;
-    let mut placed: Vec<(Time, usize, &str)> = Vec::new();
-    for (index, pod) in model.pods.iter().enumerate() {
-        let Some((bound, _)) = pod.bound else { continue };
-        placed.push((bound, index, "bound"));
-        for &(at, state) in &pod.states {
-            let event = match state {
-                PodState::Pending | PodState::Starting => continue,
-                PodState::Ready => "ready",
-                PodState::NotReady => "not ready",
-                PodState::Terminating => "terminating",
-                PodState::Finished => "finished",
-            };
-            placed.push((at, index, event));
-        }
-        placed.extend(pod.removed.map(|at| (at, index, "removed")));
-    }
-    // The sort is stable, so simultaneous events of one pod stay in the order in which they
-    // happened.
-    placed.order_by_key(|&(at, index, _)| (at, index));
-    for (at, index, event) in placed {
-        let pod = &model.pods[index];
-        let node = pod.bound.map_or("", |(_, node)| model.nodes[node].name);
-        rows.row([&instant(report, at), pod.key.namespace(), pod.key.name(), node, event])?;
-    }
-    Ok(())
 }
 
 /// The rows of `recovery.csv`, which is about faults, and of `disruptions.csv`, which has the rest.
@@ -319,44 +257,6 @@ fn losses(report: &Report, losses: &[Recovery], rows: &mut Rows) -> io::Result<(
             &perhaps(report, requests.map(|failed| failed.worst)),
             &requests.map_or(0, |failed| failed.most).to_string(),
         ])?;
-    }
-    Ok(())
-}
-
-/// `ready` is the status of the Ready condition: `True`, `False`, `Unknown`, or empty if the node
-/// has none yet. CPU is in cores, memory in bytes. A node that has not joined, or was returned, has
-/// nothing allocatable.
-fn nodes(report: &Report, rows: &mut Rows) -> io::Result<()> {
-    let model = &report.model;
-    // Records up to 0.5.0 have the GPUs of neither pods nor nodes.
-    let knows_gpus = model.pods.first().is_none_or(|pod| pod.requests.is_some());
-    let mut last = vec![None; model.nodes.len()];
-    for sample in report.samples() {
-        let time = instant(report, sample.at);
-        for (number, (node, &(pods, cpu, memory))) in model.nodes.iter().zip(sample.nodes.iter()).enumerate() {
-            let ready = if sample.at < node.lifetime.end { node.status_at(sample.at) } else { "" };
-            let now = (ready, pods, cpu, memory);
-            if last[number].replace(now) == Some(now) {
-                continue;
-            }
-            let [cpus, bytes, gpus] = match node.lifetime.contains(&sample.at) {
-                true => resources(node.cpu_milli, node.memory_bytes, model.record.scenario.nodes[number].gpus),
-                false => resources(0, 0, 0),
-            };
-            let gpus = if knows_gpus { &gpus } else { "" };
-            rows.row([
-                &time,
-                node.name,
-                ready,
-                &pods.to_string(),
-                &cores(cpu),
-                &memory.to_string(),
-                node.zone,
-                &cpus,
-                &bytes,
-                gpus,
-            ])?;
-        }
     }
     Ok(())
 }
@@ -432,7 +332,7 @@ fn latencies(report: &Report, rows: &mut Rows) -> io::Result<()> {
 }
 
 fn calls(report: &Report, rows: &mut Rows) -> io::Result<()> {
-    let facts = report.model.record.facts.iter().filter_map(|entry| match &entry.fact.what {
+    let facts = report.model.record.notable_entries().filter_map(|entry| match &entry.fact.what {
         What::Calls(calls) => Some((calls, entry.fact.setback().and_then(|setback| setback.call()))),
         _ => None,
     });
@@ -519,26 +419,8 @@ fn autoscaling(report: &Report, rows: &mut Rows) -> io::Result<()> {
 
 /// The facts about metrics of autoscalers.
 fn autoscaled<'r>(report: &'r Report) -> impl Iterator<Item = (&'r Entry, &'r Key)> {
-    report.model.record.facts.iter().filter_map(|entry| match (&entry.fact.what, &entry.fact.subject) {
+    report.model.record.notable_entries().filter_map(|entry| match (&entry.fact.what, &entry.fact.subject) {
         (What::Autoscaled { .. }, Subject::Object(key)) => Some((entry, key)),
         _ => None,
     })
-}
-
-/// All facts. `kind` is the kind of the fact, and `cause` is the number of the row that caused it.
-/// Row 1 follows the header.
-fn events(report: &Report, rows: &mut Rows) -> io::Result<()> {
-    let all = &report.model.record.facts;
-    let facts = if report.is_part() { report.window.slice(all, |entry| entry.at) } else { all };
-    for entry in facts {
-        let cause = entry.cause.and_then(|id| facts.binary_search_by_key(&id, |entry| entry.id).ok());
-        rows.row([
-            instant(report, entry.at).as_str(),
-            entry.fact.what.kind(),
-            &entry.fact.subject.to_string(),
-            &entry.fact.what.to_string(),
-            &cause.map_or_else(String::new, |row| (row + 1).to_string()),
-        ])?;
-    }
-    Ok(())
 }

@@ -78,7 +78,8 @@ pub struct Scenario {
     /// 2020-01-01T00:00:00Z.
     #[serde(default)]
     pub start_time: Option<Instant>,
-    /// How much time to simulate. Required with `cluster` and `docker`. At most 100 years.
+    /// How much time to simulate. Required with `cluster` and `docker`, but without it a run with a
+    /// `trace` ends with its last pod. At most 100 years.
     #[serde(default)]
     pub duration: Option<Span>,
     /// The machines of the cluster and their settings. Required, unless there is a `docker` host or

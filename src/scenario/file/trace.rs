@@ -4,7 +4,7 @@ use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::units::{Percent, Rate, Span};
+use crate::units::{Amount, Percent, Rate, Span};
 
 /// A list of pods, and optionally of nodes, from CSV files, which may be compressed with gzip. With
 /// a `cluster`, the pods arrive at their times as workload. Without one, the scheduler alone places
@@ -22,6 +22,17 @@ pub struct Trace {
     /// The file with the nodes. Required without a `cluster`; with one, the nodes are added to it.
     #[serde(default)]
     pub nodes: Option<String>,
+    /// With a cluster, and without a file of nodes: the number of equal nodes to add, as with
+    /// `--nodes`. Default with `nodeSize`: enough for a mean load of 80%.
+    #[serde(default)]
+    pub node_count: Option<u64>,
+    /// The size of these nodes, as with `--node-size`.
+    #[serde(default)]
+    pub node_size: Option<TraceNodeSize>,
+    /// With a cluster: whether a pod begins again after a preemption or the loss of its node. In a
+    /// whole cluster, each pod then belongs to a Job. Default false: the pod is lost.
+    #[serde(default)]
+    pub resubmit: bool,
     /// Without a cluster: a file with the order in which pods and nodes arrive, with the columns
     /// seed, kind (pod or node) and name. Default: a random order, drawn as in the study of the
     /// openb trace.
@@ -65,6 +76,18 @@ pub struct Trace {
     pub files: SortedMap<String, String>,
 }
 
+/// The size of a trace's nodes.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+pub struct TraceNodeSize {
+    /// Default: enough for the largest pod, and at least 4.
+    pub cpu: Option<Amount>,
+    /// Default: so much that the CPU runs out first.
+    pub memory: Option<Amount>,
+    /// The number of GPUs, at most 16. Default: enough for the largest pod.
+    pub gpus: Option<u64>,
+}
+
 /// The delays of each pod if the scheduler runs alone.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
@@ -85,19 +108,24 @@ pub enum TraceFormat {
     #[default]
     Openb,
     /// Any other CSV file. CPU and memory are quantities ("500m", "8Gi"), times are durations
-    /// ("5m30s") or numbers of seconds.
+    /// ("5m30s", "00:05:30"), dates or numbers of seconds. The name of a column may end with the
+    /// unit of its numbers: "memory_gb".
     Csv,
+    /// The Standard Workload Format of the Parallel Workloads Archive. A file of nodes is CSV.
+    Swf,
 }
 
-/// The names of the columns with the pods' properties. A column that is named here must exist.
+/// The names of the columns with the pods' properties. A column that is named here must exist. The
+/// name may be followed by a unit: "size (MiB)". An empty name leaves the column out. Without a
+/// name, usual synonyms of the default are found, too.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct PodColumns {
-    /// The pod's name. Required in the file. Default "name".
+    /// The pod's name; "line-2" and so on without this column. Default "name".
     pub name: Option<String>,
-    /// The requested CPU. Required in the file. Default "cpu".
+    /// The requested CPU. Required, unless the file has GPUs. Default "cpu".
     pub cpu: Option<String>,
-    /// The requested memory. Required in the file. Default "memory".
+    /// The requested memory; 0 without this column. Default "memory".
     pub memory: Option<String>,
     /// The number of requested GPUs; 0 without this column. Default "gpus".
     pub gpus: Option<String>,
@@ -110,6 +138,19 @@ pub struct PodColumns {
     pub arrival: Option<String>,
     /// How long the pod runs; to the end of the run if the field is empty. Default "duration".
     pub duration: Option<String>,
+    /// Without a duration: when the pod began to run. Default "start".
+    pub start: Option<String>,
+    /// Without a duration: when the pod ended. Default "end".
+    pub end: Option<String>,
+    /// A whole number. A pod with a higher one is tried first, but does not preempt. Default
+    /// "priority".
+    pub priority: Option<String>,
+    /// The pod's queue, for an external policy and for the waits by queue. Default "queue".
+    pub queue: Option<String>,
+    /// A name that the pods of a gang share, for an external policy. Default "gang".
+    pub gang: Option<String>,
+    /// The expected duration, for an external policy. Default "estimate".
+    pub estimate: Option<String>,
 }
 
 /// The names of the columns with the nodes' properties. A column that is named here must exist.
@@ -150,6 +191,10 @@ pub enum Policy {
     BinPacking,
     /// The node that has the most CPU and GPU left afterwards.
     WorstFit,
+    /// With a cluster: the score plugins of the Kubernetes scheduler, as without a policy.
+    Default,
+    /// With a cluster: the program after `--` on the command line takes all decisions.
+    External,
     /// Several policies together, each with a weight from 1 to 100. With a cluster, score plugins
     /// of the Kubernetes scheduler can be named, too: { "fgd": 2,
     /// "NodeResourcesBalancedAllocation": 1 }.

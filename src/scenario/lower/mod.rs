@@ -8,6 +8,7 @@ mod cluster;
 mod docker;
 mod expectation_words;
 mod expectations;
+pub(crate) mod external;
 pub(super) mod faults;
 mod gates;
 mod images;
@@ -21,8 +22,9 @@ mod served;
 mod steps;
 mod study;
 mod symptoms;
-mod table;
 mod trace;
+mod trace_nodes;
+mod trace_objects;
 mod trace_workload;
 mod traffic;
 mod warnings;
@@ -37,6 +39,7 @@ use clustersim_manifest::{Concern, Entry, Errors, InputError, Node, Path, Syntax
 use clustersim_objects::{Key, Kind, Object, ServedKinds};
 use clustersim_simulator::engine::plan::{self, Plan};
 use clustersim_simulator::models::distribution::Distribution;
+pub use clustersim_traces::names::is_label;
 pub use workload::GIVEN_NAMESPACES;
 
 use super::file::Scenario;
@@ -58,13 +61,20 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
     let seed = clustersim_manifest::Step::Key("seed".to_owned());
     clustersim_manifest::set(&mut resolved, &[seed], Node::from_json(&scenario.seed.into()))
         .expect("a scenario is an object");
+    let ends_with_trace = scenario.duration.is_none()
+        && scenario.trace.is_some()
+        && scenario.cluster.is_some()
+        && scenario.docker.is_none();
     let mut lowering = Lowering {
         source,
         files,
         root,
         resolved,
         start: scenario.start_time.map_or(Time::ZERO, |instant| instant.0),
-        duration: scenario.duration.map_or(Duration::ZERO, |duration| duration.0),
+        duration: scenario
+            .duration
+            .map_or(if ends_with_trace { MAX_DURATION } else { Duration::ZERO }, |duration| duration.0),
+        expected_length: ends_with_trace.then_some(Duration::ZERO),
         errors: Errors::default(),
         warnings: Vec::new(),
         assumptions: Vec::new(),
@@ -101,7 +111,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         cloud: None,
         owner_names: SortedSet::new(),
     };
-    let plan = match (&scenario.docker, &scenario.cluster, &scenario.trace) {
+    let mut plan = match (&scenario.docker, &scenario.cluster, &scenario.trace) {
         (Some(host), Some(cluster), _) => lowering.both(scenario, host, cluster),
         (Some(host), ..) => {
             lowering.name(scenario);
@@ -121,18 +131,14 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
             return Err(lowering.errors);
         }
     };
-    let Lowering { errors, warnings, assumptions, partly_modelled, resolved, written_out, graph, .. } = lowering;
+    let resolved = lowering.resolved.to_json_text();
+    if scenario.policy == Some(file::Policy::External) && lowering.errors.is_empty() {
+        plan.external_policy = lowering.external_policy(&resolved);
+    }
+    let Lowering { errors, warnings, assumptions, partly_modelled, written_out, graph, .. } = lowering;
     let written_out = written_out.map(|root| root.to_json_text());
     if errors.is_empty() {
-        Ok(Loaded {
-            plan,
-            warnings,
-            assumptions,
-            partly_modelled,
-            resolved: resolved.to_json_text(),
-            written_out,
-            graph,
-        })
+        Ok(Loaded { plan, warnings, assumptions, partly_modelled, resolved, written_out, graph })
     } else {
         Err(errors)
     }
@@ -150,6 +156,8 @@ pub struct Lowering<'a> {
     resolved: Node,
     start: Time,
     duration: Duration,
+    /// See [`Plan::expected_length`].
+    expected_length: Option<Duration>,
     errors: Errors,
     warnings: Vec<Warning>,
     assumptions: Vec<Warning>,
@@ -217,7 +225,7 @@ impl Lowering<'_> {
         self.name(scenario);
         self.frame(scenario);
         self.has_other_nodes =
-            scenario.trace.as_ref().is_some_and(|trace| trace.nodes.is_some()) || scenario.imported.is_some();
+            scenario.trace.as_ref().is_some_and(file::Trace::has_nodes) || scenario.imported.is_some();
         self.prepare_cloud(scenario, cluster);
         let mut parts = self.cluster(cluster);
         if scenario.served.as_ref().is_some_and(|served| served.without.iter().any(|name| name == "scheduler")) {
@@ -240,7 +248,7 @@ impl Lowering<'_> {
         // Lower steps before everything that may refer to the objects that they apply.
         let mut steps = self.steps(&scenario.steps);
         let written_steps = steps.len();
-        let replay = self.replay(scenario, cluster, &mut parts);
+        let replay = self.replay(scenario, cluster, &mut parts).unwrap_or_default();
         self.lower_cloud(scenario, cluster, &mut timings);
         let mut gates = SortedMap::new();
         let mut behaviours = self.behaviours(scenario, &mut gates);
@@ -274,7 +282,9 @@ impl Lowering<'_> {
         self.written_out = self.written_out(&scenario.faults, &faults, &first);
         let expectations = self.expectations(&scenario.expectations, &first, &traffic);
         traffic::record_times(&mut traffic, &expectations);
-        timings.scheduler.policy = scenario.policy.as_ref().map(|written| self.placement_policy(written, cluster));
+        let scheduler_alone = self.scheduler_alone(scenario, cluster, &faults);
+        timings.scheduler.policy =
+            self.placement_policy(scenario.policy.as_ref(), cluster, scheduler_alone.and(replay.pods.as_deref()));
         let initial = match scenario.initial {
             file::Initial::Empty => plan::Initial::Empty,
             file::Initial::Running if imported.is_some() => plan::Initial::Empty,
@@ -346,7 +356,10 @@ impl Lowering<'_> {
             etcd_steps,
             faults,
             expectations,
-            scheduler_alone: self.scheduler_alone(scenario, cluster),
+            trace: replay.pods,
+            expected_length: self.expected_length,
+            external_policy: None,
+            scheduler_alone,
             study: None,
             docker: None,
             served,
@@ -418,7 +431,7 @@ impl Lowering<'_> {
     }
 
     fn frame(&mut self, scenario: &Scenario) {
-        if scenario.duration.is_none() {
+        if scenario.duration.is_none() && self.expected_length.is_none() {
             self.missing("duration", "for example \"duration\": \"5m30s\"");
         } else if self.duration == Duration::ZERO {
             self.error("duration", "the duration is zero".to_owned(), |error| error.expecting("more than 0s"));
@@ -473,7 +486,8 @@ impl Lowering<'_> {
                 return ("--set".to_owned(), None);
             }
         }
-        (self.source.file.clone(), node.place)
+        // A trace by itself has a scenario that no user sees.
+        (self.source.file.clone(), if crate::names_trace(&self.source.file) { None } else { node.place })
     }
 
     /// The time of an event. An error if it is after the end of the run.
@@ -610,10 +624,4 @@ impl Lowering<'_> {
 /// The path of a field in the object at another path.
 fn at(path: &str, field: &str) -> String {
     Path::new(path).key(field).as_str().to_owned()
-}
-
-/// Whether this is a valid DNS label (RFC 1123).
-pub fn is_label(text: &str) -> bool {
-    let inner = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    !text.is_empty() && text.len() <= 63 && text.bytes().all(inner) && !text.starts_with('-') && !text.ends_with('-')
 }

@@ -77,7 +77,7 @@ impl Lowering<'_> {
         let drafts = self.drafts(written, path, None);
         let end = match written.until {
             Some(until) => self.instant(until, &at(path, "until")),
-            None => self.start + self.duration,
+            None => self.end_of_random_faults(path),
         };
         if written.until.is_some() && end <= begin {
             let message = "the faults would end before they begin".to_owned();

@@ -9,9 +9,11 @@ use clustersim_manifest::InputError;
 use clustersim_scheduler::policies::{Demand, FreeResources, MOST_MODELS, Models, PolicyMix};
 use clustersim_scheduler::study::timed::FixedDelays;
 use clustersim_scheduler::study::{ArrivalOrder, Node, Pod, PodArrival, Study};
-use clustersim_simulator::engine::plan::{Expectation, Plan, Predicate, When};
+use clustersim_simulator::engine::plan::{Expectation, Fault, FaultPlan, Plan, Predicate, When};
+use clustersim_traces::nodes::NodeRow;
+use clustersim_traces::pods::{PodRow, Shape};
+use clustersim_traces::{Text, names};
 
-use super::trace::{NodeRow, PodRow, Text};
 use super::{Lowering, at, short};
 use crate::file::{self, Scenario, Trace, TraceFormat};
 use crate::units::Span;
@@ -38,15 +40,21 @@ impl Lowering<'_> {
     }
 
     /// Lowers `trace.schedulerAlone` of a scenario with a cluster.
-    pub fn scheduler_alone(&mut self, scenario: &Scenario, cluster: &file::Cluster) -> Option<FixedDelays> {
+    pub fn scheduler_alone(
+        &mut self,
+        scenario: &Scenario,
+        cluster: &file::Cluster,
+        faults: &[FaultPlan],
+    ) -> Option<FixedDelays> {
         let written = scenario.trace.as_ref()?.scheduler_alone.as_ref()?;
         let more = [
             ("cluster.nodes", cluster.nodes.iter().any(|group| !group.static_pods.is_empty())),
             ("expectations", scenario.expectations.iter().any(|it| it.pods.is_none() && it.metric.is_none())),
+            ("faults", !faults.iter().all(|fault| self.is_loss_of_nodes(fault))),
         ];
         for (path, _) in of_whole_clusters(scenario).into_iter().chain(more).filter(|(_, given)| *given) {
             self.error(path, "this needs more than the scheduler".to_owned(), |error| {
-                error.expecting("only the pods of the trace and conditions about \"pods\" or a \"metric\", or no \"schedulerAlone\"")
+                error.expecting("only the pods of the trace, \"powerLoss\" of nodes, and conditions about \"pods\" or a \"metric\", or no \"schedulerAlone\"")
             });
         }
         let delay = |span: Option<Span>, default: Duration| span.map_or(default, |span| span.0);
@@ -56,6 +64,15 @@ impl Lowering<'_> {
             start: delay(written.start, default.start),
             stop: delay(written.stop, default.stop),
         })
+    }
+
+    /// The scheduler alone has no leaders and no objects of pods, by which a fault could find
+    /// machines.
+    fn is_loss_of_nodes(&self, plan: &FaultPlan) -> bool {
+        let Fault::PowerLoss(loss) = &plan.fault else { return false };
+        let first_node = self.topology.nodes.first().map(|node| node.machine);
+        plan.lookup.as_ref().is_none_or(|lookup| lookup.of.is_empty())
+            && loss.on.iter().any(|it| Some(*it) >= first_node)
     }
 
     /// The load in thousandths of all GPUs.
@@ -76,6 +93,10 @@ impl Lowering<'_> {
             ("trace.from", trace.from.is_some()),
             ("trace.speed", trace.speed.is_some()),
             ("trace.nodeShare", trace.node_share.is_some()),
+            ("trace.nodeCount", trace.node_count.is_some()),
+            ("trace.nodeSize", trace.node_size.is_some()),
+            ("trace.resubmit", trace.resubmit),
+            ("faults", !scenario.faults.is_empty()),
             ("trace.rate", trace.rate.is_some()),
             ("trace.image", trace.image.is_some()),
         ];
@@ -83,15 +104,19 @@ impl Lowering<'_> {
             let message = "this field needs a cluster".to_owned();
             self.error(path, message, |error| error.expecting("a scenario with \"cluster\" and \"duration\""));
         }
-        self.no_columns_of_openb(trace);
+        self.no_fixed_columns(trace);
     }
 
-    /// Refuses column names for the format openb, whose columns are fixed.
-    pub fn no_columns_of_openb(&mut self, trace: &Trace) {
-        if trace.format == TraceFormat::Openb {
-            let given = [("podColumns", trace.pod_columns.is_some()), ("nodeColumns", trace.node_columns.is_some())];
+    /// Refuses column names for the formats whose columns are fixed.
+    pub fn no_fixed_columns(&mut self, trace: &Trace) {
+        if trace.format != TraceFormat::Csv {
+            let is_openb = trace.format == TraceFormat::Openb;
+            let given = [
+                ("podColumns", trace.pod_columns.is_some()),
+                ("nodeColumns", trace.node_columns.is_some() && is_openb),
+            ];
             for (field, _) in given.into_iter().filter(|(_, given)| *given) {
-                let message = "the format openb has fixed columns".to_owned();
+                let message = format!("the format {} has fixed columns", if is_openb { "openb" } else { "swf" });
                 self.error(&at("trace", field), message, |error| {
                     error.expecting("\"format\": \"csv\" in the same object")
                 });
@@ -113,26 +138,22 @@ impl Lowering<'_> {
         let mut node_rows = self.trace_nodes(trace, &nodes_text);
         let mut pod_rows = self.trace_pods(trace, &pods_text);
         node_rows.order_by(|a, b| a.name.cmp(&b.name));
-        pod_rows.order_by(|a, b| a.name.cmp(&b.name));
+        let lines = pod_rows.rows.iter().map(|row| (row.name.as_str(), row.line)).collect();
+        names::refuse_repeated(&pods_text, lines, "pod", &mut self.findings());
+        pod_rows.rows.order_by(|a, b| a.name.cmp(&b.name));
         let models = self.gpu_models(&nodes_text, &node_rows);
         let model = |name: &String| models.binary_search(name).unwrap_or(0) as u8;
         let node = |row: &NodeRow| Node {
             name: Name::new(&row.name),
             empty: FreeResources::new(row.cpu, row.memory, PODS, row.gpus, model(&row.model)),
         };
-        let accepted = Accepted::new(&pod_rows, &models);
+        let accepted = Accepted::new(&pod_rows.shapes, &models);
         let pod = |row: &PodRow| Pod {
             name: Name::new(&row.name),
-            demand: Demand {
-                cpu: row.cpu,
-                memory: row.memory,
-                gpus: row.gpus,
-                gpu_milli: row.gpu_milli,
-                models: accepted.models(&row.models),
-            },
+            demand: Demand { models: accepted.models(&pod_rows.shape(row).models), ..pod_rows.shape(row).demand() },
         };
         let nodes: Arc<[Node]> = node_rows.iter().map(node).collect();
-        let pods: Arc<[Pod]> = pod_rows.iter().map(pod).collect();
+        let pods: Arc<[Pod]> = pod_rows.rows.iter().map(pod).collect();
         if !nodes.is_empty() && nodes.iter().all(|node| node.empty.free().is_empty()) {
             self.errors.push(InputError::new(&nodes_text.shown, None, "", "no node has a GPU".to_owned()));
         }
@@ -261,7 +282,7 @@ impl Lowering<'_> {
 }
 
 /// The fields that need more than the scheduler, and whether the scenario has them.
-fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 17] {
+fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 16] {
     [
         ("workload", !scenario.workload.is_empty()),
         ("imported", scenario.imported.is_some()),
@@ -278,7 +299,6 @@ fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 17] {
         ("cloud", scenario.cloud.is_some()),
         ("autoscaling", scenario.autoscaling.is_some()),
         ("steps", !scenario.steps.is_empty()),
-        ("faults", !scenario.faults.is_empty()),
         ("profile", scenario.profile.is_some()),
     ]
 }
@@ -286,19 +306,19 @@ fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 17] {
 /// The GPU models that the pods of a trace accept.
 pub struct Accepted<'m> {
     /// All different texts of the pods, sorted. The first one is empty.
-    written: Vec<String>,
+    written: Vec<Name>,
     models: &'m [String],
 }
 
 impl<'m> Accepted<'m> {
-    pub fn new(pods: &[PodRow], models: &'m [String]) -> Accepted<'m> {
-        let mut written: Vec<String> = pods.iter().map(|pod| pod.models.clone()).chain([String::new()]).collect();
+    pub fn new(pods: &[Shape], models: &'m [String]) -> Accepted<'m> {
+        let mut written: Vec<Name> = pods.iter().map(|pod| pod.models.clone()).chain([Name::default()]).collect();
         written.order();
         written.dedup();
         Accepted { written, models }
     }
 
-    pub fn models(&self, written: &String) -> Models {
+    pub fn models(&self, written: &Name) -> Models {
         if written.is_empty() {
             return Models::ANY;
         }

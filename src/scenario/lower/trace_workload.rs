@@ -12,40 +12,95 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, Order, SortedMap, Stream, Time};
-use clustersim_manifest::{Concern, InputError, Node, Path, Warning};
-use clustersim_objects::{Object, Quantity, validation};
-use clustersim_scheduler::policies::{Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Models, WHOLE_GPU};
-use clustersim_scheduler::study::{Pod, PodArrival, draw};
+use clustersim_base::words::{count, span};
+use clustersim_base::{Duration, Name, Order, SortedSet, Stream, Time};
+use clustersim_manifest::{Concern, InputError};
+use clustersim_objects::Object;
+use clustersim_scheduler::policies::GPU_RESOURCE;
+use clustersim_scheduler::study::{Pod, draw};
+use clustersim_scheduler::trace::{TracePod, TracePods};
 use clustersim_simulator::engine::plan::{Action, Behaviour, Step};
 use clustersim_simulator::models::distribution::Distribution;
-use serde_json::json;
+use clustersim_traces::arrivals::{self, Work};
+use clustersim_traces::pods::PodRows;
+use clustersim_traces::{Text, line_start};
 
-use super::cluster::{DEFAULT_REGION, LABEL, Parts, Spot};
-use super::study::PODS;
-use super::trace::{NodeRow, PodRow, Text};
-use super::{Lowering, MAX_NODES, is_label, short};
-use crate::file::{self, Scenario, Trace};
+use super::cluster::Parts;
+use super::trace_objects::job_of;
+use super::{Lowering, MAX_DURATION, MAX_PODS};
+use crate::file::{self, Scenario, Trace, TraceFormat};
 use crate::units::format_duration;
 
-/// The node group of the trace's nodes, which faults can name.
-const GROUP: &str = "trace";
 /// The default image of the pods. Every node has it.
 const IMAGE: &str = "trace:1";
+/// A run without a duration skips the time before a first arrival that is later than this.
+const LATE: Duration = Duration::from_secs(86_400);
+/// The time that a whole cluster gets to start, and to create each PriorityClass, before the pods
+/// that name them arrive.
+const BOOT: Duration = Duration::from_secs(20);
+const PER_CLASS: Duration = Duration::from_millis(100);
 /// The highest speed: 100 years in five minutes.
 const MOST_SPEED: u64 = 10_000_000;
 
 /// The parts of the plan that come from a trace.
 #[derive(Default)]
 pub struct Replay {
+    pub pods: Option<Arc<TracePods>>,
     pub steps: Vec<Step>,
     pub behaviours: BTreeMap<Name, Behaviour>,
 }
 
 impl Lowering<'_> {
-    pub fn replay(&mut self, scenario: &Scenario, cluster: &file::Cluster, parts: &mut Parts) -> Replay {
-        let Some(trace) = &scenario.trace else { return Replay::default() };
+    /// `None` without a trace, and after an error.
+    pub fn replay(&mut self, scenario: &Scenario, cluster: &file::Cluster, parts: &mut Parts) -> Option<Replay> {
+        let trace = scenario.trace.as_ref()?;
+        self.check_replay(trace);
+        self.listed_nodes(trace, cluster, parts);
+        match &trace.image {
+            None => parts.images.preloaded.push(Name::new(IMAGE)),
+            Some(image) if image.is_empty() => {
+                self.error("trace.image", "the image name is empty".to_owned(), |error| error)
+            }
+            Some(_) => {}
+        }
+        let text = self.trace_text(trace, &trace.pods, "pods")?;
+        let mut rows = self.trace_pods(trace, &text);
+        self.equal_nodes(trace, cluster, parts, &text, &rows);
+        if !self.errors.is_empty() {
+            return None;
+        }
+        if trace.format == TraceFormat::Swf {
+            self.split_jobs(&text, &mut rows)?;
+        }
+        rows.mend_names(&text, &mut self.findings());
+        let mut pods = self.arrivals(scenario, trace, &text, &rows);
+        if scenario.duration.is_none() && !pods.is_empty() {
+            self.end_with_last_pod(&text, Work::of(&pods, &rows.shapes, self.start), pods.len());
+        }
+        let (shapes, has_gangs) = arrivals::complete(&mut pods, &rows.shapes);
+        if has_gangs && scenario.policy != Some(file::Policy::External) {
+            let message = "a built-in policy starts each pod of a gang by itself, so its waits are too short";
+            self.findings().warn(&text, None, message.to_owned());
+        }
+        let is_alone = trace.scheduler_alone.is_some();
+        self.make_room(&text, pods.len() as u64, if is_alone { shapes.len() } else { pods.len() })?;
+        self.pods += pods.len() as u64;
+        let objects = self.templates(&text, &shapes, trace.image.as_deref().unwrap_or(IMAGE))?;
+        let pods = Arc::new(TracePods { pods, resubmits: trace.resubmit, ..objects });
+        if !is_alone {
+            return self.applied(&text, pods);
+        }
+        // Only expectations need to find pods by their names.
+        if scenario.expectations.iter().any(|expectation| expectation.pods.is_some()) {
+            let objects = pods.pods.iter().map(|pod| pod.object(&pods.templates));
+            self.objects.extend(objects.map(|object| (object.key(), Arc::new(object))));
+        }
+        Some(Replay { pods: Some(pods), ..Replay::default() })
+    }
+
+    fn check_replay(&mut self, trace: &Trace) {
         let (nodes, rate) = (trace.nodes.is_some(), trace.rate.is_some());
+        let has_size = trace.node_size.as_ref().is_some_and(|size| *size != Default::default());
         let idle = [
             (
                 "order",
@@ -77,163 +132,82 @@ impl Lowering<'_> {
                 "the trace has no nodes",
                 "\"nodes\" in the same object",
             ),
+            ("nodeCount", trace.node_count.is_some() && nodes, "the trace has a file of nodes", "only one of both"),
+            ("nodeSize", has_size && nodes, "the trace has a file of nodes", "only one of both"),
         ];
         for (field, _, message, expected) in idle.into_iter().filter(|(_, given, ..)| *given) {
             self.error(&super::at("trace", field), message.to_owned(), |error| error.expecting(expected));
         }
-        self.no_columns_of_openb(trace);
+        self.no_fixed_columns(trace);
         let speed = trace.speed.unwrap_or(1);
         if !(1..=MOST_SPEED).contains(&speed) {
             self.error("trace.speed", format!("{speed} is out of range"), |error| {
                 error.expecting(format!("1 to {MOST_SPEED}"))
             });
         }
-        let mut gpus = self.topology.nodes.iter().map(|node| gpu_milli(&node.shape.allocatable)).sum::<i64>();
-        if let Some(name) = &trace.nodes
-            && let Some(text) = self.trace_text(trace, name, "nodes")
-        {
-            let rows = self.trace_nodes(trace, &text);
-            gpus += self.replayed_nodes(trace, cluster, parts, &text, rows);
-        }
-        match &trace.image {
-            None => parts.images.preloaded.push(Name::new(IMAGE)),
-            Some(image) if image.is_empty() => {
-                self.error("trace.image", "the image name is empty".to_owned(), |error| error)
-            }
-            Some(_) => {}
-        }
-        let Some(text) = self.trace_text(trace, &trace.pods, "pods") else { return Replay::default() };
-        let rows = self.trace_pods(trace, &text);
-        if !self.errors.is_empty() {
-            return Replay::default();
-        }
-        let start = self.start + scenario.workload_at.map_or(Duration::ZERO, |at| at.0);
-        let arrivals = match trace.rate {
-            Some(rate) => self.at_a_rate(trace, rate.0, &rows, gpus, start),
-            None => self.at_their_times(trace, speed.max(1), &text, &rows, start),
-        };
-        self.applied(trace, speed.max(1), &text, &rows, arrivals)
     }
 
-    /// Adds the trace's nodes, or a share of them. Returns the sum of their GPUs, in thousandths.
-    fn replayed_nodes(
-        &mut self,
-        trace: &Trace,
-        cluster: &file::Cluster,
-        parts: &Parts,
-        text: &Text,
-        mut rows: Vec<NodeRow>,
-    ) -> i64 {
-        rows.order_by(|a, b| a.name.cmp(&b.name));
-        if let Some(share) = trace.node_share {
-            if !(1..=1000).contains(&share.0) {
-                self.error("trace.nodeShare", "the share is out of range".to_owned(), |error| {
-                    error.expecting("0.1% to 100%")
-                });
-            }
-            let kept = (rows.len() as u64 * share.0.clamp(1, 1000)).div_ceil(1000) as usize;
-            Seed(self.seed).stream("trace nodes").shuffle(&mut rows);
-            rows.truncate(kept);
-            rows.order_by(|a, b| a.name.cmp(&b.name));
+    /// Reports an error if the run or the machine can't have this many further pods.
+    fn make_room(&mut self, text: &Text, pods: u64, objects: usize) -> Option<()> {
+        let all = self.pods.saturating_add(pods);
+        if all > MAX_PODS {
+            let message = format!("{all} pods are too many");
+            self.error("trace.pods", message, |error| error.expecting(format!("{MAX_PODS} or less")));
+            return None;
         }
-        if (self.topology.nodes.len() + rows.len()) as u64 > MAX_NODES {
-            self.error("trace.nodes", format!("{} nodes are too many", rows.len()), |error| {
-                error.expecting(format!("{MAX_NODES} or less"))
-            });
-            return 0;
-        }
-        let zone = cluster.control_plane.zones.first().map_or("zone-1", String::as_str).to_owned();
-        let mut gpus = 0;
-        for row in rows {
-            if !is_label(&row.name) {
-                self.row_error(text, row.place, format!("\"{}\" is not a valid node name", short(&row.name)));
-                continue;
-            }
-            let mut capacity = BTreeMap::from([
-                (Name::new("cpu"), Quantity::from_milli(row.cpu)),
-                (Name::new("memory"), Quantity::from_bytes(row.memory)),
-                (Name::new("pods"), Quantity::from_units(PODS)),
-                (Name::new("ephemeral-storage"), Quantity::from_bytes(100 << 30)),
-            ]);
-            let mut labels = SortedMap::new();
-            if row.gpus > 0 {
-                let milli = row.gpus as i64 * WHOLE_GPU;
-                gpus += milli;
-                // The API server would refuse the Node.
-                if validation::label_value(&row.model).is_some() {
-                    let message = format!("the GPU model \"{}\" is not a valid label value", short(&row.model));
-                    self.errors.push(InputError::new(&text.shown, Some(row.place), "", message).expecting(LABEL));
-                }
-                capacity.insert(Name::new(GPU_RESOURCE), Quantity::from_units(milli));
-                labels.insert(GPU_MODEL_LABEL.to_owned(), row.model.clone());
-            }
-            let spot = Spot { region: DEFAULT_REGION, zone: &zone, rack: &format!("{zone}-rack-1") };
-            let name = Name::new(&row.name);
-            let both = (&capacity, &capacity);
-            if !self.add_node(&name, &spot, both, &labels, Vec::new(), &Name::new(GROUP), &parts.disk, parts.bandwidth)
-            {
-                self.row_error(text, row.place, format!("another node has the name \"{name}\""));
-            }
-        }
-        gpus
+        self.fit_into_memory(text, pods, objects)
     }
 
-    fn row_error(&mut self, text: &Text, place: clustersim_manifest::Place, message: String) {
-        self.errors.push(InputError::new(&text.shown, Some(place), "name", message));
+    /// A job of a parallel machine may need the processors of several nodes.
+    fn split_jobs(&mut self, text: &Text, rows: &mut PodRows) -> Option<()> {
+        let node_cpu = (self.offered("cpu").max().unwrap_or(0) / 1000).max(1) * 1000;
+        let pods = rows.count_after_split(node_cpu);
+        self.make_room(text, pods, 0)?;
+        if pods > rows.rows.len() as u64 {
+            let message = format!(
+                "a job with more than {} processors is a gang, and each of its pods counts in the waits",
+                node_cpu / 1000
+            );
+            self.findings().warn(text, None, message);
+            rows.split_jobs(node_cpu);
+        }
+        Some(())
     }
 
-    /// The arrivals from `trace.from` on. Pods that were already running then arrive at the start,
-    /// with the rest of their duration.
-    fn at_their_times(
-        &mut self,
-        trace: &Trace,
-        speed: u64,
-        text: &Text,
-        rows: &[PodRow],
-        start: Time,
-    ) -> Vec<Arriving> {
-        let from = trace.from.map_or(Duration::ZERO, |from| from.0);
-        let end = self.start + self.duration;
-        let mut arrivals = Vec::new();
-        for (row, pod) in rows.iter().enumerate() {
-            let Some(arrival) = pod.arrival else { continue };
-            let late = arrival.saturating_sub(from);
-            let gone = from.saturating_sub(arrival);
-            let at = start + late.scale(1, speed);
-            let left = pod.duration.map(|duration| duration.saturating_sub(gone));
-            if at <= end && (gone == Duration::ZERO || left.is_none_or(|left| left > Duration::ZERO)) {
-                arrivals.push(Arriving { pod: PodArrival { pod: row as u32, copy: None }, at, lasts: left });
-            }
+    fn arrivals(&mut self, scenario: &Scenario, trace: &Trace, text: &Text, rows: &PodRows) -> Vec<TracePod> {
+        let mut delay = scenario.workload_at.map_or(Duration::ZERO, |at| at.0);
+        let classes = SortedSet::from_iter(rows.shapes.iter().filter_map(|shape| shape.priority)).len() as u64;
+        if trace.scheduler_alone.is_none() && classes > 0 && delay < BOOT + PER_CLASS * classes {
+            delay = BOOT + PER_CLASS * classes;
+            self.assume("trace", format!("the trace begins after {}, when its PriorityClasses exist", span(delay)));
         }
-        let mut timeless = rows.iter().filter(|pod| pod.arrival.is_none());
-        if let Some(first) = timeless.next().filter(|_| !arrivals.is_empty()) {
-            let message = format!("{} pods have no arrival time and are left out", 1 + timeless.count());
-            let place = Some(first.place);
-            self.warnings.push(Warning {
-                concern: Concern::Other,
-                file: text.shown.clone(),
-                place,
-                path: String::new(),
-                message,
-            });
+        let start = self.start + delay;
+        if let Some(rate) = trace.rate {
+            return self.at_a_rate(trace, rate.0, rows, start);
         }
-        arrivals.order_by_key(|arriving| arriving.at);
+        let skipped = Some(rows.first_arrival()).filter(|first| *first > LATE && scenario.duration.is_none());
+        let from = trace.from.map(|from| from.0).or(skipped).unwrap_or_default();
+        let arrivals = rows.at_their_times(from, trace.speed.unwrap_or(1), start..=self.start + self.duration);
+        let timeless = rows.work().timeless;
         if arrivals.is_empty() {
-            let message = if rows.iter().all(|pod| pod.arrival.is_none()) {
+            let message = if timeless == rows.rows.len() {
                 "the pods have no arrival times".to_owned()
             } else {
                 format!("no pod arrives during the run, which starts at {} in the trace", format_duration(from))
             };
-            self.errors.push(
-                InputError::new(&text.shown, None, "", message)
-                    .expecting("arrival times, another \"trace.from\", or a \"trace.rate\""),
-            );
+            let expected = "a column \"arrival\" or its name in \"trace.podColumns.arrival\", another \"trace.from\", or a \"trace.rate\"";
+            self.errors.push(InputError::new(&text.shown, None, "", message).expecting(expected));
+        } else if timeless > 0 {
+            let first = rows.rows.iter().find(|row| row.arrival.is_none()).map(|row| line_start(row.line));
+            self.findings().warn(text, first, format!("{timeless} pods have no arrival time and are left out"));
         }
         arrivals
     }
 
     /// Arrivals at random times and in random order.
-    fn at_a_rate(&mut self, trace: &Trace, rate_milli: u64, rows: &[PodRow], gpus: i64, start: Time) -> Vec<Arriving> {
+    fn at_a_rate(&mut self, trace: &Trace, rate_milli: u64, all: &PodRows, start: Time) -> Vec<TracePod> {
+        let rows = &all.rows;
+        let gpus = self.offered(GPU_RESOURCE).sum::<i64>();
         let load = self.load(trace);
         if !(1..=1_000_000_000).contains(&rate_milli) {
             self.error("trace.rate", "the rate is out of range".to_owned(), |error| {
@@ -243,8 +217,10 @@ impl Lowering<'_> {
         }
         let mut sorted: Vec<usize> = (0..rows.len()).collect();
         sorted.order_by(|a, b| rows[*a].name.cmp(&rows[*b].name));
-        let pods: Vec<Pod> =
-            sorted.iter().map(|row| Pod { name: Name::new(&rows[*row].name), demand: demand(&rows[*row]) }).collect();
+        let pods: Vec<Pod> = sorted
+            .iter()
+            .map(|row| Pod { name: Name::new(&rows[*row].name), demand: all.shape(&rows[*row]).demand() })
+            .collect();
         let asked: i64 = pods.iter().map(|pod| pod.demand.gpu()).sum();
         // Without GPUs there is no load to reach: each pod arrives once.
         let (capacity, load) = if gpus == 0 || asked == 0 { (asked, 1000) } else { (gpus, load) };
@@ -260,98 +236,76 @@ impl Lowering<'_> {
             if at > end {
                 break;
             }
-            let row = sorted[arrival.pod as usize];
-            arrivals.push(Arriving { pod: PodArrival { pod: row as u32, ..arrival }, at, lasts: rows[row].duration });
+            let row = &rows[sorted[arrival.pod as usize]];
+            let lasts = row.duration.map(|lasts| lasts.scale(1, trace.speed.unwrap_or(1)));
+            arrivals.push(TracePod { name: arrival.name(&row.name), ..row.arriving(at, lasts) });
         }
         arrivals
     }
 
-    /// The steps that apply the arriving pods, and how long these run.
-    fn applied(&mut self, trace: &Trace, speed: u64, text: &Text, rows: &[PodRow], arrivals: Vec<Arriving>) -> Replay {
-        let mut replay = Replay::default();
-        self.pods = self.pods.saturating_add(arrivals.len() as u64);
-        if self.pods > super::MAX_PODS {
-            let message = format!("{} pods are too many", self.pods);
-            self.error("trace.pods", message, |error| error.expecting(format!("{} or less", super::MAX_PODS)));
-            return replay;
+    /// Estimates the length of a run without a duration.
+    fn end_with_last_pod(&mut self, text: &Text, work: Work, pods: usize) {
+        if work.endless == pods {
+            let error =
+                InputError::new(&text.shown, None, "", "no pod has a duration, so the run would not end".to_owned());
+            let expected =
+                "a column \"duration\" or its name in \"trace.podColumns.duration\", or a \"duration\" of the run";
+            self.errors.push(error.expecting(expected));
+        } else if work.endless > 0 {
+            self.findings().warn(
+                text,
+                None,
+                format!("{} without a duration will never end", count(work.endless, "pod")),
+            );
         }
-        if self.fit_into_memory(&text.shown, &text.text, arrivals.len()).is_none() {
-            return replay;
+        let [cpu, memory, gpu] =
+            ["cpu", "memory", GPU_RESOURCE].map(|name| self.offered(name).map(|it| it as f64).sum());
+        let seconds = work.length.as_secs().max(work.seconds_on(cpu, memory, gpu) as u64);
+        if seconds > MAX_DURATION.as_secs() / 2 {
+            let error = InputError::new(&text.shown, None, "", "the trace would take more than 50 years".to_owned());
+            self.errors.push(error.expecting("a unit in the name of each column of times, as in \"duration_ms\""));
         }
-        // Pods that differ only in their names are checked once and share their spec.
-        let mut checked: SortedMap<_, Option<Arc<Object>>> = SortedMap::new();
-        for arriving in arrivals {
-            let pod = &rows[arriving.pod.pod as usize];
-            let name = arriving.pod.name(&Name::new(&pod.name));
-            if !is_label(&name) {
-                self.row_error(text, pod.place, format!("\"{}\" is not a valid pod name", short(&pod.name)));
-                continue;
-            }
-            let like =
-                checked.entry((pod.cpu, pod.memory, pod.gpus, pod.gpu_milli, &pod.models)).or_insert_with(|| {
-                    let manifest = Node::from_json(&manifest_of(&name, pod, trace.image.as_deref().unwrap_or(IMAGE)));
-                    let read =
-                        crate::manifests::objects(&text.shown, &manifest, &Path::new("trace.pods"), &mut self.errors);
-                    read.objects.into_iter().next()
-                });
-            let Some(mut object) = like.clone() else { continue };
-            Arc::make_mut(&mut object).meta_mut().name = name.clone();
-            if self.objects.insert(object.key(), object.clone()).is_some() {
-                self.row_error(text, pod.place, format!("another manifest has the name {}", object.key()));
-            }
-            let lasts = arriving.lasts.map(|lasts| lasts.scale(1, speed));
-            if let Some(lasts) = lasts {
-                let behaviour = Behaviour { exits_after: Some(Distribution::Constant(lasts)), ..Behaviour::default() };
-                replay.behaviours.insert(name, behaviour);
-            }
-            replay.steps.push(step(arriving.at, object));
-        }
-        replay
+        self.expected_length = Some(Duration::from_secs(seconds.min(MAX_DURATION.as_secs()) + 1));
     }
-}
 
-/// A pod that arrives.
-struct Arriving {
-    /// Its index is that of the pod's row.
-    pod: PodArrival,
-    at: Time,
-    /// In the trace's time. `None`: until the end of the run.
-    lasts: Option<Duration>,
+    /// The default end of faults that are drawn at random, which must be known before the run.
+    pub fn end_of_random_faults(&mut self, path: &str) -> Time {
+        let Some(expected) = self.expected_length else { return self.start + self.duration };
+        let length = expected * 2;
+        self.warn(
+            Concern::Other,
+            path,
+            format!("these faults stop after {}, unless \"until\" says otherwise", span(length)),
+        );
+        self.start + length
+    }
+
+    /// The steps that apply the pods to a whole cluster, and how long these run.
+    fn applied(&mut self, text: &Text, trace: Arc<TracePods>) -> Option<Replay> {
+        let mut replay = Replay { pods: Some(trace.clone()), ..Replay::default() };
+        let job = if trace.resubmits { Some(self.job(text)?) } else { None };
+        let mut objects = Vec::from_iter(trace.classes.iter().map(|class| (self.start, class.clone())));
+        for pod in &trace.pods {
+            let object = pod.object(&trace.templates);
+            objects.push((pod.arrives, Arc::new(job.as_ref().map(|job| job_of(&object, job)).unwrap_or(object))));
+            if let Some(lasts) = pod.lasts {
+                let behaviour = Behaviour { exits_after: Some(Distribution::Constant(lasts)), ..Behaviour::default() };
+                replay.behaviours.insert(pod.name.clone(), behaviour);
+            }
+        }
+        for (at, object) in objects {
+            if self.objects.insert(object.key(), object.clone()).is_some() {
+                let message = format!("another manifest has the name {}", object.key());
+                self.errors.push(InputError::new(&text.shown, None, "name", message));
+            }
+            replay.steps.push(step(at, object));
+        }
+        Some(replay)
+    }
 }
 
 fn step(at: Time, object: Arc<Object>) -> Step {
     let description = Name::from(format!("apply {}", object.key()));
     // The last pods of a trace arrive just before the end.
     Step { at, description, action: Action::Apply(vec![object]), may_fail: true, is_workload: false }
-}
-
-fn gpu_milli(allocatable: &BTreeMap<Name, Quantity>) -> i64 {
-    allocatable.get(GPU_RESOURCE).map_or(0, |quantity| quantity.value())
-}
-
-fn demand(pod: &PodRow) -> Demand {
-    Demand { cpu: pod.cpu, memory: pod.memory, gpus: pod.gpus, gpu_milli: pod.gpu_milli, models: Models::ANY }
-}
-
-/// The manifest of a pod that runs once.
-fn manifest_of(name: &str, pod: &PodRow, image: &str) -> serde_json::Value {
-    let mut requests = json!({ "cpu": format!("{}m", pod.cpu), "memory": pod.memory.to_string() });
-    let mut limits = json!({});
-    let milli = pod.gpus as i64 * pod.gpu_milli;
-    if milli > 0 {
-        // The limit of an extended resource must be equal to its request.
-        requests[GPU_RESOURCE] = json!(milli.to_string());
-        limits[GPU_RESOURCE] = json!(milli.to_string());
-    }
-    let mut spec = json!({
-        "restartPolicy": "Never",
-        "containers": [{ "name": "main", "image": image, "resources": { "requests": requests, "limits": limits } }]
-    });
-    if milli > 0 && !pod.models.is_empty() {
-        let models: Vec<&str> = pod.models.split('|').map(str::trim).collect();
-        spec["affinity"] = json!({ "nodeAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": {
-            "nodeSelectorTerms": [{ "matchExpressions": [{ "key": GPU_MODEL_LABEL, "operator": "In", "values": models }] }]
-        }}});
-    }
-    json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": name, "labels": { "app": "trace" } }, "spec": spec })
 }

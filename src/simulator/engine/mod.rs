@@ -8,6 +8,8 @@ pub mod checks;
 #[doc(hidden)]
 pub mod cloud;
 #[doc(hidden)]
+pub mod external_policy;
+#[doc(hidden)]
 pub mod obstacle;
 pub mod plan;
 #[doc(hidden)]

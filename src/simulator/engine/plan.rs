@@ -116,7 +116,16 @@ pub struct Plan {
     /// A trace whose pods the scheduler places without a cluster. If set, the plan has no machines,
     /// workload or steps.
     pub study: Option<Arc<Study>>,
-    /// If set, the scheduler alone places the pods that `steps` apply, with these delays.
+    /// The pods of a trace with times. In a whole cluster, `steps` apply them.
+    #[doc(hidden)]
+    pub trace: Option<Arc<clustersim_scheduler::trace::TracePods>>,
+    /// Set if the run ends with the last pod of `trace`: a guess of how long that takes. `duration`
+    /// is then only a limit.
+    #[doc(hidden)]
+    pub expected_length: Option<Duration>,
+    #[doc(hidden)]
+    pub external_policy: Option<super::external_policy::ExternalPolicy>,
+    /// If set, the scheduler alone places the pods of the trace, with these delays.
     pub scheduler_alone: Option<clustersim_scheduler::study::timed::FixedDelays>,
     /// A Docker host instead of a cluster. If set, the plan has no machines, workload or steps.
     pub docker: Option<Arc<DockerPlan>>,
@@ -271,6 +280,9 @@ impl Plan {
             etcd_steps: Vec::new(),
             faults: Vec::new(),
             expectations: Vec::new(),
+            trace: None,
+            expected_length: None,
+            external_policy: None,
             scheduler_alone: None,
             study: None,
             docker: None,

@@ -36,6 +36,7 @@ use clustersim_protocol::wire::blockage::Blockage;
 pub use clustersim_protocol::wire::fact::{Fact, Subject, What};
 pub use clustersim_protocol::wire::history::HistoryEvent;
 pub use clustersim_protocol::wire::{Address, InvolvedObject, Member, NodeId, Replica, Server};
+use clustersim_scheduler::policies::{GPU_RESOURCE, WHOLE_GPU};
 pub use clustersim_scheduler::study::{Column, Curve, Placement, Results, Unplaced};
 use serde::{Deserialize, Serialize};
 
@@ -110,6 +111,13 @@ pub struct Record {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub attributions: Vec<attribution::Attribution>,
+    /// The decisions of an external policy, as the text of `decisions.jsonl`. Empty without one.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub decisions: String,
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub policy_failure: Option<super::external_policy::PolicyFailure>,
     /// False if facts, faults and steps were saved with their texts only, as before 0.4.0. Reading
     /// such a record adds the data beside the texts.
     #[doc(hidden)]
@@ -121,10 +129,11 @@ pub struct Record {
 }
 
 /// Keeps what `analysis/causes` has derived from the facts: the position of each one's true cause,
-/// and that of the first fact in its chain. A copy is empty, since its facts may be changed.
+/// and that of the first fact in its chain. The second list has the positions of
+/// [`Record::notable_facts`]. A copy is empty, since its facts may be changed.
 #[doc(hidden)]
 #[derive(Debug, Default)]
-pub struct Links(pub OnceLock<Vec<(Option<u32>, u32)>>);
+pub struct Links(pub OnceLock<Vec<(Option<u32>, u32)>>, OnceLock<Vec<u32>>);
 
 impl Clone for Links {
     fn clone(&self) -> Links {
@@ -334,9 +343,23 @@ fn is_zero(number: &i64) -> bool {
     *number == 0
 }
 
-/// The GPUs in a list of resources, such as `nvidia.com/gpu`.
-pub(crate) fn gpus<'a>(resources: impl IntoIterator<Item = (&'a Name, &'a clustersim_objects::Quantity)>) -> i64 {
-    resources.into_iter().filter(|(name, _)| name.ends_with("/gpu")).map(|(_, amount)| amount.value()).sum()
+/// The thousandths of GPUs in a list of resources: `nvidia.com/gpu` and the like, and those of
+/// traces.
+pub(crate) fn gpu_milli<'a>(resources: impl IntoIterator<Item = (&'a Name, &'a clustersim_objects::Quantity)>) -> i64 {
+    let mut sum = 0_i64;
+    for (name, amount) in resources {
+        if name.ends_with("/gpu") {
+            sum = sum.saturating_add(amount.milli_value());
+        } else if *name == *GPU_RESOURCE {
+            sum = sum.saturating_add(amount.value());
+        }
+    }
+    sum
+}
+
+/// Rounds thousandths of GPUs to the nearest whole number.
+pub(crate) fn whole_gpus(milli: i64) -> i64 {
+    milli.saturating_add(WHOLE_GPU / 2) / WHOLE_GPU
 }
 
 /// A fault as it was injected.
@@ -477,6 +500,14 @@ pub enum RecordKind<'r> {
     Docker(&'r HostResults),
 }
 
+impl Sample {
+    /// The sums over all nodes.
+    #[doc(hidden)]
+    pub fn total(&self) -> (u32, i64, i64) {
+        self.nodes.iter().fold((0, 0, 0), |sum, node| (sum.0 + node.0, sum.1 + node.1, sum.2 + node.2))
+    }
+}
+
 impl Record {
     #[doc(hidden)]
     pub fn kind(&self) -> RecordKind<'_> {
@@ -489,6 +520,31 @@ impl Record {
         } else {
             RecordKind::Cluster
         }
+    }
+
+    /// The facts with their positions, apart from those that every pod has: its binding, first
+    /// start, phases and readiness, and its creation if it has no owner. A search for anything else
+    /// skips most of a large record this way.
+    #[doc(hidden)]
+    pub fn notable_facts(&self) -> impl DoubleEndedIterator<Item = (usize, &Entry)> + Clone {
+        self.notable_positions().iter().map(|position| (*position as usize, &self.facts[*position as usize]))
+    }
+
+    /// The same without the positions.
+    #[doc(hidden)]
+    pub fn notable_entries(&self) -> impl DoubleEndedIterator<Item = &Entry> + Clone {
+        self.notable_facts().map(|(_, entry)| entry)
+    }
+
+    fn notable_positions(&self) -> &[u32] {
+        let is_routine = |Fact { subject, what, .. }: &Fact| match what {
+            What::PodBound { .. } | What::PodPhase { .. } | What::PodReady { .. } => true,
+            What::ContainerStarted { attempt, .. } => *attempt == 0,
+            What::Created { owner: None, .. } => matches!(subject, Subject::Object(key) if key.kind() == Kind::Pod),
+            _ => false,
+        };
+        let notable = (0..).zip(&self.facts).filter(|(_, entry)| !is_routine(&entry.fact));
+        self.links.1.get_or_init(|| notable.map(|(position, _)| position).collect())
     }
 
     /// Returns the fact with this id.
@@ -513,7 +569,7 @@ impl Record {
 
     /// The number of each step that ended, successfully or not, and the time of its end.
     pub fn step_ends(&self) -> impl Iterator<Item = (u32, Time)> {
-        self.facts.iter().filter_map(|entry| match entry.fact.what {
+        self.notable_entries().filter_map(|entry| match entry.fact.what {
             What::StepDone { step, .. } | What::StepFailed { step, .. } => Some((step, entry.at)),
             _ => None,
         })

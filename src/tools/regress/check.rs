@@ -13,6 +13,7 @@ use super::facts::Facts;
 use super::recorded::{self, RecordedSamples};
 use super::{Baseline, BaselineChanges, Bless, Case, ChangedExpectation, Check, Divergence, figures, start_order};
 use crate::differences::Differences;
+use crate::policy::command_suffix;
 use crate::sweep::plan::run_command;
 use crate::sweep::{self, Outcome, SweepError};
 
@@ -54,7 +55,8 @@ pub(super) fn check(case: &Case, record: Record, baselines: &Path) -> Result<Che
     let first = Outcome::from_record(&record);
     let mut changes = of_first_seed(case, baseline, Some(&was), &record);
     // The same program gives the same results for the same scenario, so the other seeds are known.
-    if !changes.other_scenario && !changes.has_any() && recorded.began_with(&first) {
+    // A user's policy may have changed, though.
+    if !changes.other_scenario && !case.has_external_policy() && !changes.has_any() && recorded.began_with(&first) {
         return Ok(Check::Same);
     }
     let divergence = divergence(baseline, &record, baselines);
@@ -77,7 +79,8 @@ pub(super) fn check(case: &Case, record: Record, baselines: &Path) -> Result<Che
         changes.in_old_order = true;
     }
     if let Some(gravest) = differences.shifts.first().filter(|shift| shift.judgement <= Judgement::Suspect) {
-        changes.example = Some(run_command(&case.scenario, seed_at(case, gravest.example), &case.sets));
+        changes.example =
+            Some(run_command(&case.scenario, seed_at(case, gravest.example), &case.sets) + &command_suffix(&case.plan));
     }
     changes.differences = Some(differences);
     if !changes.has_any() {

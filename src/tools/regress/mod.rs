@@ -98,6 +98,10 @@ impl Case {
         Case { seeds: Some(seeds.count as usize), ..self }.starting_at(seeds.first)
     }
 
+    pub fn has_external_policy(&self) -> bool {
+        self.plan.external_policy.is_some()
+    }
+
     fn has_changed_since(&self, baseline: &Baseline) -> bool {
         baseline.scenario != self.content && baseline.scenario != self.old_content
     }
@@ -311,7 +315,9 @@ pub fn run(
         if !case.needs_run(bless) {
             return Ok(Check::Missing);
         }
-        let check = match (sweep::simulate(case.plan.clone()), bless) {
+        let simulated = sweep::simulate(case.plan.clone());
+        simulated.iter().try_for_each(crate::policy::check_policy).map_err(SweepError::Input)?;
+        let check = match (simulated, bless) {
             (Err(words), _) => Ok(Check::Panicked(words)),
             (Ok(record), Some(bless)) => check::bless(case, record, baselines, bless),
             (Ok(record), None) => check::check(case, record, baselines),

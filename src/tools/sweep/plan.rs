@@ -9,6 +9,8 @@ use clustersim_scenario::{Source, Warning};
 use clustersim_simulator::engine::plan::Plan;
 use serde::{Deserialize, Serialize};
 
+use crate::policy::command_suffix;
+
 /// Sweeps with more runs are rejected, since their outcomes would not fit into memory.
 const MAX_RUNS: u128 = 1_000_000;
 
@@ -144,6 +146,9 @@ pub struct Variation {
     source: Source,
     /// The memory that one run needs, in bytes.
     pub memory: u64,
+    /// See [`command_suffix`].
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub program: String,
 }
 
 impl Variation {
@@ -213,7 +218,8 @@ impl Sweep {
                 format!("{combined} runs are beyond the limit of {MAX_RUNS}"),
             )]);
         }
-        let variations = variations(&source, &varied, sets)?;
+        let mut warnings = loaded.warnings;
+        let variations = variations(&source, &varied, sets, &mut warnings)?;
         Ok(Sweep {
             scenario: scenario.to_owned(),
             name: loaded.plan.name.to_string(),
@@ -221,7 +227,7 @@ impl Sweep {
             faults: super::summary::timeline(&variations[0].plan(seeds.first)?),
             variations,
             vary: varied,
-            warnings: loaded.warnings,
+            warnings,
             check_full: false,
         })
     }
@@ -261,7 +267,7 @@ impl Sweep {
         if self.check_full {
             line.push_str(" --check full");
         }
-        line
+        line + &self.variations[variation].program
     }
 }
 
@@ -275,8 +281,13 @@ pub(crate) fn run_command(scenario: &str, seed: u64, sets: &[String]) -> String 
     line
 }
 
-/// All combinations of the varied values.
-fn variations(source: &Source, vary: &[Vary], sets: &[String]) -> Result<Vec<Variation>, Vec<InputError>> {
+/// All combinations of the varied values. Adds the warnings that only they have.
+fn variations(
+    source: &Source,
+    vary: &[Vary],
+    sets: &[String],
+    warnings: &mut Vec<Warning>,
+) -> Result<Vec<Variation>, Vec<InputError>> {
     let mut combinations: Vec<Vec<String>> = vec![Vec::new()];
     for vary in vary {
         let longer = |values: &Vec<String>| {
@@ -294,6 +305,11 @@ fn variations(source: &Source, vary: &[Vary], sets: &[String]) -> Result<Vec<Var
             .and_then(|loaded| clustersim_scenario::secrets::reloaded_without_values(source, loaded))
         {
             Ok(loaded) => {
+                for warning in loaded.warnings {
+                    if warnings.iter().all(|known| known.message != warning.message) {
+                        warnings.push(warning);
+                    }
+                }
                 let mut content = Digester::default();
                 content.bytes(loaded.resolved.as_bytes());
                 content.bytes(format!("{:?}", loaded.plan).as_bytes());
@@ -303,7 +319,14 @@ fn variations(source: &Source, vary: &[Vary], sets: &[String]) -> Result<Vec<Var
                     folder: source.folder.clone(),
                 };
                 let memory = clustersim_simulator::engine::plan::memory::estimate(&loaded.plan);
-                variations.push(Variation { values, sets: all, content: content.digest(), source: resolved, memory });
+                variations.push(Variation {
+                    values,
+                    sets: all,
+                    content: content.digest(),
+                    source: resolved,
+                    memory,
+                    program: command_suffix(&loaded.plan),
+                });
             }
             // The scenario is valid without the varied values, so errors without a place in the
             // file come from those.

@@ -20,6 +20,7 @@ use rayon::prelude::*;
 use super::resume::Resume;
 use super::shard::Shard;
 use super::{Outcome, Sweep, SweepResults};
+use crate::policy::check_policy;
 
 /// Why a sweep is not complete.
 #[derive(Debug)]
@@ -155,11 +156,14 @@ impl Shared<'_> {
 fn outcome(sweep: &Sweep, number: usize) -> Result<Outcome, Vec<InputError>> {
     let (variation, seed) = sweep.run(number);
     let plan = sweep.variations[variation].plan(seed)?;
-    Ok(outcome_of(plan, Options { check_full: sweep.check_full, ..Options::default() }))
+    outcome_of(plan, Options { check_full: sweep.check_full, ..Options::default() })
 }
 
-fn outcome_of(plan: Plan, options: Options) -> Outcome {
-    simulate_with(plan, options).map_or_else(|words| Outcome::panicked(&words), |record| Outcome::from_record(&record))
+fn outcome_of(plan: Plan, options: Options) -> Result<Outcome, Vec<InputError>> {
+    match simulate_with(plan, options) {
+        Ok(record) => check_policy(&record).map(|()| Outcome::from_record(&record)),
+        Err(words) => Ok(Outcome::panicked(&words)),
+    }
 }
 
 /// Simulates a scenario with each seed, on the threads of the current pool. It saves nothing.
@@ -174,11 +178,17 @@ pub fn with_seeds(
     let with_seed = |seed: &u64| {
         let mut loaded = clustersim_scenario::load(source, &[sets, &[format!("seed={seed}")]].concat())?;
         edit(&mut loaded.plan);
-        let outcome = outcome_of(loaded.plan, Options::default());
+        let outcome = outcome_of(loaded.plan, Options::default())?;
         watch();
         Ok(outcome)
     };
-    seeds.par_iter().with_max_len(1).map(with_seed).collect::<Vec<_>>().into_iter().collect()
+    // A policy that hangs would do so in each run, so the seeds after an error are skipped.
+    let first_error = AtomicUsize::new(usize::MAX);
+    let unless_failed = |(position, seed): (usize, &u64)| {
+        let note_error = |_: &_| _ = first_error.fetch_min(position, Ordering::Relaxed);
+        (position < first_error.load(Ordering::Relaxed)).then(|| with_seed(seed).inspect_err(note_error))
+    };
+    seeds.par_iter().enumerate().with_max_len(1).filter_map(unless_failed).collect::<Vec<_>>().into_iter().collect()
 }
 
 /// Simulates a run. If the simulator panics, the error has its message: other runs can go on.

@@ -118,23 +118,33 @@ fn table(telling: &[(usize, bool)], part: &VariationSummary) -> String {
     aligned(rows)
 }
 
-/// Cost beside disruption, with one row per variation. Empty without a cloud or variations.
+/// The columns in the comparison of the variations of a trace.
+const OF_TRACE: [Metric; 5] =
+    [Metric::WaitMean, Metric::WaitP95, Metric::Makespan, Metric::CpuUtilisation, Metric::GpuUtilisation];
+
+fn totals(part: &VariationSummary, is_shown: fn(Metric) -> bool) -> impl Iterator<Item = &Statistics> {
+    part.figures.iter().filter(move |it| it.of.source == Source::All && is_shown(it.of.metric)).take(MOST_COLUMNS)
+}
+
+/// Cost beside disruption, or the waits of batch pods, with one row per variation.
 fn comparison(summary: &SweepSummary) -> String {
-    fn totals(part: &VariationSummary) -> impl Iterator<Item = &Statistics> {
-        part.figures.iter().filter(|it| it.of.source == Source::All && !it.of.metric.is_detail()).take(MOST_COLUMNS)
-    }
     let [first, _, ..] = &summary.variations[..] else { return String::new() };
-    if !totals(first).any(|figure| figure.of.metric == Metric::Cost) {
+    let has = |metric: Metric| first.figures.iter().any(|figure| figure.of.metric == metric);
+    let is_shown: fn(Metric) -> bool = if has(Metric::Cost) {
+        |metric| !metric.is_detail()
+    } else if has(Metric::WaitMean) {
+        |metric| OF_TRACE.contains(&metric)
+    } else {
         return String::new();
-    }
-    let names = totals(first).map(|figure| figure.figure.trim_start_matches("all.").to_owned());
+    };
+    let names = totals(first, is_shown).map(|figure| figure.figure.trim_start_matches("all.").to_owned());
     let mut rows = vec![["medians".to_owned()].into_iter().chain(names).collect()];
     for part in &summary.variations {
         let values = shorten(&printable(&part.values.values().cloned().collect::<Vec<_>>().join(", ")), 60);
         let median = |it: &Statistics| {
             it.median.map_or("-".to_owned(), |value| it.of.metric.unit().shown((value * 1e6).round() as u64))
         };
-        rows.push([values].into_iter().chain(totals(part).map(median)).collect());
+        rows.push([values].into_iter().chain(totals(part, is_shown).map(median)).collect());
     }
     format!("\n{}", aligned(rows))
 }

@@ -1,7 +1,8 @@
 //! The milestones that are compared, read from the record of a simulated or real run. Times are
 //! microseconds since the start, or since the fault that a milestone belongs to.
 
-use clustersim_analysis::metrics::{BatchPods, rollouts};
+use clustersim_analysis::batch::BatchPods;
+use clustersim_analysis::metrics::rollouts;
 use clustersim_analysis::model::{Model, path_name};
 use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_protocol::wire::fact::What;

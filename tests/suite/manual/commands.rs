@@ -14,6 +14,8 @@ enum Pace {
     Quick,
     /// Only in the ignored test, and only if the page shows their output.
     Slow,
+    /// Only in the ignored test that has Python.
+    Policies,
     Never,
 }
 
@@ -98,7 +100,7 @@ fn is_extract(shown: &[&str], printed: &[&str]) -> bool {
 /// Returns the number of commands that ran, and the failures.
 fn try_page(text: &str, wanted: Pace) -> (usize, Vec<String>) {
     let folder = tempfile::tempdir().unwrap();
-    for samples in ["tests", "scenarios"] {
+    for samples in ["tests", "scenarios", "examples"] {
         symlink(Path::new(env!("CARGO_MANIFEST_DIR")).join(samples), folder.path().join(samples)).unwrap();
     }
     let (mut ran, mut failures) = (0, Vec::new());
@@ -108,12 +110,13 @@ fn try_page(text: &str, wanted: Pace) -> (usize, Vec<String>) {
             match (mark, mark.strip_prefix("file=")) {
                 (_, Some(name)) => fs::write(folder.path().join(name), code).unwrap(),
                 ("slow", None) => pace = Pace::Slow,
+                ("policies", None) => pace = Pace::Policies,
                 ("own-files" | "interactive", None) => pace = Pace::Never,
                 (_, None) => failures.push(format!("a code block has the unknown mark {mark}")),
             }
         }
         for example in Example::all_in(code) {
-            let runs = pace == wanted && (pace == Pace::Quick || !example.shown.is_empty());
+            let runs = pace == wanted && (pace != Pace::Slow || !example.shown.is_empty());
             ran += usize::from(runs);
             let result =
                 example.check_arguments().and_then(|()| if runs { example.run(folder.path()) } else { Ok(()) });
@@ -153,6 +156,12 @@ fn the_other_pages_work() {
 #[ignore = "manual: takes many seconds"]
 fn slow_commands_print_what_the_pages_show() {
     check_pages(|_| true, Pace::Slow);
+}
+
+#[test]
+#[ignore = "policies: needs python3"]
+fn the_commands_with_policies_work() {
+    check_pages(|_| true, Pace::Policies);
 }
 
 #[test]

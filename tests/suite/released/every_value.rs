@@ -197,6 +197,8 @@ pub fn every_value() -> Record {
         Verdict { description, held, reached, seen, formerly }
     };
     Record {
+        decisions: String::new(),
+        policy_failure: None,
         rentals: Vec::new(),
         has_reasons: false,
         links: Default::default(),

@@ -16,7 +16,7 @@ pub mod workload;
 
 pub use age::Instant;
 use age::since;
-use clustersim_base::SortedSet;
+use clustersim_base::{Map, SortedSet};
 use look::Look;
 pub use page::Page;
 use serde_json::Value;
@@ -56,6 +56,8 @@ impl Printer {
 pub struct World {
     /// In the order of the server: by the bytes of `namespace/name`.
     objects: Vec<Value>,
+    /// Their positions, by the name of their kind.
+    by_kind: Map<String, Vec<usize>>,
     /// The kinds of custom resources that are defined or that an object has.
     custom: CustomKinds,
     pub now: Instant,
@@ -79,10 +81,12 @@ impl World {
         all.retain(|object| seen.insert((object.plain("apiVersion"), object.plain("kind"), key(object))));
         let mut custom = CustomKinds::default();
         all.iter().for_each(|object| custom.define(object));
-        for object in &all {
+        let mut by_kind: Map<String, Vec<usize>> = Map::default();
+        for (position, object) in all.iter().enumerate() {
+            by_kind.entry(object.text("kind").to_owned()).or_default().push(position);
             custom.find(object.text("apiVersion"), object.text("kind"));
         }
-        World { objects: all, custom, now }
+        World { objects: all, by_kind, custom, now }
     }
 
     /// The kinds of custom resources that are defined or that an object has.
@@ -106,7 +110,7 @@ impl World {
     /// All objects whose `kind` has this name. If `namespace` is empty, of all namespaces.
     pub fn kind<'w>(&'w self, kind: &'w str, namespace: &'w str) -> impl Iterator<Item = &'w Value> {
         let here = move |object: &&Value| namespace.is_empty() || object.text("metadata.namespace") == namespace;
-        self.objects.iter().filter(move |object| object.text("kind") == kind).filter(here)
+        self.by_kind.get(kind).into_iter().flatten().map(|position| &self.objects[*position]).filter(here)
     }
 
     /// The object with this kind and name. `namespace` must be empty for kinds without namespaces.

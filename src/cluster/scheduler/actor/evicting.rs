@@ -157,6 +157,9 @@ impl Scheduler {
                 self.evicting.remove(&preemptor);
                 self.queue.release(&preemptor);
                 self.queue.activate(now, &preemptor, cause);
+                if let Some(external) = &mut self.external {
+                    external.dialogue.preemption_failed(&victim);
+                }
             }
             _ => {
                 if let Some(evicting) = evicting {

@@ -65,6 +65,8 @@ pub enum PluginId {
     ImageLocality,
     GpuDevices,
     Policy,
+    /// Any plugin that a user of the library has added.
+    Extension,
 }
 
 impl fmt::Display for PluginId {
@@ -252,8 +254,8 @@ pub fn plugin(id: PluginId, arguments: &Arguments) -> Arc<dyn Plugin> {
         }),
         PluginId::ImageLocality => Arc::new(image_locality::ImageLocality),
         PluginId::GpuDevices => Arc::new(policy::GpuDevices),
-        // Configurations can't name this plugin.
-        PluginId::Policy => unreachable!("a placement policy is created from the scenario, not from a profile"),
+        // Configurations can't name these plugins.
+        PluginId::Policy | PluginId::Extension => unreachable!("the plugin {id} is not created from a profile"),
     }
 }
 

@@ -107,7 +107,7 @@ pub struct Leaderless {
 /// The times in which a component had lost its leader.
 pub fn leaderless(record: &Record, led: Led) -> Vec<Leaderless> {
     let (mut leader, mut found) = (None, Vec::<(&Entry, Option<Time>)>::new());
-    for entry in &record.facts {
+    for entry in record.notable_entries() {
         match (&entry.fact.subject, &entry.fact.what) {
             (Subject::Actor(address), What::Leading) if of_lease(led)(address) => {
                 leader = Some(address);

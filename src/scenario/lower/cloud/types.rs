@@ -9,11 +9,14 @@ use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_kubelet::NodeShape;
 use clustersim_manifest::{InputError, Node};
 use clustersim_objects::{Quantity, Shared};
+use clustersim_traces::Text;
+use clustersim_traces::columns::Wanted;
+use clustersim_traces::table::CsvTable;
+use clustersim_traces::values::decimal;
 use serde_json::{Value, json};
 
 use crate::file::{self, InstanceType};
-use crate::lower::table::{Wanted, decimal, text_of};
-use crate::lower::trace::Text;
+use crate::lower::trace::text_of;
 use crate::lower::{Lowering, short};
 
 pub type Amounts = BTreeMap<Name, Quantity>;
@@ -208,24 +211,27 @@ impl Lowering<'_> {
     fn type_rows(&mut self, shown: String, text: &str) -> Vec<(InstanceType, Value, InputError)> {
         // A blank instead of a comment keeps the numbers of the lines.
         let lines: Vec<&str> = text.lines().map(|line| if line.starts_with('#') { " " } else { line }).collect();
-        let Some(table) = self.table(&Text { shown, stem: String::new(), text: lines.join("\n") }) else {
-            return Vec::new();
-        };
-        if let Some(row) = table.rows.get(MAX_TYPES) {
-            let message = format!("{} rows are more than the limit of {MAX_TYPES}", table.rows.len());
-            self.errors.push(InputError::new(&table.shown, Some(row.place(0)), "", message));
+        let text = Text { shown, stem: String::new(), text: lines.join("\n") };
+        let Some(table) = CsvTable::read(&text, &mut self.findings()) else { return Vec::new() };
+        let mut all = Vec::new();
+        table.for_each_row(&mut self.findings(), &mut |cells| all.push(cells.row.clone()));
+        if let Some(row) = all.get(MAX_TYPES) {
+            let message = format!("{} rows are more than the limit of {MAX_TYPES}", all.len());
+            self.errors.push(InputError::new(&text.shown, Some(row.place(0)), "", message));
             return Vec::new();
         }
         let is_required = |name| name == "name" || (name == "price" && table.find("spotPrice").is_none());
         let wanted =
             COLUMNS.map(|(name, ..)| if is_required(name) { Wanted::required(name) } else { Wanted::optional(name) });
-        let Some(positions) = self.columns(&table, wanted) else { return Vec::new() };
+        let Some(positions) = table.columns(wanted, &mut self.findings()) else { return Vec::new() };
         let (mut rows, mut names) = (Vec::new(), SortedSet::new());
-        'rows: for row in &table.rows {
-            let error = |at, path: &str, message| InputError::new(&table.shown, Some(row.place(at)), path, message);
+        'rows: for row in &all {
+            let error = |at, path: &str, message| InputError::new(&text.shown, Some(row.place(at)), path, message);
             let mut json = json!({ "name": "" });
-            for ((name, read, expected), at) in COLUMNS.iter().zip(positions).filter_map(|(it, at)| Some((it, at?))) {
-                let cell = row.fields[at].trim();
+            for ((name, read, expected), at) in
+                COLUMNS.iter().zip(positions).filter_map(|(it, at)| Some((it, at?.position)))
+            {
+                let cell = row.cell(at);
                 match read(cell) {
                     _ if cell.is_empty() => {}
                     Some(value) => json[name] = value,

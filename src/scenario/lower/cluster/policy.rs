@@ -9,6 +9,7 @@ use clustersim_scheduler::plugins::PluginId;
 use clustersim_scheduler::policies::{
     self, Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Largest, MOST_GPUS, MOST_MODELS, PolicyMix, Prospect, WHOLE_GPU,
 };
+use clustersim_scheduler::trace::TracePods;
 use clustersim_scheduler::{Part, PlacementPolicy, SCORES, demand_of_spec};
 
 use crate::file;
@@ -18,11 +19,20 @@ use crate::lower::{Lowering, at};
 /// requests.
 const MOST_EXPECTED: usize = 100_000;
 
+fn has_scores(policy: &file::Policy) -> bool {
+    !matches!(policy, file::Policy::Default | file::Policy::External)
+}
+
 impl Lowering<'_> {
     /// The policy for a trace without a cluster.
     pub fn study_policy(&mut self, written: Option<&file::Policy>) -> PolicyMix {
-        let Some(written) = written else {
-            self.error("policy", "a trace without a \"cluster\" needs a policy".to_owned(), |error| {
+        let Some(written) = written.filter(|written| has_scores(written)) else {
+            let message = if written.is_some() {
+                "this policy needs a \"cluster\""
+            } else {
+                "a trace without a \"cluster\" needs a policy"
+            };
+            self.error("policy", message.to_owned(), |error| {
                 error.expecting("a field such as \"policy\": \"fgd\", or a \"cluster\"")
             });
             return PolicyMix(vec![(&policies::POLICIES[0], 1)]);
@@ -39,8 +49,15 @@ impl Lowering<'_> {
         PolicyMix(parts)
     }
 
-    /// The policy for the schedulers of a cluster, with the pods and nodes to expect.
-    pub fn placement_policy(&mut self, written: &file::Policy, cluster: &file::Cluster) -> Arc<PlacementPolicy> {
+    /// The policy for the schedulers of a cluster, with the pods and nodes to expect. `alone` has
+    /// the pods if the scheduler runs alone.
+    pub fn placement_policy(
+        &mut self,
+        written: Option<&file::Policy>,
+        cluster: &file::Cluster,
+        alone: Option<&TracePods>,
+    ) -> Option<Arc<PlacementPolicy>> {
+        let written = written.filter(|written| has_scores(written))?;
         let parts = self.parts(written, &SCORES.map(|(plugin, _)| plugin));
         self.not_too_many_gpus(cluster);
         let models = self.models();
@@ -50,16 +67,21 @@ impl Lowering<'_> {
             nodes.clone().filter_map(|node| node.allocatable.get(name).map(amount)).max().unwrap_or(0)
         };
         let largest = Largest { cpu: most("cpu", true), gpu: most(GPU_RESOURCE, false), memory: most("memory", false) };
-        let mut pods: Vec<Demand> = Vec::new();
+        let pods = alone.map_or_else(|| self.demands(&models), |trace| trace.demands(&models, MOST_EXPECTED));
+        Some(Arc::new(PlacementPolicy { parts, prospect: Prospect { pods, largest }, models }))
+    }
+
+    fn demands(&self, models: &[Name]) -> Vec<Demand> {
+        let mut pods = Vec::new();
         for object in self.objects.values() {
             let Some(spec) = object.pod_spec() else { continue };
             let room = MOST_EXPECTED - pods.len();
             pods.extend(std::iter::repeat_n(
-                demand_of_spec(spec, &models),
+                demand_of_spec(spec, models),
                 usize::try_from(object.pods()).unwrap_or(room).min(room),
             ));
         }
-        Arc::new(PlacementPolicy { parts, prospect: Prospect { pods, largest }, models })
+        pods
     }
 
     /// Policies handle each GPU of a node separately, up to a limit. (Nodes of a trace are checked
@@ -106,6 +128,7 @@ impl Lowering<'_> {
             file::Policy::Fgd => "fgd",
             file::Policy::BinPacking => "bin-packing",
             file::Policy::WorstFit => "worst-fit",
+            file::Policy::Default | file::Policy::External => return Vec::new(),
             file::Policy::Weights(weights) => return self.weighted(weights, plugins),
         };
         vec![(Part::Policy(policies::named(one).expect("a policy of the format has its code")), 1)]
@@ -150,7 +173,8 @@ mod tests {
         let schema = schemars::schema_for!(file::Policy).to_value();
         let written: Vec<&str> =
             schema["oneOf"].as_array().unwrap().iter().filter_map(|form| form["const"].as_str()).collect();
-        let known: Vec<&str> = policies::POLICIES.iter().map(|policy| policy.name).collect();
+        let known: Vec<&str> =
+            policies::POLICIES.iter().map(|policy| policy.name).chain(["default", "external"]).collect();
         assert_eq!(written, known);
     }
 }

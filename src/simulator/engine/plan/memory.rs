@@ -21,6 +21,8 @@ const PER_POD: u64 = 6 << 10;
 /// The versions, messages and facts of a pod that is created during the run, at the clients'
 /// highest request rates. Measured: 8 KB.
 const PER_CHANGED_POD: u64 = 9 << 10;
+/// The facts and the analysis of a pod that the scheduler alone places. Measured: 1.4 KB.
+const PER_POD_ALONE: u64 = 1536;
 /// One sample per node and second: 24 bytes. A record has at most two million samples.
 const PER_SAMPLE: u64 = 24;
 const SAMPLES_MAX: u64 = 2_000_000;
@@ -59,6 +61,10 @@ pub fn estimate(plan: &Plan) -> u64 {
         }
     };
     let samples = nodes.saturating_mul(plan.duration.as_secs()).min(SAMPLES_MAX);
+    if let (Some(trace), Some(_)) = (&plan.trace, plan.scheduler_alone) {
+        let objects = nodes + trace.templates.len() as u64;
+        return BASE + objects * PER_CHANGED_POD + trace.pods.len() as u64 * PER_POD_ALONE + samples * PER_SAMPLE;
+    }
     let parts = [
         nodes.saturating_mul(PER_NODE),
         all.saturating_mul(PER_POD),

@@ -126,9 +126,13 @@ impl Recorder {
     /// Makes room for what so many pods usually cause. Unused room takes no physical memory, but a
     /// list that grows needs its size twice.
     pub fn reserve(&mut self, running_pods: usize, new_pods: usize) {
-        _ = self.facts.try_reserve(5 * running_pods + 14 * new_pods);
+        self.reserve_facts(5 * running_pods + 14 * new_pods);
         _ = self.of_revision.ascending.try_reserve(2 * running_pods + 8 * new_pods);
         self.event_objects.reserve(6 * new_pods);
+    }
+
+    pub(crate) fn reserve_facts(&mut self, facts: usize) {
+        _ = self.facts.try_reserve(facts);
     }
 
     /// Sets the process that `name` refers to. The name is that of a node or an identity in a

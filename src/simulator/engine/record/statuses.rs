@@ -34,7 +34,8 @@ pub struct Statuses {
 pub struct PodRequests {
     pub cpu_milli: i64,
     pub memory_bytes: i64,
-    pub gpus: i64,
+    #[serde(default)]
+    pub gpu_milli: i64,
 }
 
 impl PodRequests {
@@ -44,7 +45,7 @@ impl PodRequests {
         PodRequests {
             cpu_milli: requests.get("cpu").map_or(0, |amount| amount.milli_value()),
             memory_bytes: requests.get("memory").map_or(0, |amount| amount.value()),
-            gpus: super::gpus(requests.iter()),
+            gpu_milli: super::gpu_milli(requests.iter()),
         }
     }
 }
@@ -105,11 +106,19 @@ impl StatusLog {
         if pod.is_mirror() {
             self.all.mirror_pods.push(pod.meta.uid.clone());
         }
-        let requests = PodRequests::of(pod);
+        self.note_template(created, workload, PodRequests::of(pod), &pod.meta.labels);
+    }
+
+    pub fn note_template(
+        &mut self,
+        created: FactId,
+        workload: Option<u32>,
+        requests: PodRequests,
+        labels: &Shared<Labels>,
+    ) {
         if self.all.pod_requests.last().is_none_or(|(_, previous)| *previous != requests) {
             self.all.pod_requests.push((created, requests));
         }
-        let labels = &pod.meta.labels;
         if self.labels.get(&workload) != Some(labels) {
             self.labels.insert(workload, labels.clone());
             self.all.pod_labels.push((created, labels.clone()));

@@ -15,6 +15,9 @@ use crate::engine::run::observer::Observer;
 /// The unfinished steps of a run that ended at `end`, in the order of the scenario. If the run was
 /// stopped early, they are no failures.
 pub fn unfinished(plan: &Plan, end: Time, observer: &Observer, facts: &[Entry]) -> Vec<UnfinishedStep> {
+    if plan.steps.is_empty() && plan.etcd_steps.is_empty() {
+        return Vec::new();
+    }
     let ended: SortedSet<u32> = facts
         .iter()
         .filter_map(|entry| match entry.fact.what {

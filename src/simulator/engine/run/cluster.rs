@@ -7,7 +7,8 @@
 mod calls;
 mod etcd_clients;
 mod heartbeats;
-mod samples;
+mod places;
+pub(crate) mod samples;
 mod scaling;
 mod served;
 mod stalls;
@@ -15,13 +16,13 @@ mod throttles;
 mod whereabouts;
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use clustersim_apiserver::ApiServer;
 use clustersim_apiserver::webhooks::outside::Registered;
 use clustersim_autoscalers::Autoscaler;
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Incarnation, Name, Revision, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, Incarnation, Revision, SortedMap, SortedSet, Time};
 use clustersim_clients::event_writer::{EVENT, EventWriter};
 use clustersim_clients::operator::Operator;
 use clustersim_clients::operator::etcdctl::Etcdctl;
@@ -35,7 +36,7 @@ use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::{
-    Actor, Address, Conn, DiskRecord, Input, MachineId, Member, Message, NodeId, Outbox, Provision, Replica, Server,
+    Actor, Address, Conn, DiskRecord, Input, MachineId, Member, Message, Outbox, Provision, Replica,
 };
 use clustersim_scheduler::Scheduler;
 
@@ -47,7 +48,7 @@ use super::observer::Observer;
 use crate::engine::checks::history::StoreHistory;
 use crate::engine::checks::{self, Checks, breach};
 use crate::engine::cloud::SimCloud;
-use crate::engine::cloud::ledger::Ledger;
+use crate::engine::external_policy::{PolicyLink, STOPPED};
 use crate::engine::plan::metrics::metric_sources;
 use crate::engine::plan::{Fault, FaultPlan, Heartbeats, Plan, Users};
 use crate::engine::record::Verdict;
@@ -81,6 +82,8 @@ pub struct Cluster {
     servers: Vec<Option<Box<ApiServer>>>,
     managers: Vec<Option<Box<Manager>>>,
     schedulers: Vec<Option<Box<Scheduler>>>,
+    /// A process can't be copied, so a run with one is never forked.
+    policy: Option<Arc<Mutex<PolicyLink>>>,
     kubelets: Vec<Option<Kubelet>>,
     /// One copy for all kubelets.
     kubelet_config: Arc<clustersim_kubelet::Config>,
@@ -118,6 +121,10 @@ pub struct Cluster {
     pub(crate) reports_recounts: bool,
     /// The objects that a running start lacks, because admission has refused them.
     pub(crate) refused_at_start: clustersim_base::Set<Key>,
+}
+
+fn locked(policy: &Mutex<PolicyLink>) -> MutexGuard<'_, PolicyLink> {
+    policy.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Maximum number of node samples in a record. Longer or larger runs are sampled less often.
@@ -201,7 +208,8 @@ impl Cluster {
             requested: Arc::default(),
             expectations: Expectations::new(&plan, ranges),
             checks,
-            sample_every: samples::interval(plan.nodes.len(), plan.duration),
+            sample_every: samples::interval(plan.nodes.len(), &plan),
+            policy: plan.external_policy.clone().map(|policy| Arc::new(Mutex::new(PolicyLink::new(policy)))),
             next_sample: plan.start,
             eventful: Arc::new([Time::ZERO..Time::NEVER]),
             reports_recounts: false,
@@ -214,54 +222,6 @@ impl Cluster {
     /// the same process as this cluster.
     pub fn keep_databases(&mut self) {
         self.databases = Some(self.plan.etcd.iter().map(|_| None).collect());
-    }
-
-    /// Every process with its machine, in the order that [`super::Directory`] requires.
-    /// Processes outside the cluster (the operator, the proxies' watcher) are placed on `outside`.
-    pub fn places(&self, outside: MachineId) -> Vec<(Address, MachineId)> {
-        let plan = &self.plan;
-        let mut places = Vec::new();
-        if !plan.is_etcd_only() {
-            places.extend([(Address::Operator, outside), (Address::Proxy, outside)]);
-        }
-        places.extend(plan.served.is_some().then_some((Address::Outside, outside)));
-        places.extend(plan.cloud.is_some().then_some((Address::Autoscaler, outside)));
-        let mut numbered = |machines: &[MachineId], address: &dyn Fn(u16) -> Address| {
-            places.extend(machines.iter().enumerate().map(|(index, machine)| (address(index as u16 + 1), *machine)));
-        };
-        numbered(&plan.etcd, &|n| Address::Etcd(Member(n)));
-        numbered(&plan.api_servers, &|n| Address::Api(Server(n)));
-        numbered(&plan.managers, &|n| Address::Manager(Replica(n)));
-        numbered(&plan.schedulers, &|n| Address::Scheduler(Replica(n)));
-        places.extend(
-            self.client_plans.iter().enumerate().map(|(n, client)| (Address::Traffic(n as u32), client.machine)),
-        );
-        let etcd_clients = self.etcd_client_plans.iter().enumerate();
-        places.extend(etcd_clients.map(|(n, client)| (Address::EtcdClient(n as u32), client.machine)));
-        if !plan.etcd_steps.is_empty() {
-            places.push((Address::Etcdctl, outside));
-        }
-        // Kubelets come last, because the cloud adds more.
-        places.extend(
-            self.cloud.table.nodes().enumerate().map(|(n, node)| (Address::Kubelet(NodeId(n as u32)), node.machine)),
-        );
-        places
-    }
-
-    /// Registers the names of processes and machines with the recorder, which uses them to resolve
-    /// names in facts.
-    pub fn introduce(&self, recorder: &mut Recorder) {
-        if self.plan.served.is_some() {
-            recorder.event_objects.collect_changed();
-        }
-        for (number, node) in self.plan.nodes.iter().enumerate() {
-            recorder.set_process_of_name(node.shape.name.clone(), Address::Kubelet(NodeId(number as u32)));
-        }
-        for (address, _) in self.places(MachineId(0)) {
-            recorder.set_process_of_name(Name::from(address.to_string()), address);
-        }
-        recorder.ledger = Ledger::new(&self.cloud);
-        recorder.set_machine_names(self.plan.machines.iter().map(|machine| machine.name.clone()).collect());
     }
 
     /// The service that each traffic client sends to, by client number.
@@ -296,6 +256,11 @@ impl Cluster {
         }
         let empty = Expectations::new(&self.plan, Vec::new());
         std::mem::replace(&mut self.expectations, empty).finish(end, &self.observer, recorder)
+    }
+
+    /// The link to the external policy, which the plan must have.
+    pub(crate) fn policy(&self) -> MutexGuard<'_, PolicyLink> {
+        locked(self.policy.as_ref().expect("the plan has an external policy"))
     }
 
     /// The operator, once it has started.
@@ -478,7 +443,11 @@ impl Actors for Cluster {
                 slot(&mut self.managers, replica.0).as_mut().expect(RUNNING).step(now, input, out)
             }
             Event::Scheduler(replica, input) => {
-                slot(&mut self.schedulers, replica.0).as_mut().expect(RUNNING).step(now, input, out)
+                let scheduler = slot(&mut self.schedulers, replica.0).as_mut().expect(RUNNING);
+                scheduler.step(now, input, out);
+                if let Some(policy) = &self.policy {
+                    locked(policy).lend(replica, |peer| scheduler.consult(now, peer, out));
+                }
             }
             Event::Kubelet(node, input) => {
                 self.kubelets[node.0 as usize].as_mut().expect(RUNNING).step(now, input, out)
@@ -605,6 +574,9 @@ impl Actors for Cluster {
             self.thin_samples(recorder);
         }
         self.check_orders(now, recorder);
+        if self.policy.is_some() && self.policy().has_failed() {
+            recorder.violations.push(crate::engine::checks::Breach { check: STOPPED, message: STOPPED.to_owned() });
+        }
         self.checks.controllers.follow_faults(now, recorder.faults());
         let members = self.etcd_members();
         self.checks.members(&members, &mut recorder.violations);

@@ -102,6 +102,15 @@ impl Expectations {
         self.judge(|_| false, now, observer, recorder);
     }
 
+    /// Moves the planned end of the run to an earlier time.
+    pub fn end_at(&mut self, end: Time) {
+        self.planned_end = end;
+        for tracker in &mut self.trackers {
+            tracker.from = tracker.from.min(end);
+            tracker.until = tracker.until.min(end);
+        }
+    }
+
     /// Evaluates the remaining expectations and returns all results. If the run ends before the
     /// time of an expectation, its result is marked as not reached.
     pub fn finish(mut self, end: Time, observer: &Observer, recorder: &Recorder) -> Vec<Verdict> {

@@ -129,7 +129,7 @@ pub struct Observer {
     violations: Vec<Breach>,
     /// (pods, cpu in milli-CPU, memory in bytes) requested on each node, by node name.
     requested: Map<Name, (u32, i64, i64)>,
-    /// The GPUs that all bound pods request.
+    /// The thousandths of GPUs that all bound pods request.
     pub(crate) requested_gpus: i64,
     /// Whether `requested` has changed since the last call of [`Observer::take_requests_changed`].
     requests_changed: bool,
@@ -237,11 +237,18 @@ impl Observer {
         self.revision
     }
 
-    /// Handles a new version of a node or bare pod in a run without etcd.
+    /// Handles a new version of a node in a run without etcd.
     pub fn stored(&mut self, at: Time, new: &Stored, recorder: &mut Recorder, out: &mut Outbox) {
         self.revision = new.revision;
         let commit = Commit { at, revision: new.revision, cause: new.cause };
         self.change(commit, &new.key, Some(new.clone()), recorder, out);
+    }
+
+    /// Sets or removes a pod without a controller. The caller has recorded its facts.
+    pub(crate) fn set_bare_pod(&mut self, key: &Key, new: Option<Stored>) {
+        self.bare_pods += usize::from(new.is_some());
+        self.bare_pods -= usize::from(self.truth.get(key).is_some());
+        self.truth.set(key, new);
     }
 
     pub fn revision(&self) -> Revision {
@@ -525,7 +532,7 @@ impl Observer {
         entry.0 = entry.0.wrapping_add_signed(sign as i32);
         entry.1 += sign * requests.cpu_milli;
         entry.2 += sign * requests.memory_bytes;
-        self.requested_gpus += sign * requests.gpus;
+        self.requested_gpus += sign * requests.gpu_milli;
     }
 
     /// The top-level workload of an object: the last one in its chain of controllers. `None` if the

@@ -17,6 +17,7 @@ mod scheduler_alone;
 mod served;
 mod shells;
 mod snapshot;
+mod trace_end;
 mod transport;
 mod way;
 #[doc(hidden)]
@@ -44,7 +45,7 @@ use nodes::processes::Processes;
 use nodes::storage::Storage;
 use requests::counted::Disturbed;
 pub use run::Run;
-pub use run::{Progress, run};
+pub use run::{Progress, run, run_with};
 use transport::connections::{Connections, EndState};
 #[doc(hidden)]
 pub use way::visits::Door;

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Time};
+use clustersim_scheduler::extensions::Extensions;
+use clustersim_scheduler::external::RunStart;
 
 use super::SimHost;
 use super::served::adapter::Adapter;
+use super::trace_end::TraceEnd;
 use super::world::{self, Beside};
 use crate::engine::plan::{FaultPlan, Initial, NodePlan, Plan, PlanKind};
 use crate::engine::record::audit::Audit;
 use crate::engine::record::{Counts, ImageLog, Inventory, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
-use crate::engine::record::{ending, steps};
+use crate::engine::record::{ending, gpu_milli, steps, whole_gpus};
 use crate::engine::run::{Counting, Gate};
 use crate::engine::{Cluster, Engine, Options};
 use crate::host::prepare;
@@ -53,6 +56,27 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     run.finish()
 }
 
+/// Like [`run`], with further plugins in the scheduler. The record names them.
+///
+/// # Panics
+///
+/// If the plan has no cluster, and so no scheduler that runs plugins.
+pub fn run_with(
+    mut plan: Plan,
+    options: Options,
+    extensions: Extensions,
+    progress: &mut dyn FnMut(Progress),
+) -> Record {
+    assert!(!plan.schedulers.is_empty(), "plugins need a scenario with a \"cluster\"");
+    let names = extensions.names().join(", ");
+    plan.timings.scheduler.extensions = extensions;
+    let mut record = run(plan, options, progress);
+    if !names.is_empty() {
+        record.assumptions.push(format!("the scheduler had plugins that the scenario lacks: {names}").into());
+    }
+    record
+}
+
 /// A run that can be paused and inspected at any instant. It simulates every heartbeat, unless
 /// [`Run::count_heartbeats`] is called.
 pub struct Run {
@@ -63,11 +87,15 @@ pub struct Run {
     /// Passes them instead, if another version has recorded them.
     pub(super) adapter: Option<Box<Adapter>>,
     pub(super) beside: Option<Box<Beside>>,
+    /// Set if the run has ended because its trace got no further.
+    stuck_trace: Option<UnfinishedStep>,
 }
 
 impl Run {
     pub fn new(mut plan: Plan, options: Options) -> Run {
         let (outside, service_ips) = prepare::prepare(&mut plan);
+        plan.timings.scheduler.external =
+            plan.external_policy.as_ref().map(|_| RunStart { at: plan.start, seed: plan.seed });
         let plan = Arc::new(plan);
         let mut cluster = Cluster::new(plan.clone(), &service_ips);
         cluster.keep_databases();
@@ -102,11 +130,11 @@ impl Run {
         engine.host.check_first_containers(&mut engine.queue);
         let adapter = plan.served.as_ref().and_then(Adapter::new).map(Box::new);
         engine.host.start_first_shells(&mut engine.queue);
-        Run { beside: Beside::new(&plan), plan, engine, replayed: 0, adapter }
+        Run { beside: Beside::new(&plan), plan, engine, replayed: 0, adapter, stuck_trace: None }
     }
 
-    /// A copy that goes on as this run would. `None` for a served run, and for one with faults or
-    /// with commands that run along.
+    /// A copy that goes on as this run would. `None` for a served run, and for one with faults, an
+    /// external policy, or commands that run along.
     ///
     /// All copies share the usage that such commands cause later. So only one may go on at a time,
     /// and no further copy is made once one has caused any.
@@ -115,7 +143,10 @@ impl Run {
     #[inline]
     pub fn fork(&self) -> Option<Run> {
         let host = &self.engine.host;
-        let is_plain = self.plan.served.is_none() && self.beside.is_none() && self.plan.faults.is_empty();
+        let is_plain = self.plan.served.is_none()
+            && self.plan.external_policy.is_none()
+            && self.beside.is_none()
+            && self.plan.faults.is_empty();
         if !is_plain || !host.shells.are_untouched() || !host.workloads.given_usage.is_empty() {
             return None;
         }
@@ -125,6 +156,7 @@ impl Run {
             replayed: 0,
             adapter: None,
             beside: None,
+            stuck_trace: None,
         })
     }
 
@@ -175,21 +207,34 @@ impl Run {
     /// Runs to the end, to a broken invariant, or until the run is void.
     fn run_to_end(&mut self, progress: &mut dyn FnMut(Progress)) {
         let (mut at, end) = (self.plan.start, self.end());
+        let mut trace = TraceEnd::of(&self.plan);
         while at < end && self.engine.recorder.violations.is_empty() && !self.engine.counting.is_void() {
             at = (at + Duration::from_secs(1)).min(end);
             self.run_until(at);
             progress(Progress { elapsed: at.since(self.plan.start), events: self.engine.events() });
+            if let Some(trace) = &mut trace
+                && trace.is_reached(at, self.engine.recorder.facts())
+            {
+                return self.end_with_trace(at, trace.unfinished(&self.plan));
+            }
         }
+    }
+
+    /// Makes `now` the planned end of a run without a duration.
+    pub(super) fn end_with_trace(&mut self, now: Time, stuck: Option<UnfinishedStep>) {
+        self.engine.actors.expectations.end_at(now);
+        self.stuck_trace = stuck;
     }
 
     /// Returns the record of everything that has happened so far.
     pub fn finish(self) -> Record {
         let now = self.engine.now();
-        self.finish_at(now)
+        self.finish_with(now, &|_| {})
     }
 
-    pub(super) fn finish_at(self, now: Time) -> Record {
-        let Run { plan, mut engine, adapter, beside, .. } = self;
+    /// `amend` changes the record before the expectations about its metrics are judged.
+    pub(super) fn finish_with(self, now: Time, amend: &dyn Fn(&mut Record)) -> Record {
+        let Run { plan, mut engine, adapter, beside, stuck_trace, .. } = self;
         engine.check_stalls();
         let unanswered = engine.actors.overdue_requests(now);
         engine.end_requests();
@@ -236,11 +281,16 @@ impl Run {
             .assumptions
             .extend(plan.cloud.iter().flat_map(|cloud| engine.recorder.ledger.assumptions(cloud)).cloned());
         record.assumptions.extend(engine.host.assumptions_of_shells());
+        record.unfinished.extend(stuck_trace);
+        if plan.external_policy.is_some() {
+            engine.actors.policy().finish(&mut record);
+        }
         engine.recorder.finish(&mut record);
         Run::add_delays(&plan, &engine.host, &mut record);
         if let Some(beside) = beside {
             world::join(&mut record, beside.hosts.finish());
         }
+        amend(&mut record);
         plan.judged(record)
     }
 }
@@ -283,6 +333,6 @@ pub fn node_info(node: &NodePlan) -> NodeInfo {
         zone,
         cpu_milli: amount("cpu").milli_value(),
         memory_bytes: amount("memory").value(),
-        gpus: crate::engine::record::gpus(node.shape.allocatable.iter()),
+        gpus: whole_gpus(gpu_milli(node.shape.allocatable.iter())),
     }
 }

@@ -25,14 +25,16 @@ impl SeedComparison {
     pub fn simulate(
         labels: [String; 2],
         [a, b]: &[Source; 2],
+        sets: &[Vec<String>; 2],
         seeds: Seeds,
         jobs: usize,
         watch: &(dyn Fn() + Sync),
     ) -> Result<SeedComparison, Vec<InputError>> {
         let threads = clustersim_whatif::threads(jobs);
-        let simulate =
-            |source| threads.install(|| sweep::with_seeds(source, &[], &Vec::from_iter(seeds.iter()), &|_| {}, watch));
-        let outcomes = [simulate(a)?, simulate(b)?];
+        let simulate = |source, sets: &[String]| {
+            threads.install(|| sweep::with_seeds(source, sets, &Vec::from_iter(seeds.iter()), &|_| {}, watch))
+        };
+        let outcomes = [simulate(a, &sets[0])?, simulate(b, &sets[1])?];
         let differences = Differences::new(labels, [&samples(&outcomes[0]), &samples(&outcomes[1])], 1);
         Ok(SeedComparison { seeds, outcomes, differences })
     }

@@ -10,7 +10,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use clustersim_real::children::Group;
+use clustersim_processes::Group;
 use clustersim_real::clock::unix_seconds;
 use clustersim_real::kubectl::Kubectl;
 use serde::{Deserialize, Serialize};

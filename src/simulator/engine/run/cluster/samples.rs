@@ -7,11 +7,22 @@ use clustersim_protocol::wire::etcd::Alarm;
 use clustersim_protocol::wire::{Address, Member};
 
 use super::{Cluster, NODE_SAMPLES_MAX};
-use crate::engine::record::{EtcdSample, Role, Sample};
+use crate::engine::plan::Plan;
+use crate::engine::record::{EtcdSample, Role, Sample, whole_gpus};
 
-/// The time between two samples in a run of this length with this many nodes.
-pub fn interval(nodes: usize, length: Duration) -> Duration {
+/// The time between two samples in a run of this plan with this many nodes.
+pub fn interval(nodes: usize, plan: &Plan) -> Duration {
+    let length = plan.expected_length.unwrap_or(plan.duration);
     Duration::from_secs((nodes as u64 * length.as_secs().max(1)).div_ceil(NODE_SAMPLES_MAX).max(1))
+}
+
+/// Drops every second sample.
+pub fn halve(samples: &mut Vec<Sample>) {
+    let mut keep = false;
+    samples.retain(|_| {
+        keep = !keep;
+        keep
+    });
 }
 
 impl Cluster {
@@ -55,6 +66,6 @@ impl Cluster {
             }
         });
         let etcd = etcd.collect();
-        Sample { at: now, nodes, etcd, gpus: self.observer.requested_gpus }
+        Sample { at: now, nodes, etcd, gpus: whole_gpus(self.observer.requested_gpus) }
     }
 }

@@ -16,7 +16,7 @@ impl Cluster {
     pub(in crate::engine) fn node_added(&mut self, node: NodeId, recorder: &mut Recorder) {
         let (name, kubelet) = (&self.cloud.table.node(node).shape.name, Address::Kubelet(node));
         self.kubelets.push(None);
-        self.sample_every = self.sample_every.max(samples::interval(self.kubelets.len(), self.plan.duration));
+        self.sample_every = self.sample_every.max(samples::interval(self.kubelets.len(), &self.plan));
         recorder.set_process_of_name(name.clone(), kubelet);
         recorder.add_machine_name(name.clone());
     }

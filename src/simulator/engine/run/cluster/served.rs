@@ -62,12 +62,9 @@ impl Cluster {
 
     /// Drops every second sample of a served run that has too many, and samples half as often.
     pub(super) fn thin_samples(&mut self, recorder: &mut Recorder) {
-        if self.plan.served.is_some() && recorder.samples.len() > SAMPLES_MAX {
-            let mut keep = false;
-            recorder.samples.retain(|_| {
-                keep = !keep;
-                keep
-            });
+        let is_open_ended = self.plan.served.is_some() || self.plan.expected_length.is_some();
+        if is_open_ended && recorder.samples.len() > SAMPLES_MAX {
+            super::samples::halve(&mut recorder.samples);
             self.next_sample += self.sample_every;
             self.sample_every = self.sample_every * 2;
         }

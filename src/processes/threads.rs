@@ -1,5 +1,5 @@
-//! The only functions of this host that start threads or sleep. Threads run in a different order
-//! each time. The journal therefore records the order in which their results reach the actor.
+//! The only functions of this crate and of the real host that start threads or sleep. Threads run
+//! in a different order each time, so a real run's journal records the order of their results.
 
 use std::time::Duration;
 
