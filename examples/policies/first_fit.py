@@ -71,4 +71,5 @@ def decide(events: list[dict]) -> list[dict]:
 
 
 for line in sys.stdin:
-    print(json.dumps(decide(json.loads(line)["events"])), flush=True)
+    sys.stdout.write(json.dumps(decide(json.loads(line)["events"])) + "\n")
+    sys.stdout.flush()

@@ -137,6 +137,12 @@ impl Layout {
         };
         let gpus = Wanted::optional("gpus").of(Dimension::Gpus).or(GPUS).unless(names.gpus);
         let cpu = if has(gpus) { Wanted::optional("cpu") } else { Wanted::required("cpu") };
+        let cpu = cpu.of(Dimension::Cpu).or(CPU).unless(names.cpu);
+        if names.cpu.is_none() && !has(cpu) && !has(gpus) && table.width() > 1 {
+            let expected = "its name in the first line, or another name as in --set trace.podColumns.cpu=NAME";
+            findings.errors.push(table.missing("cpu").expecting(expected));
+            return None;
+        }
         let mut arrival = Wanted::optional("arrival").of(Dimension::Instant).or(ARRIVAL);
         if !has(arrival) {
             arrival = arrival.or(START);
@@ -147,7 +153,7 @@ impl Layout {
         };
         let wanted = [
             Wanted::optional("name").or(NAME).unless(names.name),
-            cpu.of(Dimension::Cpu).or(CPU).unless(names.cpu),
+            cpu,
             Wanted::optional("memory").of(Dimension::Memory).or(MEMORY).unless(names.memory),
             gpus,
             Wanted::optional("gpu_milli").unless(names.gpu_milli),
@@ -404,6 +410,7 @@ mod tests {
             ("cpu,submit\n1,46082.33", "submit (days)"),
             ("cpu,runtime\n1,about 5\n1,7", "\"about 5\" is not a time"),
             ("cpu,priority\n1,4294901759", "ranks"),
+            ("name,plan_cpu\na,1", "trace.podColumns.cpu=NAME"),
             ("name,memory\na,1Gi", "no column \"cpu\""),
         ] {
             let (_, messages) = read(text, &PodNames::default());

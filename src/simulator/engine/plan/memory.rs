@@ -21,8 +21,8 @@ const PER_POD: u64 = 6 << 10;
 /// The versions, messages and facts of a pod that is created during the run, at the clients'
 /// highest request rates. Measured: 8 KB.
 const PER_CHANGED_POD: u64 = 9 << 10;
-/// The facts and the analysis of a pod that the scheduler alone places. Measured: 1.4 KB.
-const PER_POD_ALONE: u64 = 1536;
+/// The facts and the analysis of a pod that the scheduler alone places. Measured: 1.6 KB.
+const PER_POD_ALONE: u64 = 1792;
 /// One sample per node and second: 24 bytes. A record has at most two million samples.
 const PER_SAMPLE: u64 = 24;
 const SAMPLES_MAX: u64 = 2_000_000;
