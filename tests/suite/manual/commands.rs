@@ -49,6 +49,12 @@ impl<'a> Example<'a> {
         examples
     }
 
+    /// Only a command with a policy finds other programs than `sim`.
+    fn search_path(&self, own_folder: impl AsRef<Path>) -> String {
+        let others = if self.line.contains(" -- python3 ") { concat!(":", env!("PATH")) } else { "" };
+        format!("{}{others}", own_folder.as_ref().display())
+    }
+
     /// The words of each call of `sim` in the line. Quotes enclose whole words.
     fn calls(&self) -> Vec<Vec<&str>> {
         let (mut words, mut rest) = (Vec::new(), self.line.as_str());
@@ -74,7 +80,7 @@ impl<'a> Example<'a> {
     fn run(&self, folder: &Path) -> Result<(), String> {
         let mut shell = Command::new("/bin/sh");
         let programs = Path::new(env!("CARGO_BIN_EXE_sim")).parent().unwrap();
-        shell.env_clear().env("PATH", programs).current_dir(folder);
+        shell.env_clear().env("PATH", self.search_path(programs)).current_dir(folder);
         let output = shell.args(["-c", &format!("exec 2>&1; {}", self.line)]).output().unwrap();
         let printed = String::from_utf8_lossy(&output.stdout);
         if output.status.code() != Some(self.status) {

@@ -34,11 +34,11 @@ impl Desk {
     /// Runs an example, and checks that its saved decisions give the same files.
     fn example(&self, name: &str, input: &str, sets: &[&str]) -> Record {
         let program = ["python3", &format!("{EXAMPLES}/{name}.py")];
-        let line = |out| format!("run {input} --no-plots --out={out}");
+        let line = |out| format!("run {input} --check=full --no-plots --out={out}");
         for run in [
             self.sim(&line("a"), sets, &program),
             self.sim(&line("b"), sets, &program),
-            self.sim("run a --no-plots --out=c", &[], &[]),
+            self.sim("run a --check=full --no-plots --out=c", &[], &[]),
         ] {
             assert_eq!(status(&run), 0, "{name} {sets:?}: {}{}", printed(&run), complaints(&run));
         }
@@ -174,7 +174,7 @@ fn the_examples_do_all_work_despite_faults_and_repeat_without_the_program() {
     for_seeds(3, |seed| {
         for name in ["first_fit", "backfill", "fair_share"] {
             for sets in [&[RANDOM_LOSSES][..], &[WHOLE_CLUSTER, failover]] {
-                let input = format!("t.csv --nodes=2 --seed={seed} --check=full");
+                let input = format!("t.csv --nodes=2 --seed={seed}");
                 assert_valid_schedule(&Desk::new(&random_trace(seed)).example(name, &input, sets));
             }
         }
