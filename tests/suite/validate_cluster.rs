@@ -236,7 +236,10 @@ fn a_real_copy_preempts_its_own_pods_and_none_of_others() {
 #[test]
 #[ignore = "real-cluster: needs .ci/cluster"]
 fn a_real_cluster_confirms_that_a_drain_without_flags_is_blocked() {
-    assert_eq!(confirmed_pods(&[&format!("{COPIES}/crowded.yaml"), "--set=steps[0].drain=worker-3"]), 9.0);
+    assert_eq!(
+        confirmed_pods(&[&format!("{COPIES}/crowded.yaml"), r#"--set=steps[0].drain={"node":"worker-3"}"#]),
+        9.0
+    );
 }
 
 #[test]
