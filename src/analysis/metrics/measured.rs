@@ -144,23 +144,11 @@ pub fn makespan(run: &Analysis, all: &mut Values) {
 }
 
 pub fn cpu_utilisation(run: &Analysis, all: &mut Values) {
-    utilisation(
-        run,
-        all,
-        |node| node.cpu_milli,
-        |pod| pod.cpu_milli as f64,
-        |sample| sample.nodes.iter().map(|node| node.1).sum(),
-    );
+    utilisation(run, all, |node| node.cpu_milli, |pod| pod.cpu_milli as f64, |sample| sample.total().1);
 }
 
 pub fn memory_utilisation(run: &Analysis, all: &mut Values) {
-    utilisation(
-        run,
-        all,
-        |node| node.memory_bytes,
-        |pod| pod.memory_bytes as f64,
-        |sample| sample.nodes.iter().map(|node| node.2).sum(),
-    );
+    utilisation(run, all, |node| node.memory_bytes, |pod| pod.memory_bytes as f64, |sample| sample.total().2);
 }
 
 pub fn gpu_utilisation(run: &Analysis, all: &mut Values) {
