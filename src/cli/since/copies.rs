@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Component, Path, PathBuf};
 
-use clustersim_containers::build::git::{Listing, Mode, Revision};
+use clustersim_git::{Listing, Mode, Revision};
 use tempfile::TempDir;
 
 use super::{Failure, wrong};

@@ -5,6 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use clustersim_base::digest::Digester;
+pub use clustersim_base::text::join_path as join;
 use clustersim_base::{Digest, SortedMap};
 
 use super::archive::{self, Unpacked};
@@ -391,15 +392,6 @@ pub fn folders_above(path: &str) -> impl Iterator<Item = &str> {
 /// Whether a path is this folder or lies below it.
 pub fn is_within(path: &str, folder: &str) -> bool {
     folder.is_empty() || path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-}
-
-/// Joins two paths.
-pub fn join(folder: &str, name: &str) -> String {
-    match (folder, name) {
-        ("", name) => name.to_owned(),
-        (folder, "") => folder.to_owned(),
-        (folder, name) => format!("{folder}/{name}"),
-    }
 }
 
 /// A path without `.`, `..`, double slashes and a slash at either end. `..` stops at the root.

@@ -25,7 +25,6 @@ pub mod dockerfile;
 mod edits;
 pub(crate) mod evaluate;
 pub mod files;
-pub mod git;
 pub mod glob;
 pub mod ignore;
 mod image_blobs;

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clustersim_base::{Duration, SortedMap, SortedSet};
+use clustersim_git::{Past, Revision};
 use clustersim_manifest::{InputError, nearest};
 use clustersim_objects::image_reference::normal;
 use serde_json::Value;
@@ -13,7 +14,6 @@ use super::context::Context;
 use super::disk::{self, OnDisk, read_up_to};
 use super::dockerfile::{Dialect, Dockerfile, Fault, parse_named};
 use super::files::{Entry, Tree};
-use super::git::{Past, Revision};
 use super::ignore::Ignore;
 use super::image_file::{self, Images, Loaded};
 use super::inputs::{AllContents, Inputs, Named, Names};
@@ -278,7 +278,7 @@ impl Question {
         let failed = |message: String| wrong("--since", message);
         let revision = Revision::find(&self.context, name).map_err(failed)?;
         let shown = self.dockerfile.display();
-        let old = match revision.file(&self.dockerfile).map_err(failed)? {
+        let old = match revision.file(&self.dockerfile, MAX_TEXT).map_err(failed)? {
             Past::Content(bytes) => {
                 self.parse(&bytes).map_err(|fault| format!("was invalid in {name} ({})", fault.message))
             }
@@ -316,7 +316,7 @@ impl Question {
         notes: &mut Notes,
     ) -> Result<Ignore, Errors> {
         for path in disk::ignore_files(root, &self.owner(index, root), self.options.builder) {
-            let bytes = match revision.file(&path).map_err(|message| wrong("--since", message))? {
+            let bytes = match revision.file(&path, MAX_TEXT).map_err(|message| wrong("--since", message))? {
                 Past::Content(bytes) => bytes,
                 Past::Absent => continue,
                 Past::Unknown => {

@@ -4,11 +4,11 @@ use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 
 use clustersim_base::{Digest, SortedMap, SortedSet};
+use clustersim_git::{Listing, Mode};
 
 use super::context::{Context, Sum, altered, with_sum};
 use super::disk::{OnDisk, digests};
 use super::files::{Entry, Node, folders_above, join};
-use super::git::{Listing, Mode};
 use super::limits::MAX_PATH;
 
 /// The bytes of earlier files that are kept in memory, for `ADD` to unpack.

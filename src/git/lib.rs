@@ -4,10 +4,8 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use clustersim_base::text::join_path as join;
 use clustersim_base::{SortedMap, SortedSet};
-
-use super::files::join;
-use super::limits::MAX_TEXT;
 
 /// A commit of a repository.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -112,14 +110,14 @@ impl Revision {
         Revision::find(&top, &git(&self.top, &["rev-parse", &format!("{}:{below}", self.commit)]).ok()?).ok()
     }
 
-    /// A small file as it was, with links followed as they were.
-    pub fn file(&self, path: &Path) -> Result<Past, String> {
+    /// A small file as it was, with links followed as they were. It ends one byte after `limit`.
+    pub fn file(&self, path: &Path, limit: usize) -> Result<Past, String> {
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let name = path.file_name().and_then(|name| name.to_str()).filter(|name| !name.contains('\n'));
         let (Some(revision), Some(name)) = (self.of(folder), name) else { return Ok(Past::Unknown) };
         let mut reader = Objects::open(folder)?;
         let mut bytes = Vec::new();
-        let keep = &mut |_, content: &mut dyn Read| content.take(MAX_TEXT as u64 + 1).read_to_end(&mut bytes).map(drop);
+        let keep = &mut |_, content: &mut dyn Read| content.take(limit as u64 + 1).read_to_end(&mut bytes).map(drop);
         Ok(match reader.read(&format!("{}:./{name}", revision.commit), keep)? {
             Object::Blob => Past::Content(bytes),
             Object::Missing if git(folder, &["check-ignore", "--quiet", "--", name]).is_err() => Past::Absent,
