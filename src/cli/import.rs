@@ -4,6 +4,7 @@ use std::path::Path;
 
 use clap::Args;
 use clustersim_base::text::printable;
+use clustersim_gitops::Failure;
 use clustersim_import::Cluster;
 use clustersim_import::Options;
 use clustersim_scenario::{InputError, Source};
@@ -13,7 +14,6 @@ use serde_json::json;
 
 use super::input::kinds::{InputKind, misfit};
 use super::input::live;
-use super::since::Failure;
 use super::{Outcome, print_data, print_errors, print_out};
 
 /// Turn a dump of a real cluster into a scenario.

@@ -48,7 +48,6 @@ mod run_progress;
 mod schema;
 mod serve;
 mod shake;
-mod since;
 mod sweep;
 mod view;
 mod whatif;

@@ -188,7 +188,7 @@ impl Shake {
 fn worker() -> std::io::Result<Command> {
     let mut command = Command::new(std::env::current_exe()?);
     command.arg("trial");
-    for variable in super::since::OVERRIDES {
+    for variable in clustersim_gitops::OVERRIDES {
         command.env_remove(variable);
     }
     Ok(command)

@@ -4,6 +4,7 @@ mod changes;
 mod check_up;
 mod files;
 mod manifests;
+mod rendering;
 mod savings;
 
 use std::ffi::OsString;
@@ -13,6 +14,7 @@ use changes::{By, Changes, Each};
 use clap::{ArgMatches, Args};
 use clustersim_base::text::{printable, quoted};
 use clustersim_base::{Duration, Order};
+use clustersim_gitops::Failure;
 use clustersim_scenario::InputError;
 use clustersim_scenario::custom_kinds::CustomKinds;
 use clustersim_scenario::units::{parse_duration, parse_probability};
@@ -33,7 +35,6 @@ use super::files::refuse_input;
 use super::input::cluster::{Cluster, Wanted};
 use super::interrupt::{self, watched};
 use super::plain::node_size;
-use super::since::{Failure, RenderOptions};
 use super::{Outcome, memory, print_errors, print_out, whole};
 
 pub const JSON_FILE: &str = "whatif.json";
@@ -209,7 +210,7 @@ pub struct Whatif {
     #[command(flatten)]
     changes: Changes,
     #[command(flatten)]
-    rendering: RenderOptions,
+    rendering: rendering::RenderFlags,
 }
 
 type Prepared = (Experiment, Seeds);

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use clustersim_base::words::count;
+use clustersim_gitops::Failure;
 use clustersim_manifest::Concern;
 use clustersim_scenario::custom_kinds::{CustomKinds, name_stand_ins};
 use clustersim_scenario::manifest_files::{self, ManifestFile, Skip, Skipped};
@@ -16,7 +17,6 @@ use clustersim_whatif::change::nodes::sizes_and_zones;
 use serde_json::{Value, json};
 
 use super::kinds::{self, InputKind};
-use crate::since::Failure;
 
 /// The cluster that the command line names, with the options for reading it.
 pub struct Wanted<'a> {

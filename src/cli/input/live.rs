@@ -2,11 +2,10 @@
 
 use std::process::{Command, Output, Stdio};
 
+use clustersim_gitops::Failure;
 use clustersim_import::live::{self, Request};
 use clustersim_import::{Cluster, Options};
 use clustersim_scenario::InputError;
-
-use crate::since::Failure;
 
 /// Parses the value of `--context`. kubectl would take an empty one for the current context.
 pub fn context(text: &str) -> Result<String, String> {

@@ -2,13 +2,14 @@
 
 use clustersim_base::SortedMap;
 use clustersim_base::words::some_of;
+use clustersim_gitops::{Failure, Rendered, Request};
 use clustersim_scenario::InputError;
 use clustersim_scenario::custom_kinds::CustomKinds;
 use clustersim_whatif::change::input::Input;
 use clustersim_whatif::change::{Change, inputs};
 
 use super::Whatif;
-use crate::since::{Failure, Rendered, Request};
+use crate::input::kinds::InputKind;
 
 #[derive(Clone)]
 pub struct Manifests {
@@ -44,8 +45,9 @@ impl Whatif {
             namespace: self.namespace.as_deref(),
             kinds,
             needs_all: asks_more && !has_cluster,
+            has_results: |folder| InputKind::of_results(&folder.to_string_lossy()).is_some(),
         };
-        let clusters = self.rendering.render(&request)?;
+        let clusters = self.rendering.options().render(&request)?;
         if clusters.len() > 1 && (has_cluster || asks_more) {
             let message =
                 format!("the change reaches several clusters: {}", some_of(clusters.into_iter().map(|it| it.name)));

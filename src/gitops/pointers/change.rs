@@ -11,10 +11,10 @@ use super::substitution::Setting;
 use super::tree::ancestors;
 use super::unit::{Builder, Recipe, Unit};
 use super::{PointerKind, clusters, gaps, pointer_kind};
-use crate::since::copies::Side;
-use crate::since::random::keep_random_values;
-use crate::since::render::Problem;
-use crate::since::{Failure, Rendered, is_same};
+use crate::copies::Side;
+use crate::random::keep_random_values;
+use crate::render::Problem;
+use crate::{Failure, Rendered, is_same};
 
 /// The units of one name. One side may lack it.
 #[derive(Clone, Copy)]

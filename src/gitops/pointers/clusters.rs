@@ -12,7 +12,7 @@ use serde_json::json;
 use super::change::Part;
 use super::unit::Unit;
 use super::{PointerKind, is_pointer, pointer_kind};
-use crate::since::Rendered;
+use crate::Rendered;
 
 /// The parts of one root that have one destination.
 struct Group<'p> {
@@ -81,7 +81,7 @@ pub fn separate(parts: Vec<Part>, notes: &Input, kinds: &CustomKinds) -> Vec<Ren
     }
     let mut all = Vec::from_iter(clusters.iter().map(|groups| joined(groups, kinds)));
     // A cluster in which only pointers change needs no question of its own.
-    let is_changed = |it: &Rendered| !crate::since::is_same(&it.sides[0], &it.sides[1]);
+    let is_changed = |it: &Rendered| !crate::is_same(&it.sides[0], &it.sides[1]);
     all.order_by_key(|it| !is_changed(it));
     all.truncate(all.iter().filter(|it| is_changed(it)).count().max(1));
     if all.is_empty() {

@@ -4,7 +4,7 @@ use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{Node, Value};
 use clustersim_whatif::change::input::Input;
 
-use crate::since::files::parse;
+use crate::files::parse;
 
 const SWITCH: &str = "kustomize.toolkit.fluxcd.io/substitute";
 

@@ -12,9 +12,9 @@ use super::argo::Argo;
 use super::flux::Flux;
 use super::unit::{Builder, Recipe, Reference, Unit};
 use super::{PointerKind, application_set, may_point, pointer_kind};
-use crate::since::copies::Side;
-use crate::since::render::Problem;
-use crate::since::{Failure, wrong};
+use crate::copies::Side;
+use crate::render::Problem;
+use crate::{Failure, wrong};
 
 /// A chart can point to itself under ever new names.
 const DEEPEST: usize = 16;

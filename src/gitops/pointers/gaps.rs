@@ -13,9 +13,9 @@ use super::may_point;
 use super::roots::Trees;
 use super::tree::{Tree, unit_name, written};
 use super::unit::{Builder, Recipe, Reference, Unit};
-use crate::since::copies::Side;
-use crate::since::files::{KUSTOMIZATIONS, has_ending, is_data};
-use crate::since::helm::{Chart, Values};
+use crate::copies::Side;
+use crate::files::{KUSTOMIZATIONS, has_ending, is_data};
+use crate::helm::{Chart, Values};
 
 /// The references of pointers that lead nowhere since the change.
 pub fn new_lacks(builder: &Builder, all: &[Trees]) -> Vec<(String, String)> {

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use super::unit::Unit;
-use crate::since::addresses::{is_remote, public};
-use crate::since::copies::Side;
-use crate::since::files::{Checkout, joined};
+use crate::addresses::{is_remote, public};
+use crate::copies::Side;
+use crate::files::{Checkout, joined};
 
 pub struct GitSource<'a> {
     pub url: &'a str,

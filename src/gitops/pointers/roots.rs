@@ -12,10 +12,10 @@ use serde_json::json;
 use super::tree::{Tree, ancestors, grow};
 use super::unit::{Builder, Recipe, Unit};
 use super::{argo, may_point};
-use crate::since::Failure;
-use crate::since::copies::Side;
-use crate::since::files::{CHART, Checkout, GIT_CRYPT, is_data};
-use crate::since::reach::Reach;
+use crate::Failure;
+use crate::copies::Side;
+use crate::files::{CHART, Checkout, GIT_CRYPT, is_data};
+use crate::reach::Reach;
 
 /// The trees of one root, on the old and the new side.
 pub struct Trees {

@@ -20,7 +20,6 @@ mod render;
 use std::path::Path;
 
 use addresses::Addresses;
-use clap::Args;
 use clustersim_base::words::some_of;
 use clustersim_manifest::InputError;
 use clustersim_scenario::custom_kinds::CustomKinds;
@@ -30,26 +29,16 @@ use copies::{Copies, Side};
 use files::Files;
 use render::{Problem, Renderer};
 
+pub use addresses::source;
 pub use no_cluster::OVERRIDES;
 
-#[derive(Args)]
-#[command(next_help_heading = "Rendering, with --since")]
+/// The flags of `sim whatif` with these names.
+#[derive(Default)]
 pub struct RenderOptions {
-    /// A file of values for a Helm chart. Each side uses its own version of it. Can be repeated.
-    #[arg(long, value_name = "FILE", requires = "since")]
-    values: Vec<String>,
-    /// The name of the Helm release. Default: that of the chart.
-    #[arg(long, value_name = "NAME", requires = "since")]
-    release: Option<String>,
-    /// A shell command that prints the manifests. It runs in the folder PATH of a copy of each
-    /// side, as in --render 'helmfile -e prod template'. It can run code of the change. Its
-    /// kubeconfig reaches no cluster, unless it names one: 'KUBECONFIG=FILE COMMAND'.
-    #[arg(long, value_name = "COMMAND", requires = "since", conflicts_with_all = ["values", "release"])]
-    render: Option<String>,
-    /// Let Helm and Kustomize fetch from addresses that begin like this, besides those of `helm
-    /// repo add`. "known" allows the chart repositories that REV uses. Can be repeated.
-    #[arg(long, value_name = "URL|known", requires = "since", value_parser = addresses::source)]
-    allow_source: Vec<String>,
+    pub values: Vec<String>,
+    pub release: Option<String>,
+    pub render: Option<String>,
+    pub allow_source: Vec<String>,
 }
 
 /// Why there is no question.
@@ -84,6 +73,8 @@ pub struct Request<'a> {
     pub kinds: &'a CustomKinds,
     /// Whether the question also needs the manifests that the change does not reach.
     pub needs_all: bool,
+    /// Whether a folder has the results of `sim`.
+    pub has_results: fn(&Path) -> bool,
 }
 
 /// The old and the new manifests of one cluster.
@@ -96,7 +87,7 @@ pub struct Rendered {
 impl RenderOptions {
     /// Returns at least one cluster.
     pub fn render(&self, request: &Request) -> Result<Vec<Rendered>, Failure> {
-        let copies = Copies::new(request.revision, request.path)?;
+        let copies = Copies::new(request)?;
         let files = Files::new(&copies);
         let addresses = Addresses::default();
         let renderers = Side::BOTH.map(|side| Renderer {

@@ -8,8 +8,7 @@ use std::path::{Component, Path, PathBuf};
 use clustersim_git::{Listing, Mode, Revision};
 use tempfile::TempDir;
 
-use super::{Failure, wrong};
-use crate::input::kinds::InputKind;
+use super::{Failure, Request, wrong};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Side {
@@ -63,16 +62,16 @@ fn place(root: &Path, file: &Path) -> io::Result<PathBuf> {
 
 /// Whether a file is in a default folder of results below the path to render. Otherwise, each
 /// answer would be a change for the next one.
-fn is_own_result(file: &Path, rendered: &Path) -> bool {
+fn is_own_result(file: &Path, rendered: &Path, has_results: fn(&Path) -> bool) -> bool {
     let mut folders = file.ancestors().take_while(|folder| folder.starts_with(rendered) && *folder != rendered);
     folders.any(|folder| {
         let is_in_output = folder.parent().is_some_and(|parent| parent.ends_with("output"));
-        is_in_output && InputKind::of_results(&folder.to_string_lossy()).is_some()
+        is_in_output && has_results(folder)
     })
 }
 
 impl Copies {
-    pub fn new(revision: &str, path: &str) -> Result<Copies, Failure> {
+    pub fn new(&Request { revision, path, has_results, .. }: &Request) -> Result<Copies, Failure> {
         super::render::output(std::process::Command::new("git").arg("--version"), "install Git")?;
         let full = normal(path).map_err(|error| wrong(path, error.to_string()))?;
         let is_top = |folder: &&Path| folder.join(".git").exists();
@@ -84,7 +83,7 @@ impl Copies {
         let tree = commit.tree().map_err(of_git)?;
         let [mut present, untracked, ignored] = commit.working_tree().map_err(of_git)?;
         let path = full.strip_prefix(top).unwrap_or(&full).to_owned();
-        present.extend(untracked.into_iter().filter(|file| !is_own_result(&top.join(file), &full)));
+        present.extend(untracked.into_iter().filter(|file| !is_own_result(&top.join(file), &full, has_results)));
         let is_hidden = |entry: &String| path.starts_with(entry) && !present.iter().any(|it| it.starts_with(entry));
         if ignored.iter().any(is_hidden) {
             let message = "Git ignores it, so its earlier state is not known";

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use super::source::GitSource;
 use super::substitution::{Setting, Variables};
 use super::unit::{Recipe, Reference, Unit, kustomize_fields};
-use crate::since::files::{Checkout, has_ending, joined};
-use crate::since::helm::{Chart, Release, Values};
-use crate::since::reach::Reach;
+use crate::files::{Checkout, has_ending, joined};
+use crate::helm::{Chart, Release, Values};
+use crate::reach::Reach;
 
 /// A pointer, and the objects of its cluster.
 pub struct Flux<'a> {

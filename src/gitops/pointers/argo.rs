@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 
 use super::source::GitSource;
 use super::unit::{Recipe, Reference, Unit, kustomize_fields};
-use crate::since::files::{Checkout, has_ending, is_data, joined};
-use crate::since::helm::{Chart, Release, Values};
-use crate::since::reach::Reach;
+use crate::files::{Checkout, has_ending, is_data, joined};
+use crate::helm::{Chart, Release, Values};
+use crate::reach::Reach;
 
 /// The fields of a source that are read, or that don't change its manifests.
 const KNOWN: [(&str, &[&str]); 4] = [

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::argo::{self, merge};
 use super::source::GitSource;
 use super::unit::{Recipe, Unit};
-use crate::since::files::{Checkout, parse};
+use crate::files::{Checkout, parse};
 
 const MOST_APPLICATIONS: usize = 10_000;
 

@@ -14,13 +14,13 @@ use clustersim_whatif::change::input::{Document, Input};
 use serde_json::{Value, json};
 
 use super::substitution::Variables;
-use crate::since::copies::Side;
-use crate::since::files::{Checkout, File, is_data};
-use crate::since::helm::{Chart, Release, Values};
-use crate::since::kustomize::Loading;
-use crate::since::reach::Reach;
-use crate::since::render::{Problem, Renderer};
-use crate::since::wrong;
+use crate::copies::Side;
+use crate::files::{Checkout, File, is_data};
+use crate::helm::{Chart, Release, Values};
+use crate::kustomize::Loading;
+use crate::reach::Reach;
+use crate::render::{Problem, Renderer};
+use crate::wrong;
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub enum Recipe {
