@@ -58,11 +58,16 @@ static TABLE: LazyLock<Map<String, Variants>> = LazyLock::new(|| {
     table
 });
 
-/// The contents of a well-known image. Mirrors of official images count, and every `busybox`.
+/// Kubernetes' examples use these copies. Any other `busybox` may have another user.
+const BUSYBOX_MIRRORS: [&str; 5] =
+    ["registry.k8s.io/", "k8s.gcr.io/", "gcr.io/google_containers/", "gcr.io/google-containers/", "mirror.gcr.io/"];
+
+/// The contents of a well-known image. Mirrors of official images count.
 pub fn well_known(image: &str) -> Option<&'static Arc<Contents>> {
     let last = image.rsplit('/').next()?.split('@').next()?;
     let (name, tag) = last.split_once(':').unwrap_or((last, ""));
-    let is_of_library = !image.contains('/') || name == "busybox" || image.contains("/library/") || is_official(image);
+    let is_mirror = name == "busybox" && BUSYBOX_MIRRORS.iter().any(|mirror| image.starts_with(mirror));
+    let is_of_library = !image.contains('/') || is_mirror || image.contains("/library/") || is_official(image);
     let variants = if is_of_library { TABLE.get(name)? } else { TABLE.get(&repository(image))? };
     Some(if tag.contains("alpine") {
         &variants.alpine
@@ -88,6 +93,9 @@ mod tests {
             assert_eq!(well_known(image).unwrap().ports, [80], "{image}");
         }
         assert!(well_known("shop.example/nginx").is_none());
+        assert!(
+            well_known("shop.example/hardened/busybox").is_none() && well_known("registry.k8s.io/busybox").is_some()
+        );
         assert!(well_known("nginx").unwrap().lacks("wget") && !well_known("nginx:alpine").unwrap().lacks("wget"));
         assert!(well_known("python:3-slim").unwrap().lacks("curl") && !well_known("python:3").unwrap().lacks("curl"));
     }
