@@ -1,11 +1,15 @@
 //! Asks Git about the files of an earlier revision.
 
+mod checkout;
+
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use clustersim_base::text::join_path as join;
 use clustersim_base::{SortedMap, SortedSet};
+
+pub use checkout::{Ancestry, merge_files};
 
 /// A commit of a repository.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -28,6 +32,16 @@ pub enum Mode {
     Plain,
     Executable,
     Link,
+}
+
+impl Mode {
+    fn parse(octal: &str) -> Mode {
+        match octal {
+            "120000" => Mode::Link,
+            "100755" => Mode::Executable,
+            _ => Mode::Plain,
+        }
+    }
 }
 
 /// A file of a commit.
@@ -188,9 +202,7 @@ impl Listing {
                     }
                     continue;
                 }
-                "120000" => Mode::Link,
-                "100755" => Mode::Executable,
-                _ => Mode::Plain,
+                mode => Mode::parse(mode),
             };
             self.tracked.insert(path, Blob { mode, id: id.to_owned(), repository });
         }
