@@ -54,6 +54,13 @@ fn is_below(address: &str, prefix: &str) -> bool {
     (rest.is_empty() || rest.starts_with(['/', '?'])) && !rest.to_lowercase().replace("%2e", ".").contains("..")
 }
 
+/// Whether an OCI registry is on this machine. Only such a registry may lack TLS.
+pub fn is_local_registry(address: &str) -> bool {
+    let authority = address.strip_prefix("oci://").and_then(|rest| rest.split('/').next()).unwrap_or_default();
+    let without_port = authority.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok());
+    ["localhost", "127.0.0.1", "[::1]"].contains(&without_port.map_or(authority, |(host, _)| host))
+}
+
 /// An address without its password and query.
 pub fn public(address: &str) -> String {
     let address = address.split('?').next().unwrap_or_default();
@@ -157,6 +164,12 @@ mod tests {
         for text in ["../base", "a.example/b", "logo@2x.png", "kind: A\nurl: https://a.example"] {
             assert!(!is_remote(text), "{text}");
         }
+    }
+
+    #[test]
+    fn only_a_registry_on_loopback_is_local() {
+        assert!(is_local_registry("oci://127.0.0.1:5000/charts") && is_local_registry("oci://[::1]"));
+        assert!(!is_local_registry("oci://localhost.example/a") && !is_local_registry("oci://localhost:1@a.example"));
     }
 
     #[test]

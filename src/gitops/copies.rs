@@ -1,13 +1,16 @@
-//! Temporary copies of a repository: at an earlier commit, and as its working tree is.
+//! Temporary copies of a repository: at an earlier commit, and as its working tree would be
+//! after a commit and a merge.
 
-use std::fs::{self, Permissions};
+use std::fs::Permissions;
 use std::io;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Component, Path, PathBuf};
 
-use clustersim_git::{Listing, Mode, Revision};
+use clustersim_base::SortedSet;
+use clustersim_git::{Ancestry, Revision};
 use tempfile::TempDir;
 
+use super::draft::Draft;
 use super::{Failure, Request, wrong};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,13 +37,18 @@ pub struct Copies {
     pub path: PathBuf,
     /// The files that Git ignores, such as `.env`. Both copies have today's.
     pub ignored: Vec<String>,
+    pub ancestry: Ancestry,
+    /// The files that can't be merged. The new copy has those of the working tree.
+    pub conflicts: Vec<String>,
     /// The links that were left out, since they lead out of the repository or to nothing.
     broken_links: Vec<(Side, PathBuf)>,
 }
 
-/// The links of a copy with their targets. They are made last, so that nothing is written through
-/// them.
-type Links = Vec<(PathBuf, PathBuf)>;
+/// Takes some paths of the old side from an earlier commit.
+pub struct Rewind<'a> {
+    pub revision: &'a str,
+    pub paths: &'a SortedSet<PathBuf>,
+}
 
 /// An absolute path without `..`. Links are not followed, since a change may redirect them.
 fn normal(path: &str) -> io::Result<PathBuf> {
@@ -49,15 +57,6 @@ fn normal(path: &str) -> io::Result<PathBuf> {
         if part == Component::ParentDir { _ = normal.pop() } else { normal.push(part) }
     }
     Ok(normal)
-}
-
-/// The place of a file in a copy, with the folders above it.
-fn place(root: &Path, file: &Path) -> io::Result<PathBuf> {
-    if !file.components().all(|part| matches!(part, Component::Normal(name) if name != ".git")) {
-        return Err(io::Error::other(format!("{} is no path in a repository", file.display())));
-    }
-    let place = root.join(file);
-    fs::create_dir_all(place.parent().unwrap_or(root)).map(|()| place)
 }
 
 /// Whether a file is in a default folder of results below the path to render. Otherwise, each
@@ -71,7 +70,10 @@ fn is_own_result(file: &Path, rendered: &Path, has_results: fn(&Path) -> bool) -
 }
 
 impl Copies {
-    pub fn new(&Request { revision, path, has_results, .. }: &Request) -> Result<Copies, Failure> {
+    pub fn new(
+        &Request { revision, path, has_results, .. }: &Request,
+        rewind: Option<Rewind>,
+    ) -> Result<Copies, Failure> {
         super::render::output(std::process::Command::new("git").arg("--version"), "install Git")?;
         let full = normal(path).map_err(|error| wrong(path, error.to_string()))?;
         let is_top = |folder: &&Path| folder.join(".git").exists();
@@ -82,6 +84,8 @@ impl Copies {
         let of_git = |error: String| wrong("--since", error);
         let tree = commit.tree().map_err(of_git)?;
         let [mut present, untracked, ignored] = commit.working_tree().map_err(of_git)?;
+        let absent = commit.not_checked_out().map_err(of_git)?;
+        let converted = commit.converted_files().map_err(of_git)?;
         let path = full.strip_prefix(top).unwrap_or(&full).to_owned();
         present.extend(untracked.into_iter().filter(|file| !is_own_result(&top.join(file), &full, has_results)));
         let is_hidden = |entry: &String| path.starts_with(entry) && !present.iter().any(|it| it.starts_with(entry));
@@ -96,6 +100,8 @@ impl Copies {
             let (folder, top, revision) = (guard.path().canonicalize()?, top.to_owned(), revision.to_owned());
             let mut copies = Copies {
                 _guard: guard,
+                ancestry: commit.ancestry(&revision),
+                conflicts: Vec::new(),
                 folder,
                 top,
                 revision,
@@ -104,8 +110,25 @@ impl Copies {
                 ignored,
                 broken_links: Vec::new(),
             };
-            copies.fill(Side::Old, &tree, &[])?;
-            copies.fill(Side::New, &Listing::default(), &present).map(|()| copies)
+            let mut old = Draft::new(copies.root(Side::Old), &tree)?;
+            let mut new = Draft::new(copies.root(Side::New), &absent)?;
+            for file in present.iter().filter(|file| !absent.tracked.contains_key(*file)) {
+                new.copy(&copies.top, file.as_ref())?;
+            }
+            converted.iter().try_for_each(|file| new.convert_line_ends(file))?;
+            if let Ancestry::MovedOn(ancestor) = &copies.ancestry {
+                let files = ancestor.tree().map_err(io::Error::other)?;
+                let base = Draft::new(copies.folder.join("base"), &files)?;
+                copies.conflicts = new.merge(&files.differences(&tree), &base, &old)?;
+            }
+            if let Some(Rewind { revision, paths }) = rewind {
+                let files = Revision::find(&copies.top, revision).and_then(|it| it.tree()).map_err(io::Error::other)?;
+                let mut changed = Vec::from_iter(files.differences(&tree));
+                changed.retain(|file| Path::new(file).ancestors().any(|path| paths.contains(path)));
+                old.take(&changed, &Draft::new(copies.folder.join("earlier"), &files)?)?;
+            }
+            copies.finish(Side::Old, old)?;
+            copies.finish(Side::New, new).map(|()| copies)
         };
         make().map_err(|error: io::Error| Failure::Lacking(format!("the repository can't be copied: {error}")))
     }
@@ -131,52 +154,14 @@ impl Copies {
         of_side.filter(move |link| link.starts_with(path) || path.starts_with(link))
     }
 
-    /// Writes the files of a commit, and copies those of the working tree.
-    fn fill(&mut self, side: Side, tree: &Listing, present: &[String]) -> io::Result<()> {
-        let (root, mut links) = (self.root(side), Links::new());
-        fs::create_dir(&root)?;
-        let written = tree.read(&Vec::from_iter(tree.tracked.keys()), &mut |file, _, content| {
-            let (place, mode) = (place(&root, Path::new(file))?, tree.tracked[file].mode);
-            if mode == Mode::Link {
-                links.push((place, io::read_to_string(content)?.into()));
-                return Ok(());
-            }
-            io::copy(content, &mut fs::File::create(&place)?)?;
-            fs::set_permissions(place, Permissions::from_mode(if mode == Mode::Executable { 0o700 } else { 0o600 }))
-        });
-        written.map_err(io::Error::other)?;
-        for file in present.iter().chain(self.ignored.iter().filter(|file| !tree.tracked.contains_key(*file))) {
-            self.copy(Path::new(file), &root, &mut links)?;
-        }
-        // A file in a conflict of a merge is listed three times.
-        links.dedup();
-        links.iter().try_for_each(|(link, target)| symlink(target, link))?;
-        links.retain(|(link, _)| !link.canonicalize().is_ok_and(|target| target.starts_with(&root)));
-        for (link, _) in links {
-            fs::remove_file(&link)?;
-            self.broken_links.extend(link.strip_prefix(&root).map(|link| (side, link.to_owned())));
-        }
-        Ok(())
-    }
-
-    /// Copies a file of the working tree, or all files of a submodule.
-    fn copy(&self, file: &Path, root: &Path, links: &mut Links) -> io::Result<()> {
-        let source = self.top.join(file);
-        let Ok(kind) = source.symlink_metadata() else { return Ok(()) };
-        if file.ancestors().skip(1).any(|above| !above.as_os_str().is_empty() && self.top.join(above).is_symlink()) {
-            return Ok(());
-        } else if kind.is_symlink() {
-            links.push((place(root, file)?, source.read_link()?));
-        } else if kind.is_file() {
-            fs::copy(&source, place(root, file)?)?;
-        } else if kind.is_dir() {
-            for entry in fs::read_dir(&source)? {
-                let name = entry?.file_name();
-                if name != ".git" {
-                    self.copy(&file.join(name), root, links)?;
-                }
+    /// Adds the ignored files that a copy lacks, and makes its links.
+    fn finish(&mut self, side: Side, mut draft: Draft) -> io::Result<()> {
+        for file in &self.ignored {
+            if !draft.has(file) {
+                draft.copy(&self.top, file.as_ref())?;
             }
         }
+        self.broken_links.extend(draft.make_links()?.into_iter().map(|link| (side, link)));
         Ok(())
     }
 }

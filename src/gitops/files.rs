@@ -6,7 +6,7 @@ use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
 use clustersim_base::text::has_name;
-use clustersim_base::{SortedMap, SortedSet};
+use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_manifest::{Node, parse_manifests};
 use serde_json::Value;
 
@@ -71,7 +71,11 @@ pub struct Files<'a> {
     pub copies: &'a Copies,
     /// The files and links of each side, before any renderer has run.
     listed: [SortedSet<PathBuf>; 2],
+    /// The files `.sourceignore` of both sides, from the top down.
+    pub ignore_files: Vec<PathBuf>,
     pub changed: SortedSet<PathBuf>,
+    /// The files and folders of the applications that fail to render only on the old side.
+    pub repaired: RefCell<SortedSet<PathBuf>>,
     read: RefCell<SortedMap<(Side, String), Rc<File>>>,
 }
 
@@ -88,7 +92,19 @@ impl<'a> Files<'a> {
         };
         let [old, new] = &listed;
         let changed = old.iter().filter(differs).chain(new.difference(old)).cloned().collect();
-        Files { copies, listed, changed, read: RefCell::default() }
+        let mut ignore_files = Vec::from_iter(
+            old.iter().chain(new.difference(old)).filter(|file| file.ends_with(".sourceignore")).cloned(),
+        );
+        ignore_files.order_by_key(|file| file.components().count());
+        Files { copies, listed, ignore_files, changed, repaired: RefCell::default(), read: RefCell::default() }
+    }
+
+    pub fn note_repair(&self, paths: &SortedSet<PathBuf>) {
+        for path in paths {
+            // An earlier version of a kustomization may list other files of its folder.
+            let folder = path.parent().filter(|_| KUSTOMIZATIONS.iter().any(|name| path.ends_with(name)));
+            self.repaired.borrow_mut().insert(folder.unwrap_or(path).to_owned());
+        }
     }
 
     pub fn of(&'a self, side: Side) -> Checkout<'a> {

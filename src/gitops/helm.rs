@@ -8,9 +8,10 @@ use clustersim_base::digest::key_hash;
 use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
 use clustersim_whatif::change::input::Input;
+use clustersim_whatif::change::sync::Objection;
 use serde_json::Value;
 
-use super::addresses::public;
+use super::addresses::{is_local_registry, public};
 use super::copies::Side;
 use super::files::{CHART, has_ending};
 use super::reach::Reach;
@@ -54,6 +55,32 @@ pub struct Release {
     pub namespace: String,
     pub values: Vec<Values>,
     pub has_crds: bool,
+    pub options: Options,
+}
+
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Options {
+    /// Whether the release exists already. Argo CD renders each sync as an installation.
+    pub is_upgrade: bool,
+    pub kube_version: Option<String>,
+    /// If it has entries, they replace the API versions of the cluster.
+    pub api_versions: Vec<String>,
+    pub skips_schema: bool,
+    pub skips_hooks: bool,
+}
+
+impl Values {
+    /// Sets a string in which no character has a special meaning.
+    pub fn literal(path: &str, value: &str) -> Values {
+        let mut pair = format!("{path}=");
+        for character in value.chars() {
+            if "\\,[]{}".contains(character) {
+                pair.push('\\');
+            }
+            pair.push(character);
+        }
+        Values::SetString(pair)
+    }
 }
 
 impl Renderer<'_> {
@@ -64,6 +91,7 @@ impl Renderer<'_> {
             return Ok(());
         }
         let mut release = self.default_release(path);
+        release.options.is_upgrade = self.checkout.files.of(Side::Old).is_chart(path);
         let value_files = if is_named { self.options.values.as_slice() } else { &[] };
         for file in value_files {
             match self.values(file)? {
@@ -89,6 +117,7 @@ impl Renderer<'_> {
             namespace: self.namespace.unwrap_or("default").to_owned(),
             values: Vec::new(),
             has_crds: true,
+            options: Options::default(),
         }
     }
 
@@ -98,12 +127,39 @@ impl Renderer<'_> {
 
     /// Messages name `path`. The cluster is said to serve `api_versions`, and the built-in ones.
     pub fn template(&self, path: &Path, release: &Release, api_versions: &[String]) -> Result<Input, Problem> {
+        let problem = match self.run_template(path, release, api_versions) {
+            Err(problem @ Problem::Failed(Failure::Input(_))) if release.options.is_upgrade => problem,
+            result => return result,
+        };
+        // In an upgrade, many charts look up their passwords in the cluster.
+        let mut installation = release.clone();
+        installation.options.is_upgrade = false;
+        let mut input = self.run_template(path, &installation, api_versions).map_err(|_| problem)?;
+        input.objections.push(Objection {
+            about: format!("Release/{}/{}", release.namespace, release.name),
+            rule: "upgrade",
+            summary: format!("the upgrade of the Helm release {} may fail", release.name),
+            cause: "without a cluster, its chart renders only as an installation".to_owned(),
+            is_certain: false,
+            file: self.shown(path),
+        });
+        Ok(input)
+    }
+
+    fn run_template(&self, path: &Path, release: &Release, api_versions: &[String]) -> Result<Input, Problem> {
+        let options = &release.options;
         let mut helm = self.program("helm")?;
-        helm.args(["template", "--kube-version", KubernetesVersion::V1_34.kubelet()]);
+        let version = options.kube_version.as_deref().unwrap_or(KubernetesVersion::V1_34.kubelet());
+        helm.arg("template").arg(format!("--kube-version={version}"));
+        helm.args(options.is_upgrade.then_some("--is-upgrade")).args(options.skips_hooks.then_some("--no-hooks"));
+        helm.args(options.skips_schema.then_some("--skip-schema-validation"));
         helm.arg(format!("--namespace={}", release.namespace)).args(release.has_crds.then_some("--include-crds"));
-        // Without a cluster, Helm knows no kinds, and charts fall back to removed API versions.
-        helm.args(Kind::built_in().map(|kind| format!("--api-versions={}/{}", kind.api_version(), kind.name())));
-        helm.args(api_versions.iter().map(|version| format!("--api-versions={version}")));
+        helm.args(options.api_versions.iter().map(|version| format!("--api-versions={version}")));
+        if options.api_versions.is_empty() {
+            // Without a cluster, Helm knows no kinds, and charts fall back to removed API versions.
+            helm.args(Kind::built_in().map(|kind| format!("--api-versions={}/{}", kind.api_version(), kind.name())));
+            helm.args(api_versions.iter().map(|version| format!("--api-versions={version}")));
+        }
         let mut assumptions = Vec::new();
         let chart = match &release.chart {
             Chart::Local(folder) => {
@@ -177,6 +233,11 @@ impl Renderer<'_> {
         } else {
             ways.push((vec![wanted], format!("{repository}/{name}")));
         }
+        if is_local_registry(repository) {
+            let (mut flags, chart) = ways[0].clone();
+            flags.push("--plain-http".to_owned());
+            ways.push((flags, chart));
+        }
         _ = fs::create_dir(&folder);
         for (flags, chart) in ways {
             if archive().is_none() {
@@ -200,8 +261,10 @@ impl Renderer<'_> {
         self.check_downloads(reach)?;
         let output =
             output(self.program("helm")?.args(["dependency", "build"]).arg(self.full(path)), &self.hint(path))?;
+        let may_lack_tls =
+            !output.status.success() && missing.iter().any(|it| is_local_registry(it.text("repository")));
         // With a lock, Helm insists on `helm repo add`.
-        if !String::from_utf8_lossy(&output.stderr).contains("no repository definition for http") {
+        if !may_lack_tls && !String::from_utf8_lossy(&output.stderr).contains("no repository definition for http") {
             return Ok(self.printed("helm dependency build", path, output).map(drop)?);
         }
         for wanted in missing {

@@ -1,16 +1,18 @@
 //! Runs Kustomize. Plugins, functions and `helmCharts` need flags that it does not get.
 
 use std::fs;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use clustersim_base::SortedMap;
 use clustersim_manifest::{Node, Pruned, parse_manifests, parse_path};
-use clustersim_objects::print::look::Look;
+use clustersim_objects::print::look::{Look, strings};
 use clustersim_whatif::change::input::{Document, Input};
 use serde_json::{Value, json};
 
 use super::files::joined;
-use super::helm::{Chart, Release, Values};
+use super::helm::{Chart, Options, Release, Values};
+use super::kustomization::Kustomization;
+use super::overrides::Overrides;
 use super::reach::{Reach, ksops_files, local_chart};
 use super::render::{OR_RENDER, Problem, Renderer, output};
 
@@ -19,7 +21,7 @@ const ORIGIN: &str = "metadata.annotations[\"config.kubernetes.io/origin\"]";
 const CHARTS: &str = "helmCharts.rendered";
 
 /// Which files a kustomization may load.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Loading {
     InFolder,
     /// As with Flux.
@@ -27,66 +29,56 @@ pub enum Loading {
 }
 
 impl Renderer<'_> {
-    /// The root of this side, seen from the outer kustomization.
-    fn inner(&self) -> PathBuf {
-        Path::new("..").join(self.copies().root(self.checkout.side).file_name().unwrap_or_default())
-    }
-
-    /// Builds a kustomization around `resources`, which has these further `fields` and notes the
-    /// file of each object. The paths of `components` start at the root.
-    pub fn kustomize(
-        &self,
-        path: &Path,
-        resources: &[PathBuf],
-        fields: &Value,
-        loading: Loading,
-    ) -> Result<Input, Problem> {
+    /// Builds a kustomization in the place of its folder's own, and notes the file of each object.
+    pub fn kustomize(&self, kustomization: &Kustomization, loading: Loading) -> Result<Input, Problem> {
+        let folder = &kustomization.folder;
         let mut reach = Reach::default();
-        for resource in resources.iter() {
-            reach.add_resource(self.checkout, resource);
-        }
-        reach.add_fields(self.checkout, Path::new(""), fields, None);
+        reach.add_kustomization(self.checkout, kustomization);
         self.check_downloads(&reach)?;
 
-        let from_outer = |path: &Path| self.inner().join(path).display().to_string();
-        let mut outer = fields.clone();
-        outer["resources"] = resources.iter().map(|it| from_outer(it)).collect();
-        outer["components"] = fields.list("components").iter().map(|it| from_outer(it.text("").as_ref())).collect();
-        outer["buildMetadata"] = json!(["originAnnotations"]);
-        let mut input = self.build(path, &outer, loading)?;
-        self.note_origins(&mut input);
+        let mut edited = kustomization.clone();
+        // Kustomize refuses an empty kustomization.
+        if edited.fields.pairs("").iter().any(|(key, value)| !["apiVersion", "kind"].contains(key) && !value.is_null())
+        {
+            edited.append("buildMetadata", json!("originAnnotations"));
+        }
+        let file = self.checkout.kustomization(folder).unwrap_or_else(|| folder.join("kustomization.yaml"));
+        let mut overrides = Overrides::new(self.checkout)?;
+        overrides.write(&file, &edited.fields.to_string())?;
+        let mut input = self.build(folder, &self.full(folder), loading)?;
+        self.note_origins(folder, &mut input);
         Ok(input)
     }
 
-    /// Applies the `patches` and `images` of a post-renderer.
-    pub fn post_render(&self, path: &Path, input: &Input, fields: &Value) -> Result<Input, Problem> {
-        self.write(&Path::new("outer").join(CHARTS), &stream(input))?;
-        let mut outer = fields.clone();
-        outer["resources"] = json!([CHARTS]);
-        self.build(path, &outer, Loading::InFolder)
+    /// Applies the `patches` and `images` of a post-renderer of Flux.
+    pub fn post_render(&self, path: &Path, documents: &[Document], spec: &Value) -> Result<Input, Problem> {
+        let mut kustomization = Kustomization::listing("post-renderer".as_ref(), &[CHARTS.into()]);
+        kustomization.add_patches_of_flux(spec);
+        let Kustomization { folder, fields } = kustomization;
+        self.write(&folder.join(CHARTS), &stream(documents))?;
+        self.write(&folder.join("kustomization.yaml"), &fields.to_string())?;
+        self.build(path, &folder, Loading::InFolder)
     }
 
-    fn build(&self, path: &Path, outer: &Value, loading: Loading) -> Result<Input, Problem> {
-        self.write("outer/kustomization.yaml".as_ref(), &outer.to_string())?;
+    /// Messages name `path`.
+    fn build(&self, path: &Path, folder: &Path, loading: Loading) -> Result<Input, Problem> {
         let hint = format!("{} needs kustomize or kubectl: install one of them, {OR_RENDER}", self.shown(path));
         let flag = (loading == Loading::InRepository).then_some("--load-restrictor=LoadRestrictionsNone");
-        let output = match output(self.program("kustomize")?.args(["build", "outer"]).args(flag), &hint) {
+        let output = match output(self.program("kustomize")?.arg("build").arg(folder).args(flag), &hint) {
             Ok(output) => output,
-            Err(_) => output(self.program("kubectl")?.args(["kustomize", "outer"]).args(flag), &hint)?,
+            Err(_) => output(self.program("kubectl")?.arg("kustomize").arg(folder).args(flag), &hint)?,
         };
         self.parse(path, &self.printed("kustomize", path, output)?, &|_| path.into())
     }
 
-    fn note_origins(&self, input: &mut Input) {
-        let inner = self.inner();
+    fn note_origins(&self, folder: &Path, input: &mut Input) {
         let root = self.copies().root(self.checkout.side);
         let mut files: SortedMap<PathBuf, Vec<Document>> = SortedMap::new();
         for mut document in std::mem::take(&mut input.documents) {
             let origin = document.text(ORIGIN).to_owned();
             let field = |name: &str| origin.lines().find_map(|line| line.strip_prefix(name));
             let file = if field("repo: ").is_none() { field("path: ").or(field("configuredIn: ")) } else { None };
-            let file = file.and_then(|file| Path::new(file).strip_prefix(&inner).ok());
-            if let Some(file) = file.filter(|file| file.components().all(|part| matches!(part, Component::Normal(_)))) {
+            if let Some(file) = &file.and_then(|file| joined(folder, file)) {
                 let written = files.entry(file.to_owned()).or_insert_with(|| {
                     let stream =
                         parse_manifests("", &fs::read(root.join(file)).unwrap_or_default()).unwrap_or_default();
@@ -105,24 +97,23 @@ impl Renderer<'_> {
         }
     }
 
-    /// Replaces the `helmCharts` of a kustomization in the copy by their manifests. Kustomize
-    /// itself would fetch from any address. The files of KSOPS become resources, still encrypted.
-    pub fn inflate(&self, kustomization: &Path, api_versions: &[String]) -> Result<(), Problem> {
-        let folder = kustomization.parent().unwrap_or(kustomization);
-        let mut fields = self.checkout.file(kustomization).first().clone();
+    /// Replaces the `helmCharts` of a kustomization by their manifests. Kustomize itself would
+    /// fetch from any address. The files of KSOPS become resources, still encrypted.
+    pub fn inflate(
+        &self,
+        kustomization: &mut Kustomization,
+        api_versions: &[String],
+        overrides: &mut Overrides,
+    ) -> Result<(), Problem> {
+        let Kustomization { folder, fields } = kustomization;
         let mut rendered = Input::default();
         for chart in fields.list("helmCharts") {
-            rendered.append(self.template(kustomization, &self.release_of(folder, &fields, chart)?, api_versions)?);
+            rendered.append(self.template(folder, &self.release_of(folder, fields, chart)?, api_versions)?);
         }
         fields["helmCharts"].take();
         fields["resources"] = [fields.list("resources"), &[json!(CHARTS)]].concat().into();
-        self.replace_ksops(folder, &mut fields);
-        for (file, text) in [(folder.join(CHARTS), stream(&rendered)), (kustomization.to_owned(), fields.to_string())] {
-            // The file may be a link.
-            _ = fs::remove_file(self.full(&file));
-            self.write(&self.full(&file), &text)?;
-        }
-        Ok(())
+        self.replace_ksops(folder, fields);
+        Ok(overrides.write(&folder.join(CHARTS), &stream(&rendered.documents))?)
     }
 
     fn replace_ksops(&self, folder: &Path, fields: &mut Value) {
@@ -174,6 +165,12 @@ impl Renderer<'_> {
                 .to_owned(),
             values,
             has_crds: chart.flag("includeCRDs"),
+            options: Options {
+                kube_version: chart["kubeVersion"].as_str().map(str::to_owned),
+                api_versions: strings(chart.list("apiVersions")),
+                skips_hooks: chart.flag("skipHooks"),
+                ..Options::default()
+            },
         })
     }
 }
@@ -193,8 +190,8 @@ fn patch_of(secret: &Value) -> Option<Value> {
     Some(patch)
 }
 
-fn stream(input: &Input) -> String {
-    input.documents.iter().map(|document| format!("---\n{}\n", document.node.to_json())).collect()
+fn stream(documents: &[Document]) -> String {
+    documents.iter().map(|document| format!("---\n{}\n", document.node.to_json())).collect()
 }
 
 fn without_origin(node: Node) -> Node {

@@ -8,29 +8,38 @@
 
 mod addresses;
 mod copies;
+mod draft;
 mod files;
 mod helm;
+mod kustomization;
 mod kustomize;
 mod no_cluster;
+mod overrides;
 mod pointers;
 mod random;
 mod reach;
 mod render;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use addresses::Addresses;
+use clustersim_base::SortedSet;
 use clustersim_base::words::some_of;
+use clustersim_git::Ancestry;
 use clustersim_manifest::InputError;
 use clustersim_scenario::custom_kinds::CustomKinds;
+use clustersim_scenario::manifest_files::is_prose;
 use clustersim_whatif::change::input::Input;
 use clustersim_whatif::change::inputs;
-use copies::{Copies, Side};
+use copies::{Copies, Rewind, Side};
 use files::Files;
 use render::{Problem, Renderer};
 
 pub use addresses::source;
 pub use no_cluster::OVERRIDES;
+
+/// How far back a version of a broken build is looked for that can be rendered.
+const MOST_BROKEN_COMMITS: usize = 5;
 
 /// The flags of `sim whatif` with these names.
 #[derive(Default)]
@@ -85,10 +94,38 @@ pub struct Rendered {
 }
 
 impl RenderOptions {
-    /// Returns at least one cluster.
+    /// Returns at least one cluster. If the change repairs a broken build, the cluster still has
+    /// the last version that could be rendered, so that is looked for.
     pub fn render(&self, request: &Request) -> Result<Vec<Rendered>, Failure> {
-        let copies = Copies::new(request)?;
-        let files = Files::new(&copies);
+        let (clusters, paths) = self.render_copies(request, &Copies::new(request, None)?)?;
+        if paths.is_empty() {
+            return Ok(clusters);
+        }
+        for steps in 1..=MOST_BROKEN_COMMITS {
+            let revision = format!("{}~{steps}", request.revision);
+            let Ok(copies) = Copies::new(request, Some(Rewind { revision: &revision, paths: &paths })) else { break };
+            if let Ok((mut earlier, broken)) = self.render_copies(request, &copies)
+                && broken.is_empty()
+            {
+                for Rendered { sides: [old, _], .. } in &mut earlier {
+                    old.assumptions.push(format!(
+                        "what can't be rendered at {} is still deployed as at {revision}",
+                        request.revision
+                    ));
+                }
+                return Ok(earlier);
+            }
+        }
+        Ok(clusters)
+    }
+
+    /// Also returns [`Files::repaired`].
+    fn render_copies(
+        &self,
+        request: &Request,
+        copies: &Copies,
+    ) -> Result<(Vec<Rendered>, SortedSet<PathBuf>), Failure> {
+        let files = Files::new(copies);
         let addresses = Addresses::default();
         let renderers = Side::BOTH.map(|side| Renderer {
             options: self,
@@ -111,7 +148,26 @@ impl RenderOptions {
         for Rendered { sides: [old, _], .. } in clusters.iter_mut().filter(|_| !ignored.is_empty()) {
             old.assumptions.push(format!("files that Git ignores have not changed: {ignored}"));
         }
-        Ok(clusters)
+        for Rendered { sides: [_, new], .. } in &mut clusters {
+            note_ancestry(copies, new);
+        }
+        Ok((clusters, files.repaired.take()))
+    }
+}
+
+/// Says how the working tree is compared with a revision that it does not contain.
+fn note_ancestry(Copies { ancestry, revision, conflicts, .. }: &Copies, new: &mut Input) {
+    match ancestry {
+        Ancestry::Contained => {}
+        Ancestry::MovedOn(_) => {
+            new.assumptions.push(format!("the change is merged into {revision}, which has moved on"))
+        }
+        Ancestry::Apart => new.assumptions.push(format!(
+            "the working tree replaces {revision} without a merge: that is no ancestor of HEAD in this clone"
+        )),
+    }
+    for file in conflicts.iter().filter(|file| !is_prose(file)) {
+        new.skipped.push((file.clone(), format!("it can't be merged with its version in {revision}")));
     }
 }
 
@@ -135,7 +191,13 @@ fn render_path(
             return Err(failure);
         }
         // The change may repair this.
-        Err(problem) => skipped(earlier, problem),
+        Err(problem @ Problem::Failed(_)) => {
+            let mut reach = reach::Reach::default();
+            reach.add_resource(earlier.checkout, &earlier.copies().path);
+            earlier.checkout.files.note_repair(&reach.paths);
+            skipped(earlier, problem)
+        }
+        Err(problem @ Problem::Unavailable(_)) => skipped(earlier, problem),
     };
     if old.documents.is_empty() && new.documents.is_empty() {
         return Err(wrong(path, format!("has no manifests, neither at {revision} nor in the working tree")).into());

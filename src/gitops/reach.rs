@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::addresses::is_remote;
 use super::files::{CHART, Checkout, joined, parse};
+use super::kustomization::Kustomization;
 
 /// The fields of a kustomization, or of the settings of a transformer, whose texts Kustomize loads.
 /// It ignores their case.
@@ -109,6 +110,14 @@ impl Reach {
         self.add_loaded(checkout, path, None);
     }
 
+    /// Adds a kustomization with the edits that its file lacks.
+    pub fn add_kustomization(&mut self, checkout: Checkout, Kustomization { folder, fields }: &Kustomization) {
+        if checkout.kustomization(folder).is_some() {
+            self.add_resource(checkout, folder);
+        }
+        self.add_fields(checkout, folder, fields, None);
+    }
+
     /// `user` is set if the path has the settings of transformers. Their paths start there.
     fn add_loaded(&mut self, checkout: Checkout, path: &Path, user: Option<&Path>) {
         let real = checkout.real(path);
@@ -144,7 +153,7 @@ impl Reach {
     }
 
     /// Adds what the fields of a kustomization in this folder load.
-    pub fn add_fields(&mut self, checkout: Checkout, folder: &Path, fields: &Value, user: Option<&Path>) {
+    fn add_fields(&mut self, checkout: Checkout, folder: &Path, fields: &Value, user: Option<&Path>) {
         for (key, value) in fields.pairs("") {
             let key = folded(key);
             if FREE.contains(&key.as_str()) {

@@ -10,11 +10,11 @@ use clustersim_manifest::{Stream, Warning, parse_manifests};
 use clustersim_scenario::manifest_files::{CHART, is_prose};
 use clustersim_whatif::change::input::{Document, Input, without_value};
 use clustersim_whatif::change::inputs;
-use serde_json::json;
 
 use super::addresses::Addresses;
 use super::copies::{Copies, Side};
 use super::files::{Checkout, GIT_CRYPT, KUSTOMIZATIONS};
+use super::kustomization::Kustomization;
 use super::kustomize::Loading;
 use super::{Failure, RenderOptions, is_same, no_cluster, wrong};
 
@@ -142,7 +142,7 @@ impl Renderer<'_> {
                 .push(format!("the component {} counts only where a rendered kustomization lists it", path.display()));
             return Ok(());
         } else if self.has(path, &KUSTOMIZATIONS) && (self.options.values.is_empty() || !self.has(path, &[CHART])) {
-            input.append(self.kustomize(path, &[path.to_owned()], &json!({}), Loading::InFolder)?);
+            input.append(self.kustomize(&Kustomization::read(self.checkout, path), Loading::InFolder)?);
             return Ok(());
         } else if self.has(path, &[CHART]) {
             return self.run_helm(path, input);
@@ -248,10 +248,7 @@ impl Renderer<'_> {
         }
         let root = self.copies().root(self.checkout.side).display().to_string();
         let complaint = complaint(&output).replace(&format!("{root}/"), "").replace(&root, ".");
-        let complaint = complaint
-            .replace("../old/", "")
-            .replace("../new/", "")
-            .replace(&format!("{}/", self.copies().folder.display()), "");
+        let complaint = complaint.replace(&format!("{}/", self.copies().folder.display()), "");
         let why = if complaint.is_empty() { output.status.to_string() } else { complaint };
         Err(wrong(&self.shown(path), format!("{what} fails: {why}")).into())
     }
@@ -262,15 +259,17 @@ impl Renderer<'_> {
         let (shown, text, mut input) = (self.shown(path), String::from_utf8_lossy(bytes), Input::default());
         let sources = (1..).zip(text.lines()).filter_map(|(line, text)| Some((line, text.strip_prefix("# Source: ")?)));
         let sources: Vec<(u32, &str)> = sources.collect();
-        let file = |place: Option<clustersim_manifest::Place>| {
-            let last = sources.iter().rfind(|(line, _)| place.is_some_and(|place| *line < place.line));
-            last.map_or_else(|| shown.clone(), |(_, name)| self.shown(&source(name)))
+        let template = |place: Option<clustersim_manifest::Place>| {
+            sources.iter().rfind(|(line, _)| place.is_some_and(|place| *line < place.line)).map(|(_, name)| *name)
         };
+        let file = |place| template(place).map_or_else(|| shown.clone(), |name| self.shown(&source(name)));
         let Stream { documents, warnings } = parse_manifests(&format!("{shown} (rendered)"), bytes)?;
         input.warnings.extend(warnings.into_iter().map(|it| Warning { file: file(it.place), place: None, ..it }));
         for node in documents {
             let mut document = Document::new(&file(node.place), node);
             document.origin = Some(None);
+            document.is_from_crds = document.text("kind") == "CustomResourceDefinition"
+                && template(document.node.place).is_some_and(|name| !name.contains("/templates/"));
             input.add(document);
         }
         Ok(input)

@@ -27,12 +27,14 @@ pub struct ManifestFile {
     /// Whether it is an error if a real API server would refuse an object that can be simulated.
     /// That holds for the manifests of the command line. Those of a scenario only cause a warning.
     pub is_strict: bool,
+    /// Whether the live objects are deleted first, so that immutable fields may change.
+    pub replaces: bool,
 }
 
 impl ManifestFile {
     pub(super) fn parse(name: &str, shown: String, bytes: &[u8]) -> Result<ManifestFile, InputError> {
         let Stream { documents, warnings } = clustersim_manifest::parse_manifests(&shown, bytes)?;
-        Ok(ManifestFile { name: name.to_owned(), shown, documents, warnings, is_strict: false })
+        Ok(ManifestFile { name: name.to_owned(), shown, documents, warnings, is_strict: false, replaces: false })
     }
 
     /// Removes the objects that kubectl refuses, and adds a warning with the place of each reason.

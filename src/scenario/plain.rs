@@ -317,7 +317,10 @@ fn namespaces_first(mut files: Vec<ManifestFile>) -> Vec<ManifestFile> {
         for document in file.documents.extract_if(.., |document| is_namespace(document)) {
             let name = format!("\0\0{}", text(&document, "metadata.name"));
             let (shown, documents, is_strict) = (file.shown.clone(), vec![document], file.is_strict);
-            namespaces.insert(name.clone(), ManifestFile { name, shown, documents, warnings: Vec::new(), is_strict });
+            namespaces.insert(
+                name.clone(),
+                ManifestFile { name, shown, documents, warnings: Vec::new(), is_strict, replaces: false },
+            );
         }
     }
     namespaces.into_values().chain(files).collect()

@@ -199,7 +199,9 @@ fn a_name_accepts_one_risk_about_one_kind_and_a_released_name_no_removal() {
     let cases = [
         ("monitor", "shop/api", true),
         ("monitor", "program:*", true),
-        ("cloud-role", "program:ServiceAccount", true),
+        ("monitor", "program:ServiceMonitor", true),
+        ("monitor", "program:ServiceAccount", false),
+        ("cloud-role", "program:*", false),
         ("env-service", "program:*", false),
         ("removed-deployment", "program:*", false),
         ("monitor", "custom-resource:ServiceMonitor", true),

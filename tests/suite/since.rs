@@ -2,7 +2,10 @@
 //! tests use the real programs, which `.ci/common` installs.
 #![expect(clippy::disallowed_methods, reason = "variables name the programs")]
 
+mod checkouts;
 mod pointers;
+mod real_tools;
+mod syncs;
 
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
@@ -244,6 +247,8 @@ fn a_path_may_be_new_deleted_or_repaired() {
     repository.edit("web.yaml", "kind: Service", "kind: [");
     repository.commit();
     repository.edit("web.yaml", "kind: [", "kind: Service");
+    repository.expect(&["--since=HEAD", "web.yaml"], 0, &["still deployed as at HEAD~1", "2 pods added"]);
+    repository.shell("git rev-parse HEAD >.git/shallow");
     repository.expect(&["--since=HEAD", "web.yaml"], 4, &["it can't be rendered"]);
 }
 
@@ -292,7 +297,10 @@ fn action(repository: &Repository, inputs: &[(&str, &str)]) -> (Output, String, 
     let files = ["GITHUB_STEP_SUMMARY", "GITHUB_OUTPUT"].map(|name| (name, repository.beside(name)));
     files.iter().for_each(|(_, file)| fs::write(file, "").unwrap());
     let declared = fs::read_to_string(folder.join("action.yml")).unwrap();
-    assert!(inputs.iter().all(|(name, _)| declared.contains(&format!("{name}: ${{{{ inputs."))));
+    assert!(inputs.iter().all(|(name, _)| {
+        let source = if name.starts_with("PULL_") { "github.event.pull_request" } else { "inputs" };
+        declared.contains(&format!("{name}: ${{{{ {source}."))
+    }));
     bash.current_dir(repository.beside("clone")).envs(files.clone()).envs(inputs.iter().copied());
     let output = bash.env("RUNNER_TEMP", repository.0.path()).arg(folder.join("run")).output().unwrap();
     let [summary, outputs] = files.map(|(_, file)| fs::read_to_string(file).unwrap());

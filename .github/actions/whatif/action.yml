@@ -51,6 +51,9 @@ runs:
       env:
         INPUT_PATH: ${{ inputs.path }}
         INPUT_SINCE: ${{ inputs.since }}
+        PULL_BASE: ${{ github.event.pull_request.base.sha }}
+        PULL_BRANCH: ${{ github.event.pull_request.base.ref }}
+        PULL_HEAD: ${{ github.event.pull_request.head.sha }}
         INPUT_CLUSTER: ${{ inputs.cluster }}
         INPUT_VALUES: ${{ inputs.values }}
         INPUT_RELEASE: ${{ inputs.release }}

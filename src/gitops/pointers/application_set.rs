@@ -9,6 +9,7 @@ use clustersim_objects::print::look::Look;
 use serde_json::{Value, json};
 
 use super::argo::{self, merge};
+use super::delivery::Delivery;
 use super::source::GitSource;
 use super::unit::{Recipe, Unit};
 use crate::files::{Checkout, parse};
@@ -61,7 +62,8 @@ fn normalized(name: &str) -> String {
 pub fn unit(checkout: Checkout, set: &Value) -> Unit {
     let spec = &set["spec"];
     let prunes = !["create-only", "create-update"].contains(&spec.text("syncPolicy.applicationsSync"));
-    let unit = Unit { prunes: Some(prunes), cascades: true, ..Unit::default() };
+    let delivery = Delivery { prunes: Some(prunes), cascades: true, ..Delivery::default() };
+    let unit = Unit { delivery, ..Unit::default() };
     let mut generation = Generation { checkout, spec, unit, paths: Vec::new() };
     generation.unit.order.recipe = match generation.applications() {
         Ok(applications) => Recipe::Generated { applications, paths: generation.paths },

@@ -3,54 +3,25 @@
 use std::path::{Path, PathBuf};
 
 use clustersim_containers::build::glob::Pattern;
-use clustersim_objects::print::look::Look;
+use clustersim_objects::print::look::{Look, strings};
+use clustersim_scenario::custom_kinds::CustomKinds;
+use clustersim_whatif::change::input::Document;
 use serde_json::{Value, json};
 
+use super::argo_variables;
+use super::delivery::Delivery;
 use super::source::GitSource;
-use super::unit::{Recipe, Reference, Unit, kustomize_fields};
+use super::unit::{Recipe, Reference, Unit};
 use crate::files::{Checkout, has_ending, is_data, joined};
-use crate::helm::{Chart, Release, Values};
+use crate::helm::{Chart, Options, Release, Values};
+use crate::kustomization::Kustomization;
+use crate::kustomize::Loading;
 use crate::reach::Reach;
-
-/// The fields of a source that are read, or that don't change its manifests.
-const KNOWN: [(&str, &[&str]); 4] = [
-    ("", &["repoURL", "path", "targetRevision", "chart", "ref", "name", "helm", "kustomize", "directory"]),
-    ("directory", &["recurse", "include", "exclude", "jsonnet"]),
-    (
-        "helm",
-        &[
-            "releaseName",
-            "valueFiles",
-            "ignoreMissingValueFiles",
-            "values",
-            "valuesObject",
-            "parameters",
-            "skipCrds",
-            "skipTests",
-            "version",
-            "passCredentials",
-        ],
-    ),
-    (
-        "kustomize",
-        &[
-            "namePrefix",
-            "nameSuffix",
-            "namespace",
-            "images",
-            "replicas",
-            "patches",
-            "components",
-            "commonLabels",
-            "commonAnnotations",
-            "version",
-        ],
-    ),
-];
 
 pub struct Argo<'a> {
     pub checkout: Checkout<'a>,
     pub application: &'a Value,
+    pub find: &'a dyn Fn(&Reference) -> Option<Document>,
 }
 
 pub fn sources(spec: &Value) -> &[Value] {
@@ -77,26 +48,24 @@ impl Argo<'_> {
         let spec = &self.application["spec"];
         let destination = spec.at("destination.name").as_str().unwrap_or(spec.text("destination.server"));
         let is_local = destination == "in-cluster" || destination.starts_with("https://kubernetes.default");
-        let finalizers = self.application.list("metadata.finalizers");
+        let name = spec["project"].as_str().filter(|name| !name.is_empty()).unwrap_or("default").to_owned();
+        let project = Reference { kind: "AppProject".to_owned(), namespace: String::new(), name };
+        let delivery = Delivery::of_application(self.application, (self.find)(&project).map(|it| it.node.to_json()));
         let mut units = Vec::new();
         for source in sources(spec).iter().filter(|it| !it.has("ref") || it.has("path") || it.has("chart")) {
             let mut unit = Unit {
                 destination: if is_local { String::new() } else { destination.to_owned() },
-                // Without automation, the user decides about pruning at each sync.
-                prunes: spec.has("syncPolicy.automated").then(|| spec.flag("syncPolicy.automated.prune")),
-                cascades: finalizers.iter().any(|it| it.text("").starts_with("resources-finalizer.argocd.argoproj.io")),
+                delivery: delivery.clone(),
                 ..Unit::default()
             };
             unit.order.namespace = Some(spec.plain("destination.namespace")).filter(|it| !it.is_empty());
             unit.order.creates_namespace = spec.list("syncPolicy.syncOptions").contains(&json!("CreateNamespace=true"));
-            if !["", "default"].contains(&spec.text("project")) {
-                unit.needs.push(Reference {
-                    kind: "AppProject".to_owned(),
-                    namespace: String::new(),
-                    name: spec.plain("project"),
-                });
+            unit.order.namespace_metadata = spec.at("syncPolicy.managedNamespaceMetadata").clone();
+            if project.name != "default" {
+                unit.needs.push(project.clone());
             }
-            let source = &self.overridden(source, &mut unit);
+            let source =
+                &argo_variables::substituted(self.checkout, self.application, &self.overridden(source, &mut unit));
             unit.order.recipe = self.recipe(source, &mut unit).unwrap_or_else(|why| self.unavailable(source, why));
             units.push(unit);
         }
@@ -109,7 +78,9 @@ impl Argo<'_> {
         let Ok(folder) = self.path_in(&source, source.text("path"), &mut Unit::default()) else { return source };
         let own = format!(".argocd-source-{}.yaml", self.application.text("metadata.name"));
         for file in [".argocd-source.yaml", &own].iter().filter_map(|name| joined(&folder, name)) {
-            merge(&mut source, self.checkout.file(&file).first());
+            for tool in ["helm", "kustomize", "directory", "plugin"] {
+                merge(&mut source, &json!({ tool: self.checkout.file(&file).first()[tool] }));
+            }
             unit.reach.add_whole(self.checkout, &file);
         }
         source
@@ -140,11 +111,18 @@ impl Argo<'_> {
     }
 
     fn recipe(&self, source: &Value, unit: &mut Unit) -> Result<Recipe, String> {
-        for (part, known) in KNOWN {
-            if let Some((field, _)) = source.pairs(part).iter().find(|(key, it)| !known.contains(key) && !it.is_null())
-            {
-                return Err(format!("its source has the field {field}, which is not followed"));
-            }
+        let alone = json!({ "spec": { "source": source } });
+        let shipped = CustomKinds::default();
+        let row = shipped.row("Application.argoproj.io").expect("the row is shipped");
+        if let Some(field) = row.unlisted_changes(&Value::Null, &alone, true).pop_first() {
+            return Err(format!(
+                "its source has the field {}, which is not followed",
+                field.trim_start_matches("spec.source.")
+            ));
+        }
+        let stated = SourceType::stated(source);
+        if stated.len() > 1 {
+            return Ok(Recipe::Broken("its source may have only one of helm, kustomize and directory".to_owned()));
         }
         let url = source.text("repoURL");
         let version = source.plain("targetRevision");
@@ -158,15 +136,25 @@ impl Argo<'_> {
         }
         let folder = self.path_in(source, source.text("path"), unit)?;
 
-        let is_kustomization = self.checkout.kustomization(&folder).is_some() && !source.has("helm");
         if !self.checkout.full(&folder).is_dir() {
-            Ok(Recipe::Broken(format!("the repository has no folder {}", folder.display())))
-        } else if is_kustomization {
-            Ok(Recipe::Manifests { fields: kustomize(&source["kustomize"], &folder), resources: vec![folder] })
-        } else if self.checkout.is_chart(&folder) {
-            self.helm(source, Chart::Local(folder), unit)
-        } else {
-            self.directory(&source["directory"], &self.checkout.real(&folder))
+            return Ok(Recipe::Broken(format!("the repository has no folder {}", folder.display())));
+        }
+        match stated.first().copied().unwrap_or_else(|| SourceType::discovered(self.checkout, &folder)) {
+            SourceType::Kustomize => Ok(self.kustomize(&source["kustomize"], &folder)),
+            SourceType::Helm if self.checkout.is_chart(&folder) => self.helm(source, Chart::Local(folder), unit),
+            SourceType::Helm => Ok(Recipe::Broken(format!("{} has no Chart.yaml", folder.display()))),
+            SourceType::Directory => self.directory(&source["directory"], &self.checkout.real(&folder)),
+        }
+    }
+
+    fn kustomize(&self, settings: &Value, folder: &Path) -> Recipe {
+        if self.checkout.kustomization(folder).is_none() {
+            return Recipe::Broken(format!("{} has no kustomization", folder.display()));
+        }
+        let mut kustomization = Kustomization::read(self.checkout, folder);
+        match kustomization.edit_as_argo(self.checkout, settings) {
+            Ok(()) => Recipe::Kustomize(kustomization, Loading::InFolder),
+            Err(why) => Recipe::Broken(why),
         }
     }
 
@@ -186,18 +174,20 @@ impl Argo<'_> {
                 resources.push(file.clone());
             }
         }
-        Ok(Recipe::Manifests { resources, fields: json!({}) })
+        Ok(Recipe::Files { files: resources, namespace: None })
     }
 
     fn helm(&self, source: &Value, chart: Chart, unit: &mut Unit) -> Result<Recipe, String> {
         let helm = &source["helm"];
         let mut values = Vec::new();
         for written in helm.list("valueFiles").iter().map(|it| it.text("")) {
-            if written == "values.yaml" && values.is_empty() {
+            if written == "values.yaml" && values.is_empty() && matches!(chart, Chart::Remote { .. }) {
                 continue;
             }
             let file = self.values_file(&chart, written, unit)?;
-            if self.checkout.full(&file).is_file() {
+            if values.contains(&Values::File(file.clone())) {
+                continue;
+            } else if self.checkout.full(&file).is_file() {
                 values.push(Values::File(file));
             } else if !helm.flag("ignoreMissingValueFiles") {
                 return Ok(Recipe::Broken(format!("the repository has no file {}", file.display())));
@@ -211,14 +201,29 @@ impl Argo<'_> {
             let set = if parameter.flag("forceString") { Values::SetString } else { Values::Set };
             values.push(set(format!("{}={value}", parameter.text("name"))));
         }
+        for parameter in helm.list("fileParameters") {
+            let file = self.values_file(&chart, parameter.text("path"), unit)?;
+            unit.reach.add_whole(self.checkout, &file);
+            if !self.checkout.full(&file).is_file() {
+                return Ok(Recipe::Broken(format!("the repository has no file {}", file.display())));
+            }
+            values.push(Values::literal(parameter.text("name"), &self.checkout.file(&file).text));
+        }
+        let stated = |field: &str| helm[field].as_str().filter(|text| !text.is_empty());
         let release = Release {
             chart,
-            name: helm["releaseName"].as_str().unwrap_or(self.application.text("metadata.name")).to_owned(),
-            namespace: unit.order.namespace.clone().unwrap_or_else(|| "default".to_owned()),
+            name: stated("releaseName").unwrap_or(self.application.text("metadata.name")).to_owned(),
+            namespace: stated("namespace").or(unit.order.namespace.as_deref()).unwrap_or("default").to_owned(),
             values,
             has_crds: !helm.flag("skipCrds"),
+            options: Options {
+                kube_version: stated("kubeVersion").map(str::to_owned),
+                api_versions: strings(helm.list("apiVersions")),
+                skips_schema: helm.flag("skipSchemaValidation"),
+                ..Options::default()
+            },
         };
-        Ok(Recipe::Helm { release, post_renderers: Vec::new() })
+        Ok(Recipe::helm(release))
     }
 
     fn values_file(&self, chart: &Chart, written: &str, unit: &mut Unit) -> Result<PathBuf, String> {
@@ -236,24 +241,40 @@ impl Argo<'_> {
     }
 }
 
-fn kustomize(settings: &Value, folder: &Path) -> Value {
-    let mut fields = kustomize_fields(settings, folder);
-    for name in ["namespace", "replicas", "commonLabels", "commonAnnotations"].into_iter().filter(|it| settings.has(it))
-    {
-        fields[name] = settings[name].clone();
-    }
-    if settings.has("images") {
-        fields["images"] = settings.list("images").iter().map(|it| image(it.text(""))).collect();
-    }
-    fields
+#[derive(Clone, Copy)]
+enum SourceType {
+    Helm,
+    Kustomize,
+    Directory,
 }
 
-/// Reads `[OLD=]NAME[:TAG][@DIGEST]`, as `kustomize edit set image` does.
-fn image(written: &str) -> Value {
-    let (old, new) = written.split_once('=').map_or((None, written), |(old, new)| (Some(old), new));
-    let (new, digest) = new.split_once('@').unwrap_or((new, ""));
-    let (name, tag) = new.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((new, ""));
-    json!({ "name": old.unwrap_or(name), "newName": name, "newTag": tag, "digest": digest })
+impl SourceType {
+    /// `ExplicitType` of Argo CD, after `NormalizeSource` has removed the empty settings.
+    fn stated(source: &Value) -> Vec<SourceType> {
+        let all =
+            [("helm", SourceType::Helm), ("kustomize", SourceType::Kustomize), ("directory", SourceType::Directory)];
+        all.into_iter().filter(|(field, _)| !is_zero(&source[field])).map(|(_, stated)| stated).collect()
+    }
+
+    fn discovered(checkout: Checkout, folder: &Path) -> SourceType {
+        if checkout.kustomization(folder).is_some() {
+            SourceType::Kustomize
+        } else if checkout.is_chart(folder) {
+            SourceType::Helm
+        } else {
+            SourceType::Directory
+        }
+    }
+}
+
+fn is_zero(value: &Value) -> bool {
+    match value {
+        Value::Null | Value::Bool(false) => true,
+        Value::Bool(true) | Value::Number(_) => false,
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.values().all(is_zero),
+    }
 }
 
 /// Matches a pattern with one `{a,b}`, in which `*` also stands for slashes.
@@ -280,15 +301,6 @@ pub fn merge(target: &mut Value, patch: &Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_image_may_have_a_port() {
-        assert_eq!(
-            image("web=r:5000/web"),
-            json!({ "name": "web", "newName": "r:5000/web", "newTag": "", "digest": "" })
-        );
-        assert_eq!(image("web:2"), json!({ "name": "web", "newName": "web", "newTag": "2", "digest": "" }));
-    }
 
     #[test]
     fn patterns_have_choices_and_cross_folders() {

@@ -1,16 +1,20 @@
 //! Renders the units that the change touches, and says what stays unknown.
 
+use std::sync::Arc;
+
 use clustersim_base::SortedSet;
 use clustersim_base::words::some_of;
 use clustersim_whatif::change::input::{Document, Input};
-use clustersim_whatif::change::inputs;
+use clustersim_whatif::change::sync::{Application, Objection};
 
+use super::builder::Builder;
 use super::context::Context;
+use super::delivery::{Departure, Tool};
 use super::roots::Trees;
 use super::substitution::Setting;
 use super::tree::ancestors;
-use super::unit::{Builder, Recipe, Unit};
-use super::{PointerKind, clusters, gaps, pointer_kind};
+use super::unit::{Recipe, Unit};
+use super::{PointerKind, clusters, dependencies, gaps, moves, pointer_kind, projects, refusals};
 use crate::copies::Side;
 use crate::random::keep_random_values;
 use crate::render::Problem;
@@ -53,7 +57,7 @@ pub fn render(builder: &Builder, all: &[Trees], needs_all: bool) -> Result<Vec<R
     });
     let mut unrendered = Vec::new();
     for (pair, unit) in others {
-        let is_wanted = needs_all || context.has(unit) || context.takes_as_witness(unit);
+        let is_wanted = needs_all || context.has(unit) || context.takes_as_witness(unit, builder.kinds);
         match is_wanted.then(|| builder.render(Side::New, unit)) {
             Some(Ok(input)) => {
                 let mut input = Input { documents: pair.marked(unit, &input.documents), ..Input::default() };
@@ -71,8 +75,17 @@ pub fn render(builder: &Builder, all: &[Trees], needs_all: bool) -> Result<Vec<R
             None => {}
         }
     }
+    notes.objections.extend(moves::follow(&mut parts, builder.kinds));
+    notes.objections.extend(moves::second_owners(&parts));
+    notes.objections.extend(dependencies::late_definitions(&parts));
+    for pair in all.iter().flat_map(pairs) {
+        pair.check_pointer(builder, &mut notes);
+        if pair.old.is_none() {
+            notes.objections.extend(refusals::unwatched_namespace(pair.latest(), all));
+        }
+    }
     notes.skipped.extend(gaps::new_lacks(builder, all));
-    notes.skipped.extend(all.iter().flat_map(gaps::new_circles));
+    notes.skipped.extend(all.iter().flat_map(dependencies::new_cycles));
     notes.skipped.extend(gaps::unused_values(builder, all));
     gaps::note_unread(builder, all, &mut notes);
     if !unrendered.is_empty() {
@@ -99,16 +112,34 @@ impl<'t> Pair<'t> {
         let Some((old, new)) = self.old.zip(self.new) else { return true };
         old.order != new.order
             || old.destination != new.destination
+            || self.is_delivered_otherwise(builder)
             || new.order.recipe == Recipe::Given
             || [old, new].iter().any(|unit| unit.reach.is_changed(builder.checkout(Side::New)))
     }
 
-    /// Whether it only seems to be removed, because a unit above it can't be rendered any more.
+    /// Whether the tool may treat the same manifests in another way.
+    fn is_delivered_otherwise(self, builder: &Builder) -> bool {
+        let Some((old, new)) = self.old.zip(self.new) else { return false };
+        match (&old.delivery.tool, &new.delivery.tool) {
+            (Tool::Flux(before), Tool::Flux(after)) => before.decryption.is_some() && after.decryption.is_none(),
+            (Tool::ArgoCd(before), Tool::ArgoCd(after)) => {
+                projects::may_be_stricter(before.project.as_ref(), after.project.as_ref())
+                    || (before.sync_options != after.sync_options && !builder.is_unavailable(new))
+            }
+            (Tool::Other | Tool::Flux(_) | Tool::Helm(_) | Tool::ArgoCd(_), _) => {
+                new.delivery.reinstalls(&old.delivery)
+            }
+        }
+    }
+
+    /// Whether it only seems to be removed, because a unit above it can't be rendered. The pointers
+    /// in the files of that unit may lack their namespaces.
     fn is_below_failure(self) -> bool {
         let [old, new] = &self.trees.sides;
-        let mut above = ancestors(old, &self.latest().name).filter_map(|unit| new.get(&unit.name));
-
-        self.new.is_none() && above.next().is_some_and(Unit::has_failed)
+        let above = || ancestors(old, &self.latest().name).skip(1);
+        self.new.is_none()
+            && (above().any(Unit::has_failed)
+                || above().find_map(|unit| new.get(&unit.name)).is_some_and(Unit::has_failed))
     }
 
     /// Whether the unit is a root that was broken before, and pointers deploy its changed files.
@@ -123,11 +154,15 @@ impl<'t> Pair<'t> {
     /// Whether an old object is deleted if the new manifests lack it.
     fn prunes(self) -> Option<bool> {
         let [old, new] = &self.trees.sides;
+        let mut removed_pointer = None;
         for unit in ancestors(old, &self.latest().name) {
-            match new.get(&unit.name) {
-                Some(staying) => return staying.prunes,
-                None if !unit.cascades => return Some(false),
-                None => {}
+            let keeps = |unit: &Unit, departure| removed_pointer.is_some_and(|it| unit.delivery.keeps(it, departure));
+            // An Application that loses one of its sources stays.
+            match new.get(unit.application()) {
+                Some(staying) if keeps(staying, Departure::FromManifests) => return Some(false),
+                Some(staying) => return staying.delivery.prunes,
+                None if !unit.delivery.cascades || keeps(unit, Departure::WithPointer) => return Some(false),
+                None => removed_pointer = unit.pointer.as_ref(),
             }
         }
         None
@@ -136,7 +171,7 @@ impl<'t> Pair<'t> {
     fn marked(self, unit: &Unit, documents: &[Document]) -> Vec<Document> {
         let mut documents = documents.to_vec();
         for document in &mut documents {
-            document.prunes = self.prunes();
+            document.prunes = document.prunes.or(self.prunes());
             document.has_unknown_values |= unit.has_unknown_values;
         }
         documents
@@ -166,6 +201,9 @@ impl<'t> Pair<'t> {
                 Default::default()
             }
             [Err(problem), Ok(new)] => {
+                if let Problem::Failed(_) = problem {
+                    self.note_repair(builder);
+                }
                 doubt(format!("before the change, {problem}"));
                 [Input::default(), new]
             }
@@ -190,9 +228,6 @@ impl<'t> Pair<'t> {
         if nodes_before != nodes {
             doubt("its manifests of Nodes change".to_owned());
         }
-        if unit.replaces_jobs {
-            mark_replaced_jobs(&mut old, &mut new);
-        }
         if !unit.is_followed.get()
             && pointers(&old) != pointers(&new)
             && self.old.is_none_or(|it| !it.is_followed.get())
@@ -205,7 +240,90 @@ impl<'t> Pair<'t> {
             old.skipped.clear();
         }
         notes.skipped.extend(old.skipped.drain(..).chain(new.skipped.drain(..)));
-        Ok(Part { pair: self, is_changed: !is_same(&old, &new), sides: [old, new] })
+        self.check(&mut old, &mut new, notes);
+        let is_upgrade = unit.release().is_some_and(|release| release.options.is_upgrade);
+        let known = new.assumptions.len();
+        unit.delivery.drop_skipped(&mut old, &mut new, is_upgrade);
+        notes.assumptions.extend(new.assumptions.drain(known..));
+        let is_changed = !is_same(&old, &new) || self.old.is_some_and(|old| unit.delivery.reinstalls(&old.delivery));
+        if is_changed {
+            self.set_handling(&mut old, &mut new, is_upgrade);
+        }
+        Ok(Part { pair: self, is_changed, sides: [old, new] })
+    }
+
+    fn note_repair(self, builder: &Builder) {
+        let files = builder.checkout(Side::Old).files;
+        for unit in self.old.into_iter().chain(self.new) {
+            files.note_repair(&unit.reach.paths);
+            if files.changed.contains(&unit.path) {
+                files.note_repair(&SortedSet::from_iter([unit.path.clone()]));
+            }
+        }
+    }
+
+    /// Notes what follows from the pointer, even if its manifests are not rendered.
+    fn check_pointer(self, builder: &Builder, notes: &mut Input) {
+        let [old, mut new] = [self.old, self.new].map(|unit| unit.map(refusals::of_pointer).unwrap_or_default());
+        notes.objections.extend(fresh(&old, &mut new));
+        notes
+            .objections
+            .extend(dependencies::vain_health_checks(self, &|unit| builder.render(Side::New, unit).is_ok()));
+        let Some((old, new)) = self.old.zip(self.new) else { return };
+        notes.objections.extend(refusals::other_keys(old, new));
+        if new.delivery.reinstalls(&old.delivery) && (old.has_failed() || new.has_failed()) {
+            let summary = format!("Flux uninstalls {}, with its pods and volumes", new.name);
+            let cause = "the release gets another name, namespace or chart";
+            notes.objections.push(Objection { summary, ..new.doubt("uninstall", cause) });
+        }
+        if !old.delivery.ignored_fields.iter().all(|rule| new.delivery.ignored_fields.iter().any(|it| it.covers(rule)))
+        {
+            let summary = format!("{} overwrites fields that it has ignored", new.application());
+            notes
+                .objections
+                .push(Objection { summary, ..new.doubt("ignored-fields", "their live values are not known") });
+        }
+        if new.delivery.prunes == Some(true) && old.delivery.prunes != Some(true) {
+            notes.assumptions.push(format!(
+                "{} begins to prune, and earlier commits have left it nothing that is needed",
+                new.application()
+            ));
+        }
+    }
+
+    /// Notes why the tool begins to refuse the manifests.
+    fn check(self, old: &mut Input, new: &mut Input, notes: &mut Input) {
+        if let Some(unit) = self.old {
+            refusals::check(unit, old);
+            let is_repaired = |old: &Document| {
+                refusals::lacks_namespace(unit, old) && new.documents.iter().all(|new| new.id() != old.id())
+            };
+            old.documents.retain(|document| !is_repaired(document));
+        }
+        if let Some(unit) = self.new {
+            refusals::check(unit, new);
+            notes.objections.extend(refusals::new_hooks(unit, old, new));
+        }
+        notes.objections.extend(fresh(&old.objections, &mut new.objections));
+    }
+
+    fn set_handling(self, old: &mut Input, new: &mut Input, is_upgrade: bool) {
+        let delivery = &self.latest().delivery;
+        let Some(tool) = delivery.manager() else { return };
+        let name = Some(self.latest().application().to_owned());
+        let application = Arc::new(Application {
+            name,
+            tool,
+            after: dependencies::earlier_units(self),
+            timeout: delivery.timeout(is_upgrade),
+        });
+        let stays = self.trees.sides[Side::New as usize].contains_key(self.latest().application());
+        let departure = if stays { Departure::FromManifests } else { Departure::WithPointer };
+        for document in old.documents.iter_mut().chain(&mut new.documents) {
+            let mut handling = delivery.handling(&application, document, is_upgrade);
+            handling.is_kept = Some(delivery.keeps(document, departure));
+            document.handling = Some(handling);
+        }
     }
 
     /// Whether it is rendered from all that the deploying tool has.
@@ -215,15 +333,9 @@ impl<'t> Pair<'t> {
     }
 }
 
-/// Gives the changed Jobs the annotation that has the effect of `spec.force`.
-fn mark_replaced_jobs(old: &mut Input, new: &mut Input) {
-    for job in new.documents.iter_mut().filter(|it| it.text("kind") == "Job") {
-        if let Some(earlier) = old.documents.iter_mut().find(|it| it.id() == job.id() && !inputs::is_same(it, job)) {
-            for document in [earlier, job] {
-                document.set("metadata.annotations[\"kustomize.toolkit.fluxcd.io/force\"]", "enabled");
-            }
-        }
-    }
+/// The objections of `new` that `old` lacks.
+fn fresh(old: &[Objection], new: &mut Vec<Objection>) -> Vec<Objection> {
+    new.extract_if(.., |objection| !old.iter().any(|earlier| earlier.repeats(objection))).collect()
 }
 
 fn is_node(document: &Document) -> bool {

@@ -3,12 +3,12 @@
 
 use clustersim_base::words::some_of;
 use clustersim_base::{Order, SortedMap, SortedSet};
-use clustersim_manifest::Node;
-use clustersim_scenario::custom_kinds::{CustomKinds, qualified_kind, unknown_fields};
+use clustersim_scenario::custom_kinds::{CustomKinds, mismatches, qualified_kind};
 use clustersim_whatif::change::input::{Document, Input};
 use clustersim_whatif::change::inputs::is_same;
-use serde_json::json;
+use clustersim_whatif::change::sync::Handling;
 
+use super::builder::add_namespace;
 use super::change::Part;
 use super::unit::Unit;
 use super::{PointerKind, is_pointer, pointer_kind};
@@ -81,13 +81,17 @@ pub fn separate(parts: Vec<Part>, notes: &Input, kinds: &CustomKinds) -> Vec<Ren
     }
     let mut all = Vec::from_iter(clusters.iter().map(|groups| joined(groups, kinds)));
     // A cluster in which only pointers change needs no question of its own.
-    let is_changed = |it: &Rendered| !crate::is_same(&it.sides[0], &it.sides[1]);
+    let is_changed = |it: &Rendered| {
+        let is_replaced = |document: &Document| document.handling.as_ref().is_some_and(Handling::is_replaced);
+        !crate::is_same(&it.sides[0], &it.sides[1]) || it.sides[1].documents.iter().any(is_replaced)
+    };
     all.order_by_key(|it| !is_changed(it));
     all.truncate(all.iter().filter(|it| is_changed(it)).count().max(1));
     if all.is_empty() {
         all.push(Rendered { name: String::new(), sides: Default::default() });
     }
     all[0].sides[1].skipped.extend(SortedSet::from_iter(notes.skipped.iter().cloned()));
+    all[0].sides[1].objections.extend(notes.objections.iter().cloned());
     for cluster in &mut all {
         cluster.sides[1].assumptions.extend(notes.assumptions.iter().cloned());
     }
@@ -100,6 +104,7 @@ fn joined(groups: &[&Group], kinds: &CustomKinds) -> Rendered {
     parts.order_by_key(|part| part.is_changed);
     let mut sides = [Input::default(), Input::default()];
     for (side, input) in sides.iter_mut().enumerate() {
+        input.has_applications = true;
         for part in parts.iter() {
             input.append(part.sides[side].clone());
         }
@@ -126,23 +131,12 @@ fn joined(groups: &[&Group], kinds: &CustomKinds) -> Rendered {
     Rendered { name: if destination.is_empty() { root.clone() } else { format!("{destination} of {root}") }, sides }
 }
 
-fn add_namespace(unit: &Unit, input: &mut Input) {
-    let Some(name) = unit.order.namespace.as_ref().filter(|_| unit.order.creates_namespace) else { return };
-    if !input.documents.iter().any(|it| it.text("kind") == "Namespace" && it.text("metadata.name") == name) {
-        let manifest = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } });
-        let mut document = Document::new(&unit.path.to_string_lossy(), Node::from_json(&manifest));
-        document.prunes = Some(false);
-        input.documents.push(document);
-    }
-}
-
 /// Leaves to the judges only the pointers with a changed field that is not followed or not known.
 fn remove_pointers(sides: &mut [Input; 2], kinds: &CustomKinds) {
     let [old, new] = sides.each_mut().map(|input| Vec::from_iter(input.documents.extract_if(.., |it| is_pointer(it))));
     let old: SortedMap<_, _> = old.iter().map(|it| (it.id(), it)).collect();
     let new: SortedMap<_, _> = new.iter().map(|it| (it.id(), it)).collect();
-    let in_use: SortedSet<String> =
-        old.values().flat_map(|it| unknown_fields(&it.node.to_json())).map(|it| it.0).collect();
+    let in_use: SortedSet<String> = old.values().flat_map(|it| mismatches(&it.node.to_json())).map(|it| it.0).collect();
     for (id, new) in new {
         let old = old.get(&id).copied();
         let before = old.map(|it| it.node.to_json()).unwrap_or_default();
@@ -150,7 +144,7 @@ fn remove_pointers(sides: &mut [Input; 2], kinds: &CustomKinds) {
         let row = kinds.row(&qualified_kind(&new.node));
         let is_unlisted =
             old.is_some() && row.is_some_and(|row| !row.unlisted_changes(&before, &after, true).is_empty());
-        let is_misspelled = unknown_fields(&after).keys().any(|path| !in_use.contains(path));
+        let is_misspelled = mismatches(&after).keys().any(|path| !in_use.contains(path));
         if is_unlisted || is_misspelled {
             sides[0].documents.extend(old.cloned());
             sides[1].documents.push(new.clone());

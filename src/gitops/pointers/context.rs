@@ -3,7 +3,7 @@
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
-use clustersim_scenario::custom_kinds::CustomKinds;
+use clustersim_scenario::custom_kinds::{CustomKinds, CustomReference, Row};
 use clustersim_whatif::change::input::Document;
 use clustersim_whatif::change::inputs::is_same;
 use serde_json::Value;
@@ -11,13 +11,25 @@ use serde_json::Value;
 use super::change::Part;
 use super::is_pointer;
 use super::substitution::Setting;
-use super::unit::{Recipe, Reference, Unit};
+use super::unit::{Reference, Unit};
 
 /// The kinds that others refer to by name, in their namespace.
 const LOCAL: [&str; 5] = ["ConfigMap", "PersistentVolumeClaim", "Secret", "Service", "ServiceAccount"];
 /// The kinds that objects of any namespace refer to by name.
 const SHARED: [&str; 6] =
     ["IngressClass", "Namespace", "PersistentVolume", "PriorityClass", "RuntimeClass", "StorageClass"];
+/// The custom kinds that the `refers` of rows name across namespaces.
+const SHARED_CUSTOM: [&str; 8] = [
+    "ClusterAnalysisTemplate",
+    "ClusterIssuer",
+    "ClusterSecretStore",
+    "ClusterTriggerAuthentication",
+    "Gateway",
+    "HTTPProxy",
+    "ImageRepository",
+    "Middleware",
+];
+const GRANT: &str = "ReferenceGrant";
 /// The kinds that act on pods which don't name them.
 const RULES: [&str; 5] = ["LimitRange", "Namespace", "NetworkPolicy", "PodDisruptionBudget", "ResourceQuota"];
 /// The kinds that act on the pods of all namespaces.
@@ -35,7 +47,9 @@ pub struct Context {
     removed: SortedSet<Reference>,
     /// The words that the change adds to objects. They may be names.
     words: SortedSet<String>,
-    /// The classes and labels of nodes that the change begins to ask for: keys and values.
+    /// The custom objects that the changed ones refer to.
+    referred: SortedSet<CustomReference>,
+    /// The classes, labels of nodes and custom objects that the change begins to ask for.
     demands: SortedSet<(String, String)>,
 }
 
@@ -53,8 +67,10 @@ impl Context {
                 new.iter().filter(|(key, it)| !old.get(*key).is_some_and(|old| is_same(old, it)))
             {
                 context.add(reference);
-                let earlier = old.get(reference).map(|it| demands(&it.node.to_json())).unwrap_or_default();
-                context.demands.extend(demands(&document.node.to_json()).difference(&earlier).cloned());
+                let earlier = old.get(reference).map(|it| all_demands(&it.node.to_json(), kinds)).unwrap_or_default();
+                let object = document.node.to_json();
+                context.add_references(&object, kinds);
+                context.demands.extend(all_demands(&object, kinds).difference(&earlier).cloned());
                 let known = old.get(reference).map(words).unwrap_or_default();
                 context.words.extend(words(document).difference(&known).cloned());
             }
@@ -68,6 +84,15 @@ impl Context {
         context
     }
 
+    fn add_references(&mut self, object: &Value, kinds: &CustomKinds) {
+        self.referred.extend(row_of(object, kinds).and_then(|row| row.refers(object).ok()).unwrap_or_default());
+        let backends = object.list("spec.rules").iter().flat_map(|rule| rule.list("backendRefs"));
+        let certificates = object.list("spec.listeners").iter().flat_map(|it| it.list("tls.certificateRefs"));
+        let of_traefik = object.list("spec.routes").iter().flat_map(|route| route.list("services"));
+        let targets = backends.chain(certificates).chain(of_traefik).filter(|target| target.has("namespace"));
+        self.namespaces.extend(targets.map(|target| target.plain("namespace")));
+    }
+
     fn add(&mut self, object: &Reference) {
         let kind = object.kind.as_str();
         let namespace = if kind == "Namespace" { &object.name } else { &object.namespace };
@@ -77,7 +102,7 @@ impl Context {
         if RULES.contains(&kind) {
             self.ruled.insert(or_default(namespace).to_owned());
         }
-        if LOCAL.contains(&kind) || SHARED.contains(&kind) {
+        if LOCAL.contains(&kind) || SHARED.contains(&kind) || SHARED_CUSTOM.contains(&kind) || kind == GRANT {
             self.changed.insert(object.clone());
         }
         self.changes_admission |= ADMISSION.contains(&kind);
@@ -99,23 +124,36 @@ impl Context {
 
     /// Whether it has a shared object that the change begins to name, or an admission policy.
     fn is_provider(&self, unit: &Unit) -> bool {
-        let files =
-            unit.files.iter().filter(|(_, file)| SHARED.iter().chain(&ADMISSION).any(|kind| file.has_name(kind)));
+        let files = unit
+            .files
+            .iter()
+            .filter(|(_, file)| SHARED.iter().chain(&ADMISSION).chain(&SHARED_CUSTOM).any(|kind| file.has_name(kind)));
         let is_needed = |object: &Value| {
             let kind = object.text("kind");
-            ADMISSION.contains(&kind) || (SHARED.contains(&kind) && self.words.contains(object.text("metadata.name")))
+            // The namespace may come from a kustomization, and a name of Traefik begins with it.
+            let is_it =
+                |it: &CustomReference| kind.ends_with(&it.kind) && it.name.contains(object.text("metadata.name"));
+            self.referred.iter().any(is_it)
+                || ADMISSION.contains(&kind)
+                || (SHARED.contains(&kind) && self.words.contains(object.text("metadata.name")))
         };
-        !self.words.is_empty() && files.flat_map(|(_, file)| file.documents()).any(is_needed)
+        !(self.words.is_empty() && self.referred.is_empty())
+            && files.flat_map(|(_, file)| file.documents()).any(is_needed)
     }
 
     /// Whether a unit is the first with one of the demands. It shows that the cluster meets it.
-    pub fn takes_as_witness(&mut self, unit: &Unit) -> bool {
+    pub fn takes_as_witness(&mut self, unit: &Unit, kinds: &CustomKinds) -> bool {
         let open = self.demands.len();
         if !unit.is_remote() {
             for (_, file) in unit.files.iter() {
-                self.demands.retain(|demand| {
-                    !file.has_name(&demand.0) || !file.documents().iter().any(|it| demands(it).contains(demand))
-                });
+                let may_have = |(key, value): &(String, String)| {
+                    file.has_name(key) || (!value.is_empty() && file.text.contains(value))
+                };
+                if self.demands.iter().any(may_have) {
+                    let mut met: SortedSet<_> = file.documents().iter().flat_map(|it| all_demands(it, kinds)).collect();
+                    met.extend(file.documents().iter().map(|it| (it.plain("kind"), String::new())));
+                    self.demands.retain(|demand| !met.contains(demand));
+                }
             }
         }
         self.demands.len() < open
@@ -131,9 +169,13 @@ fn or_default(namespace: &str) -> &str {
 }
 
 fn refers_to(unit: &Unit, Reference { kind, namespace, name }: &Reference) -> bool {
+    let has_routes = || ["backendRefs", "certificateRefs", "IngressRoute"].iter().any(|word| unit.mentions(word));
     match kind.as_str() {
         "Namespace" => is_in(unit, name),
         "Service" if unit.mentions(&format!("{name}.{namespace}")) => true,
+        GRANT => unit.mentions(namespace) && has_routes(),
+        "Service" if unit.mentions(name) && unit.mentions(namespace) && has_routes() => true,
+        kind if SHARED_CUSTOM.contains(&kind) => unit.mentions(name) || unit.mentions(&format!("{namespace}-{name}")),
         kind => unit.mentions(name) && (SHARED.contains(&kind) || is_in(unit, or_default(namespace))),
     }
 }
@@ -149,10 +191,8 @@ fn is_in(unit: &Unit, namespace: &str) -> bool {
             }
         };
         return unit.documents().iter().any(is_it);
-    } else if let Recipe::Manifests { fields, .. } = &unit.order.recipe
-        && fields.has("namespace")
-    {
-        return fields["namespace"] == namespace;
+    } else if let Some(own) = unit.order.recipe.namespace().filter(|own| !own.is_empty() && !own.contains('$')) {
+        return own == namespace;
     }
     let is_it = |it: &Value| {
         let own = it.text(if it["kind"] == "Namespace" { "metadata.name" } else { "metadata.namespace" });
@@ -171,6 +211,21 @@ fn is_in(unit: &Unit, namespace: &str) -> bool {
         || is_variable
         || (namespace == "default" && names_none())
         || files.any(|file| file.parsed().is_none_or(|all| all.iter().any(is_it)))
+}
+
+fn row_of<'k>(object: &Value, kinds: &'k CustomKinds) -> Option<&'k Row> {
+    kinds.row(&format!("{}.{}", object.text("kind"), object.text("apiVersion").split_once('/')?.0))
+}
+
+/// The [`demands`] of an object, its encrypted values, and its references with and without a name.
+fn all_demands(object: &Value, kinds: &CustomKinds) -> SortedSet<(String, String)> {
+    let mut all = demands(object);
+    let Some(row) = row_of(object, kinds) else { return all };
+    for CustomReference { kind, name, .. } in row.refers(object).unwrap_or_default() {
+        all.extend([(kind.clone(), String::new()), (kind, name)]);
+    }
+    all.extend(row.sealed(object).unwrap_or_default().into_iter().map(|sealed| (object.plain("kind"), sealed.value)));
+    all
 }
 
 fn demands(value: &Value) -> SortedSet<(String, String)> {

@@ -9,12 +9,13 @@ use clustersim_scenario::custom_kinds::qualified_kind;
 use clustersim_scenario::manifest_files::{CHART, is_prose};
 use clustersim_whatif::change::input::Input;
 
+use super::builder::Builder;
 use super::may_point;
-use super::roots::Trees;
-use super::tree::{Tree, unit_name, written};
-use super::unit::{Builder, Recipe, Reference, Unit};
+use super::roots::{Trees, has_tests};
+use super::tree::written;
+use super::unit::{Recipe, Reference, Unit};
 use crate::copies::Side;
-use crate::files::{KUSTOMIZATIONS, has_ending, is_data};
+use crate::files::{Checkout, KUSTOMIZATIONS, has_ending, is_data};
 use crate::helm::{Chart, Values};
 
 /// The references of pointers that lead nowhere since the change.
@@ -91,17 +92,19 @@ pub fn note_unread(builder: &Builder, all: &[Trees], notes: &mut Input) {
             && [old, new].iter().any(|it| it.file(file).documents().iter().any(|it| it.has("metadata.name")));
         let is_setting =
             KUSTOMIZATIONS.iter().any(|it| file.ends_with(it)) || (is_data(file) && name.contains("values"));
-        let is_new = !old.full(file).exists();
+        let is_new = !old.full(file).exists() && !is_sample(new, file);
         if has_objects && is_new && file.ancestors().filter_map(|it| new.kustomization(it)).any(|it| is_read(&it)) {
             notes.skipped.push((name, "it is new, and no kustomization that is deployed lists it".to_owned()));
         } else if let Some(blind) = blind
             && (has_objects || is_setting)
         {
             notes.skipped.push((name, format!("nothing is seen to read it, but {} can't be rendered", blind.name)));
-        } else if !is_prose(&name) {
+        } else if !is_prose(&name) && !new.files.ignore_files.contains(file) {
             others.push(name);
         }
     }
+    let excluded: SortedSet<&PathBuf> = units().flat_map(|unit| &unit.order.excluded).collect();
+    others.extend(new.files.changed.iter().filter(|file| excluded.contains(file)).map(|it| it.display().to_string()));
     if !others.is_empty() {
         notes
             .assumptions
@@ -115,7 +118,9 @@ fn may_read_more(unit: &Unit) -> bool {
         Recipe::Unavailable { .. } => unit.has_artifact || unit.files.iter().any(|(_, file)| may_point(file)),
         Recipe::Helm { .. } => unit.is_followed.get() && unit.has_failed(),
         // The pointers in plain files are followed even if Kustomize fails.
-        Recipe::Given | Recipe::Manifests { .. } | Recipe::Generated { .. } | Recipe::Broken(_) => false,
+        Recipe::Given | Recipe::Files { .. } | Recipe::Kustomize(..) | Recipe::Generated { .. } | Recipe::Broken(_) => {
+            false
+        }
     }
 }
 
@@ -131,6 +136,7 @@ pub fn unused_values(builder: &Builder, all: &[Trees]) -> Vec<(String, String)> 
             let Some(Chart::Local(folder)) = unit.release().map(|it| &it.chart) else { continue };
             let is_unused = |file: &&PathBuf| {
                 is_extra_values(file.strip_prefix(folder).unwrap_or(file))
+                    && !checkout.file(file).first().has("apiVersion")
                     && (is_guessed || checkout.files.changed.contains(*file))
                     && file.starts_with(&checkout.files.copies.path)
                     && !passed.contains(&&Values::File(file.to_path_buf()))
@@ -158,24 +164,12 @@ fn is_extra_values(path: &Path) -> bool {
         && (name.contains("values") || name.starts_with("env") || !name.contains('/'))
 }
 
-/// The pointers whose `dependsOn` leads back to them since the change.
-pub fn new_circles(trees: &Trees) -> Vec<(String, String)> {
-    let [old, new] = &trees.sides;
-    let stuck = new.keys().filter(|name| waits_for_itself(new, name) && !waits_for_itself(old, name));
-    stuck.map(|name| (name.clone(), "its dependsOn leads back to it, so Flux never applies it".to_owned())).collect()
-}
-
-fn waits_for_itself(tree: &Tree, start: &str) -> bool {
-    let mut awaited = SortedSet::new();
-    let mut open = Vec::from_iter(tree.get(start));
-    while let Some(unit) = open.pop() {
-        for Reference { kind, namespace, name } in &unit.needs {
-            if let Some(other) = tree.get(&unit_name([kind, namespace, name]))
-                && awaited.insert(other.name.as_str())
-            {
-                open.push(other);
-            }
-        }
-    }
-    awaited.contains(&start)
+/// Whether a manifest is the sample of a test or of a text, which nobody means to deploy.
+fn is_sample(checkout: Checkout, file: &Path) -> bool {
+    const FOLDERS: [&str; 5] = ["docs", "examples", "fixtures", "testdata", "tests"];
+    let name = file.file_stem().unwrap_or_default().to_string_lossy();
+    let mut folders = file.ancestors().skip(1).take_while(|folder| checkout.kustomization(folder).is_none());
+    ["example", "sample"].iter().any(|ending| name.ends_with(ending))
+        || name.ends_with(".template")
+        || folders.any(|folder| FOLDERS.iter().any(|name| folder.ends_with(name)) || has_tests(checkout, folder))
 }

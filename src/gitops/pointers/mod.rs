@@ -5,16 +5,28 @@
 //! describe. Only units that have further pointers are rendered for that. `change` then renders
 //! the units that the change touches, `context` adds their neighbours, and `clusters` separates
 //! those that can't be in one cluster.
+//!
+//! `delivery` says how the tool applies the rendered objects. `refusals`, `projects`,
+//! `dependencies` and `moves` find the syncs that fail, never end, or delete too much.
 
 mod application_set;
 mod argo;
+mod argo_variables;
+mod builder;
 mod change;
 mod clusters;
 mod context;
+mod delivery;
+mod dependencies;
 mod flux;
 mod gaps;
+mod ignored_fields;
+mod moves;
+mod projects;
+mod refusals;
 mod roots;
 mod source;
+mod source_ignore;
 mod substitution;
 mod tree;
 mod unit;
@@ -33,11 +45,12 @@ enum PointerKind {
     ApplicationSet,
     Kustomization,
     HelmRelease,
-    /// It only has an address, for other pointers.
+    /// It only has an address or rules, for other pointers.
     Source,
 }
 
-const KINDS: [(&str, &str, PointerKind); 7] = [
+const KINDS: [(&str, &str, PointerKind); 8] = [
+    ("AppProject", "argoproj.io", PointerKind::Source),
     ("Application", "argoproj.io", PointerKind::Application),
     ("ApplicationSet", "argoproj.io", PointerKind::ApplicationSet),
     ("Kustomization", "kustomize.toolkit.fluxcd.io", PointerKind::Kustomization),
@@ -75,7 +88,7 @@ pub fn follow(
     request: &Request,
     rendered: Option<[Input; 2]>,
 ) -> Result<Vec<Rendered>, Failure> {
-    let builder = unit::Builder::new(renderers, request.kinds);
+    let builder = builder::Builder::new(renderers, request.kinds);
     let trees = match rendered {
         Some(sides) => vec![roots::of_rendered(&builder, sides)?],
         None => roots::of_folder(&builder)?,

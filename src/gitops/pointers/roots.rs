@@ -7,14 +7,16 @@ use std::rc::Rc;
 use clustersim_base::{Order as _, SortedSet};
 use clustersim_objects::print::look::Look;
 use clustersim_whatif::change::input::Input;
-use serde_json::json;
 
+use super::builder::Builder;
 use super::tree::{Tree, ancestors, grow};
-use super::unit::{Builder, Recipe, Unit};
+use super::unit::{Recipe, Unit};
 use super::{argo, may_point};
 use crate::Failure;
 use crate::copies::Side;
 use crate::files::{CHART, Checkout, GIT_CRYPT, is_data};
+use crate::kustomization::Kustomization;
+use crate::kustomize::Loading;
 use crate::reach::Reach;
 
 /// The trees of one root, on the old and the new side.
@@ -30,12 +32,13 @@ impl Trees {
     fn grown(builder: &Builder, root: &dyn Fn(Side) -> Unit, marks: &[PathBuf]) -> Result<Trees, Failure> {
         let mut trees = Trees { root: root(Side::New).name, sides: Default::default(), deploys_itself: false };
         for side in Side::BOTH {
-            let mut tree = grow(builder, side, root(side))?;
+            let earlier = &trees.sides[Side::Old as usize];
+            let mut tree = grow(builder, side, earlier, root(side))?;
             let present = marks.iter().filter(|mark| builder.checkout(side).full(mark).exists());
             let deployers: Option<SortedSet<String>> = present.map(|mark| first_pointer_to(&tree, mark)).collect();
             // The other pointers of the root then have the patches and the pruning of these.
             if let Some(follows_only) = deployers.filter(|names| !names.is_empty()) {
-                tree = grow(builder, side, Unit { follows_only, ..root(side) })?;
+                tree = grow(builder, side, earlier, Unit { follows_only, ..root(side) })?;
                 trees.deploys_itself = true;
             }
             trees.sides[side as usize] = tree;
@@ -59,7 +62,8 @@ impl Trees {
 }
 
 fn deploys_files(unit: &Unit) -> bool {
-    unit.parent.is_some() && matches!(unit.order.recipe, Recipe::Manifests { .. } | Recipe::Helm { .. })
+    unit.parent.is_some()
+        && matches!(unit.order.recipe, Recipe::Files { .. } | Recipe::Kustomize(..) | Recipe::Helm { .. })
 }
 
 /// The unit next to the root, on the way to one that deploys a file.
@@ -137,11 +141,21 @@ fn add_candidates(checkout: Checkout, folder: &Path, depth: Depth, all: &mut Sor
     if checkout.is_chart(folder) || (is_kustomization && depth == Depth::ToKustomizations) {
         return;
     }
-    for child in checkout.children(folder).iter().filter(|child| !is_hidden(child)) {
+    for child in checkout.children(folder).iter().filter(|child| !is_hidden(child) && !has_tests(checkout, child)) {
         if checkout.full(child).symlink_metadata().is_ok_and(|it| it.is_dir()) {
             add_candidates(checkout, child, depth, all);
         }
     }
+}
+
+/// Whether a folder has the tests of a policy or an operator, whose manifests are only samples.
+pub fn has_tests(checkout: Checkout, folder: &Path) -> bool {
+    const GROUPS: [&str; 4] = ["cli.kyverno.io/", "chainsaw.kyverno.io/", "test.gatekeeper.sh/", "kuttl.dev/"];
+    let is_test = |path: &PathBuf| {
+        let file = checkout.file(path);
+        GROUPS.iter().any(|group| file.text.contains(group) && file.first().text("apiVersion").starts_with(group))
+    };
+    checkout.kustomization(folder).is_none() && checkout.children(folder).iter().filter(|it| is_data(it)).any(is_test)
 }
 
 fn is_hidden(path: &Path) -> bool {
@@ -201,11 +215,11 @@ fn root(builder: &Builder, side: Side, folder: &Path, taken: &Reach) -> Unit {
     let mut unit = Unit { name: builder.checkout(Side::New).shown(folder), path: folder.to_owned(), ..Unit::default() };
     let marks = marks(checkout, folder, taken);
     unit.order.recipe = if !marks.is_empty() && checkout.kustomization(folder).is_some() {
-        Recipe::Manifests { resources: vec![folder.to_owned()], fields: json!({}) }
+        Recipe::Kustomize(Kustomization::read(checkout, folder), Loading::InRepository)
     } else if !marks.is_empty() && checkout.is_chart(folder) {
-        Recipe::Helm { release: builder.renderers[side as usize].default_release(folder), post_renderers: Vec::new() }
+        Recipe::helm(builder.renderers[side as usize].default_release(folder))
     } else {
-        Recipe::Manifests { resources: marks, fields: json!({}) }
+        Recipe::Files { files: marks, namespace: None }
     };
     unit.with_reach(checkout)
 }

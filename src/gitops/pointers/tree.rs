@@ -3,14 +3,18 @@
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
+use clustersim_base::words::some_of;
 use clustersim_base::{Order as _, SortedMap, SortedSet};
 use clustersim_manifest::Node;
 use clustersim_objects::print::look::Look;
+use clustersim_scenario::custom_kinds::qualified_kind;
 use clustersim_whatif::change::input::{Document, Input};
 
 use super::argo::Argo;
+use super::builder::Builder;
+use super::delivery::Tool;
 use super::flux::Flux;
-use super::unit::{Builder, Recipe, Reference, Unit};
+use super::unit::{Recipe, Reference, Unit};
 use super::{PointerKind, application_set, may_point, pointer_kind};
 use crate::copies::Side;
 use crate::render::Problem;
@@ -32,6 +36,8 @@ struct Pointer {
 struct Growth<'a> {
     builder: &'a Builder<'a>,
     side: Side,
+    /// The tree of the old side. It is empty while that grows.
+    earlier: &'a Tree,
     units: Tree,
     waiting: Vec<Pointer>,
     /// The rendered objects that pointers can refer to, by their names.
@@ -39,10 +45,11 @@ struct Growth<'a> {
     opened: SortedSet<String>,
 }
 
-pub fn grow(builder: &Builder, side: Side, root: Unit) -> Result<Tree, Failure> {
+pub fn grow(builder: &Builder, side: Side, earlier: &Tree, root: Unit) -> Result<Tree, Failure> {
     let mut growth = Growth {
         builder,
         side,
+        earlier,
         units: Tree::new(),
         waiting: Vec::new(),
         objects: SortedMap::new(),
@@ -129,7 +136,7 @@ impl Growth<'_> {
         let object = &pointer.document.node.to_json();
         let flux = Flux { checkout, pointer: object, find };
         match pointer.kind {
-            PointerKind::Application => Argo { checkout, application: object }.units(),
+            PointerKind::Application => Argo { checkout, application: object, find }.units(),
             PointerKind::ApplicationSet => vec![application_set::unit(checkout, object)],
             PointerKind::Kustomization => vec![flux.kustomization()],
             PointerKind::HelmRelease => vec![flux.helm_release()],
@@ -156,6 +163,9 @@ impl Growth<'_> {
             if unit.destination.is_empty() {
                 unit.destination.clone_from(&self.units[&pointer.parent].destination);
             }
+            unit.pointer = Some(pointer.document.clone());
+            unit.assumptions.extend(unknown_settings(self.builder, &pointer.document));
+            self.note_upgrade(&mut unit);
             // Flux and Argo CD often deploy the pointer that deploys them.
             let is_known = |other: &Unit| other.order == unit.order && other.destination == unit.destination;
             if self.units.get(&unit.name).is_some_and(|other| !is_known(other)) {
@@ -171,13 +181,24 @@ impl Growth<'_> {
         Ok(())
     }
 
+    /// A release of the old side counts as upgraded, so that a change alone makes the sides differ.
+    fn note_upgrade(&self, unit: &mut Unit) {
+        let is_installed = |old: &Unit| !unit.delivery.reinstalls(&old.delivery);
+        let exists = self.side == Side::Old || self.earlier.get(&unit.name).is_some_and(is_installed);
+        if let (Recipe::Helm { release, .. }, Tool::Helm(settings)) = (&mut unit.order.recipe, &unit.delivery.tool) {
+            let action = settings.action(exists);
+            release.options.is_upgrade = exists;
+            release.options.skips_schema = action.skips_schema;
+        }
+    }
+
     fn add(&mut self, unit: Unit) -> Result<(), Failure> {
         if self.side == Side::Old {
             self.builder.note_repositories(&unit);
         }
         let has_pointers = match &unit.order.recipe {
             Recipe::Given | Recipe::Generated { .. } => true,
-            Recipe::Manifests { .. } | Recipe::Helm { .. } => {
+            Recipe::Files { .. } | Recipe::Kustomize(..) | Recipe::Helm { .. } => {
                 // A chart from elsewhere can make Applications of its values.
                 unit.files.iter().any(|(_, file)| may_point(file)) || unit.mentions("repoURL")
             }
@@ -214,6 +235,13 @@ impl Growth<'_> {
         }
         Ok(())
     }
+}
+
+/// The assumption about the fields of a pointer that are not followed.
+fn unknown_settings(builder: &Builder, pointer: &Document) -> Option<String> {
+    let row = builder.kinds.row(&qualified_kind(&pointer.node))?;
+    let fields = some_of(row.unlisted_changes(&Default::default(), &pointer.node.to_json(), true).into_iter());
+    (!fields.is_empty()).then(|| format!("these settings of {} don't hinder the change: {fields}", pointer.title()))
 }
 
 /// The pointers in the files of a unit that can't be rendered.

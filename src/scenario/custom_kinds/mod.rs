@@ -1,9 +1,10 @@
-//! The table that says what custom kinds stand for. `table.yaml` and `operators.yaml` have the
+//! The table that says what custom kinds stand for. The YAML files beside this one have the
 //! shipped rows, and `docs/reference/custom-kinds.md` their format.
 //!
 //! A *stand-in* is a built-in object that a row gives. It is made before any run.
 
 mod fields;
+mod rollouts;
 mod row;
 
 use std::sync::{Arc, LazyLock};
@@ -17,8 +18,9 @@ use serde_json::Value;
 
 use crate::Loaded;
 use crate::manifest_files::ManifestFile;
-pub use fields::unknown_fields;
-pub use row::{Named, Row};
+pub use fields::{Mismatch, mismatches};
+pub use rollouts::link_rollouts;
+pub use row::{CustomReference, FieldClass, Named, Row, Sealed};
 
 /// The annotation of a stand-in. It has `KIND.GROUP/NAME` of the custom object.
 pub const STANDS_FOR: &str = "clustersim.io/stands-for";
@@ -29,10 +31,16 @@ static SHIPPED: LazyLock<Rows> = LazyLock::new(|| {
     let read = |(file, text): (&str, &str)| {
         row::read(file, text.as_bytes()).unwrap_or_else(|error| panic!("a shipped row is wrong: {error}"))
     };
-    [("table.yaml", include_str!("table.yaml")), ("operators.yaml", include_str!("operators.yaml"))]
-        .into_iter()
-        .flat_map(read)
-        .collect()
+    [
+        ("table.yaml", include_str!("table.yaml")),
+        ("operators.yaml", include_str!("operators.yaml")),
+        ("secrets.yaml", include_str!("secrets.yaml")),
+        ("routes.yaml", include_str!("routes.yaml")),
+        ("gitops.yaml", include_str!("gitops.yaml")),
+    ]
+    .into_iter()
+    .flat_map(read)
+    .collect()
 });
 
 /// The user's rows, which take precedence, and the shipped ones.
@@ -54,6 +62,16 @@ pub fn qualified_kind(manifest: &Node) -> String {
 /// Whether a shipped kind of this name, in any group, points to manifests.
 pub fn is_pointer_kind(name: &str) -> bool {
     SHIPPED.iter().any(|(kind, row)| row.is_pointer() && kind.split('.').next() == Some(name))
+}
+
+/// Whether a kind belongs to a public project, and so not to the user. `kind` is `KIND.GROUP`.
+pub fn is_published(kind: &str) -> bool {
+    SHIPPED.contains_key(kind) || kind.split_once('.').is_some_and(|(_, group)| fields::has_group(group))
+}
+
+/// Whether a shipped kind has namespaces. `kind` is `KIND.GROUP`.
+pub fn is_namespaced(kind: &str) -> Option<bool> {
+    SHIPPED.contains_key(kind).then(|| !row::is_cluster_wide(kind))
 }
 
 /// Whether the controller of a custom object probably runs pods for it. `kind` is `KIND.GROUP`.
@@ -133,6 +151,7 @@ impl CustomKinds {
 
     /// Adds the stand-ins that are not among the manifests already, and that `exists` denies.
     pub fn add_stand_ins(&self, files: &mut [ManifestFile], exists: &dyn Fn(&Node) -> bool) {
+        link_rollouts(files.iter_mut().flat_map(ManifestFile::objects_mut).collect());
         let mut known: SortedSet<_> = files.iter().flat_map(ManifestFile::objects).map(identity).collect();
         for file in files {
             let made = Vec::from_iter(file.objects().map(|object| (object.place, self.stand_ins(object))));
@@ -249,13 +268,13 @@ mod tests {
             ("Certificate.cert-manager.io", "secretName: b", ".ca.crt .tls.crt .tls.key +b"),
             ("SopsSecret.isindir.github.com", "secretTemplates: [{ name: b, stringData: { k: x } }]", ".k"),
             ("VaultStaticSecret.secrets.hashicorp.com", "destination: { name: b, create: true }", "+b"),
-            ("VaultStaticSecret.secrets.hashicorp.com", "destination: { name: b }", ""),
-            (EXTERNAL, "target: { creationPolicy: Merge }", ""),
+            ("VaultStaticSecret.secrets.hashicorp.com", "destination: { name: b }", "b:"),
+            (EXTERNAL, "target: { creationPolicy: Merge }", "a:"),
             ("DopplerSecret.secrets.doppler.com", "managedSecret: { name: b }", "+b"),
             (
                 "Kafka.kafka.strimzi.io",
                 "a: b",
-                "+a-kafka-bootstrap +a-kafka-brokers +a-cluster-ca-cert +a-clients-ca-cert",
+                "+a-kafka-bootstrap +a-kafka-brokers +a-cluster-ca-cert +a-clients-ca-cert +a-cluster-ca +a-clients-ca",
             ),
             ("Gateway.gateway.networking.k8s.io", "listeners: [{}, { tls: { certificateRefs: [{ name: b }] } }]", "b:"),
             (
@@ -266,6 +285,40 @@ mod tests {
             ("VirtualService.networking.istio.io", "http: [{ route: [{ destination: { host: b } }] }]", "b:"),
         ] {
             assert_eq!(summary(kind, spec), expected, "{kind}");
+        }
+    }
+
+    #[test]
+    fn each_shipped_row_names_its_source() {
+        for (kind, row) in SHIPPED.iter() {
+            assert!(!row.sources.is_empty() && row.sources.iter().all(|page| page.matches('/').count() >= 2), "{kind}");
+        }
+    }
+
+    /// Each case has a kind, a sound object, and merge patches that each must raise one doubt.
+    #[test]
+    fn the_doubts_of_rows_arise_only_with_their_mistake() {
+        let cases = include_bytes!("doubts.test.yaml");
+        for case in
+            clustersim_manifest::parse("", cases, clustersim_manifest::Syntax::Yaml).unwrap()[0].to_json().list("")
+        {
+            let row = &SHIPPED[case.text("kind")];
+            let old = json!({ "kind": case.text("kind").split('.').next(), "metadata": { "name": "a" }, "spec": case["spec"] });
+            assert_eq!([&old, &Value::Null].map(|before| row.doubts(before, &old)), [Ok(vec![]), Ok(vec![])], "{old}");
+            assert_eq!(
+                row.needs(&old).and(row.creates(&old)).and(row.refers(&old)).and(row.gives(&old)).err(),
+                None,
+                "{old}"
+            );
+            for (words, patch) in case.pairs("mistakes") {
+                let mut new = old.clone();
+                clustersim_fields::patch::merge(&mut new, patch);
+                let doubts = row.doubts(&old, &new);
+                assert!(
+                    doubts.as_ref().is_ok_and(|all| all.len() == 1 && all[0].contains(words)),
+                    "{words}: {doubts:?}"
+                );
+            }
         }
     }
 

@@ -4,9 +4,46 @@ version: 1
 rows:
   # CloudNativePG: pkg/specs/pods.go and poddisruptionbudget.go, docs/src/kubernetes_upgrade.md.
   - kinds: [Cluster.postgresql.cnpg.io]
+    source: [cloudnative-pg/cloudnative-pg/docs/src/labels_annotations.md,
+      cloudnative-pg/cloudnative-pg/docs/src/replication.md, cloudnative-pg/cloudnative-pg/api/v1/cluster_funcs.go,
+      cloudnative-pg/cloudnative-pg/internal/webhook/v1/cluster_webhook.go]
+    passes: [spec.backup.retentionPolicy, spec.bootstrap.initdb.postInitApplicationSQL, spec.bootstrap.initdb.postInitSQL,
+      spec.imageName, spec.logLevel, spec.managed.roles, spec.postgresql.parameters, spec.postgresql.pg_hba,
+      spec.postgresql.pg_ident, spec.postgresql.shared_preload_libraries]
+    unknown: [spec.monitoring.tls]
+    doubts:
+      - if: >-
+          object.metadata.?annotations[?'cnpg.io/hibernation'].orValue('') == 'on'
+        give: it hibernates, and has no pod
+      - if: >-
+          !(object.metadata.?annotations[?'cnpg.io/fencedInstances'].orValue('') in ['', '[]'])
+        give: it stops PostgreSQL on the fenced instances
+      - if: >-
+          object.spec.?instances.orValue(1) <= object.spec.?maxSyncReplicas.orValue(0)
+          || object.spec.?instances.orValue(1) + object.spec.?postgresql.?synchronous.?standbyNamesPre.orValue([]).size()
+          + object.spec.?postgresql.?synchronous.?standbyNamesPost.orValue([]).size() <=
+          object.spec.?postgresql.?synchronous.?number.orValue(0)
+        give: it has too few instances for its synchronous replicas
+      - if: >-
+          object.spec.?instances.orValue(1) == 1 && object.spec.?primaryUpdateStrategy.orValue('') == 'supervised'
+        give: a supervised update needs two instances
+      - if: >-
+          ['storage', 'walStorage'].exists(it, object.spec[?it].?size != x.spec[?it].?size
+          && quantity(object.spec[?it].?size.orValue('0')).isLessThan(quantity(x.spec[?it].?size.orValue('0'))))
+        give: its volumes can't shrink
+      - if: >-
+          object.spec.?imageName.orValue('').find(':[0-9]+[^/]*$').find('[0-9]+') !=
+          x.spec.?imageName.orValue('').find(':[0-9]+[^/]*$').find('[0-9]+')
+        give: it gets another major version, which stops all instances or is refused
+      - if: >-
+          object.spec.?resources.?requests.?memory.hasValue()
+          && string(object.spec.?postgresql.?parameters.?shared_buffers.orValue('')).matches('^[0-9]+[MG]B$')
+          && quantity(string(object.spec.resources.requests.memory))
+          .isLessThan(quantity(object.spec.postgresql.parameters.shared_buffers.replace('B', 'i')))
+        give: its memory request is below shared_buffers
     reads: [spec.instances, spec.enablePDB, spec.resources, spec.affinity, spec.topologySpreadConstraints,
       spec.priorityClassName]
-    ignores: [spec.description, spec.monitoring, spec.logLevel]
+    ignores: [spec.description, spec.monitoring]
     assumes: the operator of {} runs, and promotes a replica in time; clients then reconnect
     # Synchronous replication stops writes while standbys are missing.
     lacksPods: >-
@@ -16,11 +53,23 @@ rows:
     creates:
       - each: "['rw', 'ro', 'r'].filter(it, !(it in object.spec.?managed.?services.?disabledDefaultServices.orValue([])))"
         give: { kind: Service, name: "${object.metadata.name + '-' + x}" }
-      - each: "['app', 'ca', 'server', 'replication'] + (object.spec.?enableSuperuserAccess.orValue(false) ? ['superuser'] : [])"
+      - each: object.spec.?managed.?services.?additional.orValue([])
+        give: { kind: Service, name: "${x.serviceTemplate.metadata.name}" }
+      # The operator creates each Secret unless the spec names one of the user.
+      - each: >-
+          (object.spec.?bootstrap.orValue({}).exists(way, it, it.?secret.?name.hasValue())
+          || object.spec.?replica.?enabled.orValue(false) ? [] : ['app'])
+          + (['serverCASecret', 'clientCASecret'].all(it, it in object.spec.?certificates.orValue({})) ? [] : ['ca'])
+          + ['server', 'replication'].filter(it, !(it + 'TLSSecret' in object.spec.?certificates.orValue({})))
+          + (object.spec.?enableSuperuserAccess.orValue(false) && !has(object.spec.superuserSecret) ? ['superuser'] : [])
         give: { kind: Secret, name: "${object.metadata.name + '-' + x}" }
     needs:
       - { kind: Secret, name: "${object.spec.?superuserSecret.?name}" }
-      - { kind: Secret, name: "${object.spec.?bootstrap.?initdb.?secret.?name}" }
+      - each: "['initdb', 'recovery', 'pg_basebackup']"
+        give: { kind: Secret, name: "${object.spec.?bootstrap[?x].?secret.?name}" }
+      - each: "['serverCASecret', 'clientCASecret', 'serverTLSSecret', 'replicationTLSSecret']"
+        give: { kind: Secret, name: "${object.spec.?certificates[?x]}" }
+      - { each: "object.spec.?managed.?roles.orValue([])", give: { kind: Secret, name: "${x.?passwordSecret.?name}" } }
     gives:
       - apiVersion: apps/v1
         kind: StatefulSet
@@ -90,8 +139,32 @@ rows:
                 ${x ? [int(object.spec.?instances.orValue(1)) - 1, 1].min()
                 : [int(object.spec.?instances.orValue(1)) - 1, 1].max()}
 
+  - kinds: [Backup.postgresql.cnpg.io, Database.postgresql.cnpg.io, ScheduledBackup.postgresql.cnpg.io]
+    source: [cloudnative-pg/cloudnative-pg/docs/src/backup.md,
+      cloudnative-pg/cloudnative-pg/docs/src/declarative_database_management.md]
+    ignores: [spec.immediate, spec.schedule]
+    passes: [spec.extensions, spec.schemas]
+    refers: &cluster [{ kind: Cluster, name: "${object.spec.?cluster.?name}" }]
+    doubts:
+      - if: >-
+          object.spec.?ensure.orValue('') == 'absent'
+        give: it drops the database
+      - if: >-
+          object.spec.?schedule.orValue('').trim().split(' ').size() == 5
+        give: its schedule has five fields, but the first one is for seconds
+
   # CloudNativePG: pkg/specs/pgbouncer/deployments.go.
   - kinds: [Pooler.postgresql.cnpg.io]
+    source: [cloudnative-pg/cloudnative-pg/docs/src/connection_pooling.md]
+    passes: [spec.pgbouncer.parameters, spec.pgbouncer.pg_hba, spec.pgbouncer.poolMode]
+    refers: *cluster
+    doubts:
+      - if: >-
+          object.spec.?pgbouncer.?paused.orValue(false)
+        give: it is paused, so all clients wait
+      - if: >-
+          object.spec.?cluster.?name.orValue('') == object.metadata.name
+        give: it has the name of its Cluster
     reads: [spec.instances, spec.deploymentStrategy]
     ignores: [spec.monitoring]
     onlyRestoresPods: true
@@ -131,6 +204,8 @@ rows:
   # Strimzi: KafkaCluster.java, KafkaPool.java, EntityOperator.java and PodDisruptionBudgetUtils.java. A StatefulSet
   # stands for each StrimziPodSet. In `podSet` and `budget`, `x` names a part and `y` is its spec.
   - kinds: [Kafka.kafka.strimzi.io]
+    source: [strimzi/strimzi-kafka-operator/documentation/modules/configuring/ref-list-of-kafka-cluster-resources.adoc]
+    ignores: [spec.maintenanceTimeWindows]
     onlyRestoresPods: true
     assumes: &strimzi the operator of {} runs, and each topic has enough replicas on other brokers
     # Node pools inherit these, and their row can't see them.
@@ -141,6 +216,9 @@ rows:
     creates:
       - { each: "['bootstrap', 'brokers']", give: { kind: Service, name: "${object.metadata.name + '-kafka-' + x}" } }
       - { each: "['cluster', 'clients']", give: { kind: Secret, name: "${object.metadata.name + '-' + x + '-ca-cert'}" } }
+      - { each: "['cluster', 'clients']", give: { kind: Secret, name: "${object.metadata.name + '-' + x + '-ca'}" } }
+      - each: object.spec.?kafka.?listeners.orValue([]).filter(it, it.?type.orValue('internal') != 'internal')
+        give: { kind: Service, name: "${object.metadata.name + '-kafka-' + x.name + '-bootstrap'}" }
     gives:
       - each: >-
           ['kafka', 'zookeeper'].filter(it, object.spec[?it].?replicas.hasValue()
@@ -221,6 +299,8 @@ rows:
               template: *strimziPod
 
   - kinds: [KafkaNodePool.kafka.strimzi.io]
+    source: [strimzi/strimzi-kafka-operator/documentation/modules/configuring/con-config-node-pools.adoc]
+    refers: [{ kind: Kafka, name: "${object.metadata.?labels[?'strimzi.io/cluster']}" }]
     assumes: *strimzi
     gives:
       - each: >-
@@ -229,12 +309,17 @@ rows:
         give: { each: "[object.spec]", give: *podSet }
 
   - kinds: [StrimziPodSet.core.strimzi.io]
+    source: [strimzi/strimzi-kafka-operator/documentation/modules/configuring/ref-list-of-kafka-cluster-resources.adoc]
     onlyRestoresPods: true
     assumes: *strimzi
     lacksPods: true
 
   # Strimzi: KafkaConnectCluster.java and KafkaMirrorMaker2Cluster.java.
   - kinds: [KafkaConnect.kafka.strimzi.io, KafkaMirrorMaker2.kafka.strimzi.io]
+    source:
+      [strimzi/strimzi-kafka-operator/documentation/modules/configuring/ref-config-list-of-kafka-connect-resources.adoc,
+      strimzi/strimzi-kafka-operator/documentation/modules/configuring/ref-list-of-mirrormaker2-resources.adoc]
+    passes: [spec.config]
     reads: [spec.replicas]
     assumes: *passive
     creates:
@@ -250,6 +335,8 @@ rows:
 
   # Strimzi: KafkaBridgeCluster.java.
   - kinds: [KafkaBridge.kafka.strimzi.io]
+    source: [strimzi/strimzi-kafka-operator/documentation/modules/configuring/ref-list-of-http-bridge-resources.adoc]
+    passes: [spec.consumer, spec.producer]
     reads: [spec.replicas]
     onlyRestoresPods: true
     assumes: *passive
@@ -263,11 +350,34 @@ rows:
 
   # The replicas of a topic are no pods.
   - kinds: [KafkaTopic.kafka.strimzi.io]
+    source: [strimzi/strimzi-kafka-operator/documentation/modules/operators/con-deleting-managed-topics.adoc]
+    passes: [spec.config, spec.partitions]
+    doubts:
+      - if: >-
+          object.?spec.?partitions.orValue(1) < x.?spec.?partitions.orValue(1)
+        give: a topic can't lose partitions
 
   # The Prometheus operator: statefulset.go in pkg/prometheus/server, pkg/alertmanager and pkg/thanos. It makes no
   # budgets. `x` is the spec, `y` has the names for the kind, and `z` is the number of a shard.
   - kinds: [Prometheus.monitoring.coreos.com, PrometheusAgent.monitoring.coreos.com, Alertmanager.monitoring.coreos.com,
       ThanosRuler.monitoring.coreos.com]
+    source: [prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1/prometheus_types.go,
+      prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1/alertmanager_types.go]
+    passes: [spec.alerting, spec.enableFeatures, spec.evaluationInterval, spec.externalLabels, spec.externalUrl, spec.image,
+      spec.logLevel, spec.remoteWrite, spec.retention, spec.retentionSize, spec.scrapeInterval, spec.version]
+    doubts:
+      - if: >-
+          object.?spec.?paused.orValue(false) && object.?spec != x.?spec
+        give: it is paused, so the change does not arrive
+    creates:
+      - if: "!object.?spec.?serviceName.hasValue()"
+        give:
+          kind: Service
+          name: ${object.kind.replace('Agent', '-agent').replace('Ruler', '-ruler').lowerAscii() + '-operated'}
+    needs:
+      - { kind: Service, name: "${object.?spec.?serviceName}" }
+      - { each: "object.?spec.?secrets.orValue([])", give: { kind: Secret, name: "${x}" } }
+      - { each: "object.?spec.?configMaps.orValue([])", give: { kind: ConfigMap, name: "${x}" } }
     reads: [spec.replicas, spec.resources, spec.nodeSelector, spec.tolerations, spec.affinity, spec.priorityClassName]
     onlyRestoresPods: true
     assumes: *passive
@@ -318,7 +428,7 @@ rows:
                           limits: ${x.?resources.?limits}
                           requests:
                             ...: ${x.?resources.?requests}
-                            memory: ${x.?resources.?requests.?memory.or(x.?resources.?limits.?memory).or(y.?memory)}
+                            memory: ${x.?resources.?requests.?memory.or(y.?memory).or(x.?resources.?limits.?memory)}
                         ports:
                           - { name: "${x.?portName.orValue('web')}", containerPort: "${int(y.port)}" }
                           - { if: "has(x.thanos) || y.app == 'thanos-ruler'", give: { name: grpc, containerPort: 10901 } }
@@ -341,4 +451,16 @@ rows:
   # These run pods even if their spec shows none.
   - kinds: [RabbitmqCluster.rabbitmq.com, ArgoCD.argoproj.io, Grafana.grafana.integreatly.org, Jaeger.jaegertracing.io,
       OpenTelemetryCollector.opentelemetry.io, VMSingle.operator.victoriametrics.com, VMAgent.operator.victoriametrics.com]
+    source: [rabbitmq/cluster-operator/internal/resource/default_user_secret.go,
+      argoproj-labs/argocd-operator/docs/usage/basics.md, grafana/grafana-operator/controllers/model/grafana_resources.go,
+      jaegertracing/jaeger-operator/pkg/service/collector.go, open-telemetry/opentelemetry-operator/internal/naming/main.go,
+      VictoriaMetrics/operator/docs/resources/vmsingle.md]
+    creates:
+      - each: >-
+          {'RabbitmqCluster': ['', '-nodes'], 'ArgoCD': ['-server'], 'Grafana': ['-service'], 'Jaeger': ['-collector'],
+          'OpenTelemetryCollector': ['-collector']}[?object.kind].orValue([])
+          .filter(it, !object.?spec.?external.hasValue() && object.?spec.?mode.orValue('') != 'sidecar')
+        give: { kind: Service, name: "${object.metadata.name + x}" }
+      - if: object.kind == 'RabbitmqCluster' && !object.?spec.?secretBackend.hasValue()
+        give: { kind: Secret, name: "${object.metadata.name + '-default-user'}" }
     lacksPods: true

@@ -90,6 +90,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         first_pools: SortedMap::new(),
         references: Vec::new(),
         deleted_names: SortedSet::new(),
+        is_replacing: false,
         rejected_names: SortedSet::new(),
         has_unknown_names: false,
         used_kinds: clustersim_manifest::UsedKinds::default(),
@@ -184,6 +185,8 @@ pub struct Lowering<'a> {
     references: Vec<(Key, Warning)>,
     /// The names of objects that a step deletes.
     deleted_names: SortedSet<String>,
+    /// Whether the manifests that are being read replace their live objects.
+    is_replacing: bool,
     /// The names in manifests with errors. References to them cause no further errors.
     rejected_names: SortedSet<String>,
     /// Whether a file of manifests can't be read, or the name in a manifest is wrong. Then an

@@ -77,6 +77,7 @@ impl Lowering<'_> {
             let given = entry.file.as_ref().and_then(|name| self.files.file(&at(&path, "file"), name));
             let strictness =
                 if given.is_some_and(|file| file.is_strict) { Strictness::Refuse } else { Strictness::Warn };
+            self.is_replacing = given.is_some_and(|file| file.replaces);
             for (file, node, inner) in documents {
                 // A step may apply an object again to change it, and several groups of nodes may
                 // have the same static pod. Within the workload, a second object with the same name
@@ -187,8 +188,9 @@ impl Lowering<'_> {
     /// The version of an object that a step finds, as far as the scenario tells. After a deletion,
     /// an object is created anew.
     fn live(&self, key: &Key) -> Option<&Arc<Object>> {
-        let is_new =
-            key.name().is_empty() || [key.name(), key.namespace()].iter().any(|it| self.deleted_names.contains(*it));
+        let is_new = self.is_replacing
+            || key.name().is_empty()
+            || [key.name(), key.namespace()].iter().any(|it| self.deleted_names.contains(*it));
         self.patched.get(key).or(self.objects.get(key)).filter(|_| !is_new)
     }
 

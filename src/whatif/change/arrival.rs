@@ -7,14 +7,15 @@ use clustersim_base::{Name, Order, SortedMap, SortedSet};
 use clustersim_manifest::{Node, Step, Value};
 use clustersim_objects::imported::LAST_APPLIED;
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_protocol::wire::api::Propagation;
 use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_simulator::engine::plan::{Action, Plan};
 
 use super::experiment::{Experiment, PlannedChange, Question, add_step, targets};
-use super::input::Input;
+use super::input::{Document, Input};
 use super::managed::{self, Manager};
 use super::removal::{self, Fate, Removal};
+use super::schedule::{self, Schedule};
+use super::sync::{ARGO_HOOK, HELM_HOOK, Handling, SYNC_OPTIONS};
 
 /// An object as a file names it.
 #[derive(Clone)]
@@ -48,6 +49,9 @@ pub(crate) struct Arrival {
     pub left_out: Vec<(Key, usize)>,
     /// Whether objects are pruned, by kind, namespace and name, as far as pointers say so.
     pruned: SortedMap<[String; 3], bool>,
+    /// The handling of the last manifest of each object, by the same keys.
+    handlings: SortedMap<[String; 3], Handling>,
+    pub schedule: Schedule,
     /// How many paths were read.
     reads: usize,
 }
@@ -59,7 +63,12 @@ pub(crate) fn changes_manifests(action: &Action) -> bool {
 
 impl Arrival {
     /// Notes the manifests of `--apply` or `--base`, and returns their files as they arrive.
-    pub fn read(&mut self, input: &Input, mut files: Vec<ManifestFile>, question: &Question) -> Vec<ManifestFile> {
+    pub fn read(
+        &mut self,
+        input: &Input,
+        mut files: Vec<(&Document, ManifestFile)>,
+        question: &Question,
+    ) -> Vec<ManifestFile> {
         self.skipped.extend(input.skipped.iter().cloned());
         self.unused.extend(input.unused.iter().cloned());
         self.reads += 1;
@@ -67,11 +76,18 @@ impl Arrival {
             let [_, kind, namespace, name] = document.id().map(str::to_owned);
             self.pruned.extend(document.prunes.map(|prunes| ([kind, namespace, name], prunes)));
         }
-        for file in &mut files {
+        for (document, file) in &mut files {
             let shown = file.shown.clone();
             for object in file.objects_mut() {
-                rename_hook(object, self.reads);
+                // Flux knows no hooks, and replaces a Job only if it has changed.
+                let is_of_flux = document.handling.as_ref().is_some_and(|it| it.application.tool == Manager::Flux);
+                rename_hook(object, self.reads, is_of_flux);
                 let text = |path: &str| object.at(path).and_then(Node::as_str).unwrap_or_default().to_owned();
+                let id = ["kind", "metadata.namespace", "metadata.name"].map(text);
+                match &document.handling {
+                    Some(handling) => self.handlings.insert(id, handling.clone()),
+                    None => self.handlings.remove(&id),
+                };
                 let is_named = !text("metadata.namespace").is_empty();
                 let has_namespace = is_named || question.namespace.is_some();
                 self.given.push(Given {
@@ -85,7 +101,12 @@ impl Arrival {
                 }
             }
         }
-        files
+        files.into_iter().map(|(_, file)| file).collect()
+    }
+
+    /// Whether the sync options of an object are simulated, because its application is known.
+    pub fn has_application(&self, key: &Key) -> bool {
+        entry_of(&self.handlings, key).is_some_and(|handling| handling.application.name.is_some())
     }
 
     /// Adapts a plan that has the steps of all changes.
@@ -127,17 +148,21 @@ impl Arrival {
         let old = if base.is_some() { old } else { removal::implied_base(plan, &new, question) };
         let is_given = |key: &Key| base.is_none() || self.given.iter().any(|it| it.is(key));
         let is_meant = |key: &Key| is_given(key) && !deleted.contains(key);
-        let prunes = |key: &Key| {
-            let stated = |namespace| self.pruned.get(&[key.kind().name(), namespace, key.name()].map(str::to_owned));
-            question.prunes.or(stated(key.namespace()).or(stated("")).copied())
+        let handling_of = |key: &Key| entry_of(&self.handlings, key);
+        let pruning = |key: &Key| removal::Pruning {
+            is_on: question.prunes.or(entry_of(&self.pruned, key).copied()),
+            is_kept: handling_of(key).and_then(|handling| handling.is_kept),
         };
-        self.removals = removal::find(plan, [&old, &new], &prunes, &is_meant);
-        let mut pruned = Vec::from_iter(self.removals.iter().filter(|it| it.fate == Fate::Deleted));
-        // These take other objects with them, which could then not be deleted.
-        pruned.order_by_key(|it| ["Namespace", "CustomResourceDefinition"].contains(&it.key.kind().name()));
-        for Removal { key, .. } in pruned {
-            let action = Action::Delete { key: key.clone(), grace_seconds: None, propagation: Propagation::Background };
-            let step = add_step(plan, &changes[last].description, action);
+        self.removals = removal::find(plan, [&old, &new], &pruning, &is_meant);
+        let mut pruned =
+            Vec::from_iter(self.removals.iter().filter(|it| it.fate == Fate::Deleted).map(|it| it.key.clone()));
+        // Only a base shows which objects are new to their wave.
+        if base.is_some() {
+            self.schedule = Schedule::new(plan, &mut changes[last], &old, &mut pruned, &handling_of);
+        }
+        pruned.order_by_key(schedule::has_contents);
+        for key in &pruned {
+            let step = add_step(plan, &changes[last].description, schedule::deletion(key));
             changes[last].steps.push(step);
         }
         self
@@ -172,23 +197,33 @@ impl Arrival {
     }
 }
 
+/// The entry of an object, whose manifest may name no namespace.
+fn entry_of<'m, T>(map: &'m SortedMap<[String; 3], T>, key: &Key) -> Option<&'m T> {
+    let entry = |namespace| map.get(&[key.kind().name(), namespace, key.name()].map(str::to_owned));
+    entry(key.namespace()).or(entry(""))
+}
+
 /// A Job that is deleted this soon after its end is gone by the next change.
 const SHORT_LIFE_SECONDS: u64 = 3600;
 
 /// Helm and Argo CD create the Job or pod of a hook anew for each upgrade, so it gets a name of its
 /// own. So does a Job that its tool is told to replace, or that deletes itself.
-fn rename_hook(object: &mut Node, number: usize) {
+fn rename_hook(object: &mut Node, number: usize, is_of_flux: bool) {
     let text = |path: &str| object.at(path).and_then(Node::as_str).unwrap_or_default();
     let marked = |key: &str| {
         ["metadata.annotations", "metadata.labels"].iter().find_map(|all| object.at(all)?.get(key)?.as_str())
     };
     let life = object.at("spec.ttlSecondsAfterFinished").and_then(|seconds| seconds.to_json().as_u64());
-    let is_hook = marked("helm.sh/hook").or(marked("argocd.argoproj.io/hook")).is_some()
-        || marked("argocd.argoproj.io/sync-options").is_some_and(|options| options.contains("Force=true"))
-        || marked("kustomize.toolkit.fluxcd.io/force").is_some_and(|it| it.eq_ignore_ascii_case("enabled"))
-        || life.is_some_and(|seconds| seconds <= SHORT_LIFE_SECONDS);
-    if is_hook && ["Job", "Pod"].contains(&text("kind")) && !text("metadata.name").is_empty() {
-        let name: String = text("metadata.name").chars().take(54).collect();
+    let is_hook = marked(HELM_HOOK).or(marked(ARGO_HOOK)).is_some()
+        || marked(SYNC_OPTIONS).is_some_and(|options| options.contains("Force=true"))
+        || marked("kustomize.toolkit.fluxcd.io/force").is_some_and(|it| it.eq_ignore_ascii_case("enabled"));
+    let is_created_anew = (is_hook && !is_of_flux) || life.is_some_and(|seconds| seconds <= SHORT_LIFE_SECONDS);
+    let name = match text("metadata.name") {
+        "" if marked(ARGO_HOOK).is_some() => text("metadata.generateName").trim_end_matches('-'),
+        name => name,
+    };
+    if is_created_anew && ["Job", "Pod"].contains(&text("kind")) && !name.is_empty() {
+        let name: String = name.chars().take(54).collect();
         set_in_metadata(object, "name", &format!("{name}-hook{number}"));
     }
 }

@@ -13,6 +13,8 @@ use clustersim_objects::Kind;
 use clustersim_scenario::manifest_files::{self, ManifestFile};
 use clustersim_scenario::manifests::{Destination, Strictness};
 
+use super::sync::{ARGO_HOOK, Handling, Objection};
+
 /// The fields whose values must not reach a log.
 const CONFIDENTIAL: [&str; 3] = ["env", "args", "command"];
 /// The fault of a variable that is not replaced, in any object and field.
@@ -30,6 +32,9 @@ pub struct Document {
     pub origin: Option<Option<Place>>,
     /// Whether the tool that deploys it would delete it, if a pointer says so.
     pub prunes: Option<bool>,
+    pub handling: Option<Handling>,
+    /// Whether it is from the folder `crds` of a chart, which is no part of the Helm release.
+    pub is_from_crds: bool,
     /// Whether Flux replaces its variables by values that the repository does not show.
     pub has_unknown_values: bool,
     /// Whether SOPS has encrypted its values.
@@ -46,6 +51,8 @@ impl Document {
             as_written: None,
             origin: None,
             prunes: None,
+            handling: None,
+            is_from_crds: false,
             has_unknown_values: false,
             is_encrypted: false,
             is_lenient: false,
@@ -60,6 +67,29 @@ impl Document {
 
     pub fn text(&self, path: &str) -> &str {
         self.node.at(path).and_then(Node::as_str).unwrap_or_default()
+    }
+
+    /// The value of an annotation, or an empty string.
+    pub fn annotation(&self, key: &str) -> &str {
+        self.in_map("metadata.annotations", key)
+    }
+
+    pub fn label(&self, key: &str) -> &str {
+        self.in_map("metadata.labels", key)
+    }
+
+    fn in_map(&self, path: &str, key: &str) -> &str {
+        self.node.at(path).and_then(|map| map.get(key)?.as_str()).unwrap_or_default()
+    }
+
+    /// The parts of an annotation between its commas.
+    pub fn words(&self, key: &str) -> impl Iterator<Item = &str> {
+        self.annotation(key).split(',').map(str::trim)
+    }
+
+    /// Whether it is a Job or a pod, for whose end a hook waits.
+    pub fn runs_once(&self) -> bool {
+        ["Job", "Pod"].contains(&self.text("kind"))
     }
 
     /// Its group, kind, namespace and name.
@@ -94,13 +124,13 @@ impl Document {
     /// `name` is the one by which a scenario refers to the file.
     pub(crate) fn to_file(&self, name: String) -> ManifestFile {
         let (shown, documents) = (self.file.clone(), vec![self.node.clone()]);
-        ManifestFile { name, shown, documents, warnings: Vec::new(), is_strict: !self.is_lenient }
+        let replaces = self.handling.as_ref().is_some_and(Handling::is_replaced);
+        ManifestFile { name, shown, documents, warnings: Vec::new(), is_strict: !self.is_lenient, replaces }
     }
 
     /// Whether Argo CD runs it only after a failure or a deletion, or never.
     fn is_idle_hook(&self) -> bool {
-        let mut phases = self.text("metadata.annotations[\"argocd.argoproj.io/hook\"]").split(',').map(str::trim);
-        phases.all(|phase| ["Skip", "SyncFail", "PreDelete", "PostDelete"].contains(&phase))
+        self.words(ARGO_HOOK).all(|phase| ["Skip", "SyncFail", "PreDelete", "PostDelete"].contains(&phase))
     }
 
     /// Replaces the values that SOPS has encrypted by valid ones, which differ if these do.
@@ -137,7 +167,7 @@ impl Document {
     }
 
     /// Identifies the object under any API version.
-    fn label(&self) -> String {
+    fn versionless_id(&self) -> String {
         self.id()[1..].join("/")
     }
 
@@ -186,6 +216,11 @@ pub struct Input {
     pub warnings: Vec<Warning>,
     pub assumptions: Vec<String>,
     pub has_stand_ins: bool,
+    /// Whether resources of Flux or Argo CD say who deploys the documents.
+    pub has_applications: bool,
+    pub objections: Vec<Objection>,
+    /// The hooks that Argo CD does not apply in a successful sync.
+    pub idle_hooks: Vec<Document>,
 }
 
 /// The faults of the old manifests.
@@ -219,6 +254,8 @@ impl Input {
         self.unused.extend(other.unused);
         self.warnings.extend(other.warnings);
         self.assumptions.extend(other.assumptions);
+        self.objections.extend(other.objections);
+        self.idle_hooks.extend(other.idle_hooks);
     }
 
     /// Adds an object, or the items of a List.
@@ -229,7 +266,9 @@ impl Input {
         {
             let Document { file, origin, .. } = &document;
             items.iter().for_each(|item| self.add(Document { origin: *origin, ..Document::new(file, item.clone()) }));
-        } else if !document.is_idle_hook() {
+        } else if document.is_idle_hook() {
+            self.idle_hooks.push(document);
+        } else {
             document.decrypt();
             self.documents.push(document);
         }
@@ -244,10 +283,10 @@ impl Input {
             _ => 1,
         });
         for document in &self.documents {
-            faults.own.entry(document.label()).or_default();
+            faults.own.entry(document.versionless_id()).or_default();
         }
         let unusable = self.repair(&mut |document, fault| {
-            faults.own.entry(document.label()).or_default().insert(fault.clone());
+            faults.own.entry(document.versionless_id()).or_default().insert(fault.clone());
             faults.known.insert(fault);
             true
         });
@@ -258,7 +297,7 @@ impl Input {
     /// those of its kind.
     pub(crate) fn inherit(&mut self, faults: &Faults) {
         let mut is_tolerated = |document: &Document, fault: String| {
-            let own = faults.own.get(&document.label()).filter(|_| fault != VARIABLE);
+            let own = faults.own.get(&document.versionless_id()).filter(|_| fault != VARIABLE);
             own.unwrap_or(&faults.known).contains(&fault) || (fault == VARIABLE && document.has_unknown_values)
         };
         for document in self.repair(&mut is_tolerated) {

@@ -5,14 +5,16 @@ use std::path::Path;
 
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::{InputError, MAX_ERRORS, Node, Place, Value, Warning};
+use clustersim_objects::intake::Intake;
 use clustersim_objects::{Key, Kind};
 use clustersim_scenario::manifest_files::{self, ManifestFile};
-use clustersim_scenario::plain;
+use clustersim_scenario::{manifests, plain};
 use serde::Serialize;
 
 use super::Change;
 use super::experiment::Question;
 use super::input::{Document, Input, warning_without_value, without_value};
+use super::sync::{Objection, Replacement};
 use crate::output::text::some;
 
 /// The most refusals in the cause of a finding. The warnings have all.
@@ -107,7 +109,22 @@ impl Inputs {
         for old in gone {
             inputs.all[0].skipped.push((old.file.clone(), format!("its {} can't be simulated", old.title())));
         }
+        inputs.force_immutable_changes();
         Ok(inputs)
+    }
+
+    /// Loading the scenario refuses only the changes that a simulated component would meet. This
+    /// finds the others, such as those of an immutable ConfigMap.
+    fn force_immutable_changes(&mut self) {
+        for input in usize::from(self.has_base)..self.all.len() {
+            for number in 0..self.all[input].documents.len() {
+                let new = self.document((input, number));
+                let may_force = new.handling.as_ref().is_some_and(|it| it.replacement == Replacement::IfRefused);
+                if may_force && self.old(new).is_some_and(|old| changes_immutable_field(old, new)) {
+                    self.force((input, number));
+                }
+            }
+        }
     }
 
     fn document(&self, (input, number): Position) -> &Document {
@@ -124,10 +141,10 @@ impl Inputs {
     }
 
     /// One file for each object of an input. A refused object keeps its old manifest.
-    pub fn files(&self, input: usize) -> Vec<ManifestFile> {
+    pub fn files(&self, input: usize) -> Vec<(&Document, ManifestFile)> {
         let file = |(number, document)| {
             let document = if self.refused.contains_key(&(input, number)) { self.old(document)? } else { document };
-            Some(document.to_file(format!("\0{input} {number}")))
+            Some((document, document.to_file(format!("\0{input} {number}"))))
         };
         self.all[input].documents.iter().enumerate().filter_map(file).collect()
     }
@@ -149,7 +166,11 @@ impl Inputs {
             }
         }
         if !found.is_empty() {
-            self.refused.extend(found);
+            for (at, errors) in found {
+                if !self.force(at) {
+                    self.refused.insert(at, errors);
+                }
+            }
             return Ok(());
         }
         for error in &mut errors {
@@ -157,6 +178,22 @@ impl Inputs {
             (error.file, error.place) = (document.file.clone(), document.place(error.place));
         }
         Err(errors)
+    }
+
+    /// Lets the deploying tool replace a refused object. Returns whether it would try that.
+    fn force(&mut self, (input, number): Position) -> bool {
+        let handling = self.all[input].documents[number].handling.as_mut();
+        let Some(handling) = handling.filter(|it| it.replacement == Replacement::IfRefused) else { return false };
+        handling.replacement = Replacement::Forced;
+        true
+    }
+
+    /// The objections that the changes bring, and those that the base has too.
+    pub fn objections(&self) -> [Vec<&Objection>; 2] {
+        let (base, changes) = self.all.split_at(usize::from(self.has_base));
+        let is_new = |new: &&Objection| !base.iter().flat_map(|input| &input.objections).any(|old| new.repeats(old));
+        let all: SortedSet<&Objection> = changes.iter().flat_map(|input| &input.objections).collect();
+        all.into_iter().partition::<Vec<_>, _>(is_new).into()
     }
 
     /// Takes back the refusals that don't hold for this release. Returns whether there were any.
@@ -248,6 +285,14 @@ impl Inputs {
         let changed = self.old(document).and_then(|old| first_difference(&old.node, &document.node));
         Some(Location::new(document, changed.flatten().or(document.node.place)))
     }
+}
+
+/// A manifest does not show whether a claim is bound, and so may grow.
+fn changes_immutable_field(old: &Document, new: &Document) -> bool {
+    let read =
+        |it: &Document| manifests::objects("", &it.node, &Default::default(), &mut Default::default()).objects.pop();
+    let Some((old, new)) = read(old).zip(read(new)) else { return false };
+    new.kind() != Kind::PersistentVolumeClaim && !Intake::new(new.kind(), None).forbidden_changes(&old, &new).is_empty()
 }
 
 /// Keeps the last manifest of each object, which is the one that `kubectl apply` leaves. Returns

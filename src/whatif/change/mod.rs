@@ -12,8 +12,10 @@ pub(crate) mod made;
 pub(crate) mod managed;
 pub mod nodes;
 pub(crate) mod removal;
+pub(crate) mod schedule;
 pub mod spot;
 pub mod stand_ins;
+pub mod sync;
 
 use bad_image::Flaw;
 use clustersim_base::{SortedMap, SortedSet};

@@ -25,8 +25,14 @@ pub enum Fate {
 pub struct Removal {
     pub key: Key,
     pub fate: Fate,
-    /// The new object whose name differs only in a generated ending, such as a hash.
+    /// The new object that takes its place under another name, such as one with another hash.
     pub successor: Option<Key>,
+}
+
+/// What the command line and the resources of Flux or Argo CD say about the pruning of an object.
+pub struct Pruning {
+    pub is_on: Option<bool>,
+    pub is_kept: Option<bool>,
 }
 
 /// Refuses `--prune` if nothing shows what the old manifests were.
@@ -56,7 +62,7 @@ pub fn implied_base(plan: &Plan, new: &Manifests, question: &Question) -> Manife
 pub fn find(
     plan: &Plan,
     [old, new]: [&Manifests; 2],
-    prunes: &dyn Fn(&Key) -> Option<bool>,
+    pruning: &dyn Fn(&Key) -> Pruning,
     is_meant: &dyn Fn(&Key) -> bool,
 ) -> Vec<Removal> {
     let release = |it: &Object| (it.meta().namespace.clone(), it.meta().label("app.kubernetes.io/instance").cloned());
@@ -66,8 +72,9 @@ pub fn find(
         let manager = live.and_then(Manager::of).or(Manager::of(manifest));
         // A manifest of another release shows nothing about this one.
         let is_upgraded = || new.values().any(|other| release(other) == release(manifest));
-        let fate = match prunes(key) {
-            _ if managed::is_kept(manifest, manager) => Fate::Stays,
+        let Pruning { is_on, is_kept } = pruning(key);
+        let fate = match is_on {
+            _ if is_kept.unwrap_or_else(|| managed::is_kept(manifest, manager)) => Fate::Stays,
             Some(true) => Fate::Deleted,
             Some(false) => Fate::Stays,
             None if manager == Some(Manager::Helm) && is_upgraded() => Fate::Deleted,
@@ -84,7 +91,21 @@ pub fn find(
             added.retain(|key| Some(*key) != removal.successor.as_ref());
         }
     }
+    for removal in all.iter_mut().filter(|it| it.fate == Fate::Deleted && it.successor.is_none()) {
+        removal.successor = added.iter().find(|key| is_renamed(&old[&removal.key], &new[**key])).copied().cloned();
+    }
     all
+}
+
+/// Whether two objects differ only in their names, and nothing refers to their kind by name.
+fn is_renamed(old: &Object, new: &Object) -> bool {
+    const NAMELESS: [&str; 4] = ["ClusterRoleBinding", "NetworkPolicy", "PodDisruptionBudget", "RoleBinding"];
+    let content = |object: &Object| {
+        let mut json = object.to_json();
+        json["metadata"] = object.meta().namespace.as_str().into();
+        json
+    };
+    NAMELESS.contains(&old.kind().name()) && old.kind() == new.kind() && content(old) == content(new)
 }
 
 /// A key without up to so many generated endings. `None` for kinds whose names are not generated.

@@ -31,6 +31,9 @@ impl Input {
         if std::mem::replace(&mut self.has_stand_ins, true) {
             return;
         }
+        custom_kinds::link_rollouts(self.documents.iter_mut().map(|document| &mut document.node).collect());
+        // The generated objects get the wave of their custom object.
+        self.infer_application();
         let mut known: SortedSet<_> = self.documents.iter().map(|document| identity(&document.node)).collect();
         for document in std::mem::take(&mut self.documents) {
             for node in kinds.stand_ins(&document.node).unwrap_or_default() {
@@ -38,6 +41,7 @@ impl Input {
                     let mut stand_in = Document::new(&document.file, node);
                     stand_in.origin = Some(document.place(document.node.place));
                     stand_in.prunes = document.prunes;
+                    stand_in.handling.clone_from(&document.handling);
                     stand_in.has_unknown_values = document.has_unknown_values;
                     self.documents.push(stand_in);
                 }

@@ -1,9 +1,12 @@
 //! What the table of custom kinds says about the custom objects of a run.
 
+use clustersim_base::SortedSet;
 use clustersim_base::words::some_of;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_scenario::custom_kinds::{Named, Row, STANDS_FOR, unknown_fields};
+use clustersim_scenario::custom_kinds::{
+    FieldClass, Mismatch, Named, Row, STANDS_FOR, changed_paths, is_published, mismatches,
+};
 use serde_json::Value;
 
 use super::removals::may_be_pruned;
@@ -27,7 +30,7 @@ fn staying<'r>(run: &'r ObservedRun) -> impl Iterator<Item = (&'r Key, &'r Objec
     all.filter(|(key, _)| key.kind().is_custom() && !may_be_pruned(run, key))
 }
 
-fn created_by(run: &ObservedRun, object: &Object) -> Vec<Key> {
+pub fn created_by(run: &ObservedRun, object: &Object) -> Vec<Key> {
     let created = row(run, object.kind()).and_then(|row| row.creates(&object.to_json()).ok());
     created.iter().flatten().map(key_of).collect()
 }
@@ -44,24 +47,41 @@ pub fn no_longer_created(run: &ObservedRun) -> Vec<Key> {
     old.flat_map(|object| created_by(run, object)).filter(|key| !is_created(run, key)).collect()
 }
 
-/// Why the effect of a written custom object is not known. `None` if its row covers the change.
-pub fn unexplained(run: &ObservedRun, key: &Key) -> Option<String> {
+/// Why the effect of a written custom object is not known.
+pub struct Unexplained {
+    pub cause: String,
+    /// Whether the user's own program decides it: as the controller, or as the reader of a value.
+    pub is_left_to_program: bool,
+}
+
+/// `None` if the row of its kind covers the change.
+pub fn unexplained(run: &ObservedRun, key: &Key) -> Option<Unexplained> {
+    let is_own = !is_published(&key.kind().qualified_name());
+    let unknown = |cause: &str| Some(Unexplained { cause: cause.to_owned(), is_left_to_program: false });
     let Some(row) = row(run, key.kind()) else {
-        return Some("custom controllers are not modelled, and no row of --kinds describes this kind".to_owned());
+        let cause = "custom controllers are not modelled, and no row of --kinds describes this kind".to_owned();
+        return Some(Unexplained { cause, is_left_to_program: is_own || has_only_new_images(run, key) });
     };
     let Some(new) = run.get(key).map(Object::to_json) else {
-        return (!row.may_be_removed).then(|| "its controller may delete what it has made".to_owned());
+        return if row.may_be_removed { None } else { unknown("its controller may delete what it has made") };
     };
     let old = run.old(key).map(Object::to_json).unwrap_or_default();
-    let given = match row.needs(&new).and(row.creates(&new)).and(row.gives(&new)) {
+    let given = match row
+        .needs(&new)
+        .and(row.creates(&new))
+        .and(row.refers(&new))
+        .and(row.sealed(&new))
+        .and(row.doubts(&old, &new))
+        .and(row.gives(&new))
+    {
         Ok(given) => given,
-        Err(why) => return Some(format!("the row of its kind does not fit it: {why}")),
+        Err(why) => return unknown(&format!("the row of its kind does not fit it: {why}")),
     };
     if row.gives(&old).as_ref() != Ok(&given) && !given.iter().all(|stand_in| is_simulated(run, key, stand_in)) {
-        return Some("the inputs have the real objects that it gives, and only its controller changes them".to_owned());
+        return unknown("the inputs have the real objects that it gives, and only its controller changes them");
     }
     if given.is_empty() && row.lacks_pods(&new) {
-        return Some("the row of its kind does not describe its pods".to_owned());
+        return unknown("the row of its kind does not describe its pods");
     }
     if fields::is_surely_new(run, key) && !row.is_pointer() {
         return None;
@@ -75,18 +95,27 @@ pub fn unexplained(run: &ObservedRun, key: &Key) -> Option<String> {
     if unlisted.is_empty() {
         None
     } else if row.is_pointer() && row.unlisted_changes(&old, &new, true).is_empty() {
-        Some("only --since renders what it points to".to_owned())
+        unknown("only --since renders what it points to")
     } else {
-        Some(format!("the row of its kind does not read {}", some_of(unlisted.into_iter())))
+        let is_passed = |path: &String| row.class_of(path) == Some(FieldClass::Passed);
+        let is_left_to_program = is_own || unlisted.iter().all(is_passed);
+        unlisted.retain(|path| is_left_to_program || !is_passed(path));
+        let cause = format!("the row of its kind does not read {}", some_of(unlisted.into_iter()));
+        Some(Unexplained { cause, is_left_to_program })
     }
 }
 
-/// Whether a change of this pointer is one of manifests that were not rendered.
-pub fn hides_manifests(run: &ObservedRun, key: &Key) -> bool {
-    let [old, new] = [run.old(key), run.get(key)].map(|it| it.map(Object::to_json).unwrap_or_default());
-    !run.experiment.question.follows_pointers
-        && row(run, key.kind())
-            .is_some_and(|row| row.unlisted_changes(&old, &new, false) != row.unlisted_changes(&old, &new, true))
+/// Whether a change only gives the containers in a custom object other images or settings.
+fn has_only_new_images(run: &ObservedRun, key: &Key) -> bool {
+    const OF_PROGRAM: [&str; 5] = ["args", "command", "env.name", "env.value", "image"];
+    let Some((old, new)) = run.old(key).zip(run.get(key)) else { return false };
+    let mut paths = SortedSet::new();
+    changed_paths("", &old.to_json(), &new.to_json(), &mut paths);
+    paths.retain(|path| !path.starts_with("metadata."));
+    let is_of_program = |path: &String| {
+        path.strip_prefix("spec.template.spec.containers.").is_some_and(|field| OF_PROGRAM.contains(&field))
+    };
+    paths.iter().all(is_of_program) && fields::has_only_described_metadata(run, key)
 }
 
 fn is_simulated(run: &ObservedRun, source: &Key, stand_in: &Value) -> bool {
@@ -133,26 +162,28 @@ fn has_text(value: &Value, text: &str) -> bool {
         || value.pairs("").iter().any(|(_, field)| has_text(field, text))
 }
 
-/// The fields that the changes begin to use, and that the published CRD of their kind lacks.
+/// The fields that the changes begin to use, and that don't fit the published CRD of their kind.
 pub fn misspelled_fields(run: &ObservedRun) -> Vec<Finding> {
     let mut found = Vec::new();
     for (key, object) in staying(run).filter(|(key, _)| run.written.contains(*key)) {
-        let mut unknown = unknown_fields(&object.to_json());
+        let mut unknown = mismatches(&object.to_json());
         if unknown.is_empty() || has_definition(run, key.kind()) {
             continue;
         }
         // An old object with the field shows that the cluster takes it.
         let peers = staying(run).filter(|(other, _)| other.kind() == key.kind());
         for old in peers.filter_map(|(other, _)| run.old(other)) {
-            let used = unknown_fields(&old.to_json());
-            unknown.retain(|path, _| !used.contains_key(path));
+            let used = mismatches(&old.to_json());
+            unknown.retain(|path, mismatch| used.get(path) != Some(mismatch));
         }
-        let paths = some_of(unknown.into_iter().map(|(path, nearest)| match nearest {
-            Some(name) => format!("{path} (did you mean {name}?)"),
-            None => path,
+        let paths = some_of(unknown.into_iter().map(|(path, mismatch)| match mismatch {
+            Mismatch::Unknown(Some(name)) => format!("{path} (did you mean {name}?)"),
+            Mismatch::Unknown(None) => format!("{path} (unknown)"),
+            Mismatch::Missing => format!("{path} (required)"),
+            Mismatch::Expected(expected) => format!("{path} (expected {expected})"),
         }));
         if !paths.is_empty() {
-            let summary = format!("{key} gets a field that its published CRD lacks: {paths}");
+            let summary = format!("{key} does not fit its published CRD: {paths}");
             let cause = "the API server refuses or drops it, unless the cluster has another release of the CRD";
             found.push(Finding::contradiction(Class::Unknown, Risk::UnknownField, key, summary, cause));
         }

@@ -38,6 +38,7 @@ pub fn describe(run: &ObservedRun) -> Vec<String> {
         effects.push(match (run.old(key), run.get(key)) {
             (_, None) => format!("{key} deleted"),
             (None, _) => format!("{key} created"),
+            (Some(old), Some(new)) if old.meta().uid != new.meta().uid => format!("{key} deleted and created again"),
             _ => format!("{key} changed"),
         });
     }
@@ -61,7 +62,9 @@ pub fn describe(run: &ObservedRun) -> Vec<String> {
     }
     if run.touched.is_empty() {
         let is_idle = effects.is_empty() && run.lost_nodes.is_empty();
-        let is_idle = is_idle && run.actions().all(|action| !targets(action).is_empty());
+        let is_whole = run.experiment.skipped().next().is_none();
+        let writes = |action: &Action| !targets(action).is_empty() || (is_whole && matches!(action, Action::Apply(_)));
+        let is_idle = is_idle && run.actions().all(writes);
         effects.push(format!("{}no pod is replaced", if is_idle { "nothing changes, " } else { "" }));
     }
     effects

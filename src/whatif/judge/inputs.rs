@@ -22,7 +22,7 @@ pub fn locate(run: &ObservedRun, found: &mut [Finding]) {
             run.written.iter().filter(|key| key.kind().is_workload() && finding.workloads.contains(&path_name(key)));
         let mut keys = own().filter(|key| run.written.contains(*key)).chain(hit).chain(own());
         finding.location = match finding.subject {
-            About::Change(..) if finding.location.is_some() => continue,
+            About::Change(..) | About::Topic(_) if finding.location.is_some() => continue,
             About::Change(..) if finding.class == Class::Blocked => {
                 inputs.first_refused().or_else(|| inputs.location(&run.applied().find(|it| is_refused(run, it))?.key()))
             }

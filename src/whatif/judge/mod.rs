@@ -6,6 +6,7 @@
 //! | module | finds |
 //! | --- | --- |
 //! | `blocked`, `bad_image` | changes that miss their goal |
+//! | `sync` | what Flux, Argo CD or Helm refuse, wait for, or replace |
 //! | `harm`, `failures`, `other_harm` | the words and causes for the difference of the two analyses |
 //! | `control_plane`, `system`, `ports` | lost components and ports, whose effects a run shows only in part |
 //! | `calls` | cut calls, the entries that fail, and cycles that never start cold |
@@ -15,14 +16,14 @@
 //! | `budgets`, `witness` | decisions in which the dump contradicts the simulation |
 //! | `members` | for the check-up, whether the pods that are left are enough |
 //! | `present` | for the check-up, what is broken before any change |
-//! | `custom` | what the table of custom kinds explains |
+//! | `custom`, `custom_rules`, `gateways` | what the table of custom kinds explains, and what their controllers refuse |
 //! | `newer` | the fields and API versions of later releases |
 //! | `operators` | what the operators of pods may do, and are assumed to do |
 //! | `start_ups` | verdicts that depend on an estimated start-up time |
 //! | [`autoscaled`] | all of these for node autoscalers |
 //! | `causes`, `growth` | why pods are missing, and what helps |
 //! | `inputs` | the file and line of a finding, and what an assumed cluster may lack |
-//! | `names`, `own_outage` | the names by which findings are accepted |
+//! | `names`, `own_outage`, `program` | the names by which findings are accepted |
 //! | `assumptions`, `effects` | the lists below the verdict |
 
 mod arrival;
@@ -36,10 +37,12 @@ mod causes;
 mod commands;
 mod control_plane;
 mod custom;
+mod custom_rules;
 pub(crate) mod effects;
 mod failures;
 mod fields;
 mod finding;
+mod gateways;
 mod growth;
 mod harm;
 mod inputs;
@@ -56,11 +59,13 @@ mod policies;
 mod ports;
 mod premises;
 pub(crate) mod present;
+mod program;
 mod references;
 mod removals;
 mod reviewers;
 mod services;
 mod start_ups;
+mod sync;
 mod system;
 mod unknown;
 mod webhooks;
@@ -87,13 +92,16 @@ pub(crate) use names::{MAYBE, PROGRAM};
 pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) -> (Vec<Finding>, Vec<Assumption>) {
     let difference = run.measured.worse_than(without, run.experiment.question.max_failed);
     let told = other_harm::Told::new(run);
-    let mut found = blocked::judge(run, without);
+    let mut found = sync::judge(run);
+    found.extend(blocked::judge(run, without));
     found.extend(harm::judge(run, without, &difference, &told));
     other_harm::blame_crashes(run, &difference, &told, &mut found);
     found.extend(later::blocking_budgets(run));
     found.extend(budgets::contradicted(run));
     found.extend(witness::judge(run));
     found.extend(later_pods::judge(run));
+    found.extend(custom_rules::judge(run));
+    found.extend(gateways::judge(run));
     found.extend(unknown::judge(run, alone));
     found.extend(autoscaled::pools::judge(run, alone));
     found.extend(autoscaled::spot::without_machines(run));
@@ -101,7 +109,7 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
     bad_image::replace_findings(run, without, &mut found);
     own_outage::name(run, &mut found);
     commands::add_findings(run, &mut found);
-    let mut assumed = Vec::new();
+    let mut assumed = Vec::from_iter(sync::assumptions(run));
     for premise in assumptions::all(run, alone) {
         assumed.extend(premise.assumption);
         found.extend(premise.against);
@@ -117,6 +125,7 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
         members::judge_lasting_lacks(run, &mut found);
     }
     other_harm::add_findings(run, &difference, &told, &mut found);
+    sync::explain_replacements(run, &mut found);
     start_ups::check_both_ends(run, &mut found);
     assumed.extend(start_ups::shorter_timeouts(run));
     // These judges simulate trials, which are not worth their cost if there is harm already.
@@ -137,11 +146,7 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
         members::judge(run, &mut found);
     }
     for finding in &mut found {
-        let is_unrendered = matches!(&finding.subject, About::Object(key) if custom::hides_manifests(run, key));
-        finding.only_program_knows = finding.would_be == Class::Unknown
-            && finding.name.risk.needs_the_program()
-            && !is_unrendered
-            && !unknown::is_about_placement(run, finding);
+        finding.only_program_knows = program::decides(run, finding);
     }
     inputs::locate(run, &mut found);
     (found, assumed)

@@ -54,6 +54,8 @@ risks! {
     NextRollOut "next-roll-out",
     FailingCommand "failing-command",
     NoGrowth "no-growth",
+    // What the deploying tool does.
+    Sync "sync",
     // What is removed.
     Removed "removed",
     StillNeeded "still-needed",
@@ -70,6 +72,7 @@ risks! {
     BrokenReference "broken-reference",
     MissingEntry "missing-entry",
     UnknownField "unknown-field",
+    ControllerRule "controller-rule",
     Setting "setting",
     DroppedSetting "dropped-setting",
     OtherImage "other-image",
@@ -105,22 +108,6 @@ impl Risk {
     pub(crate) const ENTRY: Risk = Risk::Of(Class::FailedEntry);
     pub(crate) const NEXT_POD: Risk = Risk::Of(Class::Latent);
     pub(crate) const UNTESTED: Risk = Risk::Of(Class::Unknown);
-
-    /// Whether it only says that something has changed which a program reads.
-    pub(super) fn needs_the_program(self) -> bool {
-        [
-            Risk::Field,
-            Risk::Annotation,
-            Risk::Label,
-            Risk::Scaling,
-            Risk::CustomResource,
-            Risk::CustomController,
-            Risk::StoredKind,
-            Risk::Admission,
-            Risk::SystemSettings,
-        ]
-        .contains(&self)
-    }
 }
 
 /// The name by which a finding is accepted.

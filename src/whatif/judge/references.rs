@@ -17,11 +17,11 @@ use crate::run::{ObservedRun, state};
 
 /// An object that another one needs, or one of its keys or ports.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Need {
-    object: Key,
-    entry: Option<String>,
+pub struct Need {
+    pub object: Key,
+    pub entry: Option<String>,
     /// Whether the user works without it, in some way. Such a need counts only if it was met.
-    is_optional: bool,
+    pub is_optional: bool,
 }
 
 /// Whether an object names another one.
@@ -30,7 +30,7 @@ pub fn names(user: &Object, key: &Key) -> bool {
 }
 
 /// What the pods of an object need, apart from what each namespace has.
-fn needs(object: &Object) -> Vec<Need> {
+pub fn needs(object: &Object) -> Vec<Need> {
     let namespace = object.meta().namespace.as_str();
     let need = |kind: &str, name: &str, entry: Option<&str>| {
         let kind = Kind::from_name(kind).expect("the kind is built in");
@@ -89,7 +89,7 @@ fn needs(object: &Object) -> Vec<Need> {
     all
 }
 
-fn has_entry(object: &Object, entry: &str) -> bool {
+pub fn has_entry(object: &Object, entry: &str) -> bool {
     let mut ports = object.as_service().into_iter().flat_map(|service| &service.spec.ports);
     object.has_key(entry) || ports.any(|port| port.port.to_string() == entry || *port.name == *entry)
 }

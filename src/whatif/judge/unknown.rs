@@ -77,7 +77,7 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
     let (risk, summary, cause) = if key.kind().is_custom() && !is_simulated {
         (!fields::is_only_described(run, key)).then_some(())?;
         let summary = format!("what the controller of {key} does with the change is not known");
-        return Some(Finding::unknown(Risk::CustomResource, key, summary, super::custom::unexplained(run, key)?));
+        return Some(Finding::unknown(Risk::CustomResource, key, summary, super::custom::unexplained(run, key)?.cause));
     } else if let Some(custom) = custom {
         let cause = match own_pod {
             Some(_) => "only that controller knows whether, when and with which data the pod returns",
@@ -124,12 +124,6 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
         return None;
     };
     Some(Finding::unknown(risk, key, summary, cause))
-}
-
-/// Whether a doubt is about pods that may get no device, no quota of their queue, or no gang.
-pub(super) fn is_about_placement(run: &ObservedRun, finding: &Finding) -> bool {
-    let super::About::Object(key) = &finding.subject else { return false };
-    finding.name.risk == Risk::CustomController && run.object(key).and_then(Undecided::of).is_some()
 }
 
 /// Whether a workload has a VerticalPodAutoscaler, and a pod of it has ended whose requests were

@@ -23,6 +23,7 @@ mod observed;
 pub(crate) mod requests;
 pub(crate) mod simulation;
 pub(crate) mod state;
+pub(crate) mod sync;
 pub(crate) mod troubles;
 mod unchanged;
 mod variants;

@@ -73,6 +73,7 @@ pub struct ObservedRun<'e> {
     /// The changes that have begun, in that order, and those that never will.
     pub begun: Vec<&'e PlannedChange>,
     pub skipped: Vec<&'e PlannedChange>,
+    pub stalls: Vec<super::sync::Stall>,
     /// The objects that the changes have created, altered or deleted.
     pub written: SortedSet<Key>,
     /// The written workloads that have not had all their pods since they were written.
@@ -128,6 +129,7 @@ impl<'e> ObservedRun<'e> {
             refused_base: None,
             begun: Vec::new(),
             skipped: Vec::new(),
+            stalls: Vec::new(),
             written: SortedSet::new(),
             goals: SortedSet::new(),
             touched: SortedMap::new(),

@@ -30,7 +30,7 @@ const CHECK: Duration = Duration::from_secs(5);
 pub const CALM: Duration = Duration::from_secs(20);
 /// The time without motion while components retry. The back-off of containers and pulls, the
 /// scheduler's retry and an autoscaler's stabilization window each take up to five minutes.
-const CALM_WITH_RETRIES: Duration = Duration::from_secs(330);
+pub const CALM_WITH_RETRIES: Duration = Duration::from_secs(330);
 /// The shortest run with the changes. Failed requests are judged by the minute.
 pub const SHORTEST: Duration = Duration::from_secs(60);
 
@@ -233,8 +233,12 @@ impl<'e> Simulation<'e> {
             }
             self.begin_change(change);
             self.await_interruption(change)?;
-            for step in &change.steps {
+            let schedule = &self.run.experiment.arrival.schedule;
+            for step in change.steps.iter().filter(|step| !schedule.steps.contains(*step)) {
                 goes_on = goes_on && self.run_steps(&[*step], limit)?;
+                if schedule.first_step == Some(*step) {
+                    goes_on &= self.sync(limit)?;
+                }
             }
             goes_on &= self.settle(CALM, limit)?;
         }
@@ -293,7 +297,7 @@ impl<'e> Simulation<'e> {
     }
 
     /// Begins the steps at once, and simulates until they end. Returns whether all succeeded.
-    fn run_steps(&mut self, steps: &[u32], limit: Time) -> Result<bool, NoAnswer> {
+    pub(super) fn run_steps(&mut self, steps: &[u32], limit: Time) -> Result<bool, NoAnswer> {
         let version = |run: &ObservedRun, key: &Key| run.observer().get(key).map(|stored| Arc::clone(&stored.object));
         let targets = Vec::from_iter(steps.iter().flat_map(|step| targets(self.run.experiment.action(*step))));
         let versions: Vec<Option<Arc<Object>>> = targets.iter().map(|key| version(&self.run, key)).collect();
@@ -454,7 +458,7 @@ impl<'e> Simulation<'e> {
         Err(NoAnswer::Violation(format!("{violation} ({})", self.run.simulator.engine.whereabouts())))
     }
 
-    fn tick(&mut self) -> Result<(), NoAnswer> {
+    pub(super) fn tick(&mut self) -> Result<(), NoAnswer> {
         let now = self.run.now() + TICK;
         while let Some(due) = self.timed.iter().position(|(at, _)| *at < now) {
             let (_, change) = self.timed.remove(due);
@@ -475,7 +479,7 @@ impl<'e> Simulation<'e> {
 }
 
 /// Whether a workload has all its pods, with the current template. A Job must have started them.
-fn has_its_pods(observer: &Observer, key: &Key, now: Time) -> bool {
+pub(super) fn has_its_pods(observer: &Observer, key: &Key, now: Time) -> bool {
     let Some(object) = state::get(observer, key) else { return true };
     if key.kind() == Kind::Pod || key.kind().is_finite() {
         let works = |pod: &Pod| pod.is_ready() || pod.status.phase == Phase::Succeeded;

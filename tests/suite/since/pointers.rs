@@ -5,10 +5,14 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::sync::mpsc::{Receiver, channel};
 
+use serde_json::json;
+use sha2::{Digest, Sha256};
+
 use super::Repository;
 
 const ALL: [&str; 3] = ["--since=HEAD", ".", "--accept=program:*"];
 const PROD: &str = "clusters/prod/web.yaml";
+const OCI_MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 const TEAMS: &str = "argo/teams.yaml";
 
 fn fleet(renderers: &[&str]) -> Repository {
@@ -127,20 +131,101 @@ fn serve_charts(repository: &Repository) -> (String, Receiver<String>) {
     repository.shell(
         "for v in 1.0.0 2.0.0; do helm package charts/api --version $v -d ~/served; done; helm repo index ~/served",
     );
+    serve_files(repository)
+}
+
+/// Serves the folder `served` beside the repository, also as the files of an OCI registry.
+fn serve_files(repository: &Repository) -> (String, Receiver<String>) {
     let (listener, folder) = (TcpListener::bind("127.0.0.1:0").unwrap(), repository.beside("served"));
     let (address, (sender, asked)) = (format!("http://{}", listener.local_addr().unwrap()), channel());
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
+            // Helm tries TLS first.
+            let mut first = [0];
+            if stream.peek(&mut first).is_err() || !first[0].is_ascii_uppercase() {
+                _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n");
+                continue;
+            }
             let head =
                 Vec::from_iter(BufReader::new(&stream).lines().map_while(Result::ok).take_while(|it| !it.is_empty()));
             let path = head[0].split(' ').nth(1).unwrap();
             sender.send(path.to_owned()).unwrap();
             let body = fs::read(folder.join(&path[1..])).unwrap_or_default();
-            write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n", body.len()).unwrap();
-            stream.write_all(&body).unwrap();
+            let status = if body.is_empty() { "404 Not Found" } else { "200 OK" };
+            let of_registry = format!("Content-Type: {OCI_MANIFEST}\r\nDocker-Content-Digest: {}", digest(&body));
+            write!(
+                stream,
+                "HTTP/1.1 {status}\r\n{of_registry}\r\nConnection: close\r\nContent-Length: {}\r\n\r\n",
+                body.len()
+            )
+            .unwrap();
+            if head[0].starts_with("GET") {
+                stream.write_all(&body).unwrap();
+            }
         }
     });
     (address, asked)
+}
+
+fn digest(bytes: &[u8]) -> String {
+    format!("sha256:{}", String::from_iter(Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}"))))
+}
+
+/// Stores a served version of the chart as `charts/api` of the registry. Returns its digest.
+fn push_chart(repository: &Repository, version: &str) -> String {
+    let store = |name: String, bytes: &[u8]| {
+        let file = repository.beside("served/v2/charts/api").join(name);
+        fs::create_dir_all(file.parent().unwrap()).and_then(|()| fs::write(file, bytes)).unwrap();
+    };
+    let blob = |kind: &str, bytes: &[u8]| {
+        store(format!("blobs/{}", digest(bytes)), bytes);
+        json!({ "mediaType": format!("application/vnd.cncf.helm.{kind}"), "digest": digest(bytes), "size": bytes.len() })
+    };
+    let config = blob("config.v1+json", json!({ "name": "api", "version": version }).to_string().as_bytes());
+    let chart =
+        blob("chart.content.v1.tar+gzip", &fs::read(repository.beside(&format!("served/api-{version}.tgz"))).unwrap());
+    let manifest =
+        json!({ "schemaVersion": 2, "mediaType": OCI_MANIFEST, "config": config, "layers": [chart] }).to_string();
+    let own = digest(manifest.as_bytes());
+    for reference in [version, &own] {
+        store(format!("manifests/{reference}"), manifest.as_bytes());
+    }
+    store("tags/list".to_owned(), br#"{ "tags": ["1.0.0", "2.0.0"] }"#);
+    own
+}
+
+#[test]
+#[ignore = "renderers: needs SIM_RENDERERS"]
+fn a_chart_comes_from_an_oci_registry_by_tag_range_or_digest() {
+    for way in 0..4 {
+        let repository = fleet(&["helm", "kustomize"]);
+        let (address, asked) = serve_charts(&repository);
+        let [_, newest] = ["1.0.0", "2.0.0"].map(|version| push_chart(&repository, version));
+        let registry = address.replace("http", "oci") + "/charts";
+        let [(flux, release), (argo, application), kustomization] = releases(&registry);
+        let by_reference = format!(
+            "apiVersion: source.toolkit.fluxcd.io/v1\nkind: OCIRepository\nmetadata: {{ name: api, namespace: shop }}\n\
+             spec: {{ url: '{registry}/api', ref: {{ tag: 1.0.0 }} }}\n---\n\
+             apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{ name: api, namespace: shop }}\n\
+             spec: {{ values: {{ replicas: 3 }}, chartRef: {{ kind: OCIRepository, name: api }} }}\n"
+        );
+        let ways = [
+            (flux, release.replace("url:", "type: oci, url:"), "2.x".to_owned()),
+            (flux, by_reference, format!("1.0.0, digest: '{newest}'")),
+            (argo, application.replace("oci://", ""), "2.*".to_owned()),
+            (kustomization.0, kustomization.1, "^2".to_owned()),
+        ];
+        let (file, text, other_form) = &ways[way];
+        repository.write(file, text);
+        repository.commit();
+        repository.try_edit([file, "1.0.0", "2.0.0"], &[], 4, &[&format!("--allow-source {registry}")]);
+        assert_eq!(asked.try_iter().count(), 0, "{text}");
+        let known = ["--allow-source=known"];
+        for version in ["2.0.0", other_form] {
+            repository.try_edit([file, "1.0.0", version], &known, 0, &["shop/api: 3 pods replaced"]);
+        }
+        repository.try_edit([file, "1.0.0", "3.0.0"], &known, 4, &["gets no api 3.0.0"]);
+    }
 }
 
 /// The ways to name a chart of a repository: a file and its text.

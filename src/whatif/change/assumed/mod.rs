@@ -79,7 +79,7 @@ pub fn around(mut old: Input, demands: Demands) -> Assumed {
     let is_default = |class: &Value| class["metadata"]["annotations"][DEFAULT_CLASS] == "true";
     let own_classes = all.iter().filter(|it| it.kind() == Kind::StorageClass).map(|it| it.to_json());
     let default = own_classes.chain(classes.iter().cloned()).find(is_default).unwrap_or_default();
-    let mut needed = needs(&all, default.text("metadata.name"));
+    let mut needed = needs(&all, default.text("metadata.name"), !demands.applied.is_empty());
     let known: SortedSet<Key> = all.iter().map(|object| object.key()).collect();
     needed.retain(|key, _| !known.contains(key));
     let names = needed.keys().filter(|key| key.kind() != Kind::PersistentVolume).map(Key::to_string);
@@ -125,9 +125,13 @@ fn classes(old: &[Document], new: &[Document], assumptions: &mut Vec<String>) ->
     classes.into_iter().map(expandable).collect()
 }
 
-/// The objects that these need, each with the fields of its manifest.
-fn needs(all: &[Arc<Object>], default_class: &str) -> SortedMap<Key, Value> {
+/// The objects that these need, each with the fields of its manifest. With `is_change`, they are
+/// old manifests, which are known to run.
+fn needs(all: &[Arc<Object>], default_class: &str, is_change: bool) -> SortedMap<Key, Value> {
     let (mut needed, mut mounted) = (SortedMap::new(), SortedSet::new());
+    // The claims whose pods can't follow a volume to any zone, and those that no scheduler sees.
+    let mut confined = SortedSet::new();
+    let mut unscheduled = SortedSet::new();
     for object in all {
         for (service, port) in Webhook::all_of(object).into_iter().filter_map(|webhook| webhook.service) {
             needed.insert(service, json!({ "spec": { "ports": [{ "port": port }] } }));
@@ -139,8 +143,15 @@ fn needs(all: &[Arc<Object>], default_class: &str) -> SortedMap<Key, Value> {
         // A claim template replaces the volume of its name.
         let templates = object.as_stateful_set().map_or(&[][..], |set| &set.spec.volume_claim_templates);
         let volumes = spec.volumes.iter().filter(|volume| templates.iter().all(|it| it.meta.name != volume.name));
-        for used in volumes.filter_map(|volume| volume.persistent_volume_claim.as_ref()) {
+        let claims = Vec::from_iter(volumes.filter_map(|volume| volume.persistent_volume_claim.as_ref()));
+        for used in &claims {
             let key = Key::new(Kind::PersistentVolumeClaim, namespace, &used.claim_name);
+            if claims.len() + templates.len() > 1 || !spec.node_selector.is_empty() || spec.affinity.is_some() {
+                confined.insert(key.clone());
+            }
+            if object.workload().is_some_and(|workload| workload.template.node().is_some()) {
+                unscheduled.insert(key.clone());
+            }
             if object.pods() > 0 && object.kind() != Kind::CronJob {
                 mounted.insert(key.clone());
             }
@@ -175,14 +186,20 @@ fn needs(all: &[Arc<Object>], default_class: &str) -> SortedMap<Key, Value> {
         let has_class = claim.spec.storage_class_name.is_some() || !claim.class().is_empty();
         let class = if has_class { claim.class().to_string() } else { default_class.to_owned() };
         let is_own = all.iter().any(|object| object.key() == key);
+        let stated = all.iter().find(|object| object.key() == Key::new(Kind::StorageClass, "", &class));
+        let binds_at_once = stated.is_some_and(|class| class.to_json()["volumeBindingMode"] != "WaitForFirstConsumer");
+        let may_fail = is_change && (unscheduled.contains(&key) || (binds_at_once && confined.contains(&key)));
         // A claim gets a new volume only from a class, and only once a pod uses it.
-        let is_served = is_own && (has_volumes(&claim) || (mounted.contains(&key) && !class.is_empty()));
+        let is_served = is_own && (has_volumes(&claim) || (mounted.contains(&key) && !class.is_empty() && !may_fail));
         let name = match claim.spec.volume_name.as_str() {
             "" if is_served => return None,
             "" => format!("{}.{}", key.namespace(), key.name()),
             name => name.to_owned(),
         };
+        let is_provisioned = is_own && claim.spec.volume_name.is_empty() && (!has_class || !class.is_empty());
+        let is_retained = !is_provisioned || stated.is_some_and(|class| class.to_json()["reclaimPolicy"] == "Retain");
         let spec = json!({
+            "persistentVolumeReclaimPolicy": if is_retained { "Retain" } else { "Delete" },
             "accessModes": claim.spec.access_modes,
             "capacity": { "storage": claim.request() },
             "claimRef": { "namespace": key.namespace(), "name": key.name() },

@@ -17,6 +17,7 @@ use limits::{doubtful_default, doubtful_limits, has_untested_limit};
 use super::premises::{access, altered};
 use super::{Class, Explanation, Finding, Risk, system};
 use crate::Assumption;
+use crate::change::sync::{ARGO_HOOK, HELM_HOOK, SYNC_OPTIONS};
 use crate::run::ObservedRun;
 use crate::run::state::{self, containers};
 
@@ -47,7 +48,10 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     for (key, old, new) in altered(run) {
         let is_unknown = |it: &Changed| !it.is_assumed || (!it.is_annotation && system::is_essential(new));
         let mut seen = SortedSet::new();
-        let all = Vec::from_iter(changed(old, new).filter(|it| is_unknown(it) && !has_same_targets(run, key, it)));
+        let all = Vec::from_iter(
+            changed(old, new)
+                .filter(|it| is_unknown(it) && !is_followed(run, key, &it.name) && !has_same_targets(run, key, it)),
+        );
         // The fields of a new container are part of one edit.
         let wholes = Vec::from_iter(all.iter().map(|it| format!("{}.", it.path)));
         let is_part = |it: &Changed| wholes.iter().any(|whole| it.path.starts_with(whole));
@@ -61,6 +65,18 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     }
     found.extend(fields);
     found
+}
+
+/// Whether an annotation is a setting of the deploying tool that `--since` has followed, or names
+/// the first issuer of an Ingress, which `custom_rules` looks for.
+fn is_followed(run: &ObservedRun, key: &Key, annotation: &str) -> bool {
+    if ["cert-manager.io/issuer", "cert-manager.io/cluster-issuer"].contains(&annotation) {
+        return key.kind().name() == "Ingress"
+            && run.old(key).is_none_or(|old| old.meta().annotation(annotation).is_none());
+    }
+    ([SYNC_OPTIONS, ARGO_HOOK, HELM_HOOK].contains(&annotation)
+        || annotation.starts_with("kustomize.toolkit.fluxcd.io/"))
+        && run.experiment.arrival.has_application(key)
 }
 
 fn unknown_field(key: &Key, object: &Object, Changed { path, name, is_annotation, .. }: Changed) -> Finding {
@@ -184,6 +200,7 @@ pub fn has_only_described_metadata(run: &ObservedRun, key: &Key) -> bool {
     };
     let annotation = |name: &Name| match classes::of_annotation(name) {
         classes::FieldClass::Inert => true,
+        _ if is_followed(run, key, name) => true,
         class => is_free(name) && class == classes::FieldClass::Assumed,
     };
     alters_only(run, key, &label, &annotation)

@@ -88,12 +88,26 @@ impl Selector {
     }
 }
 
-/// Whether a NetworkPolicy applies to the pods of a workload that existed before.
+/// Whether a NetworkPolicy isolates the pods of a workload that existed before, in a direction in
+/// which no policy did. Otherwise it only allows more.
 pub fn isolates_old_pods(run: &ObservedRun, key: &Key, policy: &Object) -> bool {
-    let selectors = selectors(policy);
-    let is_selected =
-        |it: &Object| selectors.iter().any(|own| own.role == Role::Isolates && own.selects(key, it, &run.before));
-    run.before.values().any(|stored| is_selected(&stored.object))
+    let isolates = |key: &Key, policy: &Object, workload: &Object, direction: &str| {
+        let spec = &policy.to_json()["spec"];
+        let has_direction = match spec.list("policyTypes") {
+            [] => direction == "Ingress" || !spec.list("egress").is_empty(),
+            stated => stated.iter().any(|own| own == direction),
+        };
+        has_direction
+            && selectors(policy).iter().any(|own| own.role == Role::Isolates && own.selects(key, workload, &run.before))
+    };
+    let mut neighbours = run.before.values().filter(|stored| stored.key.namespace() == key.namespace());
+    neighbours.any(|stored| {
+        ["Ingress", "Egress"].into_iter().any(|direction| {
+            let mut earlier = state::of_kind(&run.before, key.kind());
+            isolates(key, policy, &stored.object, direction)
+                && !earlier.any(|(key, old)| isolates(key, old, &stored.object, direction))
+        })
+    })
 }
 
 /// The labels by which others find an object, or its pods.

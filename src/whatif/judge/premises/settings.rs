@@ -109,6 +109,13 @@ pub fn of_files(run: &ObservedRun) -> Premise {
     Premise::checked(ONLY_READ, cases)
 }
 
+/// The name of the first setting of an object that has the address of a Service.
+pub fn setting_with_address(run: &ObservedRun, object: &Object, service: &Key) -> Option<String> {
+    let all = settings(object);
+    let named = all.iter().find(|(it, value)| names_service(run, &object.meta().namespace, &it.0, value, service));
+    named.map(|((name, _), _)| name.to_string())
+}
+
 /// The settings that still have the address of a removed Service.
 pub fn removed_services(run: &ObservedRun) -> Vec<Finding> {
     let users = || run.workloads().chain(run.all(Kind::CronJob)).filter(|it| !may_be_pruned(run, it.0));
@@ -121,9 +128,7 @@ pub fn removed_services(run: &ObservedRun) -> Vec<Finding> {
         };
         let files = ["ConfigMap", "Secret"].into_iter().filter_map(Kind::from_name).flat_map(|kind| run.all(kind));
         for (key, object) in users().chain(files) {
-            let all = settings(object);
-            let named = all.iter().find(|(it, value)| names_service(run, key.namespace(), &it.0, value, service));
-            let Some(((name, _), _)) = named else { continue };
+            let Some(name) = setting_with_address(run, object, service) else { continue };
             if object.pod_spec().is_some() || users().any(|it| references::names(it.1, key)) {
                 let summary = format!("{name} in {key} names {service}, which {fate} deleted");
                 found.push(doubt(Risk::StillNeeded, key, summary, "the address then leads nowhere").about(service));

@@ -12,7 +12,9 @@ use crate::run::{ObservedRun, state};
 /// Contradicted by a volume that is deleted with its claim.
 pub fn deleted_claims(run: &ObservedRun) -> Premise {
     let claims = state::of_kind(&run.before, Kind::PersistentVolumeClaim);
-    let deleted = claims.filter(|(key, _)| run.get(key).is_none_or(|claim| claim.meta().is_deleting()));
+    let deleted = claims.filter(|(key, old)| {
+        run.get(key).is_none_or(|new| new.meta().is_deleting() || new.meta().uid != old.meta().uid)
+    });
     let cases = deleted.map(|(key, claim)| (path_name(key), Vec::from_iter(lost_data(run, key, claim))));
     Premise::checked("the data of the deleted PersistentVolumeClaims {} is not needed", cases)
 }
@@ -86,6 +88,7 @@ pub fn lucky_attachments(run: &ObservedRun) -> Vec<Finding> {
             || !overlaps
             || run.goals.contains(key)
             || is_near_itself
+            || new.workload().is_some_and(|workload| workload.template.node().is_some())
             || nodes.count() < 2
         {
             continue;

@@ -1,0 +1,113 @@
+//! Applies the `doubts`, `sealed` and `refers` of the table of custom kinds.
+
+use clustersim_base::{SortedMap, SortedSet};
+use clustersim_objects::{Key, Object, Stored};
+use clustersim_scenario::custom_kinds::{CustomReference, Row};
+use serde_json::Value;
+
+use super::removals::may_be_pruned;
+use super::{Class, Explanation, Finding, Risk};
+use crate::change::arrival::changes_manifests;
+use crate::run::ObservedRun;
+
+/// An object whose kind has a row.
+struct Described<'r> {
+    key: &'r Key,
+    row: &'r Row,
+    object: Value,
+}
+
+fn described<'r>(run: &'r ObservedRun, objects: &'r SortedMap<Key, Stored>) -> Vec<Described<'r>> {
+    let mut all = Vec::new();
+    for (key, stored) in objects.iter().filter(|(key, _)| key.kind().group().contains('.')) {
+        if let Some(row) = run.experiment.question.kinds.row(&key.kind().qualified_name()) {
+            all.push(Described { key, row, object: stored.object.to_json() });
+        }
+    }
+    all
+}
+
+/// `custom::unexplained` reports the expressions that fail.
+pub fn judge(run: &ObservedRun) -> Vec<Finding> {
+    if !run.actions().any(changes_manifests) {
+        return Vec::new();
+    }
+    let before = described(run, &run.before);
+    let mut after = described(run, run.observer().objects());
+    after.retain(|it| !may_be_pruned(run, it.key));
+    let mut found = Vec::new();
+    for new in after.iter().filter(|it| run.written.contains(it.key)) {
+        found.extend(new_doubts(run, new));
+        found.extend(sealed_elsewhere(new, &before));
+    }
+    let used: SortedSet<CustomReference> =
+        before.iter().flat_map(|it| it.row.refers(&it.object).unwrap_or_default()).collect();
+    for user in &after {
+        for reference in SortedSet::from_iter(user.row.refers(&user.object).unwrap_or_default()) {
+            found.extend(missing(run, user.key, &reference, &used));
+        }
+    }
+    found
+}
+
+fn new_doubts(run: &ObservedRun, Described { key, row, object }: &Described) -> Option<Finding> {
+    let old = run.old(key).map(Object::to_json).unwrap_or_default();
+    let known = if old.is_null() { Vec::new() } else { row.doubts(&old, &old).unwrap_or_default() };
+    let mut doubts = row.doubts(&old, object).ok()?;
+    doubts.retain(|doubt| !known.contains(doubt));
+    doubts.dedup();
+    let summary = format!("{key} may not work as intended");
+    (!doubts.is_empty())
+        .then(|| Finding::contradiction(Class::Unknown, Risk::ControllerRule, key, summary, doubts.join("; ")))
+}
+
+/// An encrypted value that has moved to another name, namespace or scope.
+fn sealed_elsewhere(new: &Described, before: &[Described]) -> Option<Finding> {
+    let own = new.row.sealed(&new.object).ok().filter(|own| !own.is_empty())?;
+    let earlier = Vec::from_iter(before.iter().flat_map(|old| old.row.sealed(&old.object).unwrap_or_default()));
+    for sealed in own {
+        let scopes = Vec::from_iter(earlier.iter().filter(|old| old.value == sealed.value).map(|old| &old.scope));
+        if let Some(other) = scopes.first().filter(|_| !scopes.contains(&&sealed.scope)) {
+            let why = Explanation::new(format!(
+                "one of its values was in use for {other}, and its scope is {}",
+                sealed.scope
+            ))
+            .instead("encrypt the value again");
+            let summary = format!("{} can probably not be decrypted, and then gives no Secret", new.key);
+            return Some(
+                Finding::contradiction(Class::Unknown, Risk::ControllerRule, new.key, summary, why).detailed("scope"),
+            );
+        }
+    }
+    None
+}
+
+/// An object that was in use exists. Inputs without any object of its kind are no evidence.
+fn missing(
+    run: &ObservedRun,
+    user: &Key,
+    reference: &CustomReference,
+    used: &SortedSet<CustomReference>,
+) -> Option<Finding> {
+    let is_it = |key: &Key| reference.is(key.kind().name(), key.namespace(), key.name());
+    let present = || run.observer().objects().keys().filter(|key| key.kind().is_custom());
+    if present().any(|key| is_it(key) && !may_be_pruned(run, key)) {
+        return None;
+    }
+    let is_rival = |kind: &str| kind.trim_start_matches("Cluster") == reference.kind.trim_start_matches("Cluster");
+    let has_rivals = present().any(|key| is_rival(key.kind().name())) || used.iter().any(|other| is_rival(&other.kind));
+    let (risk, fate) = if run.before.keys().any(is_it) {
+        (Risk::StillNeeded, "is removed")
+    } else if has_rivals && !used.contains(reference) {
+        (Risk::BrokenReference, "no manifest creates")
+    } else {
+        return None;
+    };
+    let CustomReference { kind, namespace, name } = reference;
+    let namespace = namespace.as_ref().map(|namespace| format!("{namespace}/")).unwrap_or_default();
+    let summary = format!("{user} needs {kind} {namespace}{name}, which {fate}");
+    Some(
+        Finding::contradiction(Class::Unknown, risk, user, summary, "its controller can't serve it without that")
+            .detailed(name),
+    )
+}

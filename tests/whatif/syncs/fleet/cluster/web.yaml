@@ -1,0 +1,8 @@
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: { name: web, namespace: flux-system }
+spec:
+  interval: 1m
+  path: ./web
+  prune: true
+  sourceRef: { kind: GitRepository, name: flux-system }
