@@ -15,7 +15,8 @@ pub struct Changes {
     /// Drain each node, lose each zone or restart each workload, and rank the weak points.
     #[arg(long, value_name = "WHAT")]
     pub each: Option<Each>,
-    /// Render PATH at this Git commit and in the working tree, and apply the difference.
+    /// Render PATH at this Git commit and in the working tree, and apply the difference. If REV is
+    /// a branch that has moved on, the working tree is merged with it first.
     #[arg(long, value_name = "REV", conflicts_with = "base")]
     pub since: Option<String>,
     /// Apply manifests, as `kubectl apply -f` does, or as Helm, Argo CD or Flux for their objects.

@@ -328,8 +328,9 @@ impl Delivery {
             }
         }
         if self.is_hook(document) && self.write(document, is_upgrade) == Write::Always {
-            // The tool deletes a hook before it creates it. That matters only if it has state.
-            let is_lost = has_state(document.text("kind")) && is_deleted_before_creation(document);
+            // The tool deletes a hook before it creates it. Most kinds lose nothing by that.
+            let kind = document.text("kind");
+            let is_lost = (has_state(kind) || kind == "Service") && is_deleted_before_creation(document);
             handling.replacement = if is_lost { Replacement::Forced } else { Replacement::IfRefused };
         }
         handling

@@ -111,8 +111,10 @@ fn of_pointer(pointer: &str) -> Option<Vec<Segment>> {
 }
 
 fn of_jq(mut expression: &str) -> Option<Vec<Segment>> {
-    const SEGMENT: &str = r#"^[\s|]*(?:\.(\w+)|\."([^"]*)"|\.?\["([^"]*)"\]|\.?\[(\d+)\]|\.?\[\]|select\(\s*\.(\w+)\s*==\s*"([^"]*)"\s*\))\??\s*"#;
-    let segment = Regex::new(SEGMENT).expect("the pattern is valid");
+    const KEY: &str = r#"\.(\w+)|\."([^"]*)"|\.?\["([^"]*)"\]"#;
+    const ITEMS: &str = r"\.?\[(\d+)\]|\.?\[\]";
+    const SELECT: &str = r#"select\(\s*\.(\w+)\s*==\s*"([^"]*)"\s*\)"#;
+    let segment = Regex::new(&format!(r"^[\s|]*(?:{KEY}|{ITEMS}|{SELECT})\??\s*")).expect("the pattern is valid");
     let mut path = Vec::new();
     while !expression.is_empty() || path.is_empty() {
         let found = segment.captures(expression)?;

@@ -17,8 +17,9 @@ use super::unit::Unit;
 const MOST_ANNOTATIONS: usize = 256 << 10;
 
 /// The sync options that are followed, or that change nothing which is judged.
-const SYNC_OPTIONS: &str = "ApplyOutOfSyncOnly ClientSideApplyMigration CreateNamespace Delete FailOnSharedResource Force \
-    Prune PruneLast PrunePropagationPolicy Replace RespectIgnoreDifferences ServerSideApply SkipDryRunOnMissingResource Validate";
+const SYNC_OPTIONS: &str = "ApplyOutOfSyncOnly ClientSideApplyMigration CreateNamespace Delete FailOnSharedResource \
+    Force Prune PruneLast PrunePropagationPolicy Replace RespectIgnoreDifferences ServerSideApply \
+    SkipDryRunOnMissingResource Validate";
 
 /// The objections that need no rendering.
 pub fn of_pointer(unit: &Unit) -> Vec<Objection> {

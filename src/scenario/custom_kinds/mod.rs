@@ -303,7 +303,8 @@ mod tests {
             clustersim_manifest::parse("", cases, clustersim_manifest::Syntax::Yaml).unwrap()[0].to_json().list("")
         {
             let row = &SHIPPED[case.text("kind")];
-            let old = json!({ "kind": case.text("kind").split('.').next(), "metadata": { "name": "a" }, "spec": case["spec"] });
+            let kind = case.text("kind").split('.').next();
+            let old = json!({ "kind": kind, "metadata": { "name": "a" }, "spec": case["spec"] });
             assert_eq!([&old, &Value::Null].map(|before| row.doubts(before, &old)), [Ok(vec![]), Ok(vec![])], "{old}");
             assert_eq!(
                 row.needs(&old).and(row.creates(&old)).and(row.refers(&old)).and(row.gives(&old)).err(),

@@ -9,7 +9,7 @@ use crate::change::removal::{Fate, Removal};
 use crate::run::ObservedRun;
 
 /// Kinds that matter only through the objects that name them. `references` finds those.
-const ONLY_NAMED: [&str; 3] = ["ConfigMap", "Secret", "ServiceAccount"];
+pub const ONLY_NAMED: [&str; 3] = ["ConfigMap", "Secret", "ServiceAccount"];
 
 /// Whether the deploying tool may delete an object that the simulation has kept.
 pub fn may_be_pruned(run: &ObservedRun, key: &Key) -> bool {

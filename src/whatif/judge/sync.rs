@@ -198,8 +198,10 @@ fn unreached_stage(run: &ObservedRun) -> Option<Finding> {
     Some(Finding::unknown(Risk::StillChanging, "sync", summary, why).detailed("sync"))
 }
 
-/// The workloads that begin to need a hook which the tool deletes after its success.
+/// The objects that become hooks which the tool deletes after their success, and the workloads that
+/// begin to need such a hook.
 fn deleted_hooks(run: &ObservedRun) -> Vec<Finding> {
+    const CAUSE: &str = "it is a hook with a delete policy";
     let is_hook = |object: &Object| [HELM_HOOK, ARGO_HOOK].iter().any(|key| object.meta().annotation(key).is_some());
     let is_deleted = |object: &Object| {
         let has = |key, word| object.meta().annotation(key).is_some_and(|policy| policy.contains(word));
@@ -211,11 +213,15 @@ fn deleted_hooks(run: &ObservedRun) -> Vec<Finding> {
     let mut found = Vec::new();
     for hook in run.applied().filter(|object| is_deleted(object)) {
         let key = hook.key();
+        let has_lasted = run.old(&key).is_some_and(|old| !is_deleted(old));
+        if has_lasted && !super::removals::ONLY_NAMED.contains(&key.kind().name()) {
+            let summary = format!("{key} is deleted after each sync");
+            found.push(Finding::contradiction(Class::Unknown, Risk::Removed, &key, summary, CAUSE));
+        }
         for user in run.applied().filter(|user| user.pod_spec().is_some() && !is_hook(user) && lacks(user, hook)) {
             if !run.old(&user.key()).zip(run.old(&key)).is_some_and(|(user, hook)| lacks(user, hook)) {
                 let summary = format!("{} needs {key}, which is deleted after each sync", user.key());
-                let why =
-                    Explanation::new("it is a hook with a delete policy").instead("give the hook a copy of its own");
+                let why = Explanation::new(CAUSE).instead("give the hook a copy of its own");
                 found.push(
                     Finding::contradiction(Class::Unknown, Risk::StillNeeded, &user.key(), summary, why).about(&key),
                 );

@@ -29,7 +29,10 @@ fn some_fields(random: &mut Stream, choices: &Value) -> Value {
 
 fn patches(replicas: u8) -> Value {
     let patch = json!([{ "op": "replace", "path": "/spec/replicas", "value": replicas }]).to_string();
-    json!([[{ "target": { "kind": "Deployment" }, "patch": patch }], [{ "target": { "name": "own-.*", "kind": "Deployment" }, "patch": patch }]])
+    json!([
+        [{ "target": { "kind": "Deployment" }, "patch": patch }],
+        [{ "target": { "name": "own-.*", "kind": "Deployment" }, "patch": patch }],
+    ])
 }
 
 /// Writes a random kustomization for the manifests in the folder `name`, and a component.
@@ -37,7 +40,8 @@ fn write_kustomization(repository: &Repository, random: &mut Stream, name: &str)
     let choices = json!({
         "namePrefix": ["own-"], "nameSuffix": ["-own"], "namespace": ["own"], "patches": patches(3),
         "images": [[{ "name": name, "newName": "a.example/own", "newTag": "2" }], [{ "name": name, "newTag": "3" }]],
-        "replicas": [[{ "name": name, "count": 4 }]], "commonLabels": [{ "team": "own" }], "commonAnnotations": [{ "note": "own" }],
+        "replicas": [[{ "name": name, "count": 4 }]],
+        "commonLabels": [{ "team": "own" }], "commonAnnotations": [{ "note": "own" }],
         "labels": [[{ "pairs": { "tier": "own" } }], [{ "pairs": { "tier": "own" }, "includeTemplates": true }]],
         "configMapGenerator": [[{ "name": "settings", "namespace": "shop", "literals": ["a=${size}x", "b=${none:=c}"] }]],
     });
@@ -101,7 +105,8 @@ fn a_kustomization_gives_the_manifests_of_flux_build() {
         // Flux 2.8 replaces an entry of `images`, and later releases merge it. Here both agree.
         let choices = json!({
             "namePrefix": ["flux-"], "nameSuffix": ["-flux"], "targetNamespace": ["flux"], "patches": patches(6),
-            "images": [[{ "name": "web", "newName": "flux", "newTag": "4" }], [{ "name": "a.example/own", "newTag": "5" }]],
+            "images": [[{ "name": "web", "newName": "flux", "newTag": "4" }],
+                [{ "name": "a.example/own", "newTag": "5" }]],
             "components": [["../part"], ["../part", "../absent"]], "ignoreMissingComponents": [true],
             "postBuild": [{ "substitute": { "size": "3" } }, {}],
         });
@@ -165,7 +170,8 @@ fn an_application_gives_the_manifests_of_kustomize_edit() {
         let choices = json!({
             "namePrefix": ["argo-"], "nameSuffix": ["-argo"], "namespace": ["argo"], "patches": patches(6),
             "images": [["blog:4"], ["blog=r:5000/argo"], ["blog=*:5"], ["blog=argo:*"], ["a.example/own:6"], [digest], ["blog"]],
-            "replicas": [[{ "name": "blog", "count": 7 }], [{ "name": "blog", "count": "1" }]], "components": [["../part"]],
+            "replicas": [[{ "name": "blog", "count": 7 }], [{ "name": "blog", "count": "1" }]],
+            "components": [["../part"]],
             "commonLabels": [{ "team": "argo" }, { "tier": "argo" }], "forceCommonLabels": [true],
             "labelWithoutSelector": [true], "labelIncludeTemplates": [true, false],
             "commonAnnotations": [{ "note": "argo" }, { "other": "a:b" }], "forceCommonAnnotations": [true],
@@ -198,7 +204,8 @@ fn an_application_gives_the_manifests_of_helm_template() {
             "releaseName": ["news"], "namespace": ["other"], "kubeVersion": ["1.30.0"], "apiVersions": [["a.example/v1"]],
             "valueFiles": [["one.yaml", "two.yaml"], ["two.yaml", "values.yaml"], ["absent.yaml"]],
             "values": ["all: { last: text, values: null }"], "valuesObject": [{ "all": { "last": "object" } }],
-            "parameters": [[{ "name": "all.last", "value": "1", "forceString": true }], [{ "name": "all.one[1]", "value": "true" }]],
+            "parameters": [[{ "name": "all.last", "value": "1", "forceString": true }],
+                [{ "name": "all.one[1]", "value": "true" }]],
             "fileParameters": [[{ "name": "file", "path": "one.yaml" }]],
         });
         let helm = some_fields(random, &choices);

@@ -283,6 +283,9 @@ order:
     before: [[blog/login.yaml, *login], [blog/blog.yaml, "env: []", *usesLogin]]
     change: [[blog/login.yaml, *none, "annotations: { argocd.argoproj.io/hook: PreSync, argocd.argoproj.io/hook-delete-policy: HookSucceeded }"]]
     expect: [4, deleted after each sync]
+  a workload becomes such a hook:
+    change: [[blog/blog.yaml, *none, "annotations: { argocd.argoproj.io/hook: Sync, argocd.argoproj.io/hook-delete-policy: HookSucceeded }"]]
+    expect: [4, "removed:Deployment/blog/blog"]
   a Kustomization waits for a Secret of its dependant:
     before: [[cluster/web.yaml, "  wait: true"], [cluster/late.yaml, "  targetNamespace: shop"]]
     change: [[late/login.yaml, *login], [web/web.yaml, "env: []", *usesLogin]]
