@@ -1,6 +1,7 @@
 #!/bin/bash
 # Plays cases in which a controller has a rare rule. The expected lines are those of Kubernetes 1.34.3.
 # Run it as the command of `sim serve --paused`, or inside `.ci/cluster run`.
+# shellcheck disable=SC2329 # expect calls each case by its name.
 set -eu
 
 show() { kubectl --kubeconfig "${KUBECONFIG:?}" --namespace "$name" "$@"; }
