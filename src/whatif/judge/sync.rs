@@ -260,6 +260,12 @@ pub fn explain_replacements(run: &ObservedRun, found: &mut Vec<Finding>) {
         if has_state {
             let summary = format!("{key} is deleted, and comes back without its contents");
             found.push(Finding::contradiction(Class::Unknown, Risk::Removed, key, summary, reason));
+        } else if key.kind() == Kind::Service
+            && !found.iter().any(|it| it.name.risk == Risk::Outage && it.subject == key.into())
+        {
+            // The gap can be too short for the test traffic.
+            let summary = format!("{key} is deleted, and may come back with another address");
+            found.push(Finding::contradiction(Class::Unknown, Risk::Removed, key, summary, reason));
         }
     }
 }

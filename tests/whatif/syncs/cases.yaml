@@ -286,6 +286,9 @@ order:
   a workload becomes such a hook:
     change: [[blog/blog.yaml, *none, "annotations: { argocd.argoproj.io/hook: Sync, argocd.argoproj.io/hook-delete-policy: HookSucceeded }"]]
     expect: [4, "removed:Deployment/blog/blog"]
+  a Service is created again as a hook:
+    change: [[blog/blog.yaml, "{ name: blog }", "{ name: blog, annotations: { helm.sh/hook: post-install } }"]]
+    expect: [4, another address]
   a Kustomization waits for a Secret of its dependant:
     before: [[cluster/web.yaml, "  wait: true"], [cluster/late.yaml, "  targetNamespace: shop"]]
     change: [[late/login.yaml, *login], [web/web.yaml, "env: []", *usesLogin]]
