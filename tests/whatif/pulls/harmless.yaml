@@ -59,7 +59,7 @@
 - { set: { RoleBinding/api subjects/-: { kind: ServiceAccount, name: default, namespace: shop } } }
 - { set: { NetworkPolicy/db spec/ingress/0/from/-: { namespaceSelector: { matchLabels: { app: monitoring } } } } }
 - { set: { ServiceAccount/worker: { apiVersion: v1 }, Deployment/worker pod/serviceAccountName: worker } }
-- set: { ExternalSecret/mail: { apiVersion: external-secrets.io/v1, spec: {} }, Deployment/worker container/envFrom: [{ secretRef: { name: mail } }] }
+- set: { ExternalSecret/mail: { apiVersion: external-secrets.io/v1, spec: { dataFrom: [{ extract: { key: mail } }] } }, Deployment/worker container/envFrom: [{ secretRef: { name: mail } }] }
   ask: --accept custom-resource:ExternalSecret
 
 # Autoscalers, budgets and schedules.
