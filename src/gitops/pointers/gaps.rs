@@ -164,7 +164,7 @@ fn is_extra_values(path: &Path) -> bool {
         && (name.contains("values") || name.starts_with("env") || !name.contains('/'))
 }
 
-/// Whether a manifest is the sample of a test or of a text, which nobody means to deploy.
+/// Whether a manifest belongs to tests or documentation. Nobody deploys such a sample.
 fn is_sample(checkout: Checkout, file: &Path) -> bool {
     const FOLDERS: [&str; 5] = ["docs", "examples", "fixtures", "testdata", "tests"];
     let name = file.file_stem().unwrap_or_default().to_string_lossy();
