@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use clustersim_base::{SortedMap, SortedSet};
-use clustersim_objects::{Key, Object};
+use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_simulator::engine::plan::{Action, Plan};
 
 use super::experiment::{PlannedChange, add_step};
-use super::sync::{Application, Handling, Phase, Replacement, Wave};
+use super::sync::{Application, Handling, Manager, Phase, Replacement, Wave};
 
 #[derive(Clone)]
 pub(crate) struct Stage {
@@ -94,7 +94,7 @@ impl Schedule {
                 schedule.add_pruning(key, handling);
             }
         }
-        schedule.connect();
+        schedule.connect(old);
         if schedule
             .stages
             .iter()
@@ -158,7 +158,7 @@ impl Schedule {
         self.stage(&handling.application, wave).pruned.push(key.clone());
     }
 
-    fn connect(&mut self) {
+    fn connect(&mut self, old: &SortedMap<Key, Arc<Object>>) {
         for position in 0..self.stages.len() {
             let earlier = (0..self.stages.len()).filter(|other| self.stages[position].follows(&self.stages[*other]));
             self.stages[position].after = earlier.collect();
@@ -167,7 +167,10 @@ impl Schedule {
             let stage = &self.stages[position];
             let must_end = stage.wave.phase != Phase::Sync || stage.application.timeout.is_some();
             if !must_end && self.after(position).next().is_none() {
-                self.stages[position].awaited.clear();
+                // Other judges find the workloads that don't get ready, but not the pending claims.
+                let waits_at_end = stage.application.tool != Manager::ArgoCd;
+                let is_new_claim = |key: &Key| key.kind() == Kind::PersistentVolumeClaim && !old.contains_key(key);
+                self.stages[position].awaited.retain(|key| waits_at_end && is_new_claim(key));
             }
         }
     }

@@ -16,7 +16,7 @@
 //! | `budgets`, `witness` | decisions in which the dump contradicts the simulation |
 //! | `members` | for the check-up, whether the pods that are left are enough |
 //! | `present` | for the check-up, what is broken before any change |
-//! | `custom`, `custom_rules`, `gateways` | what the table of custom kinds explains, and what their controllers refuse |
+//! | `custom`, `custom_rules`, `gateways`, `certificates` | what the table of custom kinds explains, and what their controllers refuse |
 //! | `newer` | the fields and API versions of later releases |
 //! | `operators` | what the operators of pods may do, and are assumed to do |
 //! | `start_ups` | verdicts that depend on an estimated start-up time |
@@ -43,6 +43,7 @@ mod failures;
 mod fields;
 mod finding;
 mod gateways;
+mod certificates;
 mod growth;
 mod harm;
 mod inputs;
@@ -102,6 +103,7 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
     found.extend(later_pods::judge(run));
     found.extend(custom_rules::judge(run));
     found.extend(gateways::judge(run));
+    found.extend(certificates::judge(run));
     found.extend(unknown::judge(run, alone));
     found.extend(autoscaled::pools::judge(run, alone));
     found.extend(autoscaled::spot::without_machines(run));

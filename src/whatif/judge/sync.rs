@@ -152,12 +152,17 @@ fn late_services(run: &ObservedRun) -> Vec<Finding> {
     found
 }
 
-fn of_stall(run: &ObservedRun, Stall { stage, key, lacked_placement }: &Stall) -> Option<Finding> {
+fn of_stall(run: &ObservedRun, Stall { stage, key, lacked_placement, is_cut_short }: &Stall) -> Option<Finding> {
     let schedule = &run.experiment.arrival.schedule;
     let timeout = schedule.stages[*stage].application.timeout;
     let mut earlier_runs = run.experiment.arrival.removals.iter().filter(|it| it.successor.as_ref() == Some(key));
     let later = schedule.after(*stage).next().map(title).filter(|_| *lacked_placement || timeout.is_none());
     let why = if let Some(claim) = run.get(key).and_then(Object::as_persistent_volume_claim) {
+        let mut users = schedule.stages[*stage].objects.iter().filter(|object| run.goals.contains(&object.key()));
+        if users.any(|user| super::references::names(user, key) && !is_healthy(run, &user.key())) {
+            // `blocked` says why its workload has no pods.
+            return None;
+        }
         let why = Explanation::new("it stays Pending, and no pod of its wave uses it")
             .instead("apply it together with its first pod");
         let class = Key::new(Kind::StorageClass, "", &claim.class());
@@ -176,6 +181,10 @@ fn of_stall(run: &ObservedRun, Stall { stage, key, lacked_placement }: &Stall) -
     } else if run.goals.contains(key) {
         // `blocked` says why it has no pods.
         return None;
+    } else if *is_cut_short {
+        Explanation::new(format!("it is not complete after {}", span(run.experiment.question.limit)))
+            .instead("give it more time with --until")
+            .unsure("it may only be slow")
     } else if let Some(timeout) = timeout {
         let why = Explanation::new(format!(
             "it is not ready within the spec.timeout of {}, so the release fails",

@@ -17,6 +17,8 @@ pub struct Stall {
     pub key: Key,
     /// Whether one of its pods had no node or was not created. Pods on nodes may only be slow.
     pub lacked_placement: bool,
+    /// Whether the run ended before the tool would stop waiting.
+    pub is_cut_short: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -58,7 +60,7 @@ impl Simulation<'_> {
             self.tick()?;
             for (stage, progress) in progress.iter_mut().enumerate() {
                 if let Progress::Applied(since) = *progress
-                    && self.ends_waiting(stage, since)
+                    && self.ends_waiting(stage, since, limit)
                 {
                     *progress = Progress::Passed;
                 }
@@ -78,7 +80,7 @@ impl Simulation<'_> {
     }
 
     /// Whether the objects of a stage are healthy, have failed, or have stalled.
-    fn ends_waiting(&mut self, stage: usize, since: Time) -> bool {
+    fn ends_waiting(&mut self, stage: usize, since: Time, limit: Time) -> bool {
         let run = &mut self.run;
         let own = &run.experiment.arrival.schedule.stages[stage];
         let is_open =
@@ -90,12 +92,12 @@ impl Simulation<'_> {
         };
         if open.is_empty() || run.stalls.iter().any(|stall| own.after.contains(&stall.stage)) {
             return true;
-        } else if goes_on {
+        } else if goes_on && run.now() < limit {
             return false;
         }
         for key in open {
             let lacked_placement = run.pods(key).next().is_none() || run.pods(key).any(|pod| pod.node.is_none());
-            run.stalls.push(Stall { stage, key: key.clone(), lacked_placement });
+            run.stalls.push(Stall { stage, key: key.clone(), lacked_placement, is_cut_short: goes_on });
         }
         true
     }

@@ -217,6 +217,11 @@ applying:
     change: [[blog/second.yaml, *policy], [blog/second.yaml, first, second], [blog/second.yaml, Egress, Ingress]]
     expect: [4, it isolates pods that run]
     twin: [[blog/second.yaml, Ingress, Egress]]
+  a renamed NetworkPolicy allows the same:
+    before: [[blog/first.yaml, *policy]]
+    change: [[blog/first.yaml, first, second], [blog/first.yaml, "{}", &narrower "{ matchLabels: { a: b } }"]]
+    expect: [4, NetworkPolicy blog/first]
+    twin: [[blog/first.yaml, *narrower, "{}"]]
   the claim of an old pod with a nodeName is bound:
     before: [[blog/claim.yaml, *claim], [blog/blog.yaml, "containers:", "nodeName: one\n      volumes: []\n      containers:"],
       [blog/blog.yaml, "volumes: []", *usesClaim]]
@@ -258,6 +263,17 @@ order:
       [blog/job.yaml, *none, "annotations: { argocd.argoproj.io/hook: PostSync }"]]
     expect: [4, it is not complete]
     twin: [[blog/job.yaml, "9000", "90"]]
+  a hook outlasts the run, but not its timeout:
+    before: [[cluster/api.yaml, "  timeout: 1h"]]
+    change: [[api/templates/job.yaml, *job], [api/templates/job.yaml, '"fill:1"', "busybox, command: [sleep, '9000']"],
+      [api/templates/job.yaml, *none, "annotations: { helm.sh/hook: post-upgrade }"]]
+    expect: [4, it is not complete, --until]
+    twin: [[api/templates/job.yaml, "9000", "90"]]
+  Flux waits for a claim without a pod:
+    before: [*inShop, [cluster/web.yaml, "  wait: true"]]
+    change: [[web/claim.yaml, *claim]]
+    expect: [4, "maybe-sync.order:PersistentVolumeClaim"]
+    twin: [[web/job.yaml, *job], [web/job.yaml, "volumes: []", *usesClaim]]
   a migration comes before its database:
     change: [[blog/job.yaml, *job], [blog/job.yaml, "env: []", "env: [{ name: DB_HOST, value: 'db:80' }]"],
       [blog/job.yaml, *none, "annotations: { argocd.argoproj.io/hook: PreSync }"],
@@ -345,6 +361,13 @@ kinds:
     change: [[blog/mail.yaml, *external], [blog/mail.yaml, vault, valut]]
     expect: [4, ClusterSecretStore valut]
     twin: [[blog/mail.yaml, valut, vault]]
+  an ACME issuer gives no authority:
+    before: [[blog/issuer.yaml, { apiVersion: cert-manager.io/v1, kind: Issuer, metadata: { name: main }, spec: { acme: {} } }],
+      [blog/login.yaml, { apiVersion: cert-manager.io/v1, kind: Certificate, metadata: { name: login },
+        spec: { secretName: login, dnsNames: [a.example], issuerRef: { name: main } } }]]
+    change: [[blog/blog.yaml, "env: []", *usesLogin], [blog/blog.yaml, "key: word", "key: ca.crt"]]
+    expect: [4, needs the key ca.crt]
+    twinBefore: [[blog/issuer.yaml, acme, selfSigned]]
   a paused ScaledObject leaves no pod:
     before: [[blog/scaler.yaml, *scaler]]
     change: [[blog/scaler.yaml, *none, "annotations: { autoscaling.keda.sh/paused-replicas: '0' }"]]

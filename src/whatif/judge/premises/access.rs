@@ -28,6 +28,7 @@ pub fn only_wider(run: &ObservedRun) -> Premise {
         let is_policy = key.kind().group() != RBAC;
         let loss = match (run.old(key), run.get(key)) {
             _ if is_policy && run.experiment.plan.networking.ignores_policies => None,
+            (_, None) if is_renamed(run, key) => None,
             (_, None) => Some("it is deleted".to_owned()),
             (None, Some(new)) if is_policy && isolates_old_pods(run, key, new) => {
                 Some("it isolates pods that run".into())
@@ -44,6 +45,10 @@ pub fn only_wider(run: &ObservedRun) -> Premise {
         (key, Vec::from_iter(loss.map(|loss| Finding::unknown(risk, key, summary, format!("{loss}, and {what}")))))
     });
     Premise::checked("nothing relies on a request being refused: {} may allow more", cases)
+}
+
+fn is_renamed(run: &ObservedRun, key: &Key) -> bool {
+    run.experiment.arrival.removals.iter().any(|removal| removal.key == *key && removal.successor.is_some())
 }
 
 fn lost_traffic(old: &Value, new: &Value) -> Option<String> {
