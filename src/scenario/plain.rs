@@ -6,9 +6,11 @@ use std::path::Path;
 use clustersim_base::KubernetesVersion;
 use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_manifest::{Concern, InputError, Node, Syntax, Warning};
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::volume::annotations::{DEFAULT_CLASS, OLD_CLASS};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::plan::{Initial, Plan};
+use clustersim_simulator::models::listeners;
 use clustersim_simulator::models::script::{Script, duties};
 use serde_json::{Value, json};
 
@@ -454,11 +456,12 @@ fn expectations(object: &Object, notes: &mut Vec<String>) -> Vec<Value> {
     }
 }
 
-/// Whether a plain command is certain to fail. The end of the run alone may not show that: a
+/// Whether a command or server is certain to fail. The end of the run alone may not show that: a
 /// container in a crash loop runs now and then, and a Job retries for a long time.
 fn has_flaw(object: &Object) -> bool {
     let Some(spec) = object.pod_spec() else { return false };
     duties(spec).any(|(container, duty)| Script::of_template(spec, container).flaw(duty).is_some())
+        || listeners::flaw(spec, Instance::Example).is_some()
 }
 
 /// How long the commands and probes of a workload take until it is available, complete or failed.

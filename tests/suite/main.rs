@@ -40,6 +40,7 @@ mod inputs;
 mod kubectl;
 mod kubelet;
 mod linearizability;
+mod listeners;
 mod machines;
 mod maintenance;
 mod manifests;

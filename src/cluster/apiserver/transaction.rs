@@ -303,7 +303,7 @@ impl ApiServer {
         {
             pod.spec = spec;
         }
-        self.mount_token(number, &mut object);
+        self.apply_service_account(number, &mut object);
         let meta = object.meta();
         let name = if meta.name.is_empty() && !meta.generate_name.is_empty() {
             let base: String = meta.generate_name.chars().take(GENERATED_BASE_MAX).collect();

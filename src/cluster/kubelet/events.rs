@@ -6,6 +6,8 @@
 //! these events are lower than in a real cluster.
 
 use clustersim_base::{Duration, Name};
+use clustersim_objects::images::Rejection;
+use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Condition, Conditions, Key, Node, Probe, Uid};
 use clustersim_protocol::wire::container::{ProbeKind, RuntimeError};
 use clustersim_protocol::wire::reasons::PullError;
@@ -37,6 +39,20 @@ fn status_event(node: &Name, reason: &str) -> ObjectEvent {
 pub(super) fn starting(node: &Name) -> impl Iterator<Item = ObjectEvent> {
     let starting = node_event(node, "Starting", "Starting kubelet.");
     [starting].into_iter().chain(PRESSURES.map(|(_, reason, _)| status_event(node, reason)))
+}
+
+/// The output of a probe that a server has rejected.
+fn rejected(why: &Rejection, ip: PodIp) -> String {
+    match why {
+        Rejection::Closed { port, .. } | Rejection::Undeclared { port } | Rejection::OnlyLoopback { port } => {
+            format!("dial tcp {ip}:{port}: connect: connection refused")
+        }
+        Rejection::NoHttp { .. } => "EOF".to_owned(),
+        Rejection::NoTls { .. } => "http: server gave HTTP response to HTTPS client".to_owned(),
+        Rejection::NoFile { .. } | Rejection::Unreadable { .. } => {
+            format!("HTTP probe failed with statuscode: {}", why.status().unwrap_or_default())
+        }
+    }
 }
 
 impl Env<'_> {
@@ -192,6 +208,8 @@ impl PodWorker {
         ) = (hindrance, self.sandbox)
         {
             format!("dial tcp {ip}:{port}: connect: connection refused")
+        } else if let (Some(Hindrance::Rejected(why)), Sandbox::Running(ip)) = (hindrance, self.sandbox) {
+            rejected(why, ip)
         } else if probe.http_get.is_some() {
             "HTTP probe failed with statuscode: 503".to_owned()
         } else {

@@ -8,6 +8,7 @@ use clustersim_base::{Cause, Duration, Map, Order, SortedMap, SortedSet, Stream,
 use clustersim_objects::node::NodeImage;
 use clustersim_objects::{Key, Kind, Pod, Stored, Uid};
 use clustersim_protocol::client::Change;
+use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::container::{
     ContainerEvent, ContainerId, ContainerInfo, ContainerOp, ProbeKind, PullFor, RuntimeError, SandboxInfo,
 };
@@ -486,6 +487,12 @@ impl PodManager {
             }
             ContainerEvent::Resized { container, success } => {
                 self.with_worker(&container.pod, env, |worker, _, env| worker.resized(container.index, success, env));
+            }
+            ContainerEvent::ServerEnds { container, why, exit } => {
+                self.with_worker(&container.pod, env, |worker, shared, env| {
+                    worker.record_hindrance(Some(container.index), Hindrance::ServerEnds(Box::new(why)), env);
+                    worker.exited(&container, exit, shared, env);
+                });
             }
             ContainerEvent::TerminationMessage { container, message } => {
                 if let Some(record) = self.workers.get_mut(&container.pod).and_then(|worker| worker.current(&container))

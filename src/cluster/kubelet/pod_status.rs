@@ -1,9 +1,10 @@
 //! The status of a pod as its kubelet reports it: phase, conditions and container statuses (k/k
 //! `pkg/kubelet/kubelet_pods.go`).
 
+use clustersim_base::Order;
 use clustersim_base::{Name, Time};
 use clustersim_objects::pod::RestartPolicy;
-use clustersim_objects::{Condition, Conditions, ContainerState, ContainerStatus, Phase, PodStatus};
+use clustersim_objects::{Condition, ConditionStatus, Conditions, ContainerState, ContainerStatus, Phase, PodStatus};
 use clustersim_protocol::wire::container::Exit;
 use smallvec::SmallVec;
 
@@ -197,6 +198,8 @@ impl PodWorker {
         status.init_container_statuses = statuses.by_ref().take(inits).collect();
         status.container_statuses.reserve_exact(statuses.len());
         status.container_statuses.extend(statuses);
+        // k/k `pkg/kubelet/types`, SortedContainerStatuses.
+        status.container_statuses.order_by(|one, other| one.name.cmp(&other.name));
 
         let completed = status.phase == Phase::Succeeded;
         // A pod past its deadline has failed already, although its phase waits for the containers.
@@ -225,6 +228,12 @@ impl PodWorker {
         };
         conditions.set(pod_ready);
         conditions.set(Condition::new("ContainersReady", ready, reason(ready, "ContainersNotReady"), now));
+        if conditions
+            .iter()
+            .any(|condition| condition.kind == "PodScheduled" && condition.status != ConditionStatus::True)
+        {
+            conditions.set(Condition::new("PodScheduled", true, "", now));
+        }
         // The kubelet puts its own conditions first (k/k `pkg/kubelet/kubelet_pods.go`,
         // generateAPIPodStatus).
         match conditions.iter().position(|condition| condition.kind == "PodScheduled") {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use clustersim_base::{Cause, Duration, Name, Revision, Time};
 use clustersim_objects::imported::UNHEALTHY;
+use clustersim_objects::pod::Commands;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::{PodIp, ResourceList, RestartPolicy};
 use clustersim_objects::{Container, ContainerState, Object, Pod, Stored, Uid};
@@ -467,6 +468,10 @@ impl PodWorker {
         self.pod().status.phase.is_terminal()
     }
 
+    pub(super) fn commands(&self, index: u16) -> Option<Box<Commands>> {
+        self.pod().spec.commands(self.spec(index).0, Instance::Pod(self.pod())).map(Box::new)
+    }
+
     /// What a container is created from on a node of this shape.
     pub fn new_container(&self, index: u16, shape: &NodeShape) -> NewContainer {
         let (spec, init) = (self.spec(index).0, self.is_regular_init(index));
@@ -480,7 +485,8 @@ impl PodWorker {
         let cpu_milli = limit.map(|limit| limit.max(LEAST_CPU_LIMIT_MILLI));
         let cpu_request_milli = cpu(&spec.resources.requests).unwrap_or(0);
         let (image, name) = (spec.image.clone(), spec.name.clone());
-        let commands = self.pod().spec.commands(spec, Instance::Pod(self.pod())).map(Box::new);
+        let template = (index < self.regular_count() && spec.is_default_server()).then(|| self.pod().spec.clone());
+        let commands = if template.is_some() { None } else { self.commands(index) };
         NewContainer {
             image,
             name,
@@ -490,6 +496,7 @@ impl PodWorker {
             cpu_milli,
             cpu_request_milli,
             commands,
+            template,
             surroundings: None,
             forbids_root: *self.pod().spec.security(spec, "runAsNonRoot") == true
                 && self.pod().spec.security(spec, "runAsUser").is_null(),

@@ -89,6 +89,9 @@ impl PodWorker {
             }
             return Some(from);
         };
+        if from.template.take().is_some() {
+            from.commands = self.commands(index);
+        }
         let found = std::mem::take(&mut self.extras.get_or_insert_default().sources);
         let objects: Vec<_> = found.iter().map(|object| &**object).collect();
         let address = if let Sandbox::Running(address) = self.sandbox { Some(address) } else { None };

@@ -44,6 +44,7 @@ pub mod results;
 pub mod run;
 #[cfg(test)]
 mod run_tests;
+mod servers;
 mod service;
 mod settings;
 mod shape;
@@ -178,7 +179,7 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
     startup::warn_of_missing(&model, loader, &scope);
     dockerfile::build_all(&mut model, loader, &scope, request.no_build);
     startup::check_options(&mut model, loader);
-    startup::check_variables(&mut model, loader);
+    servers::check(&mut model, loader);
     loader.origins.conceal(&mut model, &name);
     let mut kept_variables = SortedSet::new();
     loader.origins.kept(&model, &mut kept_variables);

@@ -5,7 +5,6 @@
 use clustersim_base::SortedMap;
 use clustersim_manifest::{Node, Path, Value};
 use clustersim_objects::image_reference;
-use clustersim_objects::images::well_known;
 
 use super::load::Loader;
 use super::options::{self, options};
@@ -160,33 +159,6 @@ fn hooks(service: &str, node: &Node, startup: &mut Startup) {
                 false => format!("{service} hook exited with status {code}"),
             };
             startup.failures.push((moment, message));
-        }
-    }
-}
-
-/// Lets a service fail whose well-known image lacks a variable. A saved scenario has no variables,
-/// so it gets the result.
-pub fn check_variables(model: &mut Node, loader: &mut Loader) {
-    let has_all_variables = loader.sources.has_disk();
-    if !has_all_variables {
-        return;
-    }
-    for entry in entries_mut(model, "services").iter_mut() {
-        let service = &mut entry.node;
-        let Some(image) = service.get("image").and_then(|name| well_known(&scalar(name))) else { continue };
-        // A volume may have data that is set up already.
-        let is_plain = ["build", "command", "entrypoint", "env_file", "volumes", "x-sim"]
-            .iter()
-            .all(|key| service.get(key).is_none());
-        let given = service.get("environment").map(|all| all.to_json().to_string()).unwrap_or_default();
-        if is_plain && !image.requires.is_empty() && !image.requires.iter().any(|name| given.contains(name)) {
-            let path = Path::new("services").key(&entry.key);
-            loader.warn(
-                entry.key_place,
-                path.as_str(),
-                format!("its image does not start without {}", image.requires[0]),
-            );
-            put_below(service, "x-sim", "exitCode", Node::from_json(&1.into()));
         }
     }
 }

@@ -1,5 +1,4 @@
 //! The files of a container as one process sees them: paths, folders, permissions and programs.
-//! Groups are not kept, so the bits of the group count for all users.
 
 use clustersim_base::SortedSet;
 use clustersim_objects::images::{File, Files, STAND_IN};
@@ -19,6 +18,8 @@ const FULL: &str = "No space left on device";
 pub(super) const READ: u32 = 4;
 pub(super) const WRITE: u32 = 2;
 pub(super) const EXECUTE: u32 = 1;
+/// New entries of a folder with this bit get its group.
+pub const SET_GROUP: u32 = 0o2000;
 /// The folders beside [`FOLDERS`] that some systems have.
 const OTHER_FOLDERS: [&str; 9] = ["/boot", "/lib", "/lib64", "/media", "/mnt", "/opt", "/run", "/sbin", "/srv"];
 const PATH: [&str; 6] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
@@ -66,6 +67,10 @@ pub fn is_within(path: &str, folder: &str) -> bool {
 
 pub(super) fn parent(path: &str) -> &str {
     &path[..path.rfind('/').unwrap_or(0).max(1)]
+}
+
+pub(super) fn is_of_system(path: &str) -> bool {
+    path == "/" || FOLDERS[1..].iter().chain(&OTHER_FOLDERS).any(|folder| is_within(path, folder))
 }
 
 pub fn base_name(path: &str) -> &str {
@@ -131,8 +136,13 @@ impl Disk<'_> {
     /// The rests of all known paths in a folder.
     fn rests<'a>(&'a self, folder: &'a str) -> impl Iterator<Item = &'a str> {
         let interior = &*self.inside.interior;
-        let made =
-            interior.mounts.iter().map(|(path, _)| path).chain([&interior.workdir]).chain(&interior.image.web_root);
+        let made = interior
+            .mounts
+            .iter()
+            .map(|(path, _)| path)
+            .chain([&interior.workdir])
+            .chain(&interior.image.web_root)
+            .chain(&interior.image.volumes);
         let folders = made.map(String::as_str).chain(FOLDERS).filter(move |path| is_within(path, folder));
         let files = files_below(&interior.files, folder).chain(files_below(self.files, folder)).map(|(rest, _)| rest);
         folders.map(move |path| &path[folder.trim_end_matches('/').len()..]).chain(files)
@@ -154,9 +164,7 @@ impl Disk<'_> {
 
     /// Whether the real container has only the known files at this path.
     pub fn is_complete(&self, path: &str) -> bool {
-        let is_of_system =
-            path == "/" || FOLDERS[1..].iter().chain(&OTHER_FOLDERS).any(|folder| is_within(path, folder));
-        let of_image = || is_within(path, "/tmp") || self.inside.interior.image.is_whole && !is_of_system;
+        let of_image = || is_within(path, "/tmp") || self.inside.interior.image.is_whole && !is_of_system(path);
         self.is_untouched() && self.mount(path).unwrap_or_else(of_image)
     }
 
@@ -178,7 +186,8 @@ impl Disk<'_> {
             _ if self.inside.interior.image.has_unknown_steps => access,
             0 => READ | WRITE | u32::from(file.mode & 0o111 != 0),
             user if user == file.owner => file.mode >> 6,
-            _ => file.mode >> 3 | file.mode,
+            _ if self.inside.interior.privileges.has_group(file.group) => file.mode >> 3,
+            _ => file.mode,
         };
         bits & access != 0
     }
@@ -198,7 +207,9 @@ impl Disk<'_> {
     }
 
     pub(super) fn check_mount(&self, path: &str) -> Outcome {
-        let is_locked = self.inside.mounts.is_read_only(path)
+        let mut declared = self.inside.interior.image.volumes.iter();
+        let is_in_volume = !self.inside.mounts.is_shared(path) && declared.any(|volume| is_within(path, volume));
+        let is_locked = self.inside.mounts.is_read_only(path) && !is_in_volume
             || self.inside.interior.files.contains_key(path) && !path.starts_with("/etc/hosts");
         if is_locked { Err("Read-only file system") } else { Ok(()) }
     }
@@ -214,10 +225,23 @@ impl Disk<'_> {
         } else if !self.is_folder(folder) && self.is_complete(folder) {
             return Err(MISSING);
         }
-        let is_open = ["/tmp", "/dev"].contains(&folder) || self.mount(path).is_some();
-        let of_system = (image.user.is_some() && FOLDERS.contains(&folder)).then(|| File::folder(0));
+        let is_open = self.mount(path).map_or(["/tmp", "/dev"].contains(&folder), |is_known| !is_known);
+        let is_of_root = image.user.is_some() && FOLDERS.contains(&folder) && self.mount(path).is_none();
+        let of_system = is_of_root.then(|| File::folder(0));
         let known = self.files.get(&format!("{folder}/")).or(of_system.as_ref());
         if is_open || known.is_none_or(|folder| self.allows(folder, WRITE)) { Ok(()) } else { Err(DENIED) }
+    }
+
+    /// A new file or folder at this path, with its owner and group.
+    pub(super) fn created(&self, path: &str, file: File) -> File {
+        let folder = self.files.get(&format!("{}/", parent(path.trim_end_matches('/'))));
+        match folder.filter(|folder| folder.mode & SET_GROUP != 0) {
+            Some(folder) => {
+                let mode = if path.ends_with('/') { file.mode | SET_GROUP } else { file.mode };
+                File { owner: self.user(), group: folder.group, mode, ..file }
+            }
+            None => File { owner: self.user(), group: self.inside.interior.privileges.group, ..file },
+        }
     }
 
     /// Opens a file for writing, and creates it if it is missing.
@@ -229,7 +253,7 @@ impl Disk<'_> {
             None if self.is_folder(path) && self.mount(path) != Some(false) => return Err(FOLDER),
             None => self.check_entry(path)?,
         }
-        let new = File { owner: self.user(), ..File::new("") };
+        let new = self.created(path, File::new(""));
         Ok(self.files.entry(path.to_owned()).or_insert(new))
     }
 

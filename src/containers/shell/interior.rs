@@ -7,8 +7,9 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use clustersim_base::Time;
+use clustersim_base::{SortedMap, Time};
 use clustersim_objects::images::{Contents, Files};
+use clustersim_objects::pod::Privileges;
 use clustersim_objects::pod::surroundings::UNKNOWN;
 
 use super::expand::LONGEST;
@@ -30,7 +31,9 @@ pub struct Interior {
     pub image: Arc<Contents>,
     /// `None` if the image decides it.
     pub user: Option<u64>,
-    pub group: u64,
+    pub privileges: Privileges,
+    /// Whether its command has replaced the entrypoint of the image.
+    pub skips_entrypoint: bool,
     pub workdir: String,
     /// The files that commands cannot change.
     pub files: Files,
@@ -56,6 +59,9 @@ pub struct Software {
     pub words: Vec<String>,
     pub workdir: String,
     pub files: Files,
+    pub variables: SortedMap<String, String>,
+    /// Whether an earlier command may have had another result in the real container.
+    pub follows_gap: bool,
 }
 
 /// The state that a process shares with all that descend from it.

@@ -1,6 +1,7 @@
 //! What a tool or a client from outside asks the network. Docker hosts and clusters answer.
 
 use clustersim_base::Duration;
+use clustersim_objects::images::Rejection;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Question {
@@ -12,10 +13,14 @@ pub struct Question {
 }
 
 /// A request of HTTP.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Request {
     pub host: String,
     pub path: String,
+    pub is_tls: bool,
+    /// The client accepts the certificate of the cluster's own authority.
+    pub trusts_cluster: bool,
+    pub has_token: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -70,6 +75,15 @@ impl Question {
 }
 
 impl Reply {
+    /// `who` names the container or the pod.
+    pub fn rejected(who: &str, rejection: &Rejection) -> Reply {
+        let words = format!("{who} {rejection}");
+        match rejection.status() {
+            Some(status) => Reply::status(status, words),
+            None => Reply::Refused(words),
+        }
+    }
+
     pub fn status(status: u16, words: String) -> Reply {
         Reply::Response(Response { status, words, ..Response::default() })
     }

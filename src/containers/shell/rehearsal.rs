@@ -86,6 +86,13 @@ impl Rehearsal {
         !rehearsal.has_gap
     }
 
+    /// Whether a command line connects to its own container before it meets anything unknown.
+    pub fn asks_itself(words: &[String], context: &Context) -> bool {
+        let mut rehearsal = Rehearsal::start(words, context, context.interior.image.files.clone(), false);
+        rehearsal.run_alone();
+        rehearsal.asks_itself
+    }
+
     /// Takes steps until one depends on something unknown, or on a host.
     pub fn run_alone(&mut self) {
         while !self.has_gap && !self.needs_host() && self.step(Duration::MAX) {}
@@ -112,6 +119,8 @@ impl Rehearsal {
             words: words.to_vec(),
             workdir: context.interior.workdir.clone(),
             files: rehearsal.sandbox.files,
+            variables: context.environment.clone(),
+            follows_gap: rehearsal.has_gap,
         })
     }
 

@@ -295,7 +295,7 @@ impl Lowering<'_> {
         for key in jobs {
             let (name, in_namespace, is_imported) = (Name::new(key.name()), of_one(key), is_imported(key));
             let is_simulated = |commands| {
-                PlainCommand::read(&commands).is_some() || !self.has_dump && Script::read(&commands).is_wholly_live()
+                PlainCommand::read(&commands).is_some() || !self.has_dump && Script::read(&commands).is_known()
             };
             let is_plain = self.objects[key].pod_spec().is_some_and(|spec| {
                 spec.containers.iter().all(|it| spec.commands(it, Instance::Example).is_some_and(is_simulated))

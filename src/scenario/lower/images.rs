@@ -6,7 +6,7 @@ use clustersim_containers::build::{DEFAULT_PLATFORM, image_file};
 use clustersim_containers::docker::signal::Signal;
 use clustersim_manifest::short;
 use clustersim_objects::image_reference;
-use clustersim_objects::images::{Contents, Role, well_known, well_known_names};
+use clustersim_objects::images::{Contents, Role, Server, well_known, well_known_names};
 use clustersim_protocol::wire::usage::Resource;
 use clustersim_simulator::engine::plan::{Action, Fault, Plan};
 use clustersim_simulator::models::image_manifest::{ANY_PLATFORM, Blob, ImageIndex, Manifest};
@@ -80,8 +80,20 @@ impl Lowering<'_> {
             None if command.is_some() => Role::Unknown,
             None => base.role,
         };
+        // Its build may have changed what the server needs for its start.
+        let keeps_server = ends != Some(true) && command.as_ref().is_none_or(|words| base.is_software(words));
+        let server = if keeps_server { base.server.clone() } else { None };
+        let server = server.map(|server| Server {
+            listens: ports.clone().unwrap_or(server.listens),
+            writes: Vec::new(),
+            foreground: Vec::new(),
+            needs_file: None,
+            least_mebibytes: 0,
+            ..server
+        });
         Contents {
             role,
+            server,
             user: user.or(base.user),
             runs_arguments: base.runs_arguments || command.is_some(),
             command: command.unwrap_or(base.command),

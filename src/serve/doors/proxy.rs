@@ -43,7 +43,7 @@ fn door(object: &Object, port: &str) -> Result<Door, Failure> {
 }
 
 pub(crate) async fn answer(link: &Link, object: &Object, port: &str, path: String) -> Result<Response, Failure> {
-    let request = Request { host: "localhost".to_owned(), path };
+    let request = Request { host: "localhost".to_owned(), path, ..Request::default() };
     let why = match visit(link, &Way::Cluster(door(object, port)?), &request).await {
         Reply::Response(response) => {
             let (kind, body, words) = wire::parts(&response);

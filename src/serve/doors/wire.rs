@@ -56,7 +56,7 @@ impl Head {
         let is_browser = header("user-agent").starts_with("Mozilla") || !header("accept-language").is_empty();
         let path = percent_decode_str(head.path?.split('?').next()?).decode_utf8_lossy().into_owned();
         Some(Ok(Head {
-            request: Request { host, path },
+            request: Request { host, path, ..Request::default() },
             wants_body: head.method != Some("HEAD"),
             is_foreign: is_browser && !is_local,
         }))

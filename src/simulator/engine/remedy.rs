@@ -81,6 +81,7 @@ impl Remedy {
             Blockage::NoSuchPort { service, port } => {
                 format!("add the port {port} to the Service {}, or dial one that it has", service.name())
             }
+            Blockage::Rejected { why, .. } => why.remedy(),
             Blockage::ClosedPort { service, .. } => format!("correct the targetPort of the Service {}", service.name()),
             Blockage::NoLocalEndpoint { service, lag: None } => {
                 format!("run a pod of {} on each node of a client, or use the policy Cluster", service.name())

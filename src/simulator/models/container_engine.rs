@@ -17,12 +17,14 @@
 
 mod addresses;
 mod changes;
+mod container;
 mod disk;
 pub mod ends;
 mod freeze;
 mod hooks;
 mod images;
 pub mod lending;
+mod listening;
 pub mod mounts;
 mod needs;
 mod network;
@@ -40,24 +42,24 @@ pub use addresses::block_of;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, Stream, Time};
 use clustersim_objects::Uid;
 use clustersim_objects::images::well_known;
-use clustersim_objects::pod::{PodIp, Surroundings};
+use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::{
-    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, HookKind, MemoryRules, NewContainer, PodIdentity,
-    RuntimeError, SandboxInfo, names,
+    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, HookKind, NewContainer, PodIdentity, RuntimeError,
+    SandboxInfo, names,
 };
 use clustersim_protocol::wire::usage::Resource;
 pub use past::Past;
 pub use probes::Probe;
 pub use times::RuntimeTimes;
 
+use self::container::Container;
+pub(super) use self::container::Program;
 use super::consumption::Consumption;
 use super::image_store::ImageStore;
-use super::images::Defect;
 use super::memory::{Shortage, UsageLimits};
 use super::presets;
 use super::registry::Registry;
-use super::script::Script;
 use super::shared_daemon::Verb;
 use super::start_ups::{StartUps, throttled};
 use super::workload::{Life, Role, Workloads};
@@ -99,6 +101,8 @@ pub struct ContainerEngine {
     sequence: u64,
     /// Grows whenever containers may have started, ended or changed.
     version: u64,
+    /// Grows whenever a container is created, or gets other ports.
+    pub listeners_version: u64,
     /// When each of the daemon's workers will be free.
     workers: [Time; presets::DAEMON_PARALLELISM],
     frozen: Option<Time>,
@@ -119,33 +123,6 @@ pub struct ContainerEngine {
 struct Requester {
     incarnation: Incarnation,
     cause: Cause,
-}
-
-#[derive(Clone)]
-struct Container {
-    /// The name under which its behaviour is described ([`super::workload::Behaviour::entry`]).
-    name: Name,
-    init: bool,
-    cause: Cause,
-    process: Option<Process>,
-    exit: Option<Exit>,
-    /// Whether the process was killed because it ran out of memory.
-    oom_killed: bool,
-    /// Whether it was killed because the machine ran out of memory.
-    is_victim: bool,
-    /// The fault that has raised its use of memory.
-    inflated_by: Cause,
-    /// Whether its image has a behaviour of its own.
-    is_of_image: bool,
-    /// Its CPU limit in thousandths of a core.
-    cpu_milli: Option<u64>,
-    cpu_request_milli: u64,
-    memory: MemoryRules,
-    /// In a served run: its variables and files without the values of Secrets, and with them.
-    surroundings: Option<Box<[Arc<Surroundings>; 2]>>,
-    defect: Option<Defect>,
-    /// What its commands do.
-    script: Option<Arc<Script>>,
 }
 
 /// The container that answers requests to a pod.
@@ -238,6 +215,7 @@ impl ContainerEngine {
             begun: Vec::new(),
             sequence: 0,
             version: 0,
+            listeners_version: 0,
             workers: [Time::ZERO; presets::DAEMON_PARALLELISM],
             frozen: None,
             pause: pause::PauseState::default(),
@@ -574,6 +552,7 @@ impl ContainerEngine {
                         } else {
                             self.begin_start_up(now, &container, &life, workloads);
                         }
+                        self.start_server(now, &container);
                         Ok(())
                     }
                     _ => Err(RuntimeError::Engine),
@@ -674,6 +653,7 @@ impl ContainerEngine {
         let container = Container::new(from, requester.cause, defect, identity, workloads);
         self.usage.created(id, from, workloads.usage(identity, &container.name));
         self.containers.insert(id.clone(), container);
+        self.listeners_version += 1;
         Ok(())
     }
 
@@ -686,6 +666,13 @@ impl ContainerEngine {
         if let Some(message) = container.termination_message(now) {
             let event = ContainerEvent::TerminationMessage { container: id.clone(), message };
             answers.push(Answer { asked: None, cause, event });
+        }
+        if let Some(why) = container.listening.as_ref().and_then(|own| own.failure.clone()) {
+            answers.push(Answer {
+                asked: None,
+                cause,
+                event: ContainerEvent::ServerEnds { container: id.clone(), why, exit },
+            });
         }
         self.usage.ended(now, &id);
         let ends = self.start_ups.abort(now, &id);
@@ -704,51 +691,6 @@ impl ContainerEngine {
             containers: self.containers.iter().map(info).collect(),
             images: self.images().collect(),
         }
-    }
-}
-
-impl Container {
-    fn new(
-        from: &NewContainer,
-        cause: Cause,
-        defect: Option<Defect>,
-        pod: &PodIdentity,
-        workloads: &mut Workloads,
-    ) -> Container {
-        let NewContainer { init, cpu_milli, cpu_request_milli, .. } = *from;
-        let name = workloads.of(pod).entry(&from.name, &from.image).clone();
-        let commands = from.commands.as_deref().filter(|_| defect.is_none());
-        let script = commands.cloned().map(|mut commands| {
-            if !workloads.believes(pod, &from.name, &from.image) && well_known(&from.image) == Some(&commands.image) {
-                commands.doubt_image();
-            }
-            workloads.script(pod, &name, init, commands)
-        });
-        Container {
-            is_of_image: name != from.name,
-            name,
-            init,
-            cause,
-            process: None,
-            exit: None,
-            oom_killed: false,
-            is_victim: false,
-            inflated_by: Cause::NONE,
-            cpu_milli,
-            cpu_request_milli,
-            memory: from.memory,
-            surroundings: from.surroundings.clone().map(Box::new),
-            defect,
-            script,
-        }
-    }
-
-    fn cannot_start(&self) -> bool {
-        self.script.as_ref().and_then(|script| script.main.as_ref()).is_some_and(|main| main.cannot_start())
-    }
-
-    fn runs(&self) -> bool {
-        self.process.is_some() && self.exit.is_none()
     }
 }
 

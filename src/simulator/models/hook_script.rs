@@ -5,7 +5,7 @@ use clustersim_base::Duration;
 use clustersim_containers::shell::survey::Survey;
 use clustersim_containers::shell::survey::is_no_program;
 use clustersim_objects::images::File;
-use clustersim_objects::kinds::pod::{HookAction, RequestedPort};
+use clustersim_objects::kinds::pod::HookAction;
 
 use super::script::{Context, Files, Rehearsal, passes};
 
@@ -13,7 +13,7 @@ use super::script::{Context, Files, Rehearsal, passes};
 pub enum HookScript {
     Command(HookCommand),
     /// A request, which the container answers like any other.
-    Request(RequestedPort),
+    Request,
 }
 
 /// The course of a hook's command. Times count from the end of the kubelet's own wait.
@@ -38,7 +38,7 @@ impl HookScript {
         readiness: Option<&(Vec<String>, u64)>,
     ) -> HookScript {
         let (words, waited) = match action {
-            HookAction::Get(port) => return HookScript::Request(*port),
+            HookAction::Get(_) => return HookScript::Request,
             HookAction::Exec { words, sleep } => (words, Duration::from_secs(*sleep)),
         };
         let readiness = readiness.filter(|probe| add_files_to_pass(probe, context, files));
@@ -69,7 +69,7 @@ impl HookScript {
     pub fn command(self) -> Option<HookCommand> {
         match self {
             HookScript::Command(command) => Some(command),
-            HookScript::Request(_) => None,
+            HookScript::Request => None,
         }
     }
 }

@@ -15,6 +15,7 @@ pub mod hook_script;
 pub mod image_manifest;
 pub mod image_store;
 pub mod images;
+pub mod listeners;
 pub mod memory;
 pub mod network;
 pub mod presets;

@@ -16,13 +16,15 @@ pub use clustersim_containers::docker::launch::Context;
 use clustersim_containers::docker::launch::Mounts;
 use clustersim_containers::docker::program::Exit;
 use clustersim_containers::docker::spec::Probe;
+use clustersim_containers::shell::disk::is_within;
 pub use clustersim_containers::shell::rehearsal::{Rehearsal, SHORT};
 use clustersim_containers::shell::rehearsal::{as_started, probe_source};
+use clustersim_containers::shell::server::{Listener, default_page};
 use clustersim_containers::shell::survey::{Survey, is_no_program};
 pub use clustersim_objects::images::Files;
 use clustersim_objects::images::{File, Role};
 use clustersim_objects::kinds::pod::HookAction;
-use clustersim_objects::kinds::pod::{RequestedPort, TerminationMessage};
+use clustersim_objects::kinds::pod::TerminationMessage;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::{Commands, RestartPolicy, Surroundings};
 use clustersim_objects::{Container, PodSpec};
@@ -50,8 +52,8 @@ pub struct Script {
     pub probes: [Vec<(Duration, bool)>; 3],
     /// For each [`ProbeKind`], whether its command names no program.
     pub unstartable_probes: [bool; 3],
-    /// For each [`ProbeKind`], the port of a probe over the network.
-    pub probe_ports: [Option<RequestedPort>; 3],
+    /// What it does with connections, as far as that does not depend on other containers.
+    pub listener: Arc<Listener>,
     pub post_start: Option<HookScript>,
     pub pre_stop: Option<HookScript>,
     /// The termination message after `end`. It may be empty.
@@ -230,6 +232,13 @@ pub fn main_words(commands: &Commands) -> Option<Vec<String>> {
     Some(as_started(&if words.is_empty() { vec!["sh".to_owned()] } else { words.clone() }, commands.has_input))
 }
 
+/// The files of the image that no mount hides.
+fn first_files(commands: &Commands) -> Files {
+    let mut files = Files::from_iter(default_page(&commands.image).into_iter().chain(commands.image.files.clone()));
+    files.retain(|path, _| !commands.mounts.keys().any(|mount| mount != "/" && is_within(path, mount)));
+    files
+}
+
 /// What the pod alone says. A claim may have any files.
 fn context(commands: &Commands) -> Context {
     let mut context = Context::new(&commands.workdir, &Mounts(commands.mounts.clone()), []);
@@ -237,10 +246,12 @@ fn context(commands: &Commands) -> Context {
     let interior = Arc::make_mut(&mut context.interior);
     interior.image = commands.image.clone();
     interior.user = commands.user;
+    interior.privileges = commands.privileges.clone();
+    interior.skips_entrypoint = !commands.is_of_image;
     interior.has_other_variables = true;
     for (path, is_known) in &mut interior.mounts {
         path.truncate(path.trim_end_matches('/').len());
-        *is_known = commands.shared.get(path).is_some_and(|mount| !mount.is_claim);
+        *is_known = commands.shared.get(path).is_some_and(|mount| !mount.is_lasting);
     }
     interior.shared = commands.shared.keys().cloned().collect();
     context
@@ -263,11 +274,12 @@ pub fn inner_context(commands: &Commands, surroundings: &Surroundings) -> Contex
     context.environment.extend(commands.image.variables.clone());
     context.environment.extend(surroundings.variables.clone());
     let interior = Arc::make_mut(&mut context.interior);
-    interior.group = surroundings.group;
     interior.has_other_variables =
         surroundings.has_other_variables || !commands.image.is_whole && commands.image.role != Role::Shell;
     for (path, text) in &surroundings.files {
-        let file = File::new(text);
+        let is_mounted = surroundings.mounts.keys().any(|mount| is_within(path, mount));
+        let group = if is_mounted { commands.privileges.fs_group.unwrap_or(0) } else { 0 };
+        let file = File { group, ..File::new(text) };
         interior
             .files
             .insert(path.clone(), File { mode: surroundings.modes.get(path).copied().unwrap_or(file.mode), ..file });
@@ -280,16 +292,16 @@ pub fn inner_context(commands: &Commands, surroundings: &Surroundings) -> Contex
     context
 }
 
-/// Whether a command line meets the network, a volume or a limit before anything unknown. A probe
-/// of its own container is assumed to succeed, so that does not count for a helper.
-fn needs_host(words: &[String], commands: &Commands, is_helper: bool) -> bool {
+/// Whether a command line meets the network, a volume or a limit before anything unknown. With
+/// `trusts_itself`, a request to its own container is assumed to succeed, and does not count.
+fn needs_host(words: &[String], commands: &Commands, trusts_itself: bool) -> bool {
     let context = whole_context(commands);
     if commands.shared.is_empty() && Survey::within(words, &context).is_predictable() {
         return false;
     }
     let mut rehearsal = Rehearsal::start(words, &context, commands.image.files.clone(), false);
     rehearsal.run_alone();
-    rehearsal.needs_host() || rehearsal.asks_itself && !is_helper
+    rehearsal.needs_host() || rehearsal.asks_itself && !trusts_itself
 }
 
 impl Script {
@@ -298,11 +310,16 @@ impl Script {
         self.is_live && main_words(&self.commands).is_some_and(|words| !Survey::of(&words).has_unknown)
     }
 
-    /// The same for the probe at this position.
+    /// Whether the end of the container needs no assumption.
+    pub fn is_known(&self) -> bool {
+        self.main.is_some() || self.listener.is_main || self.is_wholly_live()
+    }
+
+    /// Like [`Script::is_wholly_live`], for the probe at this position.
     pub fn is_live_probe(&self, kind: usize) -> bool {
-        self.commands.probes[kind]
-            .as_ref()
-            .is_some_and(|(words, _)| needs_host(words, &self.commands, true) && !Survey::of(words).has_unknown)
+        self.commands.probes[kind].as_ref().is_some_and(|(words, _)| {
+            needs_host(words, &self.commands, !self.listener.is_main) && !Survey::of(words).has_unknown
+        })
     }
 
     /// The script of a container of a template.
@@ -323,17 +340,18 @@ impl Script {
             Arc::make_mut(&mut context.interior).may_install = true;
         }
         let mut written = main.as_ref().map_or_else(SortedSet::new, |main| main.survey.writes.clone());
-        let mut script = Script { main, probe_ports: commands.probe_ports, ..Script::default() };
+        let mut script = Script { main, ..Script::default() };
         // Probes begin after the postStart hook, so they find its files from the start.
-        let mut files = commands.image.files.clone();
+        let mut files = first_files(commands);
         script.post_start = commands.post_start.as_ref().map(|hook| HookScript::read(hook, &context, &mut files, None));
         written.extend(files.keys().cloned());
         script.commands = Arc::new(commands.clone());
         script.first_files = files.clone();
         script.is_live = main_words(commands).is_some_and(|words| needs_host(&words, commands, false));
+        script.listener = Arc::new(super::listeners::of_script(&script));
         let hooks = commands.post_start.iter().chain(&commands.pre_stop).filter_map(HookAction::words);
         let mut helpers = commands.probes.iter().flatten().map(|(words, _)| words).chain(hooks);
-        script.has_live_helpers = helpers.any(|words| needs_host(words, commands, true));
+        script.has_live_helpers = helpers.any(|words| needs_host(words, commands, !script.listener.is_main));
         let mut watching = Vec::new();
         for (kind, probe) in
             commands.probes.iter().enumerate().filter_map(|(kind, probe)| Some((kind, probe.as_ref()?)))

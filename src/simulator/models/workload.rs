@@ -13,11 +13,11 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Map, Name, Set, SortedMap, Stream};
 use clustersim_controllers::autoscaler::metrics::{GivenUsage, WorkloadUsage};
 use clustersim_objects::pod::Commands;
-use clustersim_objects::{Container, Edition};
+use clustersim_objects::{Container, Edition, PodSpec, Shared};
 use clustersim_protocol::wire::container::{PodIdentity, entry_name, names};
 use clustersim_protocol::wire::usage::{Resource, Usage};
 
-use super::container_engine::Answering;
+use super::container_engine::{Answering, Program};
 use super::distribution::Distribution;
 use super::images::Defect;
 use super::presets;
@@ -104,6 +104,13 @@ impl Behaviour {
     /// The behaviour of the container with this [`Behaviour::entry`].
     pub fn of_container(&self, entry: &str) -> &Behaviour {
         self.containers.get(entry).unwrap_or(self)
+    }
+
+    /// Whether it leaves a container to its image. With a described behaviour, a well-known image
+    /// may only stand in for other software.
+    pub fn believes(&self, container: &Name, image: &str) -> bool {
+        let own = self.of_container(self.entry(container, image));
+        own.is_end_assumed || *own == Behaviour::default()
     }
 
     /// Whether this behaviour takes the place of a container's command: if it says when the
@@ -235,8 +242,12 @@ pub struct Workloads {
     pub given_usage: GivenUsage,
     numbers: Map<(Name, Name), Numbers>,
     scripts: Map<Commands, Arc<Script>>,
+    /// By template, container, and whether its image is [believed](Workloads::believes).
+    pub(super) default_servers: Map<(Shared<PodSpec>, Name, bool), Program>,
     /// The ports on which the pods of a dump pass their probes, with namespace and workload.
     pub(super) open_ports: Set<(Name, Name, u16)>,
+    /// Pods listen on every port, whatever they run or declare.
+    pub(crate) has_open_ports: bool,
     /// The images that run in a dump. That outweighs what is known about their names.
     pub(crate) images_of_dump: Set<Name>,
     /// Whether the capacity of any container is limited.
@@ -291,7 +302,9 @@ impl Workloads {
             given_usage: GivenUsage::default(),
             numbers: Map::default(),
             scripts: Map::default(),
+            default_servers: Map::default(),
             open_ports: Set::default(),
+            has_open_ports: false,
             images_of_dump: Set::default(),
             has_limits,
             has_calls,
@@ -386,12 +399,9 @@ impl Workloads {
         &self.of(identity).of_container(container).usage
     }
 
-    /// Whether the image of a container is taken to be the well-known one of its name. With a
-    /// described behaviour, it may only stand in for other software.
+    /// Whether the image of a container is taken to be the well-known one of its name.
     pub fn believes(&self, pod: &PodIdentity, container: &Name, image: &Name) -> bool {
-        let behaviour = self.of(pod);
-        let own = behaviour.of_container(behaviour.entry(container, image));
-        (own.is_end_assumed || *own == self.default) && !self.images_of_dump.contains(image)
+        self.of(pod).believes(container, image) && !self.images_of_dump.contains(image)
     }
 
     /// What the commands of a container do, as far as its behaviour leaves that open.
@@ -440,6 +450,9 @@ impl Workloads {
         let code = behaviour.exit_code.filter(|_| applies);
         let by_itself = match container.script.filter(|script| script.main.is_some()) {
             Some(script) => script.end.map(|end| (end.after, code.unwrap_or(end.code))),
+            // A well-known server does not end because it belongs to a Job, or to an init
+            // container.
+            None if container.script.is_some_and(|script| script.listener.is_main) => None,
             None => exits_after.filter(|_| applies).or(init_takes.map(|takes| (takes, code.unwrap_or(0)))),
         };
         Life {

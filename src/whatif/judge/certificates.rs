@@ -1,5 +1,5 @@
-//! The Secret of a Certificate has `ca.crt` only if the issuer returns its authority. An ACME server
-//! does not. The row of the kind can't see the issuer, and always gives the key.
+//! The Secret of a Certificate has `ca.crt` only if the issuer returns its authority. An ACME
+//! server does not. The row of the kind can't see the issuer, and always gives the key.
 
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::print::look::Look;

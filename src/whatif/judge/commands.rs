@@ -4,6 +4,7 @@
 use clustersim_analysis::model::path_name;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::{Key, Kind, Object, Phase};
+use clustersim_simulator::models::listeners;
 use clustersim_simulator::models::script::{Duty, Script, duties};
 
 use super::{About, Class, Explanation, Finding, Risk, is_open_harm};
@@ -19,6 +20,7 @@ pub fn add_findings(run: &ObservedRun, found: &mut Vec<Finding>) {
     let merged = run.written.iter().filter_map(|key| run.get(key));
     for object in merged.chain(run.applied()) {
         let key = object.key();
+        let remedy = if flaw_of_server(run, &key, object).is_some() { "correct the container" } else { REMEDY };
         let Some(cause) = trouble(run, &key, object) else {
             add_failure_in_run(run, &key, found);
             continue;
@@ -27,7 +29,7 @@ pub fn add_findings(run: &ObservedRun, found: &mut Vec<Finding>) {
         if run.starting().any(|other| *other == key) && run.observer().restarts(&key) > 0 {
             // The new pods have failed in the run, so the end of the old ones is not the cause.
             for harm in found.iter_mut().filter(|it| it.class < Class::Unknown && it.workloads == [name.clone()]) {
-                harm.explain(Explanation::new(&cause).instead(REMEDY));
+                harm.explain(Explanation::new(&cause).instead(remedy));
             }
         }
         if let Some(harm) = found
@@ -40,16 +42,29 @@ pub fn add_findings(run: &ObservedRun, found: &mut Vec<Finding>) {
         } else if run.old(&key).is_none_or(|old| trouble(run, &key, old).is_none()) {
             let is_idle = run.pods(&key).next().is_none();
             let summary = format!("the pods of {name} fail{}", if is_idle { " once it runs any" } else { "" });
-            let why = Explanation::new(cause).instead(REMEDY);
+            let why = Explanation::new(cause).instead(remedy);
             found.push(Finding::of_workload(Class::Latent, &key, summary, why).called(Risk::FailingCommand));
         }
     }
+}
+
+/// Why a well-known server of an object fails in any cluster. A dump may show otherwise.
+pub fn flaw_of_server(run: &ObservedRun, key: &Key, object: &Object) -> Option<String> {
+    if run.experiment.plan.imported.is_some() {
+        return None;
+    }
+    let (container, why) = listeners::flaw(object.pod_spec()?, Instance::AllOf(object))?;
+    let is_believed = run.behaviour(key).is_none_or(|behaviour| behaviour.believes(&container.name, &container.image));
+    is_believed.then(|| format!("the container {} fails: {why}", container.name))
 }
 
 /// Why the pods of an object cannot work.
 fn trouble(run: &ObservedRun, key: &Key, object: &Object) -> Option<String> {
     // The behaviours of an import are measurements of the old commands.
     let (spec, behaviour) = (object.pod_spec()?, run.behaviour(key).filter(|_| run.experiment.plan.imported.is_none()));
+    if let Some(flaw) = flaw_of_server(run, key, object) {
+        return Some(flaw);
+    }
     duties(spec).find_map(|(container, duty)| {
         let commands = spec.commands(container, Instance::AllOf(object))?;
         let is_described = behaviour.is_some_and(|behaviour| behaviour.overrules(container, duty, &commands));

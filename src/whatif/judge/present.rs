@@ -101,7 +101,9 @@ fn why_unsettled(run: &ObservedRun, workload: &Key, symptoms: &[Symptom]) -> Exp
     let why = why_missing(run, workload).unwrap_or_else(|| Explanation::new("the cause is not known"));
     let may_pass = |pod: &Pod| pod.meta.annotation(UNHEALTHY).is_some_and(|state| PASSING.contains(&state.as_str()));
     let mut unready = run.pods(workload).filter(|pod| pod.is_active() && !pod.is_ready()).peekable();
-    if run.experiment.question.manifests.is_some() && !why.is_unsure {
+    let has_flaw =
+        || run.get(workload).and_then(|object| super::commands::flaw_of_server(run, workload, object)).is_some();
+    if run.experiment.question.manifests.is_some() && !why.is_unsure && !has_flaw() {
         why.unsure("your cluster may have what the assumed one lacks")
     } else if unready.peek().is_some() && unready.all(may_pass) {
         why.unsure("the dump may have caught these pods while they start")

@@ -220,6 +220,12 @@ fn the_tutorial_for_learners_prints_what_it_shows() {
 
 #[test]
 #[ignore = "learner: needs SIM_KUBECTL, docker and curl"]
+fn typical_mistakes_fail_and_their_repairs_work() {
+    passes(&["--docker", "--nodes", "1", "--speed", "5"], &["bash", "tests/serve/mistakes.sh"]);
+}
+
+#[test]
+#[ignore = "learner: needs SIM_KUBECTL, docker and curl"]
 fn docker_kubectl_and_curl_share_one_world() {
     passes(&["--docker", "--nodes", "3", "--speed", "5"], &["bash", "tests/serve/world.sh"]);
 }

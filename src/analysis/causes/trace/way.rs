@@ -24,6 +24,7 @@ impl<'r> Tracer<'r> {
             Blockage::Denied { .. }
             | Blockage::NoSuchPort { .. }
             | Blockage::ClosedPort { .. }
+            | Blockage::Rejected { .. }
             | Blockage::NoRoute { .. }
             | Blockage::NoBackend { .. }
             | Blockage::UnknownName { .. }

@@ -1,14 +1,18 @@
 //! What is known about the inside of an image: from the table of well-known ones, from a scenario,
 //! or from its build. Compose, Docker hosts and pods all read this.
 
+mod server;
 mod table;
+mod tags;
 
 use std::sync::Arc;
 
 use clustersim_base::SortedMap;
 use serde::{Deserialize, Serialize};
 
+pub use self::server::{Rejection, Server, StartFailure, Written};
 pub use self::table::{well_known, well_known_names};
+pub use self::tags::is_known_to_exist;
 
 /// Files by their absolute paths. The path of a folder ends with a slash.
 pub type Files = SortedMap<String, File>;
@@ -19,16 +23,18 @@ pub struct File {
     /// Permission bits.
     pub mode: u32,
     pub owner: u64,
+    #[serde(default)]
+    pub group: u64,
 }
 
 impl File {
     /// A file of root that everybody can read.
     pub fn new(text: impl Into<String>) -> File {
-        File { text: text.into(), mode: 0o644, owner: 0 }
+        File { text: text.into(), mode: 0o644, owner: 0, group: 0 }
     }
 
     pub fn folder(owner: u64) -> File {
-        File { text: String::new(), mode: 0o755, owner }
+        File { text: String::new(), mode: 0o755, owner, group: 0 }
     }
 }
 
@@ -68,9 +74,11 @@ pub struct Contents {
     /// All programs in its `PATH`, if they are known. `busybox` stands for all applets.
     pub programs: Vec<String>,
     pub lacks: Vec<String>,
-    /// The folder whose files its software serves on `ports`, unless a file in `settings` changes.
+    /// The folder whose files its software serves.
     pub web_root: Option<String>,
-    pub settings: Option<String>,
+    pub server: Option<Server>,
+    /// The paths that it declares with `VOLUME`. They stay writable in a read-only container.
+    pub volumes: Vec<String>,
     pub files: Files,
     /// Outside the folders of the system, it has only `files`.
     pub is_whole: bool,
@@ -119,6 +127,12 @@ pub fn is_applet(name: &str) -> bool {
     include_str!("applets.txt").split_ascii_whitespace().any(|applet| applet == name)
 }
 
+/// Whether an unknown entrypoint is assumed to run arguments that begin with this word.
+pub fn is_common_tool(word: &str) -> bool {
+    let name = word.trim_start_matches("/usr").trim_start_matches("/bin/");
+    matches!(name, "ash" | "bash" | "curl" | "dig" | "nc" | "nslookup" | "sh" | "sleep" | "wget")
+}
+
 /// Whether an image has only a system or an interpreter.
 pub fn is_bare(image: &str) -> bool {
     well_known(image).is_some_and(|contents| contents.role == Role::Shell)
@@ -139,6 +153,10 @@ impl Contents {
         account(self.user_name()?)
     }
 
+    pub fn group_id(&self) -> Option<u64> {
+        account(self.user.as_ref()?.split_once(':')?.1)
+    }
+
     /// The command line of a container that has only these arguments. It is empty for the default
     /// of a bare image, and `None` if an unknown entrypoint decides.
     pub fn command_line(&self, arguments: &[String]) -> Option<Vec<String>> {
@@ -149,7 +167,8 @@ impl Contents {
         // The entrypoints of official images pass options and URLs on to their software.
         let has_options = rest.first().is_some_and(|word| word.starts_with('-') || word.contains("://"));
         let software = if has_options { self.command.first() } else { None };
-        self.runs_arguments.then(|| software.into_iter().chain(rest).cloned().collect())
+        (self.runs_arguments || rest.first().is_some_and(|word| is_common_tool(word)))
+            .then(|| software.into_iter().chain(rest).cloned().collect())
     }
 
     /// Whether a command line starts the software that this describes.
@@ -157,6 +176,7 @@ impl Contents {
         let Some(first) = words.first() else { return true };
         let name = |path: &str| path.rsplit('/').next().map(str::to_owned);
         first.starts_with('-')
+            || self.server.iter().flat_map(|server| &server.programs).any(|own| name(own) == name(first))
             || self.software.as_ref().or(self.command.first()).is_some_and(|own| name(own) == name(first))
     }
 

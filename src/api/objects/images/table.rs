@@ -3,10 +3,10 @@
 
 use std::sync::{Arc, LazyLock};
 
-use clustersim_base::Map;
+use clustersim_base::{Map, SortedMap};
 use serde::Deserialize;
 
-use super::Contents;
+use super::{Contents, Server};
 use crate::image_reference::{is_official, repository};
 
 #[derive(Deserialize)]
@@ -24,6 +24,17 @@ struct Row {
     #[serde(default)]
     slim_lacks: Vec<String>,
     contents: Contents,
+    server: Option<Server>,
+    /// The differences of the tags that begin with these major versions.
+    #[serde(default)]
+    majors: SortedMap<String, Major>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct Major {
+    volumes: Option<Vec<String>>,
+    least_mebibytes: Option<u64>,
 }
 
 struct Variants {
@@ -35,28 +46,44 @@ struct Variants {
 /// Images on Alpine or a slim Debian have about this fraction of the usual size.
 const SMALLER: u64 = 3;
 
-static TABLE: LazyLock<Map<String, Variants>> = LazyLock::new(|| {
+impl Row {
+    fn variants(&self, major: &Major) -> Variants {
+        let mut contents = Contents { memory: Some(self.mebibytes << 20), ..self.contents.clone() };
+        contents.volumes = major.volumes.clone().unwrap_or(contents.volumes);
+        if let Some(server) = &self.server {
+            let least_mebibytes = major.least_mebibytes.unwrap_or(server.least_mebibytes);
+            contents.server = Some(Server { least_mebibytes, ..server.clone() });
+        }
+        let size = self.megabytes * 1_000_000;
+        let variant =
+            |lacks: &[String], size| Arc::new(Contents { lacks: lacks.to_vec(), size: Some(size), ..contents.clone() });
+        Variants {
+            usual: variant(&contents.lacks, size),
+            alpine: variant(&self.alpine_lacks, size / SMALLER),
+            slim: variant(&[&self.slim_lacks[..], &contents.lacks].concat(), size / SMALLER),
+        }
+    }
+}
+
+/// By repository and major version. The empty version stands for all others.
+static TABLE: LazyLock<Map<String, Map<String, Variants>>> = LazyLock::new(|| {
     let rows: Vec<Row> = serde_json::from_str(include_str!("table.json")).expect("the table of images is valid");
     let mut table = Map::default();
-    for row in rows {
-        let size = row.megabytes * 1_000_000;
-        let variant = |lacks: &[String], size| {
-            Arc::new(Contents {
-                lacks: lacks.to_vec(),
-                size: Some(size),
-                memory: Some(row.mebibytes << 20),
-                ..row.contents.clone()
-            })
-        };
+    for mut row in rows {
+        row.majors.insert(String::new(), Major::default());
         for name in &row.names {
-            let usual = variant(&row.contents.lacks, size);
-            let alpine = variant(&row.alpine_lacks, size / SMALLER);
-            let slim = variant(&[&row.slim_lacks[..], &row.contents.lacks].concat(), size / SMALLER);
-            table.insert(name.clone(), Variants { usual, alpine, slim });
+            let majors = row.majors.iter().map(|(version, major)| (version.clone(), row.variants(major)));
+            table.insert(name.clone(), majors.collect());
         }
     }
     table
 });
+
+/// The last part of the repository, and the tag, which may be empty.
+pub(super) fn name_and_tag(image: &str) -> (&str, &str) {
+    let last = image.rsplit('/').next().and_then(|last| last.split('@').next()).unwrap_or(image);
+    last.split_once(':').unwrap_or((last, ""))
+}
 
 /// Kubernetes' examples use these copies. Any other `busybox` may have another user.
 const BUSYBOX_MIRRORS: [&str; 5] =
@@ -64,11 +91,11 @@ const BUSYBOX_MIRRORS: [&str; 5] =
 
 /// The contents of a well-known image. Mirrors of official images count.
 pub fn well_known(image: &str) -> Option<&'static Arc<Contents>> {
-    let last = image.rsplit('/').next()?.split('@').next()?;
-    let (name, tag) = last.split_once(':').unwrap_or((last, ""));
+    let (name, tag) = name_and_tag(image);
     let is_mirror = name == "busybox" && BUSYBOX_MIRRORS.iter().any(|mirror| image.starts_with(mirror));
     let is_of_library = !image.contains('/') || is_mirror || image.contains("/library/") || is_official(image);
-    let variants = if is_of_library { TABLE.get(name)? } else { TABLE.get(&repository(image))? };
+    let majors = if is_of_library { TABLE.get(name)? } else { TABLE.get(&repository(image))? };
+    let variants = majors.get(tag.split(['.', '-']).next()?).or(majors.get(""))?;
     Some(if tag.contains("alpine") {
         &variants.alpine
     } else if tag.contains("slim") {
@@ -92,6 +119,7 @@ mod tests {
         for image in ["nginx", "docker.io/nginx:1.27", "mirror.example/library/nginx@sha256:00"] {
             assert_eq!(well_known(image).unwrap().ports, [80], "{image}");
         }
+        assert_ne!(well_known("postgres:18.1").unwrap().volumes, well_known("postgres:17").unwrap().volumes);
         assert!(well_known("shop.example/nginx").is_none());
         assert!(
             well_known("shop.example/hardened/busybox").is_none() && well_known("registry.k8s.io/busybox").is_some()

@@ -5,6 +5,7 @@ use std::fmt;
 use clustersim_base::words::{grouped, listed, span};
 use clustersim_base::{Duration, Name};
 use clustersim_objects::Key;
+use clustersim_objects::images::Rejection;
 use serde::{Deserialize, Serialize};
 
 use super::reasons::Setback;
@@ -85,6 +86,11 @@ pub enum Blockage {
         delay: Option<Duration>,
         why: Box<Setback>,
     },
+    /// The Service leads to a port on which the programs of its pods are known not to listen.
+    Rejected {
+        service: Key,
+        why: Rejection,
+    },
 }
 
 fn path(key: &Key) -> String {
@@ -155,6 +161,7 @@ impl fmt::Display for Blockage {
             Blockage::OldRules { service, delay: None, .. } => {
                 write!(f, "a stalled kube-proxy still has old endpoints of {}", path(service))
             }
+            Blockage::Rejected { service, why } => write!(f, "the Service {} leads to a pod that {why}", path(service)),
             Blockage::Lost => f.write_str("the network loses queries"),
             Blockage::WithoutApi => f.write_str("a DNS pod has started without an API server"),
             Blockage::TableFull { node, entries } => {

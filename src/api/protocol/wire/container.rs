@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::image_reference::is_named;
+use clustersim_objects::images::StartFailure;
 use clustersim_objects::pod::{Commands, PodIp, Surroundings, pull_secrets};
 use clustersim_objects::{Key, Pod, Uid};
+use clustersim_objects::{PodSpec, Shared};
 use serde::{Deserialize, Serialize};
 
 use crate::wire::hindrance::Hindrance;
@@ -158,6 +160,9 @@ pub struct NewContainer {
     pub cpu_request_milli: u64,
     #[serde(default)]
     pub commands: Option<Box<Commands>>,
+    /// Stands for the `commands` of a default server, so that the runtime reads them only once.
+    #[serde(default)]
+    pub template: Option<Shared<PodSpec>>,
     /// It has `runAsNonRoot`, and the image decides its user.
     #[serde(default)]
     pub forbids_root: bool,
@@ -377,6 +382,12 @@ pub enum ContainerEvent {
         container: ContainerId,
         message: Name,
     },
+    /// The exit of a well-known server that can't start, with the reason. `Exited` follows.
+    ServerEnds {
+        container: ContainerId,
+        why: StartFailure,
+        exit: Exit,
+    },
 }
 
 impl ContainerEvent {
@@ -399,6 +410,7 @@ impl ContainerEvent {
             | ContainerEvent::HookEnded { .. }
             | ContainerEvent::Resized { .. }
             | ContainerEvent::TerminationMessage { .. }
+            | ContainerEvent::ServerEnds { .. }
             | ContainerEvent::Removed { .. }
             | ContainerEvent::SandboxStopped { .. }
             | ContainerEvent::Unresponsive

@@ -4,6 +4,7 @@ use std::fmt;
 
 use clustersim_base::{Duration, Name};
 use clustersim_objects::Quantity;
+use clustersim_objects::images::{Rejection, StartFailure};
 use serde::{Deserialize, Serialize};
 
 use super::calls::FailedCall;
@@ -51,6 +52,20 @@ pub enum Hindrance {
     Mount { hangs: bool },
     /// The pod was broken in the dump of a real cluster, or replaces one that was.
     InDump(Box<Diagnosis>),
+    /// A well-known server does not answer a probe, or answers it with an error.
+    Rejected(Box<Rejection>),
+    /// A well-known server ends at its start.
+    ServerEnds(Box<StartFailure>),
+}
+
+impl From<Rejection> for Hindrance {
+    fn from(rejection: Rejection) -> Hindrance {
+        match rejection {
+            Rejection::Closed { port, listening } if listening.is_empty() => Hindrance::NoListener { port },
+            Rejection::Undeclared { port } => Hindrance::UndeclaredPort { port },
+            other => Hindrance::Rejected(Box::new(other)),
+        }
+    }
 }
 
 /// What a dump shows about a broken pod, in words.
@@ -117,6 +132,11 @@ impl fmt::Display for Hindrance {
             Hindrance::Mount { hangs: false } => f.write_str("its node fails to mount volumes"),
             Hindrance::InDump(it) if it.is_assumed => write!(f, "it is assumed to fail as in the dump: {}", it.cause),
             Hindrance::InDump(it) => f.write_str(&it.cause),
+            Hindrance::Rejected(why) => match why.status() {
+                Some(status) => write!(f, "the probe gets status {status}, since the server {why}"),
+                None => write!(f, "the probe gets no response, since the server {why}"),
+            },
+            Hindrance::ServerEnds(why) => why.fmt(f),
             Hindrance::DiskFull => f.write_str("the node's disk is full"),
             Hindrance::NoAddress => f.write_str("no IP address is left for the pod"),
             Hindrance::NoNetworkAgent => f.write_str("the network plugin's agent does not run on its node"),

@@ -8,7 +8,7 @@ use clustersim_objects::{Key, Labels, PodSpec, Service};
 use clustersim_protocol::wire::blockage::Blockage;
 
 use super::policy::{Denial, Peer, PodView, Policies};
-use super::ports::{Port, Protocol, declared_instead, service_port};
+use super::ports::{Port, Protocol, service_port};
 
 pub const DNS_PORT: u16 = 53;
 
@@ -55,7 +55,7 @@ impl Filter<'_> {
             if self.has_open_ports {
                 return None;
             }
-            let declared = declared_instead(pod.spec, port.number)?;
+            let declared = pod.spec.declared_instead(port.number)?;
             Some(Blockage::ClosedPort { service: service.clone(), port: port.number, declared })
         })
     }

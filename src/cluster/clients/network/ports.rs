@@ -2,8 +2,7 @@
 
 use clustersim_objects::int_or_string::IntOrString;
 use clustersim_objects::kinds::service::ServicePort;
-use clustersim_objects::{Container, PodSpec, Service};
-use serde_json::Value;
+use clustersim_objects::{PodSpec, Service};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Protocol {
@@ -63,34 +62,4 @@ pub fn target_port(port: &ServicePort, pod: &PodSpec) -> Option<Port> {
         Some(target) => pod.target_port(target, protocol.name())?,
     };
     Some(Port { number, protocol })
-}
-
-/// The ports that a pod declares, if its spec says that nothing listens on `port`.
-///
-/// A program may listen on a port that is not declared. So a port counts as closed only if each
-/// container declares other ports, and no probe, argument or variable mentions the number.
-pub fn declared_instead(pod: &PodSpec, port: u16) -> Option<Vec<u16>> {
-    let declared: Vec<u16> = pod.lasting_containers().flat_map(|it| &it.ports).map(|it| it.container_port).collect();
-    let may_listen = |container: &Container| {
-        let handlers = container.probes().into_iter().flatten().flat_map(|it| [&it.http_get, &it.tcp_socket, &it.grpc]);
-        let probed = handlers.flatten().filter_map(|handler| handler.get("port"));
-        let settings = ["command", "args", "env"].into_iter().filter_map(|field| container.rest.get(field));
-        container.ports.is_empty() || probed.chain(settings).any(|value| mentions(value, port))
-    };
-    (!declared.contains(&port) && !pod.lasting_containers().any(may_listen)).then_some(declared)
-}
-
-/// Whether a value has this number, other than as the port of another host.
-fn mentions(value: &Value, port: u16) -> bool {
-    let is_own = |word: &str| {
-        let (host, number) = word.rsplit_once(':').unwrap_or(("", word));
-        number.parse() == Ok(port) && matches!(host.rsplit('/').next(), Some("" | "0.0.0.0" | "[::]" | "*" | "+"))
-    };
-    match value {
-        Value::Number(number) => number.as_u64() == Some(port.into()),
-        Value::String(text) => text.split([' ', '=', ',', ';', '\n', '"', '\'']).any(is_own),
-        Value::Array(items) => items.iter().any(|item| mentions(item, port)),
-        Value::Object(fields) => fields.values().any(|field| mentions(field, port)),
-        Value::Null | Value::Bool(_) => false,
-    }
 }

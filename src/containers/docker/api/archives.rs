@@ -109,7 +109,10 @@ impl Engine {
                 Some((size, _)) => (whole, file.text.clone().unwrap_or_else(|| placeholder(*size))),
                 None => (whole + "/", String::new()),
             };
-            self.containers[at].sandbox.files.insert(whole, File { text, mode: file.mode, owner: file.owner.0.into() });
+            self.containers[at]
+                .sandbox
+                .files
+                .insert(whole, File { text, mode: file.mode, owner: file.owner.0.into(), group: file.owner.1.into() });
         }
         self.share_files(at);
         self.event(now, at, "extract-to-dir", &[]);

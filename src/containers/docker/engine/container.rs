@@ -69,6 +69,7 @@ pub struct Container {
     pub sandbox: Sandbox,
     /// What its behaviour stands for.
     pub software: crate::shell::interior::Software,
+    pub listener: crate::shell::server::Listener,
     /// The program that a given behaviour has replaced.
     pub own_program: Option<crate::docker::program::Program>,
     /// What the engine knows. `docker inspect` shows it when the container is not locked.
@@ -142,6 +143,7 @@ impl Container {
             addresses: Vec::new(),
             removed_networks: SortedMap::new(),
             software: Default::default(),
+            listener: Default::default(),
             own_program: None,
             link: Link::default(),
             trail: Trail::default(),

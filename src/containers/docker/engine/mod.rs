@@ -20,6 +20,7 @@ pub mod pace;
 pub mod questions;
 pub mod resources;
 pub(super) mod served_commands;
+mod servers;
 pub(super) mod starting;
 pub mod steps;
 pub(super) mod subnets;

@@ -3,14 +3,11 @@
 use clustersim_base::{Duration, Name, Time};
 
 use super::Engine;
-use crate::shell::disk::Disk;
 use crate::shell::network::{Answer, Lookup, NoAddress, Question, Reply, Request};
-use crate::shell::server;
+use crate::shell::server::Dial;
 
 /// The address of the engine's own DNS server.
 const DNS: &str = "127.0.0.11";
-/// How long a container takes to answer (our choice, as for pods).
-const SERVICE_TIME: Duration = Duration::from_millis(5);
 
 /// A port of the host that leads to a container.
 pub struct Published {
@@ -20,7 +17,7 @@ pub struct Published {
 }
 
 impl Engine {
-    fn running(&self) -> impl Iterator<Item = usize> {
+    pub(super) fn running(&self) -> impl Iterator<Item = usize> {
         (0..self.containers.len()).filter(|at| self.containers[*at].sandbox.is_running())
     }
 
@@ -75,7 +72,7 @@ impl Engine {
         }
         let chosen = found.get(clustersim_base::stable_hash(&now.nanos()) as usize % found.len().max(1));
         let reply = question.port.map(|port| match chosen.filter(|at| self.share_a_network(from, **at)) {
-            Some(at) => self.reply_of(now, *at, port, question.request.as_ref()),
+            Some(at) => self.reply_of(now, *at, Dial::new(Some(port), question.is_local(), question.request.as_ref())),
             None => Reply::Dropped(format!("no container on the networks of this one has the address {host}")),
         });
         let addresses = if question.is_local() {
@@ -84,31 +81,6 @@ impl Engine {
             found.iter().map(|at| self.address(*at)).collect()
         };
         Answer { lookup: lookup(Ok((host.to_owned(), addresses))), reply, doubt: None }
-    }
-
-    /// The reply of the software in the network namespace of a container.
-    fn reply_of(&self, now: Time, at: usize, port: u16, request: Option<&Request>) -> Reply {
-        let mut reply = Reply::Refused(format!("the command of {} opens no port", self.containers[at].spec.name));
-        for at in self.running().filter(|other| self.namespace(*other) == self.namespace(at)) {
-            let container = &self.containers[at];
-            let Some(run) = container.sandbox.behaviour() else { continue };
-            let who = format!("the container {} with the image {}", container.spec.name, container.spec.image);
-            let inside = self.context_of(at, &Default::default(), false).inside();
-            let disk = Disk {
-                inside: &inside,
-                workdir: &container.software.workdir,
-                files: &mut container.sandbox.files.clone(),
-            };
-            reply = match server::reply(&disk, &container.software.words, &who, Some(port), request) {
-                _ if container.state.paused => Reply::Dropped(format!("{who} is paused")),
-                _ if !run.is_ready(now) => Reply::Refused(format!("{who} is not ready")),
-                Reply::Response(response) => {
-                    return Reply::Response(crate::shell::network::Response { takes: SERVICE_TIME, ..response });
-                }
-                failure @ (Reply::Refused(_) | Reply::Dropped(_)) => failure,
-            };
-        }
-        reply
     }
 
     pub(in crate::docker) fn published(&self) -> Vec<Published> {
@@ -128,7 +100,7 @@ impl Engine {
     pub(in crate::docker) fn visit(&self, now: Time, port: u16, request: &Request) -> Reply {
         let published = self.published().into_iter().find(|published| published.port == port);
         match published.and_then(|published| Some((self.find(&published.container)?, published.target))) {
-            Some((at, target)) => self.reply_of(now, at, target, Some(request)),
+            Some((at, target)) => self.reply_of(now, at, Dial::new(Some(target), false, Some(request))),
             None => Reply::Refused(format!("no container publishes the port {port}")),
         }
     }

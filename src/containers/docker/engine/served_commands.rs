@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use clustersim_base::{Duration, Time};
 use clustersim_objects::images::{File, account};
+use clustersim_objects::pod::Privileges;
 
 use super::exec::Process;
 use super::{Engine, Failure};
@@ -118,7 +119,7 @@ impl Engine {
         let spec = &self.containers[at].spec;
         let is_brief = |name: &str| tools::exists(name) && !tools::is_tool(name) && !is_shell(name);
         spec.asked.is_some()
-            && matches!(spec.program, Program::Command(_))
+            && (matches!(spec.program, Program::Command(_)) || self.is_request_to_known_server(at, words))
             && !Survey::of(words).has_unknown
             && !commands(words).iter().any(|command| is_brief(disk::base_name(command[0])))
     }
@@ -162,7 +163,14 @@ impl Engine {
         let context = Context::new(&workdir, &config.mounts, variables);
         let interior = Interior {
             user: account(user),
-            group: account(group).unwrap_or(0),
+            privileges: Privileges {
+                group: account(group).unwrap_or(0),
+                other_groups: config.groups.iter().filter_map(|name| account(name)).collect(),
+                fs_group: None,
+                dropped: if config.privileged { Vec::new() } else { config.dropped_capabilities.clone() },
+                added: config.added_capabilities.clone(),
+            },
+            skips_entrypoint: config.entrypoint > 0,
             workdir,
             files: [("/etc/hostname".to_owned(), File::new(format!("{hostname}\n")))].into(),
             image: spec.contents.clone(),
@@ -195,16 +203,6 @@ impl Engine {
         sandbox.context = context;
         sandbox.start_command(now, words, Some(streams), init);
         Ok(())
-    }
-
-    /// Runs the command line of a container up to its software, for the files that it writes
-    /// before.
-    pub(in crate::docker) fn prepare_software(&mut self, at: usize) {
-        let container = &mut self.containers[at];
-        let sandbox = &mut container.sandbox;
-        container.software =
-            Rehearsal::software(&container.spec.words, &sandbox.context, std::mem::take(&mut sandbox.files));
-        sandbox.files = std::mem::take(&mut container.software.files);
     }
 
     /// Whether Docker Compose waits for the end of this container. It says so in the labels of the

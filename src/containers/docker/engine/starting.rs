@@ -81,9 +81,10 @@ impl Engine {
         }
         self.containers[at].sandbox.context = self.context_of(at, &Default::default(), false);
         let is_job = self.is_awaited_job(at);
+        let mut start_failure = None;
         if let Program::Behaviour(behaviour) = &mut self.containers[at].spec.program {
             behaviour.completes_after = behaviour.completes_after.or(is_job.then_some(crate::docker::program::READY));
-            self.prepare_software(at);
+            start_failure = self.prepare_software(at);
         }
         let container = &mut self.containers[at];
         let config = &container.spec.config;
@@ -99,7 +100,8 @@ impl Engine {
                 container.sandbox.start(now, words, &image, init).map_err(|error| error.failure(&cause))
             }
             Program::Behaviour(behaviour) => {
-                let run = BehaviourRun::new(now, behaviour, container.runs, container.spec.stop_signal);
+                let behaviour = start_failure.as_ref().map_or_else(|| behaviour.clone(), super::servers::failing);
+                let run = BehaviourRun::new(now, &behaviour, container.runs, container.spec.stop_signal);
                 container.sandbox.start_behaviour(now, run, init);
                 Ok(())
             }
@@ -114,6 +116,10 @@ impl Engine {
         container.ended = None;
         container.trail = Trail { network: container.trail.network, ..Trail::default() };
         self.note_state(now, at, "was started");
+        if let Some(failure) = start_failure {
+            self.note_state(now, at, format!("fails, since {failure}"));
+            self.containers[at].sandbox.explain(&format!("{failure}; {}", failure.remedy()));
+        }
         self.read_notices(now, at);
         Flow::After(LAUNCH)
     }

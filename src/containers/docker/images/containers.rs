@@ -326,11 +326,12 @@ impl Engine {
 
     /// Gives a new container the files of its image, and its volumes.
     pub(in crate::docker) fn attach_image(&mut self, now: Time, at: usize) {
+        let page = crate::shell::server::default_page(&self.containers[at].spec.contents);
         let (container, shelf) = (&mut self.containers[at], &mut self.shelf);
         let (usage, image) = (&container.spec.image_use, container.spec.image_use.id);
         let stored = image.and_then(|id| shelf.store.images.get(&id)).cloned().unwrap_or_default();
         let mut mounts: SortedMap<String, Mounted> =
-            stored.metadata.config.volumes.keys().map(|path| (clean(path), Mounted::AnonymousVolume)).collect();
+            shelf.config_of(&stored).volumes.keys().map(|path| (clean(path), Mounted::AnonymousVolume)).collect();
         mounts.extend(usage.mounts.iter().map(|(mounted, path)| (clean(path), mounted.clone())));
         let mount = |(path, mounted): (String, Mounted)| {
             let name = match &mounted {
@@ -348,7 +349,7 @@ impl Engine {
             id: container.id.clone(),
             image,
             chains: chains(&stored.files).into_iter().map(|(chain, _)| chain).collect(),
-            seen: written::files_of(&stored.files, &shelf.texts),
+            seen: page.into_iter().chain(written::files_of(&stored.files, &shelf.texts)).collect(),
             files: stored.files,
             config: merged(&container.spec, &stored.metadata.config),
             created: now,

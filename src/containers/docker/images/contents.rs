@@ -26,6 +26,7 @@ pub(super) fn with_base(own: &Config, base: Option<&Contents>) -> Config {
         }
     }
     config.exposed_ports.extend(base.ports.iter().map(|port| (format!("{port}/tcp"), Nothing {})));
+    config.volumes.extend(base.volumes.iter().map(|path| (path.clone(), Nothing {})));
     config
 }
 
@@ -34,7 +35,10 @@ pub(super) fn of_image(image: &Stored, base: Option<&Contents>, texts: &SortedMa
     let config = with_base(&image.metadata.config, base);
     let mut contents = base.cloned().unwrap_or_default();
     let has_known_base = base.is_some() || image.unknown_base.is_none();
-    contents.software = contents.command.first().cloned();
+    if config.cmd != contents.command || !config.entrypoint.is_empty() {
+        contents.software = contents.command.first().cloned();
+    }
+    contents.volumes = config.volumes.keys().cloned().collect();
     contents.user = Some(config.user)
         .filter(|user| !user.is_empty())
         .or(contents.user)

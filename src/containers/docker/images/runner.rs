@@ -63,7 +63,8 @@ impl HostRunner {
         let mut after_run = rehearsal.files().clone();
         after_run.retain(|path, _| !path.ends_with('/') || before.contains_key(path));
         for (path, file) in after_run.iter_mut() {
-            (file.mode, file.owner) = before.get(path).map_or((0o644, 0), |old| (old.mode, old.owner));
+            (file.mode, file.owner, file.group) =
+                before.get(path).map_or((0o644, 0, 0), |old| (old.mode, old.owner, old.group));
         }
         let mut layer = written::changes(&before, &after_run, execution.working_dir, execution.files);
         if uses(&CHANGERS) || uses(&["rm"]) && layer.is_empty() {

@@ -45,9 +45,15 @@ pub(super) fn files_of(image: &Snapshot, texts: &SortedMap<Digest, String>) -> F
     let file = |(path, entry): (String, Entry)| match entry.node {
         Node::File { size, content } => {
             let text = texts.get(&content).cloned().unwrap_or_else(|| placeholder(size));
-            Some((format!("/{path}"), File { text, mode: entry.mode, owner: entry.uid.into() }))
+            Some((
+                format!("/{path}"),
+                File { text, mode: entry.mode, owner: entry.uid.into(), group: entry.gid.into() },
+            ))
         }
-        Node::Folder => Some((format!("/{path}/"), File { mode: entry.mode, ..File::folder(entry.uid.into()) })),
+        Node::Folder => Some((
+            format!("/{path}/"),
+            File { mode: entry.mode, group: entry.gid.into(), ..File::folder(entry.uid.into()) },
+        )),
         Node::Link(_) | Node::Unknown(_) => None,
     };
     known_files(image).into_iter().filter_map(file).take(MOST_FILES).collect()
@@ -58,12 +64,14 @@ pub(super) fn changes(before: &Files, after: &Files, folder: &str, image: &Snaps
     let absolute =
         |path: &str| clean(&if path.starts_with('/') { path.to_owned() } else { format!("{folder}/{path}") });
     let mut layer = Layer::default();
-    for (path, File { text, mode, owner }) in after.iter().filter(|(path, file)| before.get(*path) != Some(*file)) {
+    for (path, File { text, mode, owner, group }) in
+        after.iter().filter(|(path, file)| before.get(*path) != Some(*file))
+    {
         let entry =
             if path.ends_with('/') { Entry::FOLDER } else { Entry::file(size_of(text), digest_of(text.as_bytes())) };
         let path = absolute(path);
         if !["dev", "proc", "sys"].iter().any(|system| is_within(&path, system)) {
-            layer.add(&path, Entry { mode: *mode, uid: *owner as u32, ..entry }, image);
+            layer.add(&path, Entry { mode: *mode, uid: *owner as u32, gid: *group as u32, ..entry }, image);
         }
     }
     layer.changes.extend(before.keys().filter(|path| !after.contains_key(*path)).map(|path| (absolute(path), None)));

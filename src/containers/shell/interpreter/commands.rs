@@ -165,6 +165,8 @@ impl Shell {
             words: command.words.to_vec(),
             workdir: self.variables.workdir().to_owned(),
             files: files.clone(),
+            variables: self.inherited(command).named,
+            follows_gap: inside.has_gap(),
         });
         inside.gap.replace(Some(why));
         Effect { after: TOOL, code: 127, ..Effect::default() }

@@ -47,6 +47,11 @@ impl Sandbox {
         }
     }
 
+    /// Adds a line that no program has printed to the errors of process 1.
+    pub fn explain(&mut self, text: &str) {
+        self.write(FIRST, "", &format!("[simulated] {text}\n"));
+    }
+
     pub fn has_readers(&self) -> bool {
         self.processes.values().any(|process| process.reads)
     }

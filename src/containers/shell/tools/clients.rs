@@ -24,22 +24,32 @@ enum Failure {
 type Connection = (String, Result<Response, (Failure, String)>);
 
 /// The question for the only operand, which is a URL. `header` names the option for headers.
-fn question_of_url(given: &Arguments, header: &str) -> Option<Question> {
+fn question_of_url(given: &Arguments, header: &str, trusts_cluster: bool) -> Option<Question> {
     let [url] = given.operands[..] else { return None };
     let (scheme, rest) = url.split(['?', '#']).next().map(|url| url.split_once("://").unwrap_or(("http", url)))?;
     let (place, path) = rest.find('/').map_or((rest, "/"), |at| rest.split_at(at));
     let place = place.rsplit('@').next()?;
     let (_, usual) = [("http", "80"), ("https", "443")].into_iter().find(|(name, _)| *name == scheme)?;
     let (host, port) = place.split_once(':').unwrap_or((place, usual));
-    let named =
-        given.get(header).and_then(|line| line.split_once(':')).filter(|(name, _)| name.eq_ignore_ascii_case("host"));
-    let request = Request { host: named.map_or(host, |(_, value)| value.trim()).to_owned(), path: path.to_owned() };
+    let field = |wanted: &str| {
+        let lines = given.options.iter().filter(|(option, _)| header.split(' ').any(|name| name == option));
+        let mut fields = lines.filter_map(|(_, line)| line.split_once(':'));
+        fields.find(|(name, _)| name.eq_ignore_ascii_case(wanted)).map(|(_, value)| value.trim())
+    };
+    let request = Request {
+        host: field("host").unwrap_or(host).to_owned(),
+        path: path.to_owned(),
+        is_tls: scheme == "https",
+        trusts_cluster,
+        has_token: field("authorization").is_some_and(|value| value.contains(' ')),
+    };
     Some(Question { host: host.to_owned(), port: Some(port.parse().ok()?), request: Some(request) })
 }
 
 fn status_line(status: u16) -> String {
     let words = match status {
         200 => "OK",
+        400 => "Bad Request",
         403 => "Forbidden",
         404 => "Not Found",
         500 => "Internal Server Error",
@@ -98,7 +108,8 @@ impl Call<'_> {
 pub(super) fn wget(call: &mut Call) -> Option<()> {
     let flags = "q quiet S server-response spider no-check-certificate no-verbose";
     let given = Arguments::read(call.words, flags, "O output-document T timeout t tries header U")?;
-    let question = question_of_url(&given, "header")?;
+    // The wget of busybox checks no certificate.
+    let question = question_of_url(&given, "header", true)?;
     let (address, result) = call.connect(&question, given.get("T timeout"))?;
     let host = question.host;
     let port = question.port?;
@@ -129,10 +140,11 @@ pub(super) fn wget(call: &mut Call) -> Option<()> {
 
 pub(super) fn curl(call: &mut Call) -> Option<()> {
     let flags = "s silent S show-error f fail k insecure L location v i I head";
-    let given = Arguments::read(call.words, flags, "o output m max-time connect-timeout H header w write-out")?;
+    let given = Arguments::read(call.words, flags, "o output m max-time connect-timeout H header w write-out cacert")?;
     let format = unescaped(given.get("w write-out").unwrap_or_default())
         .filter(|text| !text.replace("%{http_code}", "").contains("%{"))?;
-    let question = question_of_url(&given, "H header")?;
+    let trusts_cluster = given.has("k insecure cacert") || call.variables.named.contains_key("CURL_CA_BUNDLE");
+    let question = question_of_url(&given, "H header", trusts_cluster)?;
     let (_, result) = call.connect(&question, given.get("m max-time connect-timeout"))?;
     let host = question.host;
     let port = question.port?;

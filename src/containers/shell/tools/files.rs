@@ -1,6 +1,6 @@
-//! Tools that list and change files.
+//! Tools that change files.
 
-use clustersim_base::{Duration, Order};
+use clustersim_base::Duration;
 use clustersim_objects::images::{File, account};
 
 use super::arguments::Arguments;
@@ -39,7 +39,9 @@ fn make_folder(disk: &mut Disk, path: &str) -> Outcome {
         return Err("File exists");
     }
     disk.check_entry(path)?;
-    disk.files.insert(format!("{path}/"), File::folder(disk.user()));
+    let path = format!("{path}/");
+    let folder = disk.created(&path, File::folder(0));
+    disk.files.insert(path, folder);
     Ok(())
 }
 
@@ -133,11 +135,10 @@ pub(super) fn copy(call: &mut Call) -> Option<()> {
 }
 
 fn copy_one(disk: &mut Disk, source: &str, target: &str) -> Outcome {
-    let owner = disk.user();
     if !disk.is_folder(source) {
         let file = disk.file(source).cloned().unwrap_or_else(|| File::new(""));
         disk.charge(file.text.len() as u64)?;
-        *disk.open(target)? = File { owner, ..file };
+        *disk.open(target)? = disk.created(target, file);
         return Ok(());
     } else if !disk.is_folder(target) {
         make_folder(disk, target)?;
@@ -147,7 +148,9 @@ fn copy_one(disk: &mut Disk, source: &str, target: &str) -> Outcome {
         copy_below(disk.files, source).into_iter().chain(copy_below(&disk.inside.interior.files, source))
     {
         disk.charge((target.len() + rest.len() + file.text.len()) as u64)?;
-        disk.files.insert(format!("{target}{rest}"), File { owner, ..file });
+        let path = format!("{target}{rest}");
+        let copy = disk.created(&path, file);
+        disk.files.insert(path, copy);
     }
     Ok(())
 }
@@ -197,86 +200,25 @@ pub(super) fn chmod(call: &mut Call) -> Option<()> {
     })
 }
 
+/// Also `chgrp`.
 pub(super) fn chown(call: &mut Call) -> Option<()> {
     let given = Arguments::read(call.words, "R", "")?;
-    let owner = account(given.operands.first()?.split(':').next()?)?;
+    let first = given.operands.first()?;
+    let (owner, group) = if call.name == "chgrp" { ("", *first) } else { first.split_once(':').unwrap_or((first, "")) };
+    let number = |name: &str| if name.is_empty() { Some(None) } else { account(name).map(Some) };
+    let owner = number(owner)?;
+    let group = number(if group == "nogroup" { "nobody" } else { group })?;
     for_each(call, &given.operands[1..], &|disk, path| {
-        if [0, owner].contains(&disk.user()) {
-            change(disk, path, given.has("R"), &|file| file.owner = owner)
-        } else {
-            Err(FORBIDDEN)
+        let privileges = &disk.inside.interior.privileges;
+        let is_own = owner.is_none_or(|owner| owner == disk.user()) && group.is_none_or(|it| privileges.has_group(it));
+        if !is_own && (disk.user() != 0 || privileges.lacks("CHOWN")) {
+            return Err(FORBIDDEN);
         }
+        change(disk, path, given.has("R"), &|file| {
+            file.owner = owner.unwrap_or(file.owner);
+            file.group = group.unwrap_or(file.group);
+        })
     })
-}
-
-/// As in `-rw-r--r--`.
-fn permissions(file: &File) -> String {
-    "-rwxrwxrwx".char_indices().map(|(at, letter)| if file.mode & (0o1000 >> at) == 0 { '-' } else { letter }).collect()
-}
-
-/// Times, groups and links are not simulated, so `-l` leaves them out.
-pub(super) fn ls(call: &mut Call) -> Option<()> {
-    let given = Arguments::read(call.words, "1 A a d h l p", "")?;
-    let mut paths = if given.operands.is_empty() { vec!["."] } else { given.operands.clone() };
-    let is_opened = |disk: &Disk, path: &str| !given.has("d") && disk.is_folder(&disk.resolve(path));
-    paths.order_by_key(|path| (is_opened(&call.disk, path), *path));
-    for path in &paths {
-        let whole = call.disk.resolve(path);
-        if !is_opened(&call.disk, path) {
-            list(call, &given, path, &whole);
-            continue;
-        } else if paths.len() > 1 {
-            call.line(&format!("{}{path}:", if call.effect.output.is_empty() { "" } else { "\n" }));
-        }
-        let mut names = call.disk.names(&whole);
-        if given.has("a") {
-            names.extend([".", ".."].map(str::to_owned));
-        }
-        for name in names.iter().filter(|name| given.has("a A") || !name.starts_with('.')) {
-            list(call, &given, name, &crate::shell::disk::absolute(&whole, name));
-        }
-    }
-    Some(())
-}
-
-fn list(call: &mut Call, given: &Arguments, name: &str, path: &str) {
-    match call.disk.file(path) {
-        Some(file) if given.has("l") => call.line(&format!("{} {:>9} {name}", permissions(file), size_of(&file.text))),
-        None if !call.disk.is_folder(path) => call.fail(1, &format!("{name}: {}", call.disk.rely_on_absence(path))),
-        None if given.has("l") => call.line(&format!("d????????? {:>9} {name}", "?")),
-        None if given.has("p") => call.line(&format!("{name}/")),
-        Some(_) | None => call.line(name),
-    }
-}
-
-pub(super) fn stat(call: &mut Call) -> Option<()> {
-    let given = Arguments::read(call.words, "", "c")?;
-    for path in &given.operands {
-        let whole = call.disk.resolve(path);
-        let Some(file) = call.disk.file(&whole) else {
-            if call.disk.is_folder(&whole) {
-                return None;
-            }
-            call.fail(1, &format!("can't stat '{path}': {}", call.disk.rely_on_absence(&whole)));
-            continue;
-        };
-        let mut shown = given.get("c").unwrap_or("  File: %n\n  Size: %s\nAccess: (0%a/%A)  Uid: (%u)").to_owned();
-        let fields = [
-            ("%s", size_of(&file.text).to_string()),
-            ("%a", format!("{:o}", file.mode)),
-            ("%A", permissions(file)),
-            ("%u", file.owner.to_string()),
-            ("%n", path.to_string()),
-        ];
-        for (letter, value) in fields {
-            shown = shown.replace(letter, &value);
-        }
-        if shown.contains('%') {
-            return None;
-        }
-        call.line(&shown);
-    }
-    (!given.operands.is_empty()).then_some(())
 }
 
 pub(super) fn dd(call: &mut Call) -> Option<()> {

@@ -6,6 +6,7 @@ mod clients;
 mod conditions;
 mod files;
 mod filters;
+mod listing;
 mod printing;
 mod system;
 
@@ -31,6 +32,7 @@ const TOOLS: &[(&str, Tool)] = &[
     ("base64", filters::base64),
     ("basename", printing::basename),
     ("cat", filters::cat),
+    ("chgrp", files::chown),
     ("chmod", files::chmod),
     ("chown", files::chown),
     ("clear", printing::clear),
@@ -46,11 +48,12 @@ const TOOLS: &[(&str, Tool)] = &[
     ("expr", conditions::expr),
     ("false", conditions::fail),
     ("grep", filters::grep),
+    ("groups", system::id),
     ("head", filters::head),
     ("hostname", system::hostname),
     ("id", system::id),
     ("kill", system::kill),
-    ("ls", files::ls),
+    ("ls", listing::ls),
     ("mkdir", files::mkdir),
     ("mv", files::copy),
     ("nc", clients::nc),
@@ -65,7 +68,7 @@ const TOOLS: &[(&str, Tool)] = &[
     ("seq", printing::seq),
     ("sleep", system::sleep),
     ("sort", filters::sort),
-    ("stat", files::stat),
+    ("stat", listing::stat),
     ("sync", conditions::succeed),
     ("tail", filters::tail),
     ("tee", filters::tee),

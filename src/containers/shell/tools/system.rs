@@ -1,7 +1,7 @@
 //! Tools about processes, time and the container.
 
 use clustersim_base::time::EPOCH_UNIX_SECONDS;
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_objects::pod::surroundings::UNKNOWN;
 
 use super::arguments::Arguments;
@@ -83,11 +83,13 @@ pub(super) fn uname(call: &mut Call) -> Option<()> {
     call.words.iter().all(|word| word == "-s").then(|| call.line("Linux"))
 }
 
-/// Also `whoami`.
+/// Also `whoami` and `groups`.
 pub(super) fn id(call: &mut Call) -> Option<()> {
-    let given = Arguments::read(call.words, "g u", "").filter(|given| given.operands.is_empty())?;
+    let given = Arguments::read(call.words, "G g u", "").filter(|given| given.operands.is_empty())?;
     let inside = call.disk.inside;
-    let group = call.disk.inside.interior.group;
+    let group = inside.interior.privileges.group;
+    let groups = SortedSet::from_iter(inside.interior.privileges.other_groups.iter().copied().chain([group]));
+    let own_first = || [group].into_iter().chain(groups.iter().copied().filter(|other| *other != group));
     if inside.interior.user.is_none() {
         inside.leave_gap("the user of the image is not known, so root is assumed");
     }
@@ -98,9 +100,17 @@ pub(super) fn id(call: &mut Call) -> Option<()> {
             inside.leave_gap("the accounts of the image are not known");
             call.fail(1, &format!("{user}: unknown uid"));
         }
+        ("groups", _) => {
+            let name = |id: u64| if id == 0 { "root".to_owned() } else { id.to_string() };
+            call.line(&Vec::from_iter(own_first().map(name)).join(" "));
+        }
+        _ if given.has("G") => call.line(&Vec::from_iter(own_first().map(|id| id.to_string())).join(" ")),
         (_, user) if given.has("u") => call.line(&user.to_string()),
         _ if given.has("g") => call.line(&group.to_string()),
-        (_, user) => call.line(&format!("uid={} gid={}", named(user), named(group))),
+        (_, user) => {
+            let groups = Vec::from_iter(groups.iter().copied().map(named)).join(",");
+            call.line(&format!("uid={} gid={} groups={groups}", named(user), named(group)));
+        }
     }
     Some(())
 }

@@ -8,6 +8,7 @@ use clustersim_manifest::Concern;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::{Container, Reference};
 use clustersim_simulator::engine::plan::Behaviour;
+use clustersim_simulator::models::listeners;
 use clustersim_simulator::models::script::{Duty, Script, duties};
 
 use crate::lower::Lowering;
@@ -21,29 +22,43 @@ const UNKNOWN_HOOK: &str =
 const NO_SERVER: &str = "the probes of {} over the network fail, because the command opens no port; a behaviour with \
                          serviceTime lets it stand in for a server";
 const UNDECLARED: &str = "the probes of {} are assumed to fail, because the pod does not declare their port";
+const ARGUMENTS: &str = "the entrypoints of the images of {} are assumed to run their arguments";
 const CUT: &str = "the loops of {} are too long to follow: they are assumed to run on, and to change nothing more";
 
 impl Lowering<'_> {
+    /// Whether the table of images counts for a container. A dump may show otherwise.
+    fn believes(&self, behaviour: Option<&Behaviour>, container: &Container) -> bool {
+        !self.has_dump && behaviour.is_none_or(|behaviour| behaviour.believes(&container.name, &container.image))
+    }
+
     pub fn commands(&mut self, behaviours: &BTreeMap<Name, Behaviour>) {
         let (mut assumed, mut flaws) = (SortedMap::<&str, SortedSet<String>>::new(), Vec::new());
         let mut known = SortedMap::new();
         for (key, object) in self.written_objects() {
             let Some(spec) = object.pod_spec() else { continue };
+            let behaviour = behaviours.get(&of_one(key)).or_else(|| behaviours.get(key.name()));
+            if spec.lasting_containers().all(|container| self.believes(behaviour, container))
+                && let Some((container, why)) = listeners::flaw(spec, Instance::AllOf(object))
+            {
+                flaws.push(format!("{}: the container {} fails: {why}", Reference::to(key), container.name));
+            }
             for (container, duty) in duties(spec) {
                 let has_command = ["command", "args"].iter().any(|field| container.rest.get(field).is_some());
                 let Some(commands) = spec.commands(container, Instance::Example).or(has_command.then(Default::default))
                 else {
                     continue;
                 };
-                let behaviour = behaviours.get(&of_one(key)).or_else(|| behaviours.get(key.name()));
                 if behaviour.is_some_and(|behaviour| behaviour.overrules(container, duty, &commands)) {
                     continue;
                 }
                 let is_described = behaviour.is_some_and(|behaviour| !behaviour.is_end_assumed);
                 let script = known.entry(format!("{commands:?}")).or_insert_with(|| Script::read(&commands));
-                let is_unknown =
-                    |kind: usize| script.probes[kind].is_empty() && (self.has_dump || !script.is_live_probe(kind));
-                let is_simulated = script.main.is_some() || !self.has_dump && script.is_wholly_live();
+                let is_server = script.listener.is_main && self.believes(behaviour, container);
+                let is_unknown = |kind: usize| {
+                    script.probes[kind].is_empty()
+                        && (self.has_dump || script.listener.is_main && !is_server || !script.is_live_probe(kind))
+                };
+                let is_simulated = script.main.is_some() || is_server || !self.has_dump && script.is_wholly_live();
                 let may_serve = script.main.is_none()
                     || spec.containers.len() > 1
                     || behaviour.is_some_and(|it| it.of_container(&container.name).describes_server());
@@ -61,8 +76,14 @@ impl Lowering<'_> {
                             .filter_map(|hook| hook.as_ref()?.command())
                             .any(|it| it.is_assumed),
                     ),
-                    (NO_SERVER, !may_serve && script.probe_ports.iter().any(Option::is_some)),
-                    (UNDECLARED, may_serve && script.probe_ports.iter().flatten().any(|port| port.is_undeclared)),
+                    (NO_SERVER, !may_serve && commands.probe_requests.iter().any(Option::is_some)),
+                    (ARGUMENTS, is_simulated && !commands.image.runs_arguments && container.has_tool_as_argument()),
+                    (
+                        UNDECLARED,
+                        may_serve
+                            && !is_server
+                            && commands.probe_requests.iter().flatten().any(|port| port.is_undeclared),
+                    ),
                     (CUT, script.unknown_after.is_some_and(|age| age < self.duration)),
                 ];
                 for (text, _) in assumptions.into_iter().filter(|(_, applies)| *applies) {

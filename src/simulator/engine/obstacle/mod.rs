@@ -186,7 +186,9 @@ impl Obstacle {
                 // If the kubelet or the runtime has ended the container, its code does not say why.
                 let ends = |cause: &&Entry| match &cause.fact.what {
                     What::ProbeFailed { container: of, probe } => of == container && *probe != "readiness",
-                    What::Hindered { by, .. } => matches!(by, Hindrance::MemoryLimitTooLow { .. }),
+                    What::Hindered { by, .. } => {
+                        matches!(by, Hindrance::MemoryLimitTooLow { .. } | Hindrance::ServerEnds(_))
+                    }
                     _ => false,
                 };
                 let ended = cause().filter(ends).and_then(|cause| Obstacle::of_fact(facts, cause));
@@ -303,6 +305,8 @@ fn against(hindrance: &Hindrance) -> Remedy {
         Hindrance::ProbeTimedOut { .. } | Hindrance::ProbeRefused => {
             "run more pods, or answer probes apart from the requests".into()
         }
+        Hindrance::Rejected(why) => why.remedy().into(),
+        Hindrance::ServerEnds(why) => why.remedy().into(),
         Hindrance::PostStartFailed => "correct the postStart hook".into(),
         Hindrance::NoListener { .. } => "start a server in the container, or remove the probe".into(),
         Hindrance::UndeclaredPort { port } => {

@@ -118,6 +118,8 @@ impl Writer<'_> {
             Hindrance::ProbeCannotStart => self.number(14u8),
             Hindrance::Mount { hangs } => self.number(15u8).number(u8::from(*hangs)),
             Hindrance::InDump(_) => self.number(16u8),
+            Hindrance::Rejected(why) => self.number(17u8).number(u32::from(why.status().unwrap_or(0))),
+            Hindrance::ServerEnds(_) => self.number(18u8),
             Hindrance::NoAddress => self.number(40u8),
             Hindrance::NoNetworkAgent => self.number(41u8),
             Hindrance::Needs(call) => self.number(61u8).text(&call.path()),

@@ -195,6 +195,7 @@ impl SimHost {
         let runtime = |(block, node): (usize, &NodePlan)| (node.machine, maker.make(&plan, node, block as u32));
         let mut workloads = Workloads::new(seed, plan.behaviours.clone());
         workloads.has_calls = plan.has_calls();
+        workloads.has_open_ports = plan.networking.has_open_ports;
         let shells = shells::Shells::new(&plan);
         SimHost {
             machines: nodes::machines::all(&plan, seed),

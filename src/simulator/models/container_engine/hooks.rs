@@ -1,7 +1,8 @@
 //! Lifecycle hooks and termination messages in the modelled container runtime.
 
 use clustersim_base::{Duration, Name, Time};
-use clustersim_objects::kinds::pod::RequestedPort;
+use clustersim_containers::shell::server::Dial;
+use clustersim_objects::kinds::pod::HookAction;
 use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, HookKind};
 
 use super::{Container, ContainerEngine, Pending, Requester};
@@ -28,9 +29,14 @@ impl ContainerEngine {
         workloads: &Workloads,
     ) {
         let script = self.containers.get(&id).and_then(|container| container.script.as_ref());
-        let script = script.and_then(|script| match hook {
-            HookKind::PostStart => script.post_start,
-            HookKind::PreStop => script.pre_stop,
+        let (script, action) = script.map_or((None, &None), |script| match hook {
+            HookKind::PostStart => (script.post_start, &script.commands.post_start),
+            HookKind::PreStop => (script.pre_stop, &script.commands.pre_stop),
+        });
+        // The kubelet ignores the status of a hook's response, and tries HTTP after HTTPS.
+        let is_refused = action.as_ref().and_then(HookAction::request).is_some_and(|request| {
+            self.accept(&id.pod, Dial { is_tls: false, ..Dial::of_kubelet(request) }, workloads).is_err()
+                || self.is_starting_up(now, &id, request.port, workloads)
         });
         let (takes, success) = match script {
             None => (Duration::ZERO, true),
@@ -40,13 +46,8 @@ impl ContainerEngine {
                 }
                 (command.takes, command.success)
             }
-            Some(HookScript::Request(port))
-                if self.closed_port(&id, port, workloads).is_some()
-                    || self.is_starting_up(now, &id, port, workloads) =>
-            {
-                (Duration::ZERO, false)
-            }
-            Some(HookScript::Request(_)) => (
+            Some(HookScript::Request) if is_refused => (Duration::ZERO, false),
+            Some(HookScript::Request) => (
                 self.behaviour(&id, workloads).map_or(Duration::ZERO, |own| own.service_time.sample(&mut self.stream)),
                 true,
             ),
@@ -58,15 +59,12 @@ impl ContainerEngine {
     }
 
     /// Whether the process is known not to listen yet. A start-up time from a dump does not tell.
-    fn is_starting_up(&self, now: Time, id: &ContainerId, port: RequestedPort, workloads: &Workloads) -> bool {
+    fn is_starting_up(&self, now: Time, id: &ContainerId, port: u16, workloads: &Workloads) -> bool {
         let Some(process) = self.containers.get(id).and_then(|container| container.process.as_ref()) else {
             return false;
         };
         now < process.alive_at()
-            && self
-                .sandboxes
-                .get(&id.pod)
-                .is_some_and(|sandbox| !workloads.is_open_in_dump(&sandbox.identity, port.number))
+            && self.sandboxes.get(&id.pod).is_some_and(|sandbox| !workloads.is_open_in_dump(&sandbox.identity, port))
     }
 
     pub(super) fn make_unready(&mut self, now: Time, after: Duration, requester: Requester, id: &ContainerId) {

@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use clustersim_base::{Cause, Duration, Name, Time};
 use clustersim_objects::Uid;
-use clustersim_objects::pod::PodIp;
+use clustersim_objects::pod::{HookAction, PodIp};
 use clustersim_protocol::wire::container::{ContainerId, ContainerInfo, Exit, NewContainer, PodIdentity};
 
 use super::{Addresses, Container, ContainerEngine, Process};
-use crate::models::hook_script::HookScript;
 use crate::models::script::Script;
 use crate::models::workload::Workloads;
 
@@ -52,11 +51,11 @@ impl ContainerEngine {
             self.usage.created(&id, from, workloads.usage(identity, &container.name));
             // A dump shows that the container runs and passes its probes, and so it stays.
             if let Some(script) = container.script.as_mut().filter(|_| past.is_some()) {
-                let of_hook = if let Some(HookScript::Request(port)) = &script.post_start { Some(port) } else { None };
-                let ports = script.probe_ports.iter().flatten().chain(of_hook);
+                let of_hook = script.commands.post_start.as_ref().and_then(HookAction::request);
+                let ports = script.commands.probe_requests.iter().flatten().chain(of_hook);
                 workloads
                     .open_ports
-                    .extend(ports.map(|port| (identity.namespace.clone(), identity.workload.clone(), port.number)));
+                    .extend(ports.map(|it| (identity.namespace.clone(), identity.workload.clone(), it.port)));
                 *script = Arc::new(Script {
                     main: script.main.clone(),
                     pre_stop: script.pre_stop,
@@ -70,6 +69,7 @@ impl ContainerEngine {
             let process = self.containers.get_mut(&id).and_then(|container| container.process.as_mut());
             let process = process.expect("just begun");
             (process.ready_at, process.script_began) = (at, at - ready_age);
+            self.start_server(at, &id);
         }
         if let Some(past) = past {
             self.backdate(past);

@@ -1,14 +1,13 @@
 //! When the processes of a container runtime have started up, and how they answer probes.
 
 use clustersim_base::{Cause, Duration, Incarnation, Time};
-use clustersim_objects::kinds::pod::RequestedPort;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::calls::FailedCall;
 use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, ProbeKind};
 use clustersim_protocol::wire::usage::Level;
 
-use super::{Answering, Container, ContainerEngine, Pending, Requester};
+use super::{Answering, ContainerEngine, Pending, Requester};
 use crate::models::server::Turn;
 use crate::models::start_ups::{StartUp, throttled};
 use crate::models::workload::{Behaviour, Life, Workloads};
@@ -123,14 +122,17 @@ impl ContainerEngine {
             (success, holds_until, hindrance) = (false, Time::NEVER, None);
         }
         let script = self.containers.get(&container).and_then(|container| container.script.as_ref());
-        let port = script.and_then(|script| script.probe_ports[kind as usize]);
+        let request = script.and_then(|script| script.commands.probe_requests[kind as usize].as_ref());
+        let answer = request.map_or(Ok(false), |request| self.answer_kubelet(&container, request, workloads));
+        if answer != Ok(false) {
+            // Another container of the pod may still open the port, or write the file.
+            holds_until = Time::ZERO;
+        }
         if script.is_some_and(|script| script.unstartable_probes[kind as usize]) {
             hindrance = Some(Hindrance::ProbeCannotStart);
-        } else if let Some(closed) = port.and_then(|port| self.closed_port(&container, port, workloads)) {
-            // Another container of the pod may still open the port.
+        } else if let Err(rejection) = answer {
             success = false;
-            holds_until = Time::ZERO;
-            hindrance = Some(closed);
+            hindrance = Some(rejection.into());
         } else if success
             && is_request
             && let Some(takes) = self.behaviour(&container, workloads).and_then(Behaviour::probe_time)
@@ -162,28 +164,6 @@ impl ContainerEngine {
     pub(super) fn behaviour<'w>(&self, id: &ContainerId, workloads: &'w Workloads) -> Option<&'w Behaviour> {
         let (answering, _) = self.receiver(id)?;
         Some(workloads.of(answering.pod).of_container(answering.container))
-    }
-
-    /// Why a connection to a port of this container's pod is refused. `None` if the port may be
-    /// open.
-    pub(super) fn closed_port(
-        &self,
-        id: &ContainerId,
-        port: RequestedPort,
-        workloads: &Workloads,
-    ) -> Option<Hindrance> {
-        let pod = &self.sandboxes.get(&id.pod)?.identity;
-        let may_listen = |container: &Container| {
-            container.script.as_ref().is_none_or(|script| script.main.is_none())
-                || workloads.of(pod).of_container(&container.name).describes_server()
-        };
-        if workloads.is_open_in_dump(pod, port.number) {
-            None
-        } else if !self.of(&id.pod).any(|(_, container)| !container.init && may_listen(container)) {
-            Some(Hindrance::NoListener { port: port.number })
-        } else {
-            port.is_undeclared.then_some(Hindrance::UndeclaredPort { port: port.number })
-        }
     }
 
     /// Whether the program passes a probe, the time until which that cannot change, and the

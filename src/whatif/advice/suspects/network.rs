@@ -1,6 +1,7 @@
 //! The signs in failed requests and calls.
 
 use clustersim_analysis::model::path_name;
+use clustersim_objects::images::Rejection;
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::calls::FailedCall;
 use clustersim_protocol::wire::fact::What;
@@ -60,6 +61,13 @@ impl Suspects {
             }
             Blockage::OldRules { .. } => self.note(Sign::Balancer),
             Blockage::TableFull { .. } | Blockage::NoLocalPort { .. } => self.note(Sign::Connections),
+            Blockage::Rejected { why, .. } => {
+                if let Rejection::Closed { listening, .. } = why
+                    && let Some(port) = listening.first()
+                {
+                    self.values.insert("declaredPort", json!(port));
+                }
+            }
             Blockage::ClosedPort { declared, .. } => _ = self.values.insert("declaredPort", json!(declared.first())),
             Blockage::NoLocalEndpoint { lag: None, .. }
             | Blockage::NoSuchPort { .. }

@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::environment::{Environment, Instance, Resolver, UNKNOWN, expand};
-use super::{Container, Hook, PodSpec, Probe, RequestedPort, Surroundings};
-use crate::images::{Contents, Role, well_known};
+use super::surroundings::below;
+use super::{Container, Hook, KubeletRequest, PodSpec, Privileges, Probe, Surroundings};
+use crate::images::{Contents, Role, is_common_tool, well_known};
 
 use crate::imported::REDACTED;
 
@@ -20,8 +21,8 @@ pub struct Commands {
     pub main: Option<Vec<String>>,
     /// The liveness, readiness and startup probe, each with its timeout in seconds.
     pub probes: [Option<(Vec<String>, u64)>; 3],
-    /// The ports of these probes, if they go over the network.
-    pub probe_ports: [Option<RequestedPort>; 3],
+    /// The requests of these probes, if they go over the network.
+    pub probe_requests: [Option<KubeletRequest>; 3],
     pub post_start: Option<HookAction>,
     pub pre_stop: Option<HookAction>,
     pub termination_message: TerminationMessage,
@@ -38,6 +39,7 @@ pub struct Commands {
     pub is_of_image: bool,
     /// `None` if it is not known.
     pub user: Option<u64>,
+    pub privileges: Privileges,
     pub workdir: String,
     /// See [`PodSpec::shared_mounts`].
     pub shared: SortedMap<String, SharedMount>,
@@ -51,13 +53,15 @@ pub struct SharedMount {
     pub volume: String,
     pub sub_path: String,
     /// It outlasts the pod.
-    pub is_claim: bool,
+    pub is_lasting: bool,
+    /// Set for a folder of the node that the kubelet creates.
+    pub host_path: Option<String>,
 }
 
 impl Commands {
-    /// Forgets what the table of well-known images has said.
+    /// Forgets what the table of well-known images has said, but for the folder of static files.
     pub fn doubt_image(&mut self) {
-        self.image = Arc::default();
+        self.image = Arc::new(Contents { web_root: self.image.web_root.clone(), ..Contents::default() });
         if self.is_of_image {
             self.main = None;
             self.surroundings = None;
@@ -82,6 +86,21 @@ impl Container {
         stand_in.or(words.filter(|words| !words.is_empty() || image.role == Role::Shell))
     }
 
+    /// Whether the container has no `command`, and its `args` begin with a shell or a common tool.
+    pub fn has_tool_as_argument(&self) -> bool {
+        self.list("command").is_empty() && self.list("args").first().and_then(Value::as_str).is_some_and(is_common_tool)
+    }
+
+    /// Whether the container runs only the default command of a well-known server, which needs no
+    /// variable. Its [`Commands`] are then the same in all pods of a template.
+    pub fn is_default_server(&self) -> bool {
+        self.list("command").is_empty()
+            && self.list("args").is_empty()
+            && self.lifecycle.is_none()
+            && self.probes().into_iter().flatten().all(|probe| probe.exec.is_none())
+            && well_known(&self.image).is_some_and(|image| image.server.is_some() && image.requires.is_empty())
+    }
+
     pub(super) fn workdir(&self, image: &Contents) -> String {
         let own = self.rest.get("workingDir").and_then(Value::as_str);
         own.or(Some(&*image.workdir).filter(|path| !path.is_empty())).unwrap_or("/").to_owned()
@@ -96,10 +115,17 @@ pub enum HookAction {
         /// The seconds at the beginning of the command that the kubelet waits itself.
         sleep: u64,
     },
-    Get(RequestedPort),
+    Get(KubeletRequest),
 }
 
 impl HookAction {
+    pub fn request(&self) -> Option<&KubeletRequest> {
+        match self {
+            HookAction::Exec { .. } => None,
+            HookAction::Get(request) => Some(request),
+        }
+    }
+
     pub fn words(&self) -> Option<&Vec<String>> {
         match self {
             HookAction::Exec { words, .. } => Some(words),
@@ -121,17 +147,19 @@ impl PodSpec {
     pub fn commands(&self, container: &Container, instance: Instance<'_>) -> Option<Commands> {
         let probes = container.probes();
         let lifecycle = container.lifecycle.as_ref();
-        let probe_ports = self.probe_ports(container);
-        let is_other = |port: &RequestedPort| container.ports.iter().all(|own| own.container_port != port.number);
-        let probes_other_port = !container.ports.is_empty() && probe_ports.iter().flatten().any(is_other);
+        let is_other = |port: u16| container.ports.iter().all(|own| own.container_port != port);
+        let mut probed = probes.into_iter().flatten().filter_map(|probe| container.port_of(probe));
+        let probes_other_port = !container.ports.is_empty() && probed.any(is_other);
         // Otherwise the entrypoint of the image decides what the arguments mean.
         let image = well_known(&container.image);
         let may_end = |image: &Arc<Contents>| {
             matches!(image.role, Role::Shell | Role::Ends)
-                || !image.requires.is_empty()
+                || image.server.is_some()
                 || !container.list("args").is_empty()
         };
-        let has_main = !container.list("command").is_empty() || image.is_some_and(may_end);
+        let has_main = !container.list("command").is_empty()
+            || image.is_some_and(may_end)
+            || container.has_tool_as_argument() && self.init_containers.iter().all(|it| it.name != container.name);
         if !has_main
             && lifecycle.is_none()
             && !probes_other_port
@@ -142,28 +170,27 @@ impl PodSpec {
         Some(self.commands_in(container, instance, image.cloned().unwrap_or_default()))
     }
 
-    fn probe_ports(&self, container: &Container) -> [Option<RequestedPort>; 3] {
+    fn probe_requests(&self, container: &Container) -> [Option<KubeletRequest>; 3] {
         container.probes().map(|probe| {
             let probe = probe.as_ref()?;
             let action = probe.http_get.as_ref().or(probe.tcp_socket.as_ref()).or(probe.grpc.as_ref())?;
-            let port = self.requested_port(container, &|name| action.get(name))?;
-            // A gRPC probe asks a health service, like a request with a path.
-            Some(RequestedPort { is_undeclared: port.is_undeclared && probe.grpc.is_none(), ..port })
+            self.request(container, &|name| action.get(name), probe.http_get.is_some())
         })
     }
 
-    /// The mounts of `emptyDir` volumes and of claims, by their paths.
+    /// The mounts of `emptyDir` volumes, claims and new folders of the node, by their paths.
     pub fn shared_mounts(&self, container: &Container) -> SortedMap<String, SharedMount> {
         let mut all = SortedMap::new();
         for mount in container.list("volumeMounts").iter().filter(|mount| mount["subPathExpr"].is_null()) {
             let text = |field: &str| mount[field].as_str().unwrap_or_default().trim_end_matches('/').to_owned();
             let Some(volume) = self.volumes.iter().find(|volume| mount["name"] == *volume.name) else { continue };
-            let is_claim = volume.persistent_volume_claim.is_some();
+            let host_path = volume.rest.get("hostPath").and_then(new_folder_of_node);
+            let is_lasting = volume.persistent_volume_claim.is_some() || host_path.is_some();
             // A volume without a source is an `emptyDir`, and an ephemeral claim begins empty too.
-            if is_claim || volume.rest.keys().all(|source| source == "emptyDir") {
+            if is_lasting || volume.rest.keys().all(|source| source == "emptyDir") {
                 all.insert(
                     text("mountPath"),
-                    SharedMount { volume: text("name"), sub_path: text("subPath"), is_claim },
+                    SharedMount { volume: text("name"), sub_path: text("subPath"), is_lasting, host_path },
                 );
             }
         }
@@ -177,7 +204,7 @@ impl PodSpec {
         let args = list(field("args"));
         let probes = container.probes();
         let lifecycle = container.lifecycle.as_ref();
-        let probe_ports = self.probe_ports(container);
+        let probe_requests = self.probe_requests(container);
         let Environment { variables, has_others, .. } =
             Resolver { spec: self, container, instance, sources: None }.environment();
         let is_known = |text: &String| !text.contains(UNKNOWN);
@@ -190,7 +217,7 @@ impl PodSpec {
         let mounts = self.writable_mounts(container);
         let shared = self.shared_mounts(container);
         let may_have_data = mounts.iter().any(|(path, is_writable)| {
-            path != "/" && *is_writable && shared.get(path).is_none_or(|mount| mount.is_claim)
+            path != "/" && *is_writable && shared.get(path).is_none_or(|mount| mount.is_lasting)
         });
         let may_have = |name: &str| has_others || may_have_data || variables.contains_key(name);
         let mut commands = Commands {
@@ -198,11 +225,12 @@ impl PodSpec {
                 .and_then(|given| container.command_line(&given, &image, &may_have)),
             is_of_image: command.is_empty() && image.role != Role::Shell,
             user: self.security(container, "runAsUser").as_u64().or(image.user_id()),
+            privileges: self.privileges(container, &image),
             workdir: container.workdir(&image),
             image,
             shared,
             probes: probes.map(|given| given.as_ref().and_then(probe)),
-            probe_ports,
+            probe_requests,
             post_start: lifecycle.and_then(|it| self.hook_action(container, it.post_start.as_ref()?)),
             pre_stop: lifecycle.and_then(|it| self.hook_action(container, it.pre_stop.as_ref()?)),
             termination_message: TerminationMessage {
@@ -229,13 +257,19 @@ impl PodSpec {
         let of_image =
             commands.image.variables.iter().filter(|(name, _)| !has_others && !variables.contains_key(*name));
         commands.environment.extend(of_image.map(|(name, value)| (name.clone(), value.clone())));
+        for name in commands.image.server.iter().flat_map(|server| server.variables()) {
+            if has_others || variables.contains_key(name) {
+                let value = variables.get(name).map_or(UNKNOWN, |variable| &variable.value);
+                commands.environment.insert(name.clone(), value.to_owned());
+            }
+        }
         commands
     }
 
     /// `None` if the kubelet only sleeps, or if an import has masked the command.
     fn hook_action(&self, container: &Container, hook: &Hook) -> Option<HookAction> {
         if let Some(get) = hook.rest.get("httpGet") {
-            return self.requested_port(container, &|name| get.get(name)).map(HookAction::Get);
+            return self.request(container, &|name| get.get(name), true).map(HookAction::Get);
         }
         let words: Vec<String> = serde_json::from_value(hook.rest.get("exec")?["command"].clone()).ok()?;
         if words.iter().any(|word| word.contains(REDACTED)) {
@@ -259,6 +293,16 @@ impl PodSpec {
             mount["readOnly"] == true || ["configMap", "downwardAPI", "projected", "secret"].iter().any(has);
         Some((mount["mountPath"].as_str()?.to_owned(), !is_locked))
     }
+}
+
+/// The path of a `hostPath` volume, unless a new node may have it already.
+fn new_folder_of_node(source: &Value) -> Option<String> {
+    const OF_SYSTEM: &str = "/dev /etc /lib /opt/cni /proc /run /sys /usr /var/lib/cni /var/lib/containerd \
+                             /var/lib/docker /var/lib/kubelet /var/log /var/run /var/tmp";
+    let path = source["path"].as_str()?.trim_end_matches('/');
+    let overlaps = |folder: &str| below(path, folder).or(below(folder, path)).is_some();
+    let is_new = source["type"] == "DirectoryOrCreate" && path != "/tmp" && !OF_SYSTEM.split(' ').any(overlaps);
+    is_new.then(|| path.to_owned())
 }
 
 fn list(value: &Value) -> &[Value] {

@@ -27,7 +27,6 @@ pub struct Surroundings {
     pub files: Texts,
     /// By their paths.
     pub mounts: SortedMap<String, Mount>,
-    pub group: u64,
     /// The permission bits of `files`, unless they are 644.
     pub modes: SortedMap<String, u32>,
 }
@@ -101,8 +100,7 @@ impl Pod {
             return Err(why);
         }
         let maker = Maker { pod: self, resolver, address: sources.address };
-        let group = self.spec.security(container, "runAsGroup").as_u64().unwrap_or(0);
-        let mut made = Surroundings { group, has_other_variables: has_others, ..Surroundings::default() };
+        let mut made = Surroundings { has_other_variables: has_others, ..Surroundings::default() };
         let words = [container.list("command"), container.list("args")].concat();
         made.given = words.iter().map(|word| expand(word.text(""), &variables, has_others)).collect();
         let hostname = self.spec.rest.get("hostname").map_or(&*self.meta.name, |name| name.text(""));
@@ -172,8 +170,7 @@ impl Maker<'_> {
                 .and_then(|item| item["mode"].as_u64())
                 .or(default_mode);
             // With a group for its volumes, every user of the pod can read them.
-            let of_group =
-                self.pod.spec.rest.get("securityContext").filter(|context| context.has("fsGroup")).map_or(0, |_| 0o440);
+            let of_group = if self.pod.spec.fs_group().is_some() { 0o440 } else { 0 };
             made.modes.extend(
                 inside.as_ref().zip(mode).map(|(inside, mode)| (format!("{path}{inside}"), mode as u32 | of_group)),
             );

@@ -42,7 +42,10 @@ impl Cluster {
     pub(crate) fn introduction(&mut self, pod: &PodIdentity) -> Option<Introduction> {
         let served = self.plan.served.as_ref()?;
         let pod = self.observer.get(&Key::pod(&pod.namespace, &pod.pod))?.object.as_pod()?;
-        let is_of_job = pod.meta.controller().is_some_and(|owner| owner.kind.as_str() == "Job");
+        let is_of_job = pod
+            .meta
+            .controller()
+            .is_some_and(|owner| owner.kind.as_str() == "Job" && owner.api_version.starts_with("batch/"));
         if served.edition == Edition::First {
             return Some(Introduction { is_meant_to_end: is_of_job, behaviour: None, edition: served.edition });
         }

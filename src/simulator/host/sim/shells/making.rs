@@ -5,6 +5,7 @@ use std::sync::Arc;
 use clustersim_base::Time;
 use clustersim_containers::shell::interior::{INVENTED, Software};
 use clustersim_containers::shell::sandbox::Sandbox;
+use clustersim_containers::shell::server::Listener;
 use clustersim_containers::shell::survey::Survey;
 use clustersim_objects::Container;
 use clustersim_objects::Pod;
@@ -16,6 +17,7 @@ use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::ContainerId;
 use clustersim_protocol::wire::container::NewContainer;
 
+use super::views::View;
 use super::{Shell, volumes};
 use crate::engine::Queue;
 use crate::host::sim::SimHost;
@@ -33,6 +35,7 @@ pub(in crate::host::sim) fn use_own_image(runtime: &ContainerEngine, pod: &Pod, 
         Arc::make_mut(surroundings).use_image(&container, image);
     }
     commands.surroundings = from.surroundings.as_ref().map(|[concealed, _]| concealed.clone());
+    from.template = None;
     from.commands = Some(Box::new(commands));
 }
 
@@ -149,15 +152,18 @@ impl SimHost {
             !runtime.needs(id, &self.workloads).is_empty() || self.workloads.images_of_dump.contains(&container.image);
         // A container that runs from the start has come to its software.
         let is_live = script.is_live && !is_described && !(has_software && now == self.plan.start);
-        if !is_live
-            && script.main.is_none()
-            && runtime
-                .own_image(&container.image)
-                .or(well_known(&container.image))
-                .is_none_or(|image| image.web_root.is_none() || !image.is_software(&words))
-        {
-            let mounts = volumes::mounts(pod, &container);
-            self.shells.volumes.open(&mounts);
+        let may_differ = script.is_live
+            || script.commands.mounts.len() > 1 && (script.listener.is_main || script.commands.image.server.is_some());
+        let mounts = volumes::mounts(pod, &container);
+        if !is_live && script.main.is_none() {
+            if may_differ
+                && let Some(View { context, mut files, software: Some(software) }) = self.view(None, now, machine, id)
+            {
+                self.start_server(now, (machine, id), &context, &mut files, &software);
+                self.arm_runtime(machine, queue);
+            }
+            self.open_volumes(machine, id, &mounts);
+            self.look_at_sites(now, &mounts);
         }
         if !is_live {
             if script.has_live_helpers
@@ -172,7 +178,11 @@ impl SimHost {
         let Some(mut shell) = self.empty_shell(machine, id) else { return };
         if !shell.is_plain {
             shell.runs_helpers = true;
-            shell.lent = self.runtimes.get_mut(&machine).and_then(|runtime| runtime.lend(now, id, has_software));
+            let runtime = self.runtimes.get_mut(&machine).expect("the container runs there");
+            shell.lent = runtime.lend(now, id, has_software);
+            if !has_software {
+                runtime.set_listener(id, Listener::none());
+            }
         }
         self.shells.all.insert(id.clone(), shell);
         self.run_shell(now, id, queue, &mut |shell, clock| {

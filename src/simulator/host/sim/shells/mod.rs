@@ -3,11 +3,12 @@
 //! [rehearsed](crate::models::script).
 //!
 //! `making` builds the shell of a container, `running` lets it take its steps, and `views` reads a
-//! container without changing it. A script that comes to something unknown ends there, and its
-//! container goes on as unknown software.
+//! container without changing it. `servers` keeps its listener up to date. A script that comes to
+//! something unknown ends there, and its container goes on as unknown software.
 
 mod making;
 mod running;
+mod servers;
 mod views;
 mod volumes;
 
@@ -25,6 +26,7 @@ use clustersim_objects::Container;
 use clustersim_objects::Key;
 use clustersim_objects::Kind;
 use clustersim_objects::Object;
+use clustersim_objects::images::well_known;
 use clustersim_objects::kinds::pod::HookAction;
 use clustersim_objects::pod::Commands;
 use clustersim_objects::pod::PodIp;
@@ -50,6 +52,10 @@ pub(super) struct Shells {
     /// When shells are to be woken. An entry may be outdated.
     due: SortedSet<(Time, ContainerId)>,
     volumes: Volumes,
+    /// The containers that serve files from a volume.
+    sites: SortedMap<ContainerId, servers::WatchedSite>,
+    /// The container whose shell takes its turn, and is therefore not among `all`.
+    current: Option<ContainerId>,
     /// The latest lines of the last two attempts of each container.
     logs: SortedMap<ContainerId, Log>,
     questions: u64,
@@ -86,7 +92,12 @@ impl Shells {
 impl Clone for Shells {
     fn clone(&self) -> Shells {
         assert!(self.are_untouched(), "a run with shells is not forked");
-        Shells { are_used: self.are_used, ..Shells::default() }
+        Shells {
+            are_used: self.are_used,
+            volumes: self.volumes.clone(),
+            sites: self.sites.clone(),
+            ..Shells::default()
+        }
     }
 }
 
@@ -134,6 +145,8 @@ impl Shells {
             let probes = container.probes();
             ["command", "args"].iter().any(|field| container.rest.get(field).is_some())
                 || container.lifecycle.is_some()
+                || container.rest.get("volumeMounts").is_some()
+                    && well_known(&container.image).is_some_and(|image| image.server.is_some())
                 || probes.into_iter().flatten().any(|probe| probe.exec.is_some())
         };
         let has_scripts = || {
@@ -153,6 +166,7 @@ impl Shells {
         if matches!(key.kind(), Kind::Pod | Kind::PersistentVolumeClaim) {
             self.volumes.forget(key);
             self.logs.retain(|_, log| log.pod != *key);
+            self.sites.retain(|_, site| site.pod != *key);
         }
     }
 }
@@ -189,9 +203,8 @@ impl SimHost {
     ) {
         if let ContainerEvent::Started { container, result: Ok(()) } = event {
             self.start_shell(now, machine, container, queue);
-        } else if let ContainerEvent::Exited { container, .. } = event
-            && self.shells.all.contains_key(container)
-        {
+        } else if let ContainerEvent::Exited { container, .. } = event {
+            self.shells.sites.remove(container);
             // A shell that only follows a rehearsal takes its last step at the same instant.
             self.run_shell(now, container, queue, &mut |shell, clock| shell.sandbox.wake(clock));
         }

@@ -63,7 +63,9 @@ impl SimHost {
     ) {
         let Some(mut shell) = self.shells.all.remove(id) else { return };
         let clock = shell.clock(now);
+        self.shells.current = Some(id.clone());
         let before = self.shells.volumes.extent(&shell.mounts);
+        let outline = self.outline_for_sites(&shell.mounts);
         let has_log = shell.software.is_none();
         self.shells.volumes.lend(&shell.mounts, &mut shell.sandbox.files);
         act(&mut shell, clock);
@@ -82,10 +84,15 @@ impl SimHost {
             self.keep_lines(id, &mut shell);
         }
         self.end_container(now, id, &mut shell, end);
+        self.look_at_own_site(now, id, &shell);
         self.shells.volumes.take_back(&shell.mounts, &mut shell.sandbox.files);
         if self.shells.volumes.extent(&shell.mounts) != before {
             self.disturb_sharers(now, &shell, queue);
         }
+        if self.outline_for_sites(&shell.mounts) != outline {
+            self.look_at_sites(now, &shell.mounts);
+        }
+        self.shells.current = None;
         let machine = shell.machine;
         if self.runtimes[&machine].running_container(id).is_some() {
             let next = shell.began + shell.sandbox.deadline().since(Time::ZERO);
@@ -130,10 +137,13 @@ impl SimHost {
                     }
                     Notice::Asks { asker, question } => {
                         self.shells.questions += 1;
+                        // The server may have the same volumes.
+                        self.shells.volumes.take_back(&shell.mounts, &mut shell.sandbox.files);
                         let asked = self
                             .way
                             .pod(&shell.pod)
                             .map(|pod| self.ask((now, self.shells.questions), None, pod, &question));
+                        self.shells.volumes.lend(&shell.mounts, &mut shell.sandbox.files);
                         let (answer, hits) = asked.unwrap_or_else(|| (Answer::assumed(&question), Vec::new()));
                         if !question.is_local() {
                             for pod in hits {
@@ -184,8 +194,7 @@ impl SimHost {
         let software = started
             .unwrap_or_else(|| Software { files: std::mem::take(&mut shell.sandbox.files), ..Software::default() });
         shell.printed.push((now, format!("[simulated] {why}; the rest of the command is assumed to work")));
-        shell.become_software(now, software);
-        self.shells.volumes.open(&shell.mounts);
+        shell.become_software(now, software.clone());
         for helper in std::mem::take(&mut shell.helpers).into_values() {
             self.answer_helper(now, shell.machine, helper, None);
         }
@@ -194,6 +203,14 @@ impl SimHost {
         if let Some(lent) = shell.lent.take() {
             runtime.give_back(now, id, &lent);
         }
+        let sandbox = &mut shell.sandbox;
+        if let Some(failure) =
+            self.start_server(now, (shell.machine, id), &sandbox.context, &mut sandbox.files, &software)
+        {
+            shell.printed.pop();
+            shell.printed.push((now, format!("[simulated] {failure}")));
+        }
+        self.open_volumes(shell.machine, id, &shell.mounts);
     }
 
     /// Without a result, the container runtime assumes one.

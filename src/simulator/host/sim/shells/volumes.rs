@@ -1,23 +1,24 @@
-//! The files of `emptyDir` volumes and claims. A sandbox borrows them while it runs.
+//! The files of `emptyDir` volumes, claims and new folders of nodes.
+//! A sandbox borrows them while it runs.
 
-use clustersim_base::SortedMap;
-use clustersim_containers::shell::disk::{copy_below, files_below, replace_below};
+use clustersim_base::{SortedMap, stable_hash};
+use clustersim_containers::shell::disk::{SET_GROUP, copy_below, files_below, replace_below};
 use clustersim_objects::Container;
 use clustersim_objects::images::{File, Files};
 use clustersim_objects::pod::surroundings::UNKNOWN;
 use clustersim_objects::{Key, Pod};
 
-/// The claim or pod with which a volume ends, and its name in a pod.
-type VolumeId = (Key, String);
+/// The claim, node or pod with which a volume ends, and its name in a pod.
+pub(super) type VolumeId = (Key, String);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Volume {
     files: Files,
     /// Unknown software has used it, so it may have any other file.
     is_open: bool,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Volumes(SortedMap<VolumeId, Volume>);
 
 pub(super) struct Mount {
@@ -26,6 +27,8 @@ pub(super) struct Mount {
     /// Empty, or with a slash at its beginning.
     sub_path: String,
     is_writable: bool,
+    /// Its folder, until a command changes that.
+    folder: File,
 }
 
 /// The shared volumes of a container, the outermost first.
@@ -38,10 +41,17 @@ pub(super) fn mounts(pod: &Pod, container: &Container) -> Vec<Mount> {
             .find(|used| **used.volume == *mount.volume)
             .map(|used| (pod.claim_key(&used.name), String::new()));
         let sub_path = if mount.sub_path.is_empty() { String::new() } else { format!("/{}", mount.sub_path) };
+        let node = mount.host_path.zip(pod.node.as_ref()).map(|(path, node)| (Key::node(node), path));
+        let folder = match pod.spec.fs_group() {
+            _ if node.is_some() => File::folder(0),
+            Some(group) => File { mode: SET_GROUP | 0o777, group, ..File::folder(0) },
+            None => File { mode: 0o777, ..File::folder(0) },
+        };
         all.push(Mount {
+            folder,
             is_writable: writable.get(&path) != Some(&false),
             path,
-            volume: claim.unwrap_or((pod.key(), mount.volume)),
+            volume: claim.or(node).unwrap_or((pod.key(), mount.volume)),
             sub_path,
         });
     }
@@ -55,8 +65,9 @@ fn transfer(from: &mut Files, source: &str, to: &mut Files, target: &str) {
 }
 
 impl Volume {
-    fn folder(&self) -> File {
-        File { text: String::from_iter(self.is_open.then_some(UNKNOWN)), mode: 0o777, owner: 0 }
+    fn add_folder(&self, mount: &Mount, files: &mut Files) {
+        let folder = files.entry(format!("{}/", mount.path)).or_insert_with(|| mount.folder.clone());
+        folder.text = String::from_iter(self.is_open.then_some(UNKNOWN));
     }
 }
 
@@ -78,13 +89,23 @@ impl Volumes {
         volumes.flat_map(|volume| volume.files.values()).map(|file| 1 + file.text.len()).sum()
     }
 
+    /// A hash of all that decides whether a server finds a file in these mounts.
+    pub fn outline(&self, mounts: &[Mount]) -> u64 {
+        let mut hash = 0;
+        for volume in mounts.iter().filter_map(|mount| self.0.get(&mount.volume)) {
+            let files = Vec::from_iter(volume.files.iter().map(|(path, file)| (path, file.mode, file.owner)));
+            hash = stable_hash(&(hash, volume.is_open, files));
+        }
+        hash
+    }
+
     /// Puts copies of the files of the volumes among those of a container.
     pub fn show(&self, mounts: &[Mount], files: &mut Files) {
         let empty = Volume::default();
         for mount in mounts {
             let volume = self.0.get(&mount.volume).unwrap_or(&empty);
             replace_below(files, &mount.path, &copy_below(&volume.files, &mount.sub_path));
-            files.insert(format!("{}/", mount.path), volume.folder());
+            volume.add_folder(mount, files);
         }
     }
 
@@ -94,13 +115,15 @@ impl Volumes {
             let volume = self.0.entry(mount.volume.clone()).or_default();
             transfer(files, &mount.path, &mut Files::new(), "");
             transfer(&mut volume.files, &mount.sub_path, files, &mount.path);
-            files.insert(format!("{}/", mount.path), volume.folder());
+            volume.add_folder(mount, files);
         }
     }
 
     pub fn take_back(&mut self, mounts: &[Mount], files: &mut Files) {
         for mount in mounts.iter().rev() {
-            files.remove(&format!("{}/", mount.path));
+            let path = format!("{}/", mount.path);
+            let folder = files.remove(&path).map(|folder| File { text: String::new(), ..folder });
+            files.extend(folder.filter(|folder| *folder != mount.folder).map(|folder| (path, folder)));
             transfer(files, &mount.path, &mut self.0.entry(mount.volume.clone()).or_default().files, &mount.sub_path);
         }
     }
@@ -119,6 +142,7 @@ mod tests {
                 volume: (pod.clone(), "data".into()),
                 sub_path: sub_path.into(),
                 is_writable: true,
+                folder: File::folder(0),
             }]
         };
         let mut volumes = Volumes::default();

@@ -8,6 +8,7 @@
 //! The way follows the committed objects, and caches its decisions until one of them changes. A
 //! step that stops a connection names a `Blockage`.
 
+mod api_server;
 mod balancer;
 mod denials;
 mod dns;
@@ -76,9 +77,10 @@ pub(super) struct Memory {
     /// The Services as known to each machine's proxy, and the phase of the proxy's updates.
     /// The flag marks the view of clients that bypass a stalled proxy.
     tables: Map<(MachineId, bool), (NodeTable, Duration)>,
-    /// These three follow from the objects, and are cleared when those change.
+    /// These three follow from the objects, and are cleared when those change. A verdict also has
+    /// the version of the listeners on the machine of its pod.
     dialled: Map<(Key, Option<u16>, Protocol), Arc<Dialled>>,
-    verdicts: Map<(Sender, PodIp, u32), Option<Box<Stop>>>,
+    verdicts: Map<(Sender, PodIp, u32), (u64, Option<Box<Stop>>)>,
     searches: Map<(Sender, Name), Option<Arc<dns::Search>>>,
     /// The number of entries that `dialled` has had.
     ids: u32,
@@ -226,8 +228,10 @@ impl SimHost {
 
     fn follow_object(&mut self, now: Time, key: &Key, new: Option<&Arc<Object>>, cause: Cause) -> bool {
         self.way.service_changes += u64::from(key.kind() == Kind::Service);
-        if new.is_none() {
-            self.shells.forget(key);
+        match new {
+            None => self.shells.forget(key),
+            Some(new) if self.plan.served.is_some() && key.kind() != Kind::Pod => self.follow_source(now, key, new),
+            Some(_) => {}
         }
         let impact = self.way.objects.set(key, new, cause, &self.plan.networking);
         if matches!(key.kind(), Kind::Node | Kind::EndpointSlice) {

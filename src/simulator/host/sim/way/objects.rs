@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use clustersim_base::{Cause, Map, Name, Set, SortedMap};
 use clustersim_clients::network::policy::{NETWORK_POLICY, Policies};
-use clustersim_clients::network::ports::{declared_instead, target_port};
+use clustersim_clients::network::ports::target_port;
 use clustersim_clients::network::routes::{Route, has_routes, routes_of};
 use clustersim_clients::proxy::service_of;
 use clustersim_objects::imported::REDACTED;
@@ -136,7 +136,7 @@ impl Objects {
         for (key, service) in self.services() {
             let pods = self.endpoints(key).filter_map(|it| self.pod_of(it));
             for (pod, port) in pods.flat_map(|pod| service.spec.ports.iter().map(move |port| (pod, port))) {
-                let target = target_port(port, &pod.spec).filter(|it| declared_instead(&pod.spec, it.number).is_some());
+                let target = target_port(port, &pod.spec).filter(|it| pod.spec.declared_instead(it.number).is_some());
                 found.extend(target.map(|target| (key.clone(), target.number)));
             }
         }

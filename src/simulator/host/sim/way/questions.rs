@@ -17,7 +17,7 @@ use serde_json::Value;
 use super::super::Run;
 use super::responses::Inquiry;
 use super::service::{Arrival, view};
-use super::{Progress, Sender, Stop, Walk};
+use super::{Progress, Sender, Stop, Walk, api_server};
 use crate::host::sim::SimHost;
 
 /// The usual address of the cluster's DNS.
@@ -69,6 +69,7 @@ impl Run {
 
 impl Inquiry<'_> {
     pub(super) fn answer(&mut self, from: Sender, pod: &Pod, question: &Question) -> Answer {
+        self.is_local = question.is_local();
         let walk = &mut self.walk;
         let host = question.host.as_str();
         let (takes, result) = walk.resolve(from, pod, host);
@@ -84,11 +85,13 @@ impl Inquiry<'_> {
         }
         let result = result.map(|(name, found)| (name, walk.addresses(&found)));
         let lookup = Lookup { server: walk.host.dns_address().to_owned(), takes, result };
+        let asks_api = matches!(&found, Some(Found::Service(key)) if api_server::is_behind(key));
+        let doubt = if asks_api { question.request.as_ref().and_then(api_server::doubt) } else { None };
         let reply = question.port.filter(|_| lookup.result.is_ok()).map(|port| match found {
             Some(found) => self.connect(from, (host, found), port, question.request.as_ref()),
             None => Reply::Dropped(format!("nothing has the address {host}")),
         });
-        Answer { lookup, reply, doubt: None }
+        Answer { lookup, reply, doubt }
     }
 }
 
@@ -211,8 +214,6 @@ impl Walk<'_> {
         let (machine, pod) = found.ok_or_else(|| Reply::Dropped(format!("no pod has the address {ip}")))?;
         if let Some(stop) = self.denial(from, Some((pod, ip, machine)), view(pod, ip), Port::tcp(port)) {
             return Err(self.failure(&stop, ""));
-        } else if self.declared_instead(pod, port).is_some() {
-            return Err(Reply::Refused(format!("the pod {} declares other ports than {port}", pod.meta.name)));
         }
         Ok(Arrival { pod: ip, machine, cause: Cause::NONE })
     }

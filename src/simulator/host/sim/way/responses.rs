@@ -9,8 +9,8 @@ use clustersim_clients::network::ports::Protocol;
 use clustersim_clients::network::ports::target_port;
 use clustersim_containers::shell::network::ECHO;
 use clustersim_containers::shell::network::{Reply, Request};
+use clustersim_containers::shell::server::Dial;
 use clustersim_objects::Key;
-use clustersim_objects::Kind;
 use clustersim_objects::Pod;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::blockage::Blockage;
@@ -18,7 +18,7 @@ use clustersim_protocol::wire::reasons::Setback;
 
 use super::questions::Found;
 use super::service::{Arrival, Entrance};
-use super::{Memory, Progress, Sender, Stop, Walk};
+use super::{Memory, Progress, Sender, Stop, Walk, api_server};
 use crate::engine::plan::Call;
 use crate::engine::plan::Url;
 use crate::host::sim::requests::clients::Destination;
@@ -34,6 +34,8 @@ pub(super) struct Inquiry<'a> {
     pub walk: Walk<'a>,
     /// Set if the request comes from outside the run.
     pub run: Option<&'a Run>,
+    /// Whether a connection from a pod to itself uses its loopback address, as a port-forward does.
+    pub is_local: bool,
     hits: Vec<PodIp>,
 }
 
@@ -47,7 +49,7 @@ impl SimHost {
     ) -> (T, Vec<PodIp>) {
         let mut memory = Memory::new(Seed(self.plan.seed).stream(&format!("question {number} at {}", now.nanos())));
         let walk = Walk { host: self, memory: &mut memory, now, client: None, draws: None, backend: None };
-        let mut inquiry = Inquiry { walk, run, hits: Vec::new() };
+        let mut inquiry = Inquiry { walk, run, is_local: true, hits: Vec::new() };
         (ask(&mut inquiry), inquiry.hits)
     }
 }
@@ -64,8 +66,11 @@ impl Inquiry<'_> {
             Found::Service(_) if port == ECHO => {
                 Reply::Dropped("the address of a Service forwards only its ports".to_owned())
             }
-            Found::Service(key) if key == Key::new(Kind::Service, "default", "kubernetes") && port == super::HTTPS => {
-                self.outside(from, "the API server", port)
+            Found::Service(key) if api_server::is_behind(&key) && port == super::HTTPS => {
+                match (self.outside(from, "the API server", port), request.and_then(api_server::refusal)) {
+                    (Reply::Response(_), Some(refusal)) => refusal,
+                    (reply, _) => reply,
+                }
             }
             Found::Service(key) => {
                 let to = self.walk.dialled(&key, Some(port), Protocol::Tcp);
@@ -74,12 +79,14 @@ impl Inquiry<'_> {
             }
             Found::Pods(pods) => {
                 let pod = pods[self.walk.memory.stream.index(pods.len())];
-                match self.walk.at_pod(from, pod, port) {
-                    Ok(arrival) => self
-                        .arrive(from, arrival, Some(port), request)
-                        .unwrap_or_else(|stop| self.walk.failure(&stop, host)),
-                    Err(reply) => reply,
-                }
+                let arrival = match self.walk.at_pod(from, pod, port) {
+                    Ok(arrival) => arrival,
+                    Err(reply) => return reply,
+                };
+                let declared = self.walk.pod_at(arrival.machine, pod).and_then(|pod| pod.spec.declared_instead(port));
+                let mut dial = Dial::new(Some(port), self.is_local && from.pod == Some(pod), request);
+                dial.is_undeclared = declared.is_some();
+                self.arrive(from, arrival, dial, request).unwrap_or_else(|stop| self.walk.failure(&stop, host))
             }
             Found::Outside => {
                 let routes = &self.walk.host.way.objects.routes;
@@ -112,7 +119,7 @@ impl Inquiry<'_> {
                 .and_then(|service| dialled_port(service, Some(port), Protocol::Tcp));
             let target =
                 dialled.and_then(|port| target_port(&port, &self.walk.pod_at(arrival.machine, arrival.pod)?.spec));
-            self.arrive(from, arrival, target.map(|port| port.number), request)
+            self.arrive(from, arrival, Dial::new(target.map(|port| port.number), false, request), request)
         });
         reply.unwrap_or_else(|stop| self.walk.failure(&stop, key.name()))
     }
@@ -130,13 +137,7 @@ impl Inquiry<'_> {
         }
     }
 
-    fn arrive(
-        &mut self,
-        from: Sender,
-        at: Arrival,
-        port: Option<u16>,
-        request: Option<&Request>,
-    ) -> Result<Reply, Stop> {
+    fn arrive(&mut self, from: Sender, at: Arrival, dial: Dial, request: Option<&Request>) -> Result<Reply, Stop> {
         let host = self.walk.host;
         self.walk.reach_machine(at.machine, from.machine, from.pod.filter(|own| *own != at.pod))?;
         self.walk.reach(from.machine, at.pod, at.machine)?;
@@ -146,9 +147,9 @@ impl Inquiry<'_> {
         let own = Sender { machine: at.machine, pod: Some(at.pod), is_external: false };
         let routes = !host.way.objects.routes.is_empty()
             && pod.spec.containers.iter().any(|container| is_ingress_controller(&container.image));
-        let mut reply = match request.filter(|_| routes && port.is_some()) {
+        let mut reply = match request.filter(|_| routes && dial.port.is_some()) {
             Some(request) => self.routed(own, request),
-            None => host.reply_of_pod(self.run, (at.machine, pod), port, request),
+            None => host.reply_of_pod(self.run, (at.machine, pod), dial),
         };
         if let Reply::Response(response) = &mut reply {
             let round_trips = 1 + u64::from(request.is_some());
@@ -228,7 +229,9 @@ impl Inquiry<'_> {
     fn routed(&mut self, from: Sender, request: &Request) -> Reply {
         let url = Url { host: request.host.as_str().into(), path: request.path.as_str().into(), has_controller: false };
         let arrival = self.walk.follow_route(from, &url, &mut Progress::default());
-        let stop = match arrival.and_then(|arrival| self.arrive(from, arrival, None, Some(request))) {
+        // The controller ends TLS.
+        let dial = Dial { is_tls: false, ..Dial::new(None, false, Some(request)) };
+        let stop = match arrival.and_then(|arrival| self.arrive(from, arrival, dial, Some(request))) {
             Ok(Reply::Refused(why) | Reply::Dropped(why)) => return Reply::status(502, why),
             Ok(response) => return response,
             Err(stop) => stop,

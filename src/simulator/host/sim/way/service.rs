@@ -6,8 +6,9 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Time};
 use clustersim_clients::network::connection::{Filter, dialled_port};
 use clustersim_clients::network::policy::{Peer, PodView};
-use clustersim_clients::network::ports::{Port, Protocol, declared_instead, target_port};
+use clustersim_clients::network::ports::{Port, Protocol, target_port};
 use clustersim_clients::proxy::{NodeTable, Scope, Selection};
+use clustersim_containers::shell::server::Dial;
 use clustersim_objects::int_or_string::IntOrString;
 use clustersim_objects::kinds::service::ServicePort;
 use clustersim_objects::pod::PodIp;
@@ -161,30 +162,31 @@ impl<'a> Walk<'a> {
     pub(super) fn arrive(&mut self, from: Sender, to: &Dialled, pod: PodIp, cause: Cause) -> Result<Arrival, Stop> {
         let Some((_, machine)) = self.host.pod(pod) else { return Err(Stop::refused(cause, Setback::NoEndpoint)) };
         let key = (from, pod, to.id);
-        if !self.memory.verdicts.contains_key(&key) {
+        let version = self.host.runtimes.get(&machine).map_or(0, |runtime| runtime.listeners_version);
+        if self.memory.verdicts.get(&key).is_none_or(|(known, _)| *known != version) {
             let verdict = self.judge(from, to, (pod, machine));
-            self.memory.verdicts.insert(key, verdict.map(Box::new));
+            self.memory.verdicts.insert(key, (version, verdict.map(Box::new)));
         }
-        self.memory.verdicts[&key].as_deref().map_or(Ok(Arrival { pod, machine, cause }), |stop| Err(stop.clone()))
+        self.memory.verdicts[&key].1.as_deref().map_or(Ok(Arrival { pod, machine, cause }), |stop| Err(stop.clone()))
     }
 
     fn judge(&self, from: Sender, to: &Dialled, (ip, machine): (PodIp, MachineId)) -> Option<Stop> {
         let (pod, objects) = (self.pod_at(machine, ip)?, &self.host.way.objects);
         let port = target_port(to.port.as_ref()?, &pod.spec)?;
-        let is_trusted = objects.undeclared.contains(&(to.service.clone(), port.number));
+        let runtime = self.host.runtimes.get(&machine)?;
+        let dial = Dial::new(Some(port.number), false, None);
+        // A pod whose containers are not all there refuses connections for another reason.
+        let is_known = port.protocol == Protocol::Tcp && runtime.has_all_containers(pod);
+        let taker = is_known.then(|| runtime.accept(&pod.meta.uid, dial, &self.host.workloads));
+        let listener = taker.iter().flatten().find_map(|id| runtime.listener(id));
+        let is_open = objects.undeclared.contains(&(to.service.clone(), port.number))
+            || listener
+                .is_some_and(|listener| listener.has_port(port.number) || listener.is_main && listener.is_complete());
         self.filtered(from, Some((pod, ip, machine)), &|filter, sender| {
-            Filter { has_open_ports: filter.has_open_ports || is_trusted, ..filter }.at_endpoint(
-                sender,
-                &to.service,
-                view(pod, ip),
-                port,
-            )
+            let filter = Filter { has_open_ports: filter.has_open_ports || is_open, ..filter };
+            let rejected = || Some(Blockage::Rejected { service: to.service.clone(), why: taker.clone()?.err()? });
+            filter.at_endpoint(sender, &to.service, view(pod, ip), port).or_else(rejected)
         })
-    }
-
-    /// The ports that a pod declares, if it does not listen on this one.
-    pub(super) fn declared_instead(&self, pod: &Pod, port: u16) -> Option<Vec<u16>> {
-        declared_instead(&pod.spec, port).filter(|_| !self.host.plan.networking.has_open_ports)
     }
 
     /// The object of the pod that has an address now.
@@ -226,7 +228,9 @@ impl<'a> Walk<'a> {
             Filter { policies: (!is_exempt).then_some(&objects.policies), has_open_ports: settings.has_open_ports };
         let unknown = if from.is_external { Peer::Outside(None) } else { Peer::Anyone };
         let blockage = decide(filter, sender.map_or(unknown, |(pod, ip)| view(pod, ip)))?;
-        if let (Blockage::ClosedPort { service, .. }, Some((pod, ..))) = (&blockage, receiver) {
+        if let (Blockage::ClosedPort { service, .. } | Blockage::Rejected { service, .. }, Some((pod, ..))) =
+            (&blockage, receiver)
+        {
             let cause = latest([service, &pod.key()].map(|key| objects.change_of(key)));
             return Some(Stop::refused(cause, Setback::Blocked(Box::new(blockage))));
         }

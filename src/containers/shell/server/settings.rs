@@ -1,0 +1,149 @@
+//! Reads the command line, the environment variables and the mounts of a well-known server.
+
+use clustersim_objects::images::{Server, only_asks};
+
+use super::{Socket, nginx};
+use crate::shell::disk::{Disk, absolute, base_name, files_below, is_within};
+use crate::shell::interior::{Software, is_unknown};
+
+pub(super) struct Settings {
+    pub server: Server,
+    /// `None` if they are not known.
+    pub sockets: Option<Vec<Socket>>,
+    /// Set if it only serves the files of this folder.
+    pub root: Option<String>,
+    /// Its command line, the names of its variables, and the directives that change a default.
+    pub text: String,
+}
+
+impl Socket {
+    /// Reads `PORT` or `ADDRESS:PORT`.
+    pub(super) fn parse(text: &str) -> Option<Socket> {
+        let (address, port) = text.rsplit_once(':').unwrap_or(("", text));
+        Some(Socket { port: port.parse().ok().filter(|port| *port > 0)?, is_loopback: is_loopback(address) })
+    }
+}
+
+/// Whether a list of addresses has only those of the loopback interface.
+fn is_loopback(addresses: &str) -> bool {
+    addresses.split([' ', ',']).all(|it| it.starts_with("127.") || matches!(it, "localhost" | "::1" | "[::1]"))
+}
+
+/// The last value of an option, in the forms `-p 80`, `-p80`, `--port=80` and `--port 80`, or else
+/// that of an environment variable. It reaches up to the next option.
+fn value(software: &Software, names: &[String]) -> Option<String> {
+    for (position, word) in software.words.iter().enumerate().skip(1).rev() {
+        for name in names {
+            let Some(rest) = word.strip_prefix(name) else { continue };
+            if rest.is_empty() {
+                let values = software.words[position + 1..].iter().take_while(|next| !next.starts_with('-'));
+                return Some(Vec::from_iter(values.map(String::as_str)).join(" "));
+            } else if rest.starts_with(['=', ' ']) || name.len() == 2 {
+                return Some(rest.trim_start_matches(['=', ' ']).to_owned());
+            }
+        }
+    }
+    names.iter().find_map(|name| software.variables.get(name)).cloned()
+}
+
+/// Whether a mount, a build or a command has put anything at this path.
+pub(super) fn is_changed(disk: &Disk, path: &str) -> bool {
+    files_below(disk.files, path).any(|(rest, _)| !rest.ends_with('/'))
+        || disk.inside.interior.mounts.iter().any(|(mount, _)| is_within(mount, path) || is_within(path, mount))
+}
+
+impl Settings {
+    /// `None` if the software is unknown, or has settings that are not read.
+    pub fn read(disk: &Disk, software: &Software) -> Option<Settings> {
+        let words = Vec::from_iter(software.words.iter().map(String::as_str));
+        let image = &disk.inside.interior.image;
+        if software.follows_gap || only_asks(&software.words) || words.iter().any(|word| is_unknown(word)) {
+            return None;
+        }
+        match (base_name(words.first()?), &words[1..]) {
+            (_, ["-m", "http.server", rest @ ..] | ["-u", "-m", "http.server", rest @ ..]) => of_python(disk, rest),
+            _ if image.server.is_some() && image.is_software(&software.words) => of_image(disk, software),
+            ("httpd", rest) if image.programs.iter().any(|it| it == "busybox") || rest.contains(&"-p") => {
+                of_busybox(disk, rest)
+            }
+            _ => None,
+        }
+    }
+
+    fn of_files(server: Server, socket: Socket, root: String) -> Settings {
+        Settings { server, sockets: Some(vec![socket]), root: Some(root), text: String::new() }
+    }
+}
+
+fn of_python(disk: &Disk, arguments: &[&str]) -> Option<Settings> {
+    let mut socket = Socket { port: 8000, is_loopback: false };
+    let mut root = ".";
+    let mut words = arguments.iter().flat_map(|word| word.splitn(2, '='));
+    while let Some(word) = words.next() {
+        match word {
+            "-b" | "--bind" => socket.is_loopback = is_loopback(words.next()?),
+            "-d" | "--directory" => root = words.next()?,
+            port => socket.port = Socket::parse(port)?.port,
+        }
+    }
+    let server = Server { folder_status: Some(200), ..Server::default() };
+    Some(Settings::of_files(server, socket, absolute(disk.workdir, root)))
+}
+
+fn of_busybox(disk: &Disk, arguments: &[&str]) -> Option<Settings> {
+    let mut socket = Socket { port: 80, is_loopback: false };
+    let mut root = ".";
+    let mut server = Server { folder_status: Some(404), foreground: vec!["-f".to_owned()], ..Server::default() };
+    let mut words = arguments.iter();
+    while let Some(word) = words.next() {
+        for letter in word.strip_prefix('-')?.chars() {
+            match letter {
+                'f' => server.foreground.clear(),
+                'p' => socket = Socket::parse(words.next()?)?,
+                'h' => root = words.next()?,
+                'v' => {}
+                _ => return None,
+            }
+        }
+    }
+    Some(Settings::of_files(server, socket, absolute(disk.workdir, root)))
+}
+
+fn of_image(disk: &Disk, software: &Software) -> Option<Settings> {
+    let image = &disk.inside.interior.image;
+    let server = image.server.clone()?;
+    let arguments =
+        if image.software.is_none() && software.words == image.command { &[] } else { &software.words[1..] };
+    let is_given = |setting: &String| {
+        if setting.starts_with('/') {
+            return is_changed(disk, setting);
+        }
+        software.variables.contains_key(setting) || arguments.iter().any(|word| word.starts_with(setting))
+    };
+    // An operand is a subcommand or a file of settings.
+    if arguments.first().is_some_and(|word| !word.starts_with('-')) || server.settings.iter().any(is_given) {
+        return None;
+    }
+    let variables = server.variables().filter(|name| software.variables.contains_key(*name));
+    let text = Vec::from_iter(software.words.iter().chain(variables).map(String::as_str)).join(" ");
+    let mut settings = Settings { sockets: sockets(&server, software), root: image.web_root.clone(), server, text };
+    if settings.server.is_nginx {
+        nginx::read(disk, &mut settings)?;
+    }
+    if image.has_unknown_steps {
+        settings.server = Server { folder_status: settings.server.folder_status, ..Server::default() };
+        settings.sockets = None;
+    }
+    Some(settings)
+}
+
+fn sockets(server: &Server, software: &Software) -> Option<Vec<Socket>> {
+    let mut all = Vec::from_iter(server.listens.iter().map(|port| Socket { port: *port, is_loopback: false }));
+    let main = all.first_mut()?;
+    if let Some(port) = value(software, &server.port_options) {
+        *main = Socket::parse(&port)?;
+    }
+    main.is_loopback |= value(software, &server.address_options).is_some_and(|addresses| is_loopback(&addresses));
+    all.extend(server.listens_locally.iter().map(|port| Socket { port: *port, is_loopback: true }));
+    Some(all)
+}

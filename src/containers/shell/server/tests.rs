@@ -1,0 +1,127 @@
+use std::sync::Arc;
+
+use clustersim_objects::images::{File, well_known};
+
+use super::*;
+use crate::docker::launch::Mounts;
+
+const ROOT: &str = "/usr/share/nginx/html";
+
+/// A container that runs a script, or else the default command. A path without a text is a mount
+/// with known files, and `?` one with unknown files.
+fn listener(image: &str, script: &str, paths: &[(&str, &str)]) -> Listener {
+    let image = well_known(image).cloned().unwrap_or_default();
+    let line = if script.is_empty() { image.command.clone() } else { ["sh", "-c", script].map(str::to_owned).into() };
+    let mut context = Context::new("/", &Mounts::default(), []);
+    let interior = Arc::make_mut(&mut context.interior);
+    let mut files = Files::from_iter(default_page(&image));
+    for (path, text) in paths {
+        if ["", "?"].contains(text) {
+            files.retain(|file, _| !file.starts_with(path));
+            interior.mounts.push((path.to_string(), text.is_empty()));
+        } else {
+            files.insert(path.to_string(), File::new(*text));
+        }
+    }
+    interior.user = image.user_id();
+    interior.image = image;
+    Listener::rehearse(&context, files, &line)
+}
+
+/// The status that another host gets, or 0 for none.
+fn status(listener: &Listener, port: u16, path: &str) -> u16 {
+    let dial = Dial { port: Some(port), path: Some(path), ..Dial::default() };
+    let result = accept(&[listener], dial).and_then(|_| listener.respond(dial));
+    result.map_or_else(|rejection| rejection.status().unwrap_or(0), |_| 200)
+}
+
+#[test]
+fn a_port_that_the_image_does_not_expose_is_doubted() {
+    assert_eq!([doubt_about(80, &[]), doubt_about(80, &[3000, 80])], [None, None]);
+    assert!(doubt_about(80, &[3000]).unwrap().ends_with("port 80: its image exposes 3000"));
+}
+
+#[test]
+fn a_known_server_serves_only_the_files_of_its_root() {
+    for (paths, asked, expected) in [
+        (&[("/usr/share/nginx/html/a/index.html", "text")][..], "/a/", 200),
+        (&[], "/", 200),
+        (&[], "/50x.html", 200),
+        (&[], "/healthz", 404),
+        (&[("/usr/share/nginx/key", "text")], "/../key", 404),
+        (&[(ROOT, "")], "/", 403),
+        (&[(ROOT, "?")], "/healthz", 200),
+        (&[("/usr/share/nginx", "?")], "/healthz", 200),
+        (&[("/etc/nginx/certs", "?")], "/healthz", 404),
+        (&[("/etc/nginx/conf.d", "?")], "/healthz", 200),
+    ] {
+        assert_eq!(status(&listener("nginx", "", paths), 80, asked), expected, "{paths:?} {asked}");
+    }
+    assert_eq!(status(&listener("httpd", "", &[("/usr/local/apache2/htdocs", "")]), 80, "/"), 200);
+    assert_eq!(status(&listener("shop/web", "python -m http.server", &[]), 8000, "/own"), 200);
+}
+
+#[test]
+fn the_configuration_of_nginx_decides_its_ports() {
+    for (site, expected) in [
+        ("server { listen 81; root /usr/share/nginx/html; }", [0, 404]),
+        ("server { listen 81; # listen 80;\n location /a { return 200 '{}'; } }", [0, 200]),
+        ("server { listen 127.0.0.1:81; } server { listen [::]:80; }", [200, 0]),
+        ("server { listen 81; include other; }", [200, 200]),
+        ("server { root /srv; try_files $uri /; }", [200, 200]),
+        ("# nothing", [0, 0]),
+    ] {
+        let nginx = listener("nginx", "", &[("/etc/nginx/conf.d/default.conf", site)]);
+        assert_eq!([80, 81].map(|port| status(&nginx, port, "/a")), expected, "{site}");
+    }
+}
+
+#[test]
+fn options_move_a_port_and_other_programs_may_open_any() {
+    for (image, script, expected) in [
+        ("redis", "", [true, false]),
+        ("redis", "redis-server --port 7000", [false, true]),
+        ("redis", "exec redis-server --bind 127.0.0.1", [false, false]),
+        ("redis", "redis-server --bind 127.0.0.1 10.0.0.1", [true, false]),
+        ("redis", "redis-server /etc/redis.conf", [true, true]),
+        ("redis", "redis-server & exporter", [true, true]),
+        ("redis", "exporter & redis-server", [true, true]),
+        ("redis", "cp /usr/a /etc/b; redis-server", [true, true]),
+        ("postgres", "export PGPORT=7000; postgres", [false, true]),
+        ("postgres", "postgres -c port=7000", [false, true]),
+        ("python", "python3 -m http.server --bind=localhost 7000", [false, false]),
+        ("busybox", "httpd -fp 7000", [false, true]),
+    ] {
+        let own = listener(image, script, &[]);
+        let is_open = |port| accept(&[&own], Dial::new(Some(port), false, None)).is_ok();
+        assert_eq!([6379, 7000].map(is_open), expected, "{script}");
+    }
+    assert_eq!(status(&listener("redis", "", &[]), 6379, "/"), 0);
+}
+
+#[test]
+fn a_server_ends_its_container_only_as_the_last_command() {
+    for (image, script, expected) in [
+        ("nginx", "echo a && nginx", Some(StartFailure::Background)),
+        ("nginx", "nginx -g 'daemon off;'", None),
+        ("nginx", "nginx && sleep 99", None),
+        ("nginx", "nginx -t", None),
+        ("nginx", "echo 'daemon off;' >>/etc/nginx/nginx.conf; nginx", None),
+        ("httpd", "httpd -D FOREGROUND", None),
+        ("busybox", "httpd -p 80", Some(StartFailure::Background)),
+        ("postgres", "postgres", Some(StartFailure::AsRoot)),
+    ] {
+        assert_eq!(listener(image, script, &[]).start_failure(&[], None), expected, "{script}");
+    }
+}
+
+#[test]
+fn each_server_of_the_table_starts_within_its_idle_memory() {
+    for name in clustersim_objects::images::well_known_names() {
+        let image = well_known(name).unwrap();
+        let Some(server) = &image.server else { continue };
+        let own = listener(name, "", &[]);
+        assert!(own.is_main && server.listens.iter().all(|port| image.ports.contains(port)), "{name}");
+        assert_eq!(own.start_failure(&[], image.memory).is_some(), server.needs_file.is_some(), "{name}");
+    }
+}
