@@ -42,6 +42,7 @@ pub(crate) struct Shared<R: Simulation> {
     /// A client has asked the server to end.
     pub end_request: Notify,
     pub logs: RefCell<crate::logs::Index>,
+    pub failed_attaches: RefCell<crate::exec::FailedAttaches>,
     /// The certificate that clients find in `kube-root-ca.crt`.
     pub authority: RefCell<String>,
 }
@@ -50,8 +51,8 @@ impl<R: Simulation> Link<R> {
     pub(crate) fn new(session: Session<R>) -> Link<R> {
         let [bell, end_request] = [(); 2].map(|()| Notify::new());
         let session = RefCell::new(session);
-        let (logs, authority) = Default::default();
-        Link(Rc::new(Shared { session, bell, end_request, logs, authority }))
+        let (logs, failed_attaches, authority) = Default::default();
+        Link(Rc::new(Shared { session, bell, end_request, logs, failed_attaches, authority }))
     }
 
     /// Reads the state of the run. `read` must not use the link.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# exec, attach and debug with kubectl: sim serve --skip-waits -- bash tests/serve/exec.sh
+# exec, cp, attach and debug with kubectl: sim serve --skip-waits -- bash tests/serve/exec.sh
 # shellcheck source=tests/serve/common.sh
 source "$(dirname "$0")/common.sh"
 
@@ -22,6 +22,10 @@ run kubectl run web --image nginx:1.27 --env MODE=test --override-type strategic
     "containers": [{"name": "web", "volumeMounts": [{"name": "settings", "mountPath": "/etc/web"}]}]}}'
 run kubectl wait pod/web --for condition=Ready --timeout 60s
 
+local=$(mktemp -d "$HOME/exec.XXXXXX")
+mkdir -p "$local/site/empty"
+seq 20000 >"$local/site/numbers"
+
 for KUBECTL_REMOTE_COMMAND_WEBSOCKETS in true false; do
     export KUBECTL_REMOTE_COMMAND_WEBSOCKETS
     run kubectl exec web -- env
@@ -35,6 +39,11 @@ for KUBECTL_REMOTE_COMMAND_WEBSOCKETS in true false; do
     has '^20000 /numbers$'
     run typing 'cd /etc/web\rls\rcat colxx\x7f\x7four; echo\rexit\r' kubectl exec -it web -- sh
     has '^/etc/web # ls' '^colour' '^red'
+
+    copy=$local/copy-$KUBECTL_REMOTE_COMMAND_WEBSOCKETS
+    run kubectl cp "$local/site" web:/var
+    run kubectl cp web:/var/site "$copy"
+    run diff -r "$local/site" "$copy"
 done
 unset KUBECTL_REMOTE_COMMAND_WEBSOCKETS
 
@@ -46,3 +55,20 @@ run typing 'hostname\rexit\r' kubectl debug web -it --image busybox
 has '^web'
 refused typing 'exit 4\r' kubectl run shell -it --rm --restart Never --image busybox
 has 'terminated \(Error\)' 'pod "shell" deleted'
+
+run kubectl cp web:/etc/web/colour "$local/colour"
+run cat "$local/colour"
+has '^red$'
+refused kubectl cp "$local/colour" web:/etc/web/other
+has 'Read-only'
+printf '\xff' >"$local/site/picture"
+refused kubectl cp "$local/site" web:/var/second
+has 'binary files are not simulated'
+refused kubectl exec web -- ls /var/second
+
+run kubectl run idle --image busybox --overrides '{"spec": {"securityContext": {"runAsUser": 700}}}' -- sleep 1000d
+run kubectl wait pod/idle --for condition=Ready --timeout 60s
+run kubectl exec idle -- ps
+has '^ +1 700 +0:00 sleep 1000d$'
+refused kubectl debug idle -i --image busybox --target idle <<<ps
+has 'shared process namespace is not simulated'

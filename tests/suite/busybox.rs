@@ -1,4 +1,5 @@
-//! A real busybox judges the simulated shell, on scripts that are drawn from a grammar.
+//! A real busybox judges the simulated shell, on scripts that are drawn from a grammar. Bash
+//! judges `[[ ... ]]`, of which busybox has only a part.
 #![expect(clippy::disallowed_methods, reason = "a variable names the program")]
 
 use std::path::Path;
@@ -49,9 +50,9 @@ fn simulated(script: &str) -> Option<Outcome> {
     panic!("this script does not end:\n{script}")
 }
 
-fn real(programs: &Path, script: &str) -> Outcome {
+fn real(shell: &Path, programs: &Path, script: &str) -> Outcome {
     let folder = tempfile::tempdir().unwrap();
-    let mut shell = Command::new(programs.join("sh"));
+    let mut shell = Command::new(shell);
     shell.env_clear().env("PATH", programs).current_dir(&folder).stdin(Stdio::null());
     let output = shell.args(["-c", script]).output().unwrap();
     let name = format!("{}/", programs.display());
@@ -61,13 +62,24 @@ fn real(programs: &Path, script: &str) -> Outcome {
 #[test]
 #[ignore = "busybox: needs SIM_BUSYBOX"]
 fn drawn_scripts_do_what_they_do_in_a_real_busybox() {
+    compare("script", "sh");
+}
+
+#[test]
+#[ignore = "busybox: needs SIM_BUSYBOX, and /bin/bash"]
+fn drawn_conditions_do_what_they_do_in_a_real_bash() {
+    compare("bash", "/bin/bash");
+}
+
+/// `shell` is a program of busybox, or an absolute path.
+fn compare(section: &str, shell: &str) {
     let programs = tempfile::tempdir().unwrap();
     let busybox = std::env::var_os("SIM_BUSYBOX").expect("SIM_BUSYBOX names a busybox");
     assert!(Command::new(busybox).args(["--install", "-s"]).arg(programs.path()).status().unwrap().success());
     let grammar = std::fs::read_to_string("tests/shell/grammar.txt").unwrap();
     let results = for_seeds(1000, |seed| {
-        let script = draw(&grammar, "script", &mut Seed(seed).stream("script"));
-        let (ours, theirs) = (simulated(&script)?, real(programs.path(), &script));
+        let script = draw(&grammar, section, &mut Seed(seed).stream("script"));
+        let (ours, theirs) = (simulated(&script)?, real(&programs.path().join(shell), programs.path(), &script));
         Some((ours != theirs).then(|| format!("seed {seed}:\n{script}\nsimulated {ours:?}\nreal      {theirs:?}\n")))
     });
     let judged = results.iter().flatten().count();
@@ -81,9 +93,10 @@ fn drawn_scripts_do_what_they_do_in_a_real_busybox() {
 #[test]
 fn damaged_scripts_never_panic() {
     let grammar = std::fs::read_to_string("tests/shell/grammar.txt").unwrap();
-    for_seeds(effort(500, 5000), |seed| {
+    for_seeds(effort(625, 6250), |seed| {
         let mut random = Seed(seed).stream("damage");
-        let mut letters = Vec::from_iter(draw(&grammar, "script", &mut random).chars());
+        let section = if seed % 5 == 0 { "bash" } else { "script" };
+        let mut letters = Vec::from_iter(draw(&grammar, section, &mut random).chars());
         for _ in 0..3 {
             let other = letters[random.index(letters.len())];
             let place = random.index(letters.len());

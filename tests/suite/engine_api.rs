@@ -160,7 +160,7 @@ fn an_unknown_program_never_succeeds() {
     assert!(engine.frames(attached)[1].starts_with("[simulated] the software"));
     let refusal = [String::new(), "pg_isready: this program is not simulated\n".to_owned()];
     assert_eq!(engine.exec("db", json!(["pg_isready"])), (refusal, json!(126)));
-    for script in ["psql -c 'select 1'", "pg_dump 2>/dev/null", "ps"] {
+    for script in ["psql -c 'select 1'", "pg_dump 2>/dev/null", "df", "psql || true"] {
         let ([_, errors], code) = engine.exec("db", json!(["sh", "-c", script]));
         assert!(code == 127 && errors.contains("not simulated"), "{script}: {code} {errors}");
     }

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use super::syntax::{Node, Part, Redirection, Simple, Word};
+use super::syntax::{Condition, Node, Part, Redirection, Simple, Test, Word};
 
 /// A step of a script. Places are indices into the list.
 #[derive(Clone, Debug)]
@@ -15,6 +15,13 @@ pub enum Step {
     JumpIf {
         success: bool,
         to: usize,
+    },
+    /// Jumps to `to` if a test of `[[ ... ]]` has this result, and to `end` after an error.
+    Branch {
+        test: Test,
+        result: bool,
+        to: usize,
+        end: usize,
     },
     /// Turns 0 into 1 and everything else into 0.
     Not,
@@ -88,6 +95,7 @@ impl Writer {
     fn node(&mut self, node: &Node) {
         match node {
             Node::Simple(simple) => self.simple(simple),
+            Node::Condition(condition) => self.condition(condition),
             Node::Sequence(nodes) => nodes.iter().for_each(|node| self.node(node)),
             Node::And(left, right) => self.either(left, right, false),
             Node::Or(left, right) => self.either(left, right, true),
@@ -143,6 +151,60 @@ impl Writer {
                 self.body(body, start);
                 self.steps[start] = Step::Next { variable: variable.clone(), end: self.steps.len() };
                 self.steps.push(Step::Forget);
+            }
+        }
+    }
+
+    /// Sets the exit code only after the last test, since each test may read `$?`.
+    fn condition(&mut self, condition: &Condition) {
+        let start = self.steps.len();
+        let failures = self.branches(condition, false);
+        self.steps.push(Step::Succeed);
+        let skip = self.hole();
+        self.land(failures);
+        self.steps.extend([Step::Succeed, Step::Not]);
+        let after = self.steps.len();
+        self.steps[skip] = Step::JumpIf { success: true, to: after };
+        for step in &mut self.steps[start..] {
+            if let Step::Branch { end, .. } = step {
+                *end = after;
+            }
+        }
+        if !self.is_tested {
+            self.steps.push(Step::Check);
+        }
+    }
+
+    /// Writes steps that jump if a condition has this result. Returns their places, for `land`.
+    fn branches(&mut self, condition: &Condition, result: bool) -> Vec<usize> {
+        match condition {
+            Condition::Test(test) => {
+                self.substitutions(&test.subject);
+                self.substitutions(&test.other);
+                self.steps.push(Step::Branch { test: test.clone(), result, to: 0, end: 0 });
+                vec![self.steps.len() - 1]
+            }
+            Condition::Not(inner) => self.branches(inner, !result),
+            Condition::And(left, right) | Condition::Or(left, right) => {
+                let deciding_result = matches!(condition, Condition::Or(..));
+                let early = self.branches(left, deciding_result);
+                let mut places = self.branches(right, result);
+                if deciding_result == result {
+                    places.extend(early);
+                } else {
+                    self.land(early);
+                }
+                places
+            }
+        }
+    }
+
+    /// Makes the next step the target of these branches.
+    fn land(&mut self, branches: Vec<usize>) {
+        let next = self.steps.len();
+        for place in branches {
+            if let Step::Branch { to, .. } = &mut self.steps[place] {
+                *to = next;
             }
         }
     }

@@ -60,9 +60,9 @@ pub struct Variables {
 }
 
 /// The pieces of a field, each with whether its wildcards count.
-type Field = Vec<(String, bool)>;
+pub(super) type Field = Vec<(String, bool)>;
 
-fn pattern_of(field: &Field) -> String {
+pub(super) fn pattern_of(field: &Field) -> String {
     field.iter().map(|(text, is_open)| if *is_open { text.clone() } else { literal(text) }).collect()
 }
 
@@ -205,9 +205,14 @@ impl Variables {
     }
 
     pub(super) fn pattern(&mut self, word: &Word) -> Result<Pattern, Trouble> {
+        Ok(Pattern::new(&pattern_of(&self.pieces(word)?)))
+    }
+
+    /// Expands a pattern or a regular expression, without splitting it.
+    pub(super) fn pieces(&mut self, word: &Word) -> Result<Field, Trouble> {
         let field = word.iter().map(|part| self.part(part)).collect::<Result<Field, _>>()?;
         field.iter().try_for_each(|(text, _)| self.inside.meter.scan(text))?;
-        Ok(Pattern::new(&pattern_of(&field)))
+        Ok(field)
     }
 
     /// The value of a part, and whether it is split and its wildcards count.

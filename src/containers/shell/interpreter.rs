@@ -2,6 +2,7 @@
 
 mod builtins;
 mod commands;
+mod conditions;
 mod reading;
 mod redirections;
 mod steps;
@@ -19,6 +20,7 @@ use super::expand::Variables;
 use super::network::{Answer, Question};
 use super::syntax::Node;
 use super::tools::Effect;
+use super::tools::processes::ProcessTable;
 use crate::docker::signal::Signal;
 
 /// Steps that run before the shell lets time pass. A step takes about 2 µs, so this is 10 ms.
@@ -50,6 +52,8 @@ pub enum Turn {
     Reads,
     /// Waits for the network.
     Asks(Question),
+    /// Waits for the process table.
+    Lists,
     /// Used up its steps and goes on after a moment.
     Busy,
     /// Repeats a loop in which nothing can change until a signal comes.
@@ -164,6 +168,10 @@ pub struct Shell {
     substituted: i32,
     /// What the network has said to the current command.
     pub(super) answer: Option<Answer>,
+    /// The response to [`Turn::Lists`].
+    pub(super) processes: Option<ProcessTable>,
+    /// Whether it has met a command that is not simulated, since the sandbox last looked.
+    pub(super) has_refused: bool,
     /// The jump back that was last taken, and the changes until then.
     last_jump: (usize, u64),
 }
@@ -197,6 +205,8 @@ impl Shell {
             piped: Default::default(),
             substituted: 0,
             answer: None,
+            processes: None,
+            has_refused: false,
             last_jump: (usize::MAX, 0),
         }
     }

@@ -8,6 +8,7 @@
 //! [`survey`] finds out what a script can do, without running it. A [`rehearsal`] runs a command
 //! without a host. [`server`] says what a container answers, and [`memory`] limits its texts.
 
+pub mod archive;
 mod arithmetic;
 pub mod code;
 pub mod disk;

@@ -7,13 +7,15 @@
 
 mod clients;
 mod limits;
+mod listing;
 
 use std::collections::VecDeque;
 use std::rc::Rc;
 
 use clustersim_base::{Duration, SortedMap, Time};
 
-pub use self::clients::{Listed, Stream};
+pub use self::clients::{Listed, NOT_SIMULATED, Stream};
+pub use self::listing::MainProcess;
 use super::disk::Program;
 use super::expand::Variables;
 use super::interior::Inside;
@@ -124,6 +126,7 @@ pub struct Sandbox {
     /// The bytes that the simulator kept for the processes and their files, when last measured.
     pub footprint: u64,
     pub context: Context,
+    pub main: MainProcess,
     /// The beginning of a line, by the process that the engine started.
     unfinished: SortedMap<u32, String>,
     /// By the processes that the engine started.
@@ -150,6 +153,7 @@ impl Sandbox {
             memory,
             footprint: 0,
             context: Context::default(),
+            main: MainProcess::default(),
             unfinished: SortedMap::new(),
             insides: SortedMap::new(),
             probes: Default::default(),
@@ -523,6 +527,8 @@ impl Sandbox {
         let had_gap = inside.has_gap();
         let turn = shell.turn(&mut self.files);
         let gap = if !had_gap { inside.gap.borrow().clone() } else { None };
+        let has_refused = std::mem::take(&mut shell.has_refused);
+        let root = process.root;
         let called = std::mem::take(&mut shell.called);
         process.reads = matches!(turn, Turn::Reads);
         let done = shell.variables.work.take();
@@ -533,7 +539,6 @@ impl Sandbox {
         process.due = Time::NEVER;
         if let Some(why) = gap {
             // The owner may give the script up at its gap, so the earlier lines come first.
-            let root = process.root;
             let certain = if inside.streams.is_none() { shell.certain } else { 0 };
             let rest = printed.split_off(certain.min(printed.len()));
             self.print_lines(root, &std::mem::replace(&mut printed, rest));
@@ -542,6 +547,9 @@ impl Sandbox {
         if let Some(excess) = self.excess(now, memory, &inside) {
             self.print(number, &printed);
             return self.end_for(excess, number, &inside);
+        } else if has_refused && self.is_awaited_script(root) {
+            self.print(number, &printed);
+            return self.abandon(root);
         }
         let Some(process) = self.processes.get_mut(&number) else { return };
         let (child, background) = match turn {
@@ -569,6 +577,10 @@ impl Sandbox {
             Turn::Asks(question) => {
                 self.print(number, &printed);
                 return self.notices.push(Notice::Asks { asker: number, question });
+            }
+            Turn::Lists => {
+                self.print(number, &printed);
+                return self.show_processes(number);
             }
             Turn::Busy => {
                 process.due = now + BUSY;

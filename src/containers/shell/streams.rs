@@ -14,6 +14,10 @@ pub struct Streams {
     lines: RefCell<VecDeque<String>>,
     bytes: Cell<usize>,
     is_open: Cell<bool>,
+    /// A client waits for the result, so a script ends at a command that is not simulated.
+    pub is_awaited: Cell<bool>,
+    /// The script has ended in that way.
+    pub was_abandoned: Cell<bool>,
     /// A command has to wait for more input.
     pub(crate) starves: Cell<bool>,
 }

@@ -212,6 +212,13 @@ impl Walk {
                 self.has_input = before;
                 self.outside()
             }
+            Node::Condition(condition) => {
+                for word in condition.words() {
+                    self.word(word);
+                }
+                let ways = self.outside();
+                self.checked(ways)
+            }
             Node::Case { word, branches } => {
                 self.word(word);
                 for (_, body) in branches.iter() {

@@ -1,14 +1,18 @@
-//! Reads the language of the shell (POSIX "Shell Command Language"). What only bash has is an
-//! error that names it.
+//! Reads the language of the shell (POSIX "Shell Command Language"), and `[[ ... ]]`. Any other
+//! extension of bash is an error that names it.
 
+mod conditions;
 mod words;
 
 use std::rc::Rc;
+
+pub use self::conditions::{Condition, Relation, Test};
 
 /// A command with its parts.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Node {
     Simple(Simple),
+    Condition(Condition),
     Sequence(Vec<Node>),
     And(Box<Node>, Box<Node>),
     Or(Box<Node>, Box<Node>),
@@ -57,7 +61,7 @@ pub type Word = Vec<Part>;
 #[derive(Clone, Debug, PartialEq)]
 pub enum Part {
     Text(String),
-    /// `*`, `?` or `[` without quotes.
+    /// `*`, `?` or `[` without quotes, or any such character of a regular expression.
     Wildcard(char),
     /// `$name`, or `${name}` with an operator. Unquoted values are split into fields.
     Parameter {
@@ -178,7 +182,7 @@ struct Reader {
     links: u32,
 }
 
-const RESERVED: [&str; 12] = ["then", "else", "elif", "fi", "do", "done", "in", "[[", "esac", "function", "{", "}"];
+const RESERVED: [&str; 11] = ["then", "else", "elif", "fi", "do", "done", "in", "esac", "function", "{", "}"];
 
 fn is_operator(letter: char) -> bool {
     matches!(letter, ';' | '&' | '|' | '(' | ')' | '<' | '>')
@@ -349,6 +353,10 @@ impl Reader {
                 let body = self.list(&["}"])?;
                 self.expect("}")?;
                 Ok(body)
+            }
+            "[[" => {
+                self.at += length;
+                Ok(Node::Condition(self.after_brackets()?))
             }
             "if" => {
                 self.at += length;
@@ -526,7 +534,7 @@ mod tests {
     #[test]
     fn what_is_not_simulated_is_named() {
         for (script, part) in [
-            ("[[ a ]]", "[["),
+            ("[[ -v a ]]", "[["),
             ("exec 3>a", "descriptors"),
             ("echo ${a/b/c}", "${...}"),
             ("while :; do x", "done"),

@@ -173,6 +173,7 @@ impl Call<'_> {
 
     pub async fn log(&self) -> Result<Response, Failure> {
         let (namespace, pod) = (self.target.namespace.unwrap_or_default(), self.target.name.unwrap_or_default());
+        self.api.link.0.failed_attaches.borrow().check_log(self.request)?;
         let slot = self.request.query.flag("follow").then(|| self.api.slot()).transpose()?;
         let log = logs::open(&self.api.link, namespace, pod, &self.request.query).await?;
         Ok(match log {

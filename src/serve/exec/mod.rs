@@ -1,16 +1,19 @@
 //! The subresources `exec` and `attach` of pods. They run the simulated shell with the variables
 //! and files of a container (`command`), for a client with or without a terminal (`terminal`).
+//! `attach` follows a command that is no shell, and `copy` serves `kubectl cp`.
 
+mod attach;
 mod command;
+mod copy;
 mod terminal;
 
 use std::io;
 use std::time::Duration as WallDuration;
 
+pub(crate) use attach::FailedAttaches;
 use clustersim_base::Name;
 use clustersim_base::{Duration, Time};
-use clustersim_containers::docker::signal::Signal;
-
+use clustersim_containers::shell::archive::Tar;
 use clustersim_containers::shell::interpreter::is_plain_shell;
 use clustersim_objects::images::is_bare;
 use clustersim_objects::print::look::{Look, strings};
@@ -24,7 +27,6 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::http::Query;
 use crate::http::channels::{Channel, Channels, upgrade};
-use crate::http::race;
 use crate::http::{Failure, Request, Response};
 use crate::{Link, logs};
 
@@ -46,12 +48,17 @@ struct Target {
 struct Session {
     target: Target,
     terminal: Terminal,
+    is_attach: bool,
+    /// Identifies the run of kubectl that has opened it. Empty for other clients.
+    client: String,
 }
 
 /// Why a session ends before its command.
 enum Abort {
     Disconnected,
     ContainerEnded,
+    /// The client is attached to a command that is not simulated, and gets this message.
+    NotSimulated(String),
 }
 
 impl From<io::Error> for Abort {
@@ -69,11 +76,10 @@ pub(crate) async fn answer(link: &Link, request: &Request, pod: &Pod, is_attach:
     link.inspect(|run| logs::reach(run, node, &format!("exec/{}/{}/{}", meta.namespace, meta.name, container.name)))?;
     let attempt = pod.status.of_container(&container.name).map_or(0, |status| status.restart_count);
     let id = ContainerId { pod: meta.uid.clone(), index, attempt };
-    let list = |field: &str| container.rest.get(field).map(|words| strings(words.list(""))).unwrap_or_default();
     let mut words: Vec<String> = query.all("command").into_iter().map(str::to_owned).collect();
     let mut log = None;
     if is_attach {
-        words = [list("command"), list("args")].concat();
+        words = [words_of(&container, "command"), words_of(&container, "args")].concat();
         words.extend((words.is_empty() && is_bare(&container.image)).then(|| "sh".to_owned()));
         if !is_plain_shell(&words) || !query.flag("stdin") {
             log = logs::open(
@@ -94,11 +100,16 @@ pub(crate) async fn answer(link: &Link, request: &Request, pod: &Pod, is_attach:
     let flags = [query.flag("stdin"), query.flag("stdout"), query.flag("stderr") && !has_tty, has_tty];
     let all = [Channel::Input, Channel::Output, Channel::Errors, Channel::Size].into_iter().zip(flags);
     let wanted: Vec<Channel> = all.filter_map(|(channel, is_wanted)| is_wanted.then_some(channel)).collect();
+    let client = request.header(attach::SESSION).to_owned();
     upgrade(request, wanted.clone(), move |channels: Channels| {
-        let session = Session { target, terminal: Terminal::new(channels, wanted) };
+        let session = Session { target, terminal: Terminal::new(channels, wanted), is_attach, client };
         // The error of a connection concerns only its client.
-        Box::pin(async move { _ = session.serve(words, log, is_attach).await })
+        Box::pin(async move { _ = session.serve(words, log).await })
     })
+}
+
+fn words_of(container: &Container, field: &str) -> Vec<String> {
+    container.rest.get(field).map(|words| strings(words.list(""))).unwrap_or_default()
 }
 
 impl Target {
@@ -113,48 +124,42 @@ impl Target {
 
 impl Session {
     /// With a log, the client is attached to a command that is no shell.
-    async fn serve(mut self, words: Vec<String>, log: Option<logs::Log>, is_attach: bool) -> io::Result<()> {
+    async fn serve(mut self, words: Vec<String>, log: Option<logs::Log>) -> io::Result<()> {
         self.terminal.channels.open().await?;
         let outcome = match log {
             Some(log) => self.follow(log).await,
+            None if let Some(tar) = Tar::read(&words) => self.copy(tar).await,
             None => self.run(&words).await,
         };
         let code = match outcome {
             Ok(code) => code,
             Err(Abort::ContainerEnded) => KILLED,
             Err(Abort::Disconnected) => return Ok(()),
+            Err(Abort::NotSimulated(message)) => {
+                self.target.link.0.failed_attaches.borrow_mut().add(self.client, &message);
+                return self.terminal.channels.fail(&message).await;
+            }
         };
-        if is_attach && outcome.is_ok() && self.target.pod().is_some() {
+        if self.is_attach && outcome.is_ok() && self.target.pod().is_some() {
             self.target.link.change(|session| session.feed(Entry::Exit(self.target.id.clone(), code)));
         }
-        self.terminal.channels.close(if is_attach { 0 } else { code }).await
-    }
-
-    /// Prints the output of the container. Ctrl-C ends the container, and other input is dropped.
-    async fn follow(&mut self, mut log: logs::Log) -> Result<i32, Abort> {
-        if !log.is_simulated {
-            self.terminal
-                .print(Channel::Errors, &format!("[simulated] this software does not run; {}\n", logs::how_to_end()));
-        }
-        while !self.terminal.take_interrupt() {
-            self.terminal.channels.input.clear();
-            let typed = async { self.terminal.channels.receive().await.map(|()| Some(String::new())) };
-            let text = race(async { Ok(log.next().await) }, typed).await?;
-            self.terminal.print(Channel::Output, &text.ok_or(Abort::ContainerEnded)?);
-        }
-        Ok(Signal::INT.exit_code())
+        self.terminal.channels.close(if self.is_attach { 0 } else { code }).await
     }
 
     async fn run(&mut self, words: &[String]) -> Result<i32, Abort> {
         let began = Instant::now();
         let wall = || Time::from_nanos(began.elapsed().as_nanos() as u64);
-        let mut command = Command::start(&self.target, words, self.terminal.is_tty()).ok_or(Abort::ContainerEnded)?;
+        let mut command =
+            Command::start(&self.target, words, self.terminal.is_tty(), self.is_attach).ok_or(Abort::ContainerEnded)?;
         let mut horizon = wall() + LEAD;
         let mut is_stale = false;
         loop {
             command.report(&self.target, &mut self.terminal).ok_or(Abort::ContainerEnded)?;
             if let Some(code) = command.code {
                 command.save(&self.target);
+                if self.is_attach && command.was_abandoned() {
+                    return Err(Abort::NotSimulated("a part of the script is not simulated".to_owned()));
+                }
                 return Ok(code);
             }
             let line = if command.reads() {

@@ -11,7 +11,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use hyper::header::HeaderValue;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::io::AsyncWrite;
 
 use super::socket::{Stream, drain};
@@ -168,7 +168,11 @@ impl Channels {
 
     /// Queues text for the client.
     pub fn send(&mut self, channel: Channel, text: &str) {
-        for chunk in text.as_bytes().chunks(16 << 10) {
+        self.send_bytes(channel, text.as_bytes());
+    }
+
+    pub fn send_bytes(&mut self, channel: Channel, bytes: &[u8]) {
+        for chunk in bytes.chunks(16 << 10) {
             match (self.spdy.is_some(), self.spdy_stream(channel)) {
                 (false, _) => self.websocket_frame(2, &[&[channel as u8], chunk]),
                 (true, Some(stream)) => self.unsent.extend(spdy::data(stream, chunk, false)),
@@ -186,13 +190,22 @@ impl Channels {
     }
 
     /// Reports the exit code, and closes the connection.
-    pub async fn close(mut self, code: i32) -> io::Result<()> {
+    pub async fn close(self, code: i32) -> io::Result<()> {
         let failure = json!({
             "metadata": {}, "status": "Failure", "reason": "NonZeroExitCode",
             "message": format!("command terminated with non-zero exit code: exit code {code}"),
             "details": { "causes": [{ "reason": "ExitCode", "message": code.to_string() }] },
         });
         let status = if code == 0 { json!({ "metadata": {}, "status": "Success" }) } else { failure };
+        self.end(&status).await
+    }
+
+    /// Reports an error in place of an exit code, and closes the connection.
+    pub async fn fail(self, message: &str) -> io::Result<()> {
+        self.end(&json!({ "metadata": {}, "status": "Failure", "message": message })).await
+    }
+
+    async fn end(mut self, status: &Value) -> io::Result<()> {
         self.send(Channel::Status, &status.to_string());
         match self.spdy.clone() {
             Some((_, opened)) => opened.iter().for_each(|stream| self.unsent.extend(spdy::data(*stream, &[], true))),

@@ -55,8 +55,6 @@ impl Index {
 pub struct Log {
     link: Link,
     options: Options,
-    /// False if it only tells about unknown software.
-    pub is_simulated: bool,
     /// Lines that have not been sent.
     unsent: Vec<Line>,
     /// `None` if no further lines will be sent.
@@ -94,7 +92,6 @@ pub(crate) async fn open(link: &Link, namespace: &str, name: &str, query: &Query
         let id = ContainerId { pod: pod.meta.uid.clone(), index: place, attempt: attempt.number };
         let of_shell = run.shell_lines(&id, 0);
         let command = if of_shell.is_none() { run.plain_command(pod, &spec, attempt.number) } else { None };
-        let is_simulated = of_shell.is_some() || command.is_some();
         if let Some(command) = command {
             attempt.print(command);
         }
@@ -114,11 +111,21 @@ pub(crate) async fn open(link: &Link, namespace: &str, name: &str, query: &Query
             next_line,
             read_at: run.engine.now(),
         });
-        Ok(Some(Log { link: link.clone(), options, unsent, follows, is_simulated }))
+        Ok(Some(Log { link: link.clone(), options, unsent, follows }))
     })
 }
 
 impl Log {
+    /// The text up to now that has not been sent.
+    pub(crate) fn so_far(&mut self) -> String {
+        if let Some(follower) = &mut self.follows {
+            let mut new = Vec::new();
+            self.link.inspect(|run| follower.read(run, &mut new));
+            self.unsent.extend(new);
+        }
+        self.options.format(std::mem::take(&mut self.unsent))
+    }
+
     /// The next piece of the text. `None` at its end. No line is lost if the future is dropped.
     pub async fn next(&mut self) -> Option<String> {
         loop {

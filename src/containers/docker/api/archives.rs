@@ -11,6 +11,7 @@ use crate::build::files::{clean, join};
 use crate::docker::engine::Engine;
 use crate::docker::images::written::{placeholder, size_of};
 use crate::docker::spec::FOLDERS;
+use crate::shell::archive::pack;
 use crate::shell::disk::files_below;
 
 /// Go's `fs.ModeDir`.
@@ -23,20 +24,6 @@ fn path_of(request: &Request) -> Result<String, ApiError> {
         (_, path) if path.is_empty() => Ok(path),
         (_, path) => Ok(format!("/{path}")),
     }
-}
-
-/// An archive of files by their paths. A path that ends with a slash is a folder.
-fn pack<'a>(files: impl Iterator<Item = (String, &'a str)>, seconds: i64) -> std::io::Result<Vec<u8>> {
-    let mut archive = tar::Builder::new(Vec::new());
-    for (path, text) in files {
-        let (mut header, is_folder) = (tar::Header::new_gnu(), path.ends_with('/'));
-        header.set_entry_type(if is_folder { tar::EntryType::Directory } else { tar::EntryType::Regular });
-        header.set_mode(if is_folder { 0o755 } else { 0o644 });
-        header.set_size(text.len() as u64);
-        header.set_mtime(seconds.unsigned_abs());
-        archive.append_data(&mut header, path, text.as_bytes())?;
-    }
-    archive.into_inner()
 }
 
 impl Engine {
@@ -77,12 +64,15 @@ impl Engine {
             if let Some((rest, _)) = files_below(files, &path).find(|(_, file)| file.text.contains('\0')) {
                 return Err(ApiError::not_simulated(&format!("the content of {path}{rest}")));
             }
-            let inner = files_below(files, &path).filter(|(rest, _)| *rest != "/");
-            let all = (mode & FOLDER != 0)
-                .then_some(("/", ""))
-                .into_iter()
-                .chain(inner.map(|(it, file)| (it, file.text.as_str())));
-            bytes = pack(all.map(|(rest, text)| (format!("{name}{rest}"), text)), calendar.seconds(container.created))
+            let folder = File::folder(0);
+            let mut members = Vec::new();
+            if mode & FOLDER != 0 {
+                members.push((format!("{name}/"), &folder));
+            }
+            for (rest, file) in files_below(files, &path).filter(|(rest, _)| *rest != "/") {
+                members.push((format!("{name}{rest}"), file));
+            }
+            bytes = pack(&members, calendar.seconds(container.created).unsigned_abs())
                 .map_err(|error| ApiError::internal(error.to_string()))?;
             self.event(now, at, "archive-path", &[]);
         }

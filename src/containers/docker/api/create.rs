@@ -83,7 +83,7 @@ pub(super) const SIMULATED: [&str; 10] = [
 pub struct Asked {
     /// `Config`, with what the container inherits from its image.
     pub(super) config: Value,
-    pub(super) host: Value,
+    pub(in crate::docker) host: Value,
     /// The entry point and the command.
     pub words: Vec<String>,
     pub(super) mounts: Vec<Mount>,

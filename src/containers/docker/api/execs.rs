@@ -178,6 +178,7 @@ impl Engine {
             let reader = Reader { connection, wants, has_frames: !body.flag("Tty"), view: None };
             reader.begin(outbox, request);
             exec.pipes.readers.push(reader);
+            exec.pipes.input.is_awaited.set(true);
         }
         exec.is_started = true;
         self.start_exec(now, at, number, process, Purpose::Client);

@@ -20,6 +20,7 @@ mod operations;
 pub mod parameters;
 mod processes;
 pub mod reply;
+mod software;
 mod streams;
 mod system;
 mod terminal;

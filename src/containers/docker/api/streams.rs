@@ -5,7 +5,6 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 use clustersim_base::{Duration, Time};
-use clustersim_objects::images::Role;
 
 use super::fields::Fields;
 use super::parameters::{Calendar, moment};
@@ -16,8 +15,6 @@ use super::{Entry, Next, Served};
 use crate::docker::client::options::Config;
 use crate::docker::engine::Engine;
 use crate::docker::images::written::visible;
-use crate::docker::program::Behaviour;
-use crate::docker::program::Program;
 use crate::shell::sandbox::{FIRST, Stream};
 use crate::shell::streams::Streams;
 
@@ -225,27 +222,6 @@ impl Engine {
         }
     }
 
-    pub(super) fn explain_behaviour(&mut self, now: Time, at: usize) {
-        let spec = &self.containers[at].spec;
-        let mut text =
-            "[simulated] the software of this container does not run: its behaviour is described or assumed\n"
-                .to_owned();
-        let is_server = matches!(spec.contents.role, Role::Server | Role::WebServer)
-            && spec.contents.is_software(&self.containers[at].software.words)
-            && !clustersim_objects::images::only_asks(&spec.words);
-        let has_no_end = matches!(&spec.program, Program::Behaviour(behaviour) if *behaviour == Behaviour { ready_after: behaviour.ready_after, ..Behaviour::default() });
-        if has_no_end && !is_server && !self.is_described(&spec.name) {
-            text += &format!(
-                "[simulated] it runs until it is stopped; to let it end: sim ctl behave container/{} '{{ exitsAfter: 1s }}'\n",
-                spec.name
-            );
-        }
-        if spec.asked.iter().flat_map(|asked| &asked.mounts).any(|mount| mount.is_of_host()) {
-            text += "[simulated] the files that it mounts from the host are not read\n";
-        }
-        self.served.write(now, Attachable::Container(at), Stream::Errors, &text);
-    }
-
     /// Ends the streams of a run, and prepares those of the next.
     pub(super) fn close_streams(&mut self, now: Time, at: usize) {
         let Served { entries, outbox, calendar, .. } = &mut self.served;
@@ -307,6 +283,9 @@ impl Engine {
         let reader = Reader { connection, wants, has_frames: !config.tty, view: None };
         reader.begin(&mut self.served.outbox, request);
         let exits = request.flag("stream").then_some(container.exits);
+        if exits.is_some() {
+            self.await_result(at, &reader);
+        }
         self.event(now, at, "attach", &[]);
         match self.served.entries.get_mut(&at) {
             Some(entry) if request.flag("logs") && !entry.log.lines.is_empty() => {

@@ -117,7 +117,8 @@ impl Engine {
     /// and the shell knows each program of the check.
     pub(in crate::docker) fn runs_in_full(&self, at: usize, words: &[String]) -> bool {
         let spec = &self.containers[at].spec;
-        let is_brief = |name: &str| tools::exists(name) && !tools::is_tool(name) && !is_shell(name);
+        let is_brief =
+            |name: &str| name == tools::PS || tools::exists(name) && !tools::is_tool(name) && !is_shell(name);
         spec.asked.is_some()
             && (matches!(spec.program, Program::Command(_)) || self.is_request_to_known_server(at, words))
             && !Survey::of(words).has_unknown

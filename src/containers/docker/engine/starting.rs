@@ -11,6 +11,7 @@ use crate::docker::program::{BehaviourRun, Program};
 use crate::docker::spec::DockerVersion;
 use crate::docker::story::Trail;
 use crate::shell::rehearsal::as_started;
+use crate::shell::sandbox::MainProcess;
 
 /// From the first instruction of process 1 to the `start` event.
 const LAUNCH: Duration = Duration::from_millis(5);
@@ -87,6 +88,13 @@ impl Engine {
             start_failure = self.prepare_software(at);
         }
         let container = &mut self.containers[at];
+        let pid_mode = container.spec.asked.as_ref().and_then(|asked| asked.host["PidMode"].as_str());
+        container.sandbox.main = MainProcess {
+            words: container.spec.words.clone(),
+            user: container.sandbox.context.interior.user,
+            shares_namespace: pid_mode.is_some_and(|mode| !mode.is_empty()),
+            is_attached: false,
+        };
         let config = &container.spec.config;
         let image = self.images.get(&container.spec.image).cloned().unwrap_or_default();
         let init = container.spec.init;

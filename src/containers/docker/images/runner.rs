@@ -45,6 +45,8 @@ impl HostRunner {
         // Any word may be the name of a tool whose effect on files the shell leaves out.
         let is_known = |word: &str| [&WRITERS[..], &CHANGERS, &READERS].iter().any(|known| known.contains(&word));
         let is_simple = words().all(|word| is_known(word) || !tools::exists(word)) && is_simulated(execution.words);
+        // The `sh` of many base images has no `[[`.
+        let is_simple = is_simple && !script.contains("[[ ");
         if !(shell.ends_with("sh") && flag == "-c" && is_simple && execution.mounts.is_empty()) {
             return None;
         }

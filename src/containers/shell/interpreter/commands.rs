@@ -14,7 +14,8 @@ use crate::shell::disk::{DENIED, Program, base_name};
 use crate::shell::expand::{Trouble, Variables};
 use crate::shell::interior::Software;
 use crate::shell::syntax::{Node, Simple, call, parse};
-use crate::shell::tools::{Call, Effect, REPORTERS, TOOL, seconds};
+use crate::shell::tools::processes::{ProcessRow, ProcessTable, ps};
+use crate::shell::tools::{Call, Effect, PS, REPORTERS, TOOL, seconds};
 
 /// Tools that are a part of the shell, and so take no time.
 const BUILT_IN: [&str; 6] = ["[", "echo", "false", "kill", "printf", "test"];
@@ -123,6 +124,12 @@ impl Shell {
         };
         let fails = |code, errors| Effect { code, errors, ..Effect::default() };
         let effect = match program {
+            Program::Tool if base_name(path) == PS => match self.processes.take() {
+                Some(table) => self.list_processes(command, table, files),
+                None if self.variables.inside.streams.is_some() => return Ok(Some(Turn::Lists)),
+                // A probe that looks for unknown software must not fail.
+                None => self.refuse(command, "this program is", files),
+            },
             Program::Tool => match self.call_tool(command, files) {
                 Ok(effect) => effect,
                 Err(wait) => return Ok(Some(wait)),
@@ -156,6 +163,27 @@ impl Shell {
         Ok(self.apply(command, effect, is_instant, files))
     }
 
+    fn list_processes(&mut self, command: &Command, table: ProcessTable, files: &mut Files) -> Effect {
+        if table.is_shared {
+            return self.refuse(command, "a shared process namespace is", files);
+        }
+        let mut rows = table.rows;
+        let own = ProcessRow { command: command.words.join(" "), ..table.child };
+        match rows.iter_mut().find(|row| row.number == own.parent) {
+            Some(shell) if command.replaces => shell.command.clone_from(&own.command),
+            Some(_) | None => rows.push(own.clone()),
+        }
+        // The well-known images without bash are based on busybox.
+        let is_busybox = self.variables.inside.interior.image.lacks("bash");
+        let Some(output) = ps(&command.words[1..], &rows, &own, is_busybox) else {
+            return self.refuse(command, "these arguments are", files);
+        };
+        if table.is_partial {
+            self.variables.inside.leave_gap("ps does not show the processes that the container's command starts");
+        }
+        Effect { after: TOOL, output, ..Effect::default() }
+    }
+
     /// The effect of a command that is not simulated. No redirection hides its message.
     fn refuse(&mut self, command: &Command, subject: &str, files: &mut Files) -> Effect {
         let why = format!("{}: {subject} not simulated", command.words[0]);
@@ -169,6 +197,7 @@ impl Shell {
             follows_gap: inside.has_gap(),
         });
         inside.gap.replace(Some(why));
+        self.has_refused = true;
         Effect { after: TOOL, code: 127, ..Effect::default() }
     }
 

@@ -29,7 +29,7 @@ pub fn is_plain_shell(words: &[String]) -> bool {
 }
 
 impl Shell {
-    pub(super) fn is_interactive(&self) -> bool {
+    pub(in crate::shell) fn is_interactive(&self) -> bool {
         self.prompt.as_ref().is_some_and(|prompt| prompt.has_terminal)
     }
 

@@ -76,7 +76,7 @@ impl Shell {
             Step::Check => {}
             Step::Simple(simple) => {
                 let turn = self.simple(simple, files)?;
-                if let Some(Turn::Reads | Turn::Asks(_)) = turn {
+                if let Some(Turn::Reads | Turn::Asks(_) | Turn::Lists) = turn {
                     self.frame().at = place;
                     self.variables.status = status;
                     self.steps = 0;
@@ -92,6 +92,11 @@ impl Shell {
             }
             Step::JumpIf { success, to } if (status == 0) == *success => self.frame().at = *to,
             Step::JumpIf { .. } => {}
+            Step::Branch { test, result, to, end } => {
+                if self.holds(test, files).inspect_err(|_| self.frame().at = *end)? == *result {
+                    self.frame().at = *to;
+                }
+            }
             Step::Not => self.variables.status = i32::from(status == 0),
             Step::Succeed => self.variables.status = 0,
             Step::Background(steps) => return Ok(Some(self.fork(steps, true))),
@@ -159,6 +164,7 @@ impl Shell {
         self.variables.status = if let Trouble::Failed(_) = trouble { 1 } else { 2 };
         if let Trouble::NotSimulated(why) = trouble {
             self.variables.inside.gap.replace(Some(why));
+            self.has_refused = true;
             self.write(&Sink::Errors, &line, files);
             return None;
         }

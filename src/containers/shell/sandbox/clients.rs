@@ -8,6 +8,9 @@ use super::{FIRST, Job, Notice, Sandbox};
 use crate::docker::signal::Signal;
 use crate::shell::streams::Streams;
 
+/// The exit code of a command that is not simulated.
+pub const NOT_SIMULATED: i32 = 127;
+
 /// An output of a process, with its number in the frames of the Engine API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stream {
@@ -72,6 +75,27 @@ impl Sandbox {
         for number in group.map(|(number, _)| *number).collect::<Vec<_>>() {
             self.signal(now, number, Signal::INT);
         }
+    }
+
+    pub(super) fn streams(&self, root: u32) -> Option<&Streams> {
+        self.insides.get(&root)?.streams.as_deref()
+    }
+
+    /// Whether a client waits for the result of the process `root`, and has no prompt in it.
+    pub(super) fn is_awaited_script(&self, root: u32) -> bool {
+        let mut group = self.processes.values().filter(|process| process.root == root);
+        let has_prompt = group.any(|process| matches!(&process.job, Job::Shell(shell) if shell.is_interactive()));
+        !has_prompt && self.streams(root).is_some_and(|streams| streams.is_awaited.get())
+    }
+
+    /// Ends a script at a command that is not simulated. It could otherwise seem to succeed, or
+    /// repeat that command without end.
+    pub(super) fn abandon(&mut self, root: u32) {
+        if let Some(streams) = self.streams(root) {
+            streams.was_abandoned.set(true);
+        }
+        self.processes.retain(|number, process| process.root != root || *number == root);
+        self.end(root, NOT_SIMULATED);
     }
 
     /// Reports the output of a process, and then the errors that have come since.

@@ -91,36 +91,42 @@ impl Reader {
             if is_end(letter) {
                 break;
             }
-            self.at += 1;
-            match letter {
-                '\'' => {
-                    let start = self.at;
-                    while self.peek().is_some_and(|letter| letter != '\'') {
-                        self.at += 1;
-                    }
-                    add(&mut parts, &self.letters[start..self.at].iter().collect::<String>());
-                    self.close('\'')?;
-                }
-                '"' => {
-                    add(&mut parts, "");
-                    while self.peek().is_some_and(|letter| letter != '"') {
-                        self.quoted(&mut parts)?;
-                    }
-                    self.close('"')?;
-                }
-                '\\' if self.take("\n") => {}
-                '\\' => {
-                    add(&mut parts, &self.peek().map(String::from).unwrap_or_default());
-                    self.at = self.letters.len().min(self.at + 1);
-                }
-                '$' => self.dollar(&mut parts, false)?,
-                '`' => parts.push(self.backquoted(false)?),
-                '*' | '?' => parts.push(Part::Wildcard(letter)),
-                '[' if self.keyword().contains(']') => parts.push(Part::Wildcard(letter)),
-                other => add(&mut parts, &other.to_string()),
-            }
+            self.piece(letter, &mut parts)?;
         }
         Ok(parts)
+    }
+
+    /// Reads the character, quotation or expansion that begins with the current `letter`.
+    pub(super) fn piece(&mut self, letter: char, parts: &mut Word) -> Result<(), String> {
+        self.at += 1;
+        match letter {
+            '\'' => {
+                let start = self.at;
+                while self.peek().is_some_and(|letter| letter != '\'') {
+                    self.at += 1;
+                }
+                add(parts, &self.letters[start..self.at].iter().collect::<String>());
+                self.close('\'')?;
+            }
+            '"' => {
+                add(parts, "");
+                while self.peek().is_some_and(|letter| letter != '"') {
+                    self.quoted(parts)?;
+                }
+                self.close('"')?;
+            }
+            '\\' if self.take("\n") => {}
+            '\\' => {
+                add(parts, &self.peek().map(String::from).unwrap_or_default());
+                self.at = self.letters.len().min(self.at + 1);
+            }
+            '$' => self.dollar(parts, false)?,
+            '`' => parts.push(self.backquoted(false)?),
+            '*' | '?' => parts.push(Part::Wildcard(letter)),
+            '[' if self.keyword().contains(']') => parts.push(Part::Wildcard(letter)),
+            other => add(parts, &other.to_string()),
+        }
+        Ok(())
     }
 
     fn close(&mut self, quote: char) -> Result<(), String> {

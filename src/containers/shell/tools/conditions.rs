@@ -1,7 +1,7 @@
 //! `test` and `expr`.
 
 use super::Call;
-use crate::shell::disk::{EXECUTE, READ, WRITE};
+use crate::shell::disk::{Disk, EXECUTE, READ, WRITE};
 
 pub(super) fn succeed(_: &mut Call) -> Option<()> {
     Some(())
@@ -55,7 +55,7 @@ fn holds(call: &mut Call, words: &[&str]) -> Option<bool> {
         }
         ["!", rest @ ..] => !holds(call, rest)?,
         [option @ ("-e" | "-f" | "-d" | "-s" | "-r" | "-w" | "-x"), path] => {
-            !path.is_empty() && of_file(call, option, path)
+            !path.is_empty() && test_file(&call.disk, option, path)
         }
         ["=" | "!=" | "-eq" | "-ne" | "-lt" | "-le" | "-gt" | "-ge", operand] => {
             call.fail(2, &format!("{operand}: unknown operand"));
@@ -65,9 +65,8 @@ fn holds(call: &mut Call, words: &[&str]) -> Option<bool> {
     })
 }
 
-fn of_file(call: &Call, option: &str, path: &str) -> bool {
-    let disk = &call.disk;
-    let path = call.disk.resolve(path);
+pub(in crate::shell) fn test_file(disk: &Disk, option: &str, path: &str) -> bool {
+    let path = disk.resolve(path);
     match (disk.file(&path), option) {
         (Some(file), "-s") => !file.text.is_empty(),
         (Some(file), "-r") => disk.allows(file, READ),

@@ -34,7 +34,7 @@ pub(super) fn touch(call: &mut Call) -> Option<()> {
     for_each(call, &paths, &|disk, path| if disk.is_folder(path) { Ok(()) } else { disk.write(path, "", true) })
 }
 
-fn make_folder(disk: &mut Disk, path: &str) -> Outcome {
+pub(in crate::shell) fn make_folder(disk: &mut Disk, path: &str) -> Outcome {
     if disk.file(path).is_some() || disk.is_folder(path) {
         return Err("File exists");
     }

@@ -8,10 +8,13 @@ mod files;
 mod filters;
 mod listing;
 mod printing;
+pub(super) mod processes;
 mod system;
 
 use clustersim_base::Duration;
 
+pub(super) use self::conditions::test_file;
+pub(super) use self::files::make_folder;
 pub(super) use self::printing::sequence;
 use super::disk::FOLDER;
 use super::disk::{Disk, Outcome};
@@ -89,7 +92,9 @@ pub(super) const WRAPPERS: [&str; 3] = ["busybox", "nohup", "timeout"];
 /// Tools that only report something about the container.
 pub(super) const REPORTERS: [&str; 9] = ["date", "env", "hostname", "id", "ls", "printenv", "pwd", "uname", "whoami"];
 /// Programs that are known to end soon, but are not simulated.
-const BRIEF: [&str; 6] = ["df", "free", "ln", "mount", "ps", "uptime"];
+const BRIEF: [&str; 5] = ["df", "free", "ln", "mount", "uptime"];
+/// This tool needs the process table, so only the commands of clients have it.
+pub const PS: &str = "ps";
 
 /// What a command does.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -122,7 +127,7 @@ fn find(name: &str) -> Option<Tool> {
 }
 
 pub fn is_tool(name: &str) -> bool {
-    find(name).is_some() || WRAPPERS.contains(&name)
+    find(name).is_some() || WRAPPERS.contains(&name) || name == PS
 }
 
 /// Whether a name is that of a shell or a small program of the system, and so of no other software.

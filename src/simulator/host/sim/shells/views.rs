@@ -66,6 +66,18 @@ impl Run {
         host.view(Some(self), self.engine.now(), host.machine_of(id)?, id).map(|view| (view.context, view.files))
     }
 
+    /// The command line with which a running container has left the simulated shell. It is empty if
+    /// it is not known.
+    pub fn software_of(&self, id: &ContainerId) -> Option<Vec<String>> {
+        let host = &self.engine.host;
+        let machine = host.machine_of(id)?;
+        match host.shells.all.get(id) {
+            Some(shell) => Some(shell.software.as_ref()?.words.clone()),
+            None if host.empty_shell(machine, id)?.is_plain => None,
+            None => Some(host.catch_up(self.engine.now(), machine, id)?.software?.words),
+        }
+    }
+
     /// The lines of a container's shell from the one with this number on, and the number of the
     /// next. `None` if it has no shell.
     pub fn shell_lines(&self, id: &ContainerId, from: usize) -> Option<(Vec<(Time, String)>, usize)> {
