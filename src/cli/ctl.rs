@@ -109,7 +109,8 @@ enum Action {
         #[command(flatten)]
         lasts: Lasts,
     },
-    /// Let pulls of an image fail, until the fault is ended. Nodes keep their copies.
+    /// Let pulls of an image fail, until the fault is ended. Nodes keep their copies, unless the
+    /// image was only assumed to exist.
     RemoveImage {
         /// For example web:2.
         image: String,
@@ -207,6 +208,12 @@ impl Ctl {
             clustersim_serve::wait_until_saved(&path);
         }
         print_out(&if self.json { format!("{status:#}\n") } else { self.action.text(&status) });
+        if status["isNewlyAhead"] == true && !self.json {
+            eprintln!(
+                "note: the cluster's time is now ahead of this machine's, so kubectl describe and kubectl events \
+                 show recent ages as <invalid>; kubectl get events has the right ones"
+            );
+        }
         Ok(match &self.action {
             _ if !status["brokenInvariant"].is_null() => Outcome::Failed,
             Action::Steady { limit } if status["steady"] != true => {

@@ -64,7 +64,7 @@ impl When {
             return Err(wrong("--seed and --set do not apply to a run's folder (expected a scenario)".to_owned()));
         }
         let record = clustersim_report::read(&folder.join(clustersim_report::saved::FILE))
-            .map_err(|error| wrong(error.to_string()))?;
+            .map_err(|error| wrong(super::input::replay_advice(folder).unwrap_or_else(|| error.to_string())))?;
         let now = record.scenario.start + self.span(record.scenario.end.since(record.scenario.start))?;
         let nodes: Vec<Name> = record.scenario.nodes.iter().map(|node| node.name.clone()).collect();
         Ok(World::new(clustersim_report::events::served(&record.events, &nodes, now), now.into()))

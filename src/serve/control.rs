@@ -26,7 +26,7 @@ use clustersim_simulator::engine::plan::Ends;
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
 
-use crate::clock::Speed;
+use crate::clock::{Speed, time_of_day};
 use crate::http::{self, Failure, Request, Response};
 use crate::link::Link;
 use crate::session::{FaultStatus, Goal, Session, Simulation, rewind};
@@ -34,6 +34,8 @@ use crate::session::{FaultStatus, Goal, Session, Simulation, rewind};
 const ADVANCE_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 /// The length of the longest run, less a year in which it may go on at speed 1.
 const ELAPSED_MAX: Duration = Duration::from_secs(99 * 365 * 24 * 3600);
+/// kubectl shows the age of a time that lies further in its future as `<invalid>`.
+const TOLERATED_LEAD: Duration = Duration::from_secs(2);
 const STEADY_LIMIT: Duration = Duration::from_secs(3600);
 
 /// The routes that take a POST, with the fields of their bodies.
@@ -80,6 +82,9 @@ pub async fn handle<R: Simulation>(link: &Link<R>, request: &Request) -> Result<
     let mut status = status(session, faults);
     if route == "steady" {
         status["unsteady"] = session.unrest().into();
+    }
+    if route == "advance" && session.run.cluster().is_some() && session.now() > time_of_day() + TOLERATED_LEAD {
+        status["isNewlyAhead"] = (!std::mem::replace(&mut session.was_ahead, true)).into();
     }
     added.into_iter().for_each(|names| status["nodes"] = names.into());
     Ok(http::json(200, &status))

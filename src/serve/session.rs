@@ -39,12 +39,16 @@ pub(crate) struct Session<R: Simulation = Run> {
     pub clients: R::Clients,
     pub clock: Clock,
     pub doors: crate::doors::Doors,
+    /// The canonical names of the images that clients have named since the last rewind.
+    pub named_images: SortedSet<String>,
     pub journal: Journal,
     pub epoch: u64,
     /// The end of the warm-up, to which a reset returns.
     pub ready_at: Time,
     pub is_stopped: bool,
     pub has_command: bool,
+    /// Whether an `advance` has reported that the run is ahead of the wall clock.
+    pub was_ahead: bool,
     /// The failures of the runs that rewinds have replaced.
     pub earlier_failures: SortedSet<String>,
     /// The text of `scenario.json`, which has no values of Secrets.
@@ -78,9 +82,11 @@ impl<R: Simulation> Session<R> {
             journal,
             epoch: 0,
             doors: Default::default(),
+            named_images: SortedSet::new(),
             ready_at,
             is_stopped: false,
             has_command: false,
+            was_ahead: false,
             earlier_failures: SortedSet::new(),
             saved_scenario: String::new(),
             unsimulated: Vec::new(),

@@ -66,9 +66,28 @@ pub fn names_record(named: &str) -> bool {
     Path::new(named).is_dir() && matches!(InputKind::of(named), None | Some(InputKind::RunFolder))
 }
 
+/// How to get the record of a served run that has only its journal.
+pub fn replay_advice(folder: &Path) -> Option<String> {
+    let scenario = folder.join(clustersim_report::SCENARIO_FILE);
+    let has_journal = scenario.is_file() && folder.join(clustersim_scenario::journal::FILE).is_file();
+    if !has_journal || folder.join(clustersim_report::saved::FILE).exists() {
+        return None;
+    }
+    Some(format!(
+        "{} has no record: its server still runs, or was killed. This replays its journal into a folder that has \
+         one: sim run {} --out replayed",
+        folder.display(),
+        clustersim_base::text::quoted(&scenario.to_string_lossy())
+    ))
+}
+
 /// Reads the record of a run's folder, and prints any error. The verb takes the `taken` kinds.
 pub fn record(folder: &Path, taken: &[InputKind]) -> Result<Record, Outcome> {
     clustersim_report::read(&folder.join(clustersim_report::saved::FILE)).map_err(|error| {
+        if let Some(advice) = replay_advice(folder) {
+            fail!("{advice}");
+            return Outcome::BadInput;
+        }
         match kinds::misfit(&folder.to_string_lossy(), taken) {
             Some(misfit) => return print_errors(&[misfit]),
             None if folder.is_file() => fail!("{} is a file (expected a folder written by sim run)", folder.display()),

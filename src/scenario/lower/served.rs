@@ -206,6 +206,9 @@ impl Lowering<'_> {
         self.workloads_of_clients = Some(workloads);
         let faults =
             match self.docker_hosts.clone().or(self.hosts_beside.clone().filter(|_| self.is_fault_of_hosts(&fault))) {
+                Some(_) if fault.image_missing.is_some() => {
+                    OutsideInput::HostFaults(Vec::from_iter(self.registry_fault(&fault, "faults[0]", true)))
+                }
                 Some(hosts) => {
                     OutsideInput::HostFaults(Vec::from_iter(self.host_fault(&fault, "faults[0]", &hosts, true)))
                 }

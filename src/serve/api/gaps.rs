@@ -5,15 +5,19 @@ use std::sync::Arc;
 use clustersim_apiserver::policies::POLICY;
 use clustersim_apiserver::webhooks::Webhook;
 use clustersim_base::SortedSet;
+use clustersim_base::text::quoted;
+use clustersim_objects::image_reference::{canonical, check};
 use clustersim_objects::pod::ResourceList;
-use clustersim_objects::pod::RestartPolicy;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::surroundings::Sources;
+use clustersim_objects::pod::{PullPolicy, RestartPolicy};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Container, Key, Object, Pod};
 use clustersim_simulator::host::sim::Run;
 use clustersim_simulator::models::script::Script;
 use serde_json::Value;
+
+use crate::session::Session;
 
 pub(super) const NO_SYSTEM_PODS: &str =
     "the control plane, DNS and kube-proxy of this cluster are simulated without pods";
@@ -50,6 +54,29 @@ fn covers(rule: &Value, [operation, resource, part]: [&str; 3]) -> bool {
     has("operations", operation)
         && has("apiGroups", "")
         && paths.any(|(first, second)| fits(first, resource) && fits(second, part))
+}
+
+/// A warning for each image that is only assumed to exist, unless an earlier write has named it.
+pub(super) fn of_images(session: &mut Session, object: &Object, is_dry_run: bool) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for container in object.pod_spec().map(|spec| spec.all_containers()).unwrap_or_default() {
+        let image = &container.image;
+        let is_pulled = check(image).is_ok() && container.image_pull_policy != Some(PullPolicy::Never);
+        if !is_pulled || session.named_images.contains(&canonical(image)) {
+            continue;
+        }
+        if !is_dry_run {
+            session.named_images.insert(canonical(image));
+        }
+        if session.run.assumes_image(image) {
+            let image = quoted(image);
+            warnings.push(format!(
+                "the simulator assumes that the image {image} exists. If it does not, run \
+                 `sim ctl remove-image {image}`, and create its pods again"
+            ));
+        }
+    }
+    warnings
 }
 
 /// A warning for each container of a Job, or of a single pod that should end, whose command is

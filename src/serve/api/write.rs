@@ -14,6 +14,7 @@ use super::decode::{self, Decoded};
 use super::options::{Write, WriteOptions};
 use super::path::check_segment;
 use super::{Call, gaps};
+use crate::doors::ingress;
 use crate::http::{Failure, Response, texts, warn};
 
 /// The built-in resources that answer a delete with the object (upstream `ReturnDeletedObject`).
@@ -214,6 +215,15 @@ impl Call<'_> {
         let mut response =
             presenter.object(if done.effect == Effect::Created { 201 } else { 200 }, &done.stored).await?;
         warnings.extend(done.warnings);
+        if matches!(self.target.subresource, None | Some("ephemeralcontainers")) {
+            let object = &done.stored.object;
+            self.api.link.change(|session| {
+                warnings.extend(gaps::of_images(session, object, options.is_dry_run));
+                if !options.is_dry_run {
+                    warnings.extend(ingress::new_warnings(session, object));
+                }
+            });
+        }
         if !options.is_dry_run {
             let object = self.resource.custom.as_ref().map_or(&*done.stored.object, |custom| custom.object());
             warnings.extend(self.api.link.inspect(|run| run.engine.actors.registered.warnings(object)));

@@ -1,10 +1,11 @@
 //! The ways in for curl and browsers. This file keeps a port on loopback open for each published
-//! port, load balancer and node port. `forward` and `proxy` are the ways through the API, and
-//! `wire` reads and writes HTTP.
+//! port, load balancer and node port, and one for all Ingresses (`ingress`). `forward` and `proxy`
+//! are the ways through the API, and `wire` reads and writes HTTP.
 //!
 //! Invariant: only the simulation answers. Nothing here opens a connection.
 
 pub(crate) mod forward;
+pub(crate) mod ingress;
 pub(crate) mod proxy;
 mod wire;
 
@@ -17,6 +18,7 @@ use std::time::Duration;
 use clustersim_base::Time;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_containers::shell::network::{Reply, Request};
+use clustersim_objects::Key;
 use clustersim_scenario::journal::Entry;
 use clustersim_simulator::host::sim::Door;
 use tokio::net::{TcpListener, TcpStream};
@@ -43,6 +45,8 @@ const MOST_REASONS: usize = 100;
 enum Way {
     /// The index of a Docker host, and its port.
     Published(usize, u16),
+    /// The routes of all Ingresses and HTTPRoutes.
+    Ingress,
     Cluster(Door),
 }
 
@@ -59,7 +63,7 @@ struct Open {
 #[derive(Default)]
 pub(crate) struct Doors {
     open: SortedMap<Way, Open>,
-    /// The rewinds, changes of Services and facts of hosts for which they were opened.
+    /// The rewinds, changes of Services and routes, and facts of hosts for which they were opened.
     version: Option<(u64, u64, usize)>,
     /// Counts the requests, so that they reach different pods even while the clock is paused.
     requests: u64,
@@ -67,6 +71,8 @@ pub(crate) struct Doors {
     visitors: Rc<()>,
     told: SortedSet<String>,
     untold: Vec<String>,
+    /// The latest warnings about each Ingress and HTTPRoute.
+    route_warnings: SortedMap<Key, Vec<String>>,
 }
 
 impl Drop for Open {
@@ -115,6 +121,10 @@ fn wanted<R: Simulation>(run: &R) -> SortedMap<Way, (String, u16)> {
         let words = format!("{kind} of {}/{}:{port}", key.namespace(), key.name());
         all.insert(Way::Cluster(door), (words, own));
     }
+    if run.cluster().is_some_and(|cluster| !cluster.routes().is_empty()) {
+        // Any free port: 80 must stay free for the load balancer of an installed controller.
+        all.insert(Way::Ingress, ("ingress".to_owned(), 0));
+    }
     all
 }
 
@@ -133,12 +143,15 @@ pub(crate) fn update<R: Simulation>(link: &Link<R>, session: &mut Session<R>, no
     }
     let version = (
         session.epoch,
-        run.cluster().map_or(0, |cluster| cluster.service_changes()),
+        run.cluster().map_or(0, |cluster| cluster.door_changes()),
         run.hosts().map_or(0, Simulation::fact_count),
     );
     if doors.version.replace(version) == Some(version) {
         return;
     }
+    let routes = run.cluster().into_iter().flat_map(|cluster| cluster.routes());
+    let routed_objects = SortedSet::from_iter(routes.map(|route| &route.object));
+    doors.route_warnings.retain(|key, _| routed_objects.contains(&key));
     let wanted = wanted(run);
     doors.open.retain(|way, open| wanted.get(way).is_some_and(|(words, own)| (words, *own) == (&open.words, open.own)));
     for (way, (words, own)) in wanted {
@@ -217,6 +230,7 @@ async fn visit<R: Simulation>(link: &Link<R>, way: &Way, request: &Request) -> R
             Way::Published(host, port) => {
                 (session.run.hosts().expect("a host publishes the port").visit(*host, *port, request), Vec::new())
             }
+            Way::Ingress => session.run.cluster().expect("a cluster has the routes").visit_routes(request, number),
             Way::Cluster(door) => session.run.cluster().expect("a cluster has the door").visit(door, request, number),
         };
         for pod in hits {

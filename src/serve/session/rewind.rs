@@ -44,6 +44,7 @@ pub(crate) async fn rewind<R: Simulation>(link: &Link<R>, to: Time) -> io::Resul
         session.injected.truncate(injected.len() - faults.len());
         session.journal.cut(&reader);
         session.goals.clear();
+        session.named_images.clear();
         R::replace(session, run);
         let now = session.now();
         session.epoch += 1;

@@ -12,6 +12,7 @@ use clustersim_containers::docker::host::{Host, HostPlan, HostRecord};
 use clustersim_containers::docker::hosts::{HostNote, join, on_host};
 use clustersim_containers::docker::images::transfers::{Direction, Message, Shipped, TransferError, Transferred};
 use clustersim_objects::image_reference::{is_official, repository};
+use clustersim_objects::images::well_known;
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::RuntimeError;
 
@@ -50,7 +51,7 @@ pub struct Site {
     changes: SortedSet<Time>,
     plans: Vec<HostPlan>,
     pub hosts: Vec<Host>,
-    registry: Registry,
+    pub(super) registry: Registry,
     /// The compressed sizes of the layers that the scenario describes, by their identity on hosts.
     blobs: SortedMap<Digest, Blob>,
     /// The transfers in progress, and for a push its index in `pushed`.
@@ -64,6 +65,8 @@ pub struct Site {
     /// The position of each build in the log.
     builds: SortedMap<Asked, usize>,
     assumptions: SortedSet<String>,
+    /// The pulled images that are only assumed to exist.
+    assumed_images: SortedSet<Name>,
 }
 
 fn machine_name(plan: &HostPlan) -> Name {
@@ -90,6 +93,7 @@ impl Site {
             builds: SortedMap::new(),
             now: Time::ZERO,
             published: Vec::new(),
+            assumed_images: SortedSet::new(),
             changes: shared.troubles.iter().flat_map(|fault| [fault.begins, fault.ends]).collect(),
             plans,
             hosts,
@@ -280,6 +284,8 @@ impl Site {
         let (asked, push) = self.open.remove(&job).expect("a transfer is answered once");
         let entry = self.registry.transfer(job).clone();
         let name = &entry.image;
+        let is_known = well_known(name).is_some() || self.registry.knows(name);
+        let is_newly_assumed = manifest.is_some() && !is_known && self.assumed_images.insert(name.clone());
         let result = match (entry.error, push, manifest) {
             (Some(error), ..) => Err(self.reason(name, error)),
             (None, Some(push), _) => {
@@ -300,7 +306,14 @@ impl Site {
             }
         };
         let (layers, took) = (entry.layers - entry.present - entry.mounted, now.since(entry.begun));
-        let result = result.map(|(image, found_in)| Transferred { image, found_in, layers, bytes: entry.bytes, took });
+        let result = result.map(|(image, found_in)| Transferred {
+            image,
+            found_in,
+            layers,
+            bytes: entry.bytes,
+            took,
+            is_newly_assumed,
+        });
         self.hosts[asked.0].transferred(now, asked.1, result);
     }
 

@@ -3,7 +3,7 @@
 
 use clustersim_base::random::Seed;
 use clustersim_base::time::EPOCH_UNIX_SECONDS;
-use clustersim_base::{Duration, Name, Order, SortedSet, Time};
+use clustersim_base::{Cause, Duration, Name, Order, SortedSet, Time};
 use clustersim_containers::docker::api::{Connection, Input, Output};
 use clustersim_containers::docker::host::{Act, Host, What};
 use clustersim_containers::shell::network::{Reply, Request};
@@ -31,13 +31,26 @@ pub struct HostFault {
     pub recovery: Option<&'static str>,
     /// Its effect on one registry or mirror, or with `None` on all registries.
     pub trouble: Option<(Option<Name>, Trouble)>,
+    /// The image that it removes from its registry.
+    pub missing_image: Option<Name>,
 }
 
 impl HostFault {
     /// A fault that has no effect yet, and can be ended.
     pub fn new(description: String, at: Time, lasts: Option<Duration>) -> HostFault {
         let (until, (hosts, begin, end)) = (lasts.map(|span| at + span), Default::default());
-        HostFault { description, at, until, ends: Ends::WhenUndone, hosts, begin, end, recovery: None, trouble: None }
+        HostFault {
+            description,
+            at,
+            until,
+            ends: Ends::WhenUndone,
+            hosts,
+            begin,
+            end,
+            recovery: None,
+            trouble: None,
+            missing_image: None,
+        }
     }
 
     pub fn is_cancelled(&self) -> bool {
@@ -46,7 +59,8 @@ impl HostFault {
 
     /// Its beginning and end in words, for each host. `names` has the names of all hosts.
     pub fn words(&self, names: &[Name]) -> Vec<(Time, String)> {
-        let hosts = self.hosts.iter().map(|host| names[*host].as_str()).chain(self.trouble.iter().map(|_| ""));
+        let is_of_registry = self.trouble.is_some() || self.missing_image.is_some();
+        let hosts = self.hosts.iter().map(|host| names[*host].as_str()).chain(is_of_registry.then_some(""));
         let texts = [Some((self.at, self.description.as_str())), self.until.zip(self.recovery)];
         hosts.flat_map(|host| texts.into_iter().flatten().map(move |(at, text)| (at, typed_on(host, text)))).collect()
     }
@@ -217,6 +231,7 @@ impl HostsRun {
             registry.add_name(&name, &index);
         }
         registry.await_pushes(&self.site.shared.own, self.plan.served.is_some() && self.plan.imported.is_none());
+        self.site.registry.copy_removals(registry);
         let present = self.site.shared.troubles.iter().map(|fault| (fault.server.clone(), fault.trouble));
         if !present.eq(troubles.iter().cloned()) {
             let lasting = |(server, trouble)| RegistryFault { server, trouble, begins: self.now, ends: Time::NEVER };
@@ -273,6 +288,10 @@ impl HostsRun {
         let (now, fault) = (self.now, &self.faults[number]);
         if fault.trouble.is_some() {
             self.site.set_troubles(now, self.faults.iter().filter_map(HostFault::of_registry).collect());
+        }
+        if let Some(image) = &fault.missing_image {
+            let removal = if ends { None } else { Some((image.clone(), Cause::NONE)) };
+            self.site.registry.set_removed(number as u32, removal);
         }
         for host in &fault.hosts {
             // A host recovers when the last of its faults has ended.

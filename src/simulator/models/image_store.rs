@@ -139,6 +139,13 @@ impl ImageStore {
         Ok(size)
     }
 
+    /// Removes an image under all of its spellings, and returns them.
+    pub fn remove(&mut self, image: &str) -> Vec<Name> {
+        let names = Vec::from_iter(self.images.keys().filter(|name| is_same(name, image)).cloned());
+        self.images.retain(|name, _| !names.contains(name));
+        names
+    }
+
     /// One pass of the kubelet's garbage collection (k/k `pkg/kubelet/images/image_gc_manager.go`).
     /// It removes the least recently used images first.
     pub fn collect(&mut self, now: Time, policy: ImageGc, in_use: &SortedSet<Name>) -> ImagesRemoved {

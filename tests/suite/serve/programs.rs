@@ -80,6 +80,18 @@ fn a_job_of_a_client_succeeds_and_a_pod_of_its_name_runs_on() {
 }
 
 #[test]
+fn a_journal_without_a_record_is_explained() {
+    let folder = tempfile::tempdir().unwrap();
+    let sim = |line: &str| Command::new(SIM).current_dir(&folder).args(line.split_whitespace()).output().unwrap();
+    assert!(sim("serve --paused --no-plots --out killed -- true").status.success());
+    std::fs::remove_file(folder.path().join("killed/record.bin.zst")).unwrap();
+    let error = String::from_utf8(sim("explain killed node/worker-1").stderr).unwrap();
+    let (_, advice) = error.split_once(": sim ").expect(&error);
+    assert!(sim(&format!("{advice} --no-plots")).status.success());
+    assert!(sim("explain replayed node/worker-1").status.success());
+}
+
+#[test]
 fn the_bench_measures_a_server() {
     let output = Command::new(SIM).args(["bench", "--serve", "--quick", "--json"]).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -228,4 +240,17 @@ fn typical_mistakes_fail_and_their_repairs_work() {
 #[ignore = "learner: needs SIM_KUBECTL, docker and curl"]
 fn docker_kubectl_and_curl_share_one_world() {
     passes(&["--docker", "--nodes", "3", "--speed", "5"], &["bash", "tests/serve/world.sh"]);
+}
+
+#[test]
+#[ignore = "learner: needs SIM_KUBECTL, docker and curl"]
+fn assumptions_appear_where_the_client_looks() {
+    passes(&["--docker", "--nodes", "1", "--speed", "20"], &["bash", "tests/serve/assumptions.sh"]);
+}
+
+#[test]
+#[ignore = "docker-client: needs docker"]
+fn an_image_can_be_missing_without_a_cluster() {
+    let script = "sim ctl remove-image acme/a && ! docker pull acme/a && sim ctl end all && docker pull acme/a";
+    passes(&["--docker", "--skip-waits"], &["bash", "-c", script]);
 }

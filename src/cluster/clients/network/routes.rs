@@ -8,6 +8,7 @@ use clustersim_objects::{Key, Kind, Object};
 use serde_json::Value;
 
 pub const INGRESS: Kind = Kind::of_data("Ingress");
+pub const INGRESS_CLASS: Kind = Kind::of_data("IngressClass");
 /// The prefix of the annotations of ingress-nginx.
 const NGINX: &str = "nginx.ingress.kubernetes.io";
 
@@ -185,6 +186,11 @@ impl Route {
                 .strip_prefix(self.path.trim_end_matches('/'))
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
         }
+    }
+
+    /// A host and a path that this route takes. The host is empty if it takes all.
+    pub fn example(&self) -> (String, &str) {
+        (self.host.replacen('*', "any", 1), plain_beginning(&self.path))
     }
 
     /// The host and path as users write them: `shop.example.com/cart`, or `*/` for all hosts.

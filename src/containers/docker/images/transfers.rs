@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use clustersim_base::text::quoted;
 use clustersim_base::words::count;
 use clustersim_base::{Digest, Duration, SortedSet, Time};
 use clustersim_objects::image_reference::{DEFAULT_HOST, canonical, host, is_official, repository};
@@ -134,6 +135,8 @@ pub struct Transferred {
     pub layers: usize,
     pub bytes: u64,
     pub took: Duration,
+    /// Whether this is the first pull of an image that is only assumed to exist.
+    pub is_newly_assumed: bool,
 }
 
 /// Why a transfer failed.
@@ -213,6 +216,15 @@ pub(super) fn full_name(name: &str) -> String {
         name if host(&name) == DEFAULT_HOST => format!("{DEFAULT_HOST}/{name}"),
         name => name,
     }
+}
+
+/// The warning for a client that has pulled an image which may not exist.
+fn assumption(name: &str) -> String {
+    let name = quoted(&canonical(name));
+    format!(
+        "WARNING: the simulator assumes that the image {name} exists. If it does not: \
+         sim ctl remove-image {name} && docker rmi -f {name}"
+    )
 }
 
 /// The tag or digest of a name.
@@ -316,6 +328,9 @@ impl Engine {
                 };
                 lines.extend(states.iter().map(|state| Status::new(&short(layer.identity()), *state)));
             }
+        }
+        if pulled.is_newly_assumed && job.caller.is_some() {
+            lines.push(Status::new("", assumption(name)));
         }
         let status = if is_new { "Downloaded newer image" } else { "Image is up to date" };
         let last = [format!("Digest: {}", image.digest()), format!("Status: {status} for {}", canonical(name))];

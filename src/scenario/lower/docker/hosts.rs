@@ -215,6 +215,12 @@ impl Lowering<'_> {
             (slow.on, Trouble::Slow(slow.bandwidth))
         } else if let plan::Fault::RegistryUnauthorized(refusing) = draft.fault {
             (refusing.on, Trouble::Unauthorized)
+        } else if let plan::Fault::ImageMissing(missing) = draft.fault {
+            return Some(HostFault {
+                recovery: Some("the registry has the image again"),
+                missing_image: Some(missing.image),
+                ..HostFault::new(description, begins, lasts)
+            });
         } else {
             return None;
         };

@@ -316,7 +316,8 @@ pub struct Unready {
     pub on: Containers,
 }
 
-/// The registry does not have an image. Nodes keep their copies.
+/// The registry does not have an image. Nodes keep their copies, unless a served run has only
+/// assumed that it exists.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ImageMissing {
     pub on: Registry,

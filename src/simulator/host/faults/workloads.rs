@@ -50,6 +50,9 @@ impl Effect for Unready {
 impl Effect for ImageMissing {
     fn begin(&self, host: &mut SimHost, change: Change<'_>) {
         host.registry.set_removed(change.fault, Some((self.image.clone(), change.cause)));
+        if host.is_withdrawn(&self.image) {
+            host.drop_copies(&self.image, change);
+        }
     }
 
     fn end(&self, host: &mut SimHost, change: Change<'_>) {

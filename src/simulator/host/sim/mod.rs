@@ -29,6 +29,7 @@ use clustersim_clients::proxy::{EndpointLog, NodeTable};
 use clustersim_controllers::autoscaler::metrics::RequestSource;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Uid};
+use clustersim_protocol::wire::container::RuntimeError;
 use clustersim_protocol::wire::container::{ContainerEvent, ContainerOp, PodIdentity};
 use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::reasons::Setback;
@@ -49,6 +50,7 @@ pub use run::{Progress, run, run_with};
 use transport::connections::{Connections, EndState};
 #[doc(hidden)]
 pub use way::visits::Door;
+pub use way::visits::controller::IngressController;
 
 use crate::engine::cloud::{MachineChange, MachineTable};
 use crate::engine::plan::{Fault, NodePlan, Plan};
@@ -347,7 +349,10 @@ impl SimHost {
     }
 
     pub(super) fn hand_out_pulls(&mut self, now: Time, mut pulls: Vec<PullResult>, queue: &mut Queue) {
-        for pull in pulls.drain(..) {
+        for mut pull in pulls.drain(..) {
+            if pull.result.is_ok() && self.is_withdrawn(&pull.image) {
+                pull.result = Err(RuntimeError::ImageNotFound);
+            }
             if let Some(runtime) = self.runtimes.get_mut(&pull.machine) {
                 runtime.pulled(now, &pull, &mut self.registry, &mut self.answers);
                 self.answer_kubelet(now, pull.machine, queue);

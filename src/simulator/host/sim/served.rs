@@ -1,6 +1,7 @@
 //! Passes inputs from outside to a served run. A live run and its replay both use [`Run::feed`].
 
 pub(super) mod adapter;
+mod images;
 mod names;
 mod versions;
 

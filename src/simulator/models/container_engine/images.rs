@@ -36,6 +36,11 @@ impl ContainerEngine {
         }
     }
 
+    /// Removes an image, also if containers use it. Returns the names under which the node had it.
+    pub fn drop_image(&mut self, image: &str) -> Vec<Name> {
+        self.images.remove(image)
+    }
+
     pub(super) fn remove_images(
         &mut self,
         now: Time,

@@ -207,6 +207,25 @@ impl Registry {
         (at, result)
     }
 
+    /// Whether a push or the scenario decides if this image exists.
+    pub fn knows(&self, image: &str) -> bool {
+        self.catalog.describes(image)
+            || self.catalog.stated.own(image).is_some()
+            || self.catalog.broken.contains_key(image)
+            || self.servers.tags.find(image).is_some()
+            || self.servers.awaits_push(image)
+    }
+
+    pub fn is_removed(&self, image: &str) -> bool {
+        self.servers.removal(image).is_some()
+    }
+
+    /// Lacks the images that faults have removed from another registry. Its causes stay there.
+    pub fn copy_removals(&mut self, other: &Registry) {
+        let removals = other.servers.removed.iter();
+        self.servers.removed = removals.map(|(fault, (image, _))| (*fault, (image.clone(), Cause::NONE))).collect();
+    }
+
     /// Lets a fault remove an image from its registry, or ends that.
     pub fn set_removed(&mut self, fault: u32, removal: Option<(Name, Cause)>) {
         self.servers.removed.remove(&fault);

@@ -181,7 +181,7 @@ impl Servers {
         }
     }
 
-    fn removal(&self, image: &str) -> Option<Cause> {
+    pub fn removal(&self, image: &str) -> Option<Cause> {
         self.removed.values().find(|(removed, _)| is_same(removed, image)).map(|(_, cause)| *cause)
     }
 
@@ -267,7 +267,7 @@ impl Servers {
         self.repositories.entry(layer).or_default().insert(repository(image));
     }
 
-    fn awaits_push(&self, image: &str) -> bool {
+    pub fn awaits_push(&self, image: &str) -> bool {
         let is_own =
             !self.own.is_empty() && [canonical(image), repository(image)].iter().any(|name| self.own.contains(name));
         (is_own || self.owns_private && is_private(image)) && !self.catalog.describes(image)

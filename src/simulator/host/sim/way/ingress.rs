@@ -2,7 +2,7 @@
 //! pods, so it needs neither DNS nor the Service's traffic policy.
 
 use clustersim_clients::network::ports::Protocol;
-use clustersim_clients::network::routes::choose;
+use clustersim_clients::network::routes::{Route, choose};
 use clustersim_objects::int_or_string::IntOrString;
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::reasons::Setback;
@@ -14,10 +14,27 @@ use crate::engine::plan::Url;
 
 impl Walk<'_> {
     pub(super) fn follow_route(&mut self, from: Sender, url: &Url, progress: &mut Progress) -> Result<Arrival, Stop> {
+        let host = self.host;
+        self.follow_among(&host.way.objects.routes, from, url, progress)
+    }
+
+    /// Leaves out the Ingresses whose class has no controller.
+    pub(super) fn follow_accepted_route(&mut self, from: Sender, url: &Url) -> Result<Arrival, Stop> {
+        let objects = &self.host.way.objects;
+        let routes = Vec::from_iter(objects.routes.iter().filter(|route| objects.accepts(&route.class)).cloned());
+        self.follow_among(&routes, from, url, &mut Progress::default())
+    }
+
+    fn follow_among(
+        &mut self,
+        routes: &[Route],
+        from: Sender,
+        url: &Url,
+        progress: &mut Progress,
+    ) -> Result<Arrival, Stop> {
         let objects = &self.host.way.objects;
         let refused = |cause, blockage| Stop::refused(cause, Setback::Blocked(Box::new(blockage)));
-        let Some((route, backends)) = choose(&objects.routes, &url.host, &url.path).filter(|it| !it.1.is_empty())
-        else {
+        let Some((route, backends)) = choose(routes, &url.host, &url.path).filter(|it| !it.1.is_empty()) else {
             let url = format!("{}{}", url.host, url.path).into();
             return Err(refused(objects.route_change, Blockage::NoRoute { url }));
         };

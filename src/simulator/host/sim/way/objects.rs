@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Map, Name, Set, SortedMap};
+use clustersim_base::{Cause, Map, Name, Set, SortedMap, SortedSet};
 use clustersim_clients::network::policy::{NETWORK_POLICY, Policies};
 use clustersim_clients::network::ports::target_port;
-use clustersim_clients::network::routes::{Route, has_routes, routes_of};
+use clustersim_clients::network::routes::{INGRESS_CLASS, Route, has_routes, routes_of};
 use clustersim_clients::proxy::service_of;
 use clustersim_objects::imported::REDACTED;
 use clustersim_objects::{Endpoint, Key, Kind, Object, Pod, Service};
@@ -21,6 +21,10 @@ pub(in crate::host) struct Objects {
     pub(super) policies: Policies,
     /// The routes of all Ingresses and HTTPRoutes, the oldest object first.
     pub(super) routes: Vec<Route>,
+    /// Counts the changes of `routes`.
+    pub(super) route_changes: u64,
+    /// The names of the IngressClasses.
+    pub(super) ingress_classes: SortedSet<String>,
     /// Pods and Services.
     newest: Map<Key, Arc<Object>>,
     /// By Service.
@@ -83,6 +87,14 @@ impl Objects {
                 self.routes.retain(|it| it.object != *key);
                 self.routes.splice(first..first, object.map(routes_of).unwrap_or_default());
                 self.route_change = cause;
+                self.route_changes += 1;
+            }
+            kind if kind == INGRESS_CLASS => {
+                self.ingress_classes.remove(key.name());
+                if new.is_some() {
+                    self.ingress_classes.insert(key.name().to_owned());
+                }
+                return Impact::None;
             }
             _ => return Impact::None,
         }
@@ -141,6 +153,12 @@ impl Objects {
             }
         }
         self.undeclared = found;
+    }
+
+    /// Whether a controller takes the Ingresses of a class. Without any IngressClass, an assumed
+    /// controller takes them all.
+    pub(super) fn accepts(&self, class: &str) -> bool {
+        class.is_empty() || self.ingress_classes.is_empty() || self.ingress_classes.contains(class)
     }
 
     pub(super) fn service(&self, key: &Key) -> Option<&Service> {

@@ -226,9 +226,9 @@ impl Inquiry<'_> {
     }
 
     /// The response of an ingress controller, with the statuses of ingress-nginx.
-    fn routed(&mut self, from: Sender, request: &Request) -> Reply {
+    pub(super) fn routed(&mut self, from: Sender, request: &Request) -> Reply {
         let url = Url { host: request.host.as_str().into(), path: request.path.as_str().into(), has_controller: false };
-        let arrival = self.walk.follow_route(from, &url, &mut Progress::default());
+        let arrival = self.walk.follow_accepted_route(from, &url);
         // The controller ends TLS.
         let dial = Dial { is_tls: false, ..Dial::new(None, false, Some(request)) };
         let stop = match arrival.and_then(|arrival| self.arrive(from, arrival, dial, Some(request))) {

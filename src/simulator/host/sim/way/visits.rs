@@ -1,5 +1,7 @@
 //! The ways into a cluster for a request from outside.
 
+pub(in crate::host::sim) mod controller;
+
 use clustersim_base::Name;
 use clustersim_base::Order;
 use clustersim_clients::network::ports::Protocol;
@@ -27,9 +29,9 @@ pub enum Door {
 }
 
 impl Run {
-    /// Changes whenever [`Run::doors`] may.
-    pub fn service_changes(&self) -> u64 {
-        self.engine.host.way.service_changes
+    /// Changes whenever [`Run::doors`] or [`Run::routes`] may.
+    pub fn door_changes(&self) -> u64 {
+        self.engine.host.way.service_changes + self.engine.host.way.objects.route_changes
     }
 
     /// The load balancers and node ports, each with the port that a real client would use.
