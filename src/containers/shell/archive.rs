@@ -49,7 +49,7 @@ pub(crate) fn pack(members: &[(String, &File)], unix_seconds: u64) -> io::Result
         header.set_entry_type(if is_folder { tar::EntryType::Directory } else { tar::EntryType::Regular });
         header.set_mode(file.mode);
         header.set_uid(file.owner);
-        header.set_gid(0);
+        header.set_gid(file.group);
         header.set_size(text.len() as u64);
         header.set_mtime(unix_seconds);
         archive.append_data(&mut header, path, text.as_bytes())?;

@@ -113,5 +113,5 @@ fn is_understood(run: &Run, pod: &Pod, container: &Container) -> bool {
         Sources { objects: &objects, assumed: &assumed, address: None, allocatable: &allocatable, conceals: true };
     commands.surroundings = pod.surroundings(container, sources).ok().map(Arc::new);
     let script = Script::read(&commands);
-    script.main.is_some() || script.is_wholly_live()
+    script.is_known()
 }

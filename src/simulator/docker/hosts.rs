@@ -12,7 +12,7 @@ use clustersim_containers::docker::host::{Host, HostPlan, HostRecord};
 use clustersim_containers::docker::hosts::{HostNote, join, on_host};
 use clustersim_containers::docker::images::transfers::{Direction, Message, Shipped, TransferError, Transferred};
 use clustersim_objects::image_reference::{is_official, repository};
-use clustersim_objects::images::well_known;
+use clustersim_objects::images::is_known_to_exist;
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::RuntimeError;
 
@@ -284,7 +284,7 @@ impl Site {
         let (asked, push) = self.open.remove(&job).expect("a transfer is answered once");
         let entry = self.registry.transfer(job).clone();
         let name = &entry.image;
-        let is_known = well_known(name).is_some() || self.registry.knows(name);
+        let is_known = is_known_to_exist(name) || self.registry.knows(name);
         let is_newly_assumed = manifest.is_some() && !is_known && self.assumed_images.insert(name.clone());
         let result = match (entry.error, push, manifest) {
             (Some(error), ..) => Err(self.reason(name, error)),

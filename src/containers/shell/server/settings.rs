@@ -1,8 +1,9 @@
 //! Reads the command line, the environment variables and the mounts of a well-known server.
 
-use clustersim_objects::images::{Server, only_asks};
+use clustersim_objects::images::Server;
 
 use super::{Socket, nginx};
+use crate::docker::program::is_query;
 use crate::shell::disk::{Disk, absolute, base_name, files_below, is_within};
 use crate::shell::interior::{Software, is_unknown};
 
@@ -57,7 +58,7 @@ impl Settings {
     pub fn read(disk: &Disk, software: &Software) -> Option<Settings> {
         let words = Vec::from_iter(software.words.iter().map(String::as_str));
         let image = &disk.inside.interior.image;
-        if software.follows_gap || only_asks(&software.words) || words.iter().any(|word| is_unknown(word)) {
+        if software.follows_gap || is_query(&software.words) || words.iter().any(|word| is_unknown(word)) {
             return None;
         }
         match (base_name(words.first()?), &words[1..]) {

@@ -3,7 +3,7 @@
 use clustersim_base::Name;
 use clustersim_objects::Object;
 use clustersim_objects::image_reference::is_same;
-use clustersim_objects::images::well_known;
+use clustersim_objects::images::is_known_to_exist;
 use clustersim_protocol::wire::container::{ContainerEvent, ImagesRemoved};
 
 use crate::host::faults::Change;
@@ -13,7 +13,7 @@ use crate::models::container_engine::Answer;
 impl SimHost {
     /// Whether an image is neither well-known, nor pushed, nor a part of the scenario or dump.
     fn is_unknown_image(&self, image: &str) -> bool {
-        if well_known(image).is_some() || self.registry.knows(image) {
+        if is_known_to_exist(image) || self.registry.knows(image) {
             return false;
         }
         let specs = self.plan.manifests().filter_map(Object::pod_spec);

@@ -54,6 +54,7 @@ impl Walk<'_> {
             let (route, service) = (route.object.clone(), backend.service.clone());
             return Err(refused(cause, Blockage::NoBackend { route, service, port }));
         };
+        self.backend_port = Some(port);
         if let Some(number) = self.balancer(from, &backend.service) {
             return self.balance(from, number, Some(port), progress);
         }

@@ -200,6 +200,7 @@ pub(super) struct Walk<'a> {
     draws: Option<&'a mut Stream>,
     /// The Service that a route has chosen.
     pub(super) backend: Option<Key>,
+    backend_port: Option<u16>,
 }
 
 impl SimHost {
@@ -207,7 +208,15 @@ impl SimHost {
         let mut memory = self.memory.take().expect("one walk does not begin another");
         let mut own = client.and_then(|it| self.clients.get_mut(it)?.own_draws.take());
         let (found, draws) = (client.and_then(|it| self.clients.get(it)), own.as_deref_mut());
-        let result = walk(&mut Walk { host: self, memory: &mut memory, now, client: found, draws, backend: None });
+        let result = walk(&mut Walk {
+            host: self,
+            memory: &mut memory,
+            now,
+            client: found,
+            draws,
+            backend: None,
+            backend_port: None,
+        });
         self.memory = Some(memory);
         if let Some(client) = client.and_then(|it| self.clients.get_mut(it)) {
             client.own_draws = own;

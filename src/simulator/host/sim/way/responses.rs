@@ -48,7 +48,8 @@ impl SimHost {
         ask: &dyn Fn(&mut Inquiry) -> T,
     ) -> (T, Vec<PodIp>) {
         let mut memory = Memory::new(Seed(self.plan.seed).stream(&format!("question {number} at {}", now.nanos())));
-        let walk = Walk { host: self, memory: &mut memory, now, client: None, draws: None, backend: None };
+        let walk =
+            Walk { host: self, memory: &mut memory, now, client: None, draws: None, backend: None, backend_port: None };
         let mut inquiry = Inquiry { walk, run, is_local: true, hits: Vec::new() };
         (ask(&mut inquiry), inquiry.hits)
     }
@@ -110,18 +111,15 @@ impl Inquiry<'_> {
         request: Option<&Request>,
     ) -> Reply {
         let reply = arrival.and_then(|arrival| {
-            let dialled = self
-                .walk
-                .host
-                .way
-                .objects
-                .service(key)
-                .and_then(|service| dialled_port(service, Some(port), Protocol::Tcp));
-            let target =
-                dialled.and_then(|port| target_port(&port, &self.walk.pod_at(arrival.machine, arrival.pod)?.spec));
-            self.arrive(from, arrival, Dial::new(target.map(|port| port.number), false, request), request)
+            self.arrive(from, arrival, Dial::new(self.target_port(key, port, arrival), false, request), request)
         });
         reply.unwrap_or_else(|stop| self.walk.failure(&stop, key.name()))
+    }
+
+    /// The port of a pod to which the port of a Service leads.
+    fn target_port(&self, service: &Key, port: u16, at: Arrival) -> Option<u16> {
+        let dialled = dialled_port(self.walk.host.way.objects.service(service)?, Some(port), Protocol::Tcp)?;
+        Some(target_port(&dialled, &self.walk.pod_at(at.machine, at.pod)?.spec)?.number)
     }
 
     fn outside(&self, from: Sender, host: &str, port: u16) -> Reply {
@@ -147,7 +145,7 @@ impl Inquiry<'_> {
         let own = Sender { machine: at.machine, pod: Some(at.pod), is_external: false };
         let routes = !host.way.objects.routes.is_empty()
             && pod.spec.containers.iter().any(|container| is_ingress_controller(&container.image));
-        let mut reply = match request.filter(|_| routes && dial.port.is_some()) {
+        let mut reply = match request.filter(|_| routes && self.walk.backend.is_none()) {
             Some(request) => self.routed(own, request),
             None => host.reply_of_pod(self.run, (at.machine, pod), dial),
         };
@@ -229,9 +227,13 @@ impl Inquiry<'_> {
     pub(super) fn routed(&mut self, from: Sender, request: &Request) -> Reply {
         let url = Url { host: request.host.as_str().into(), path: request.path.as_str().into(), has_controller: false };
         let arrival = self.walk.follow_accepted_route(from, &url);
-        // The controller ends TLS.
-        let dial = Dial { is_tls: false, ..Dial::new(None, false, Some(request)) };
-        let stop = match arrival.and_then(|arrival| self.arrive(from, arrival, dial, Some(request))) {
+        let reply = arrival.and_then(|arrival| {
+            let backend = self.walk.backend.as_ref().zip(self.walk.backend_port);
+            let port = backend.and_then(|(service, port)| self.target_port(service, port, arrival));
+            // The controller ends TLS.
+            self.arrive(from, arrival, Dial { is_tls: false, ..Dial::new(port, false, Some(request)) }, Some(request))
+        });
+        let stop = match reply {
             Ok(Reply::Refused(why) | Reply::Dropped(why)) => return Reply::status(502, why),
             Ok(response) => return response,
             Err(stop) => stop,
