@@ -20,6 +20,8 @@ $(pod path 'containers: [{name: a, image: nginx, readinessProbe: {httpGet: {port
 $(pod curls 'containers: [{name: a, image: nginx, readinessProbe: {exec: {command: [curl, -f, localhost/healthz]}}}]')
 $(pod index "volumes: [{name: v, configMap: {name: site}}], containers: [{$probed, volumeMounts: [{name: v, mountPath: $html}]}]")
 $(pod port "volumes: [{name: v, configMap: {name: conf}}], containers: [{$probed, volumeMounts: [{name: v, mountPath: /etc/nginx/conf.d}]}]")
+$(pod slow "containers: [{$probed, args: [sh, -c, \"sleep 200; nginx -g 'daemon off;'\"]}]")
+$(pod grpc 'containers: [{name: a, image: nginx, readinessProbe: {grpc: {port: 80}}}]')
 $(pod locked 'containers: [{name: a, image: nginx, securityContext: {readOnlyRootFilesystem: true}}]')
 $(pod volume 'containers: [{name: a, image: redis, securityContext: {readOnlyRootFilesystem: true}}]')
 $(pod twice 'containers: [{name: a, image: nginx}, {name: b, image: httpd}]')
@@ -35,6 +37,7 @@ run sim ctl advance 2m
 # Probes get the answer that curl gets, also after the files have changed.
 run kubectl get pods
 has '^right +2/2' '^path +0/1' '^curls +0/1' '^index +0/1' '^port +0/1' '^small .*OOMKilled' '^tool .*Error' '^server-.*Running'
+has '^slow +0/1' '^grpc +0/1'
 run kubectl get events
 has 'pod/path .*statuscode: 404' 'pod/index .*statuscode: 403' 'pod/port .*:80: connect: connection refused'
 run kubectl exec path -- touch $html/healthz
@@ -44,7 +47,7 @@ run kubectl patch configmap site -p '{"data": {"index.html": "b"}}'
 run kubectl patch pod volume --subresource status -p '{"status": {"conditions": [{"type": "PodScheduled", "status": "False"}]}}'
 run sim ctl advance 2m
 run kubectl get pods
-has '^right +1/2' '^path +1/1' '^curls +1/1' '^index +1/1'
+has '^right +1/2' '^path +1/1' '^curls +1/1' '^index +1/1' '^slow +1/1'
 
 # A server that can't start says why.
 run kubectl logs locked

@@ -48,6 +48,7 @@ fn rejected(why: &Rejection, ip: PodIp) -> String {
             format!("dial tcp {ip}:{port}: connect: connection refused")
         }
         Rejection::NoHttp { .. } => "EOF".to_owned(),
+        Rejection::NoGrpc { port } => format!("timeout: failed to connect service \"{ip}:{port}\""),
         Rejection::NoTls { .. } => "http: server gave HTTP response to HTTPS client".to_owned(),
         Rejection::NoFile { .. } | Rejection::Unreadable { .. } => {
             format!("HTTP probe failed with statuscode: {}", why.status().unwrap_or_default())

@@ -226,7 +226,9 @@ impl Disk<'_> {
             return Err(MISSING);
         }
         let is_open = self.mount(path).map_or(["/tmp", "/dev"].contains(&folder), |is_known| !is_known);
-        let is_of_root = image.user.is_some() && FOLDERS.contains(&folder) && self.mount(path).is_none();
+        let is_web_root = image.size.is_some() && image.web_root.as_deref() == Some(folder);
+        let is_of_root =
+            image.user.is_some() && (FOLDERS.contains(&folder) || is_web_root) && self.mount(path).is_none();
         let of_system = is_of_root.then(|| File::folder(0));
         let known = self.files.get(&format!("{folder}/")).or(of_system.as_ref());
         if is_open || known.is_none_or(|folder| self.allows(folder, WRITE)) { Ok(()) } else { Err(DENIED) }

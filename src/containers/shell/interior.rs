@@ -7,7 +7,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use clustersim_base::{SortedMap, Time};
+use clustersim_base::{Duration, SortedMap, Time};
 use clustersim_objects::images::{Contents, Files};
 use clustersim_objects::pod::Privileges;
 use clustersim_objects::pod::surroundings::UNKNOWN;
@@ -62,6 +62,8 @@ pub struct Software {
     pub variables: SortedMap<String, String>,
     /// Whether an earlier command may have had another result in the real container.
     pub follows_gap: bool,
+    /// Counts from the start of the container.
+    pub starts_after: Duration,
 }
 
 /// The state that a process shares with all that descend from it.

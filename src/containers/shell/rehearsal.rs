@@ -121,6 +121,7 @@ impl Rehearsal {
             files: rehearsal.sandbox.files,
             variables: context.environment.clone(),
             follows_gap: rehearsal.has_gap,
+            starts_after: Duration::ZERO,
         })
     }
 

@@ -667,7 +667,9 @@ impl ContainerEngine {
             let event = ContainerEvent::TerminationMessage { container: id.clone(), message };
             answers.push(Answer { asked: None, cause, event });
         }
-        if let Some(why) = container.listening.as_ref().and_then(|own| own.failure.clone()) {
+        if let Some(why) = container.listening.as_ref().and_then(|own| own.failure.clone())
+            && why.exit_code() == code
+        {
             answers.push(Answer {
                 asked: None,
                 cause,

@@ -421,10 +421,10 @@ impl Script {
         )
     }
 
-    /// The age at which each probe that ever succeeds has done so.
+    /// The age at which each probe that ever succeeds has done so, and its server listens.
     pub fn ready_age(&self) -> Duration {
         let firsts = self.probes.iter().filter_map(|changes| changes.iter().find(|(_, result)| *result));
-        firsts.map(|(at, _)| *at).max().unwrap_or_default()
+        firsts.map(|(at, _)| *at).max().unwrap_or_default().max(self.listener.starts_after)
     }
 
     /// Why a container with this script and this duty cannot do its work, in words.

@@ -23,12 +23,14 @@ pub struct Server {
     pub port_options: Vec<String>,
     pub address_options: Vec<String>,
     /// Paths, environment variables and beginnings of options. If a container has one of them, its
-    /// server counts as unknown software.
+    /// ports and the paths that it writes are not known.
     pub settings: Vec<String>,
     /// The `listen` directives below `/etc/nginx` are read.
     pub is_nginx: bool,
     /// Its main port has another protocol, but gives a request of HTTP a polite response.
     pub answers_http: bool,
+    /// The folder of its applications, which is empty in the image.
+    pub empty_root: Option<String>,
     /// The status for a folder without `index.html`.
     pub folder_status: Option<u16>,
     /// It goes into the background unless its command line has one of these strings.
@@ -90,6 +92,9 @@ pub enum Rejection {
     NoHttp {
         port: u16,
     },
+    NoGrpc {
+        port: u16,
+    },
     NoTls {
         port: u16,
     },
@@ -112,6 +117,7 @@ impl Rejection {
             | Rejection::Undeclared { .. }
             | Rejection::OnlyLoopback { .. }
             | Rejection::NoHttp { .. }
+            | Rejection::NoGrpc { .. }
             | Rejection::NoTls { .. } => None,
         }
     }
@@ -124,7 +130,7 @@ impl Rejection {
             },
             Rejection::Undeclared { port } => format!("correct the port, or declare containerPort {port}"),
             Rejection::OnlyLoopback { .. } => "let the server listen on 0.0.0.0".to_owned(),
-            Rejection::NoHttp { .. } => "use a tcpSocket or exec probe".to_owned(),
+            Rejection::NoHttp { .. } | Rejection::NoGrpc { .. } => "use a tcpSocket or exec probe".to_owned(),
             Rejection::NoTls { .. } => "use the scheme HTTP".to_owned(),
             Rejection::NoFile { path, .. } => format!("correct the path, or provide {path}"),
             Rejection::Unreadable { path } => format!("let all users read {path}"),
@@ -144,6 +150,7 @@ impl fmt::Display for Rejection {
             Rejection::Undeclared { port } => write!(f, "declares other ports than {port}"),
             Rejection::OnlyLoopback { port } => write!(f, "listens on port {port} only at its own 127.0.0.1"),
             Rejection::NoHttp { port } => write!(f, "does not speak HTTP on port {port}"),
+            Rejection::NoGrpc { port } => write!(f, "does not speak gRPC on port {port}"),
             Rejection::NoTls { port } => write!(f, "does not speak TLS on port {port}"),
             Rejection::NoFile { path, .. } => write!(f, "has no file {path}"),
             Rejection::Unreadable { path } => write!(f, "may not read {path}"),

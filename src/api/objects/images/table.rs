@@ -35,6 +35,8 @@ struct Row {
 struct Major {
     volumes: Option<Vec<String>>,
     least_mebibytes: Option<u64>,
+    #[serde(default)]
+    may_have_pages: bool,
 }
 
 struct Variants {
@@ -52,7 +54,8 @@ impl Row {
         contents.volumes = major.volumes.clone().unwrap_or(contents.volumes);
         if let Some(server) = &self.server {
             let least_mebibytes = major.least_mebibytes.unwrap_or(server.least_mebibytes);
-            contents.server = Some(Server { least_mebibytes, ..server.clone() });
+            let empty_root = if major.may_have_pages { None } else { server.empty_root.clone() };
+            contents.server = Some(Server { least_mebibytes, empty_root, ..server.clone() });
         }
         let size = self.megabytes * 1_000_000;
         let variant =

@@ -200,7 +200,10 @@ impl Engine {
                     (mountpoint(&name), true)
                 }
                 Source::Bind(path) => (path, false),
-                Source::Memory { .. } => continue,
+                Source::Memory { .. } => {
+                    replace_below(&mut self.containers[at].sandbox.files, &target, &Default::default());
+                    continue;
+                }
             };
             let folder = self.served.folders.entry(path).or_default();
             if !is_volume || !folder.files.is_empty() {

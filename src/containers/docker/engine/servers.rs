@@ -13,13 +13,20 @@ use crate::shell::server::{self, Dial, FAILS_AFTER, Listener};
 /// How long a container takes to answer (our choice, as for pods).
 const SERVICE_TIME: Duration = Duration::from_millis(5);
 
-/// The behaviour of a server that fails to start.
-pub(super) fn failing(failure: &StartFailure) -> Behaviour {
-    if failure.is_out_of_memory() {
-        return Behaviour { ready_after: Some(FAILS_AFTER), memory: u64::MAX, ..Behaviour::default() };
+/// The behaviour of a well-known server that begins after `wait`, and may then fail.
+pub(super) fn behaviour(usual: &Behaviour, wait: Duration, failure: Option<&StartFailure>) -> Behaviour {
+    let after = wait + FAILS_AFTER;
+    match failure {
+        None => Behaviour { ready_after: usual.ready_after.map(|own| own.max(wait)), ..usual.clone() },
+        Some(failure) if failure.is_out_of_memory() => {
+            Behaviour { ready_after: Some(after), memory: u64::MAX, ..Behaviour::default() }
+        }
+        Some(failure) => Behaviour {
+            ready_after: None,
+            exit: Some(Exit { after, code: failure.exit_code() }),
+            ..Behaviour::default()
+        },
     }
-    let exit = Exit { after: FAILS_AFTER, code: failure.exit_code() };
-    Behaviour { ready_after: None, exit: Some(exit), ..Behaviour::default() }
 }
 
 impl Engine {
@@ -38,7 +45,7 @@ impl Engine {
         let limit = container.spec.limits.memory;
         let others = Vec::from_iter(self.servers_beside(at).into_iter().map(|other| &self.containers[other].listener));
         let failure = listener.start_failure(&others, limit);
-        self.containers[at].listener = if failure.is_some() { Listener::none() } else { listener };
+        self.containers[at].listener = if failure.is_some() { listener.closed() } else { listener };
         failure
     }
 

@@ -108,7 +108,8 @@ impl Engine {
                 container.sandbox.start(now, words, &image, init).map_err(|error| error.failure(&cause))
             }
             Program::Behaviour(behaviour) => {
-                let behaviour = start_failure.as_ref().map_or_else(|| behaviour.clone(), super::servers::failing);
+                let behaviour =
+                    super::servers::behaviour(behaviour, container.listener.starts_after, start_failure.as_ref());
                 let run = BehaviourRun::new(now, &behaviour, container.runs, container.spec.stop_signal);
                 container.sandbox.start_behaviour(now, run, init);
                 Ok(())

@@ -1,6 +1,6 @@
 //! Simple commands: finds the function, shell or tool of their first word, and starts it.
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Time};
 use clustersim_objects::images::Files;
 use clustersim_objects::pod::surroundings::UNKNOWN;
 
@@ -195,6 +195,7 @@ impl Shell {
             files: files.clone(),
             variables: self.inherited(command).named,
             follows_gap: inside.has_gap(),
+            starts_after: inside.now.get().since(Time::ZERO),
         });
         inside.gap.replace(Some(why));
         self.has_refused = true;

@@ -42,6 +42,8 @@ pub struct Listener {
     site: Option<Site>,
     /// A well-known server decides when the container ends.
     pub is_main: bool,
+    /// The time that the commands before the server take.
+    pub starts_after: Duration,
     failure: Option<StartFailure>,
     least_mebibytes: u64,
 }
@@ -71,6 +73,7 @@ pub struct Dial<'a> {
     /// Set if it carries a request of HTTP.
     pub path: Option<&'a str>,
     pub is_tls: bool,
+    pub is_grpc: bool,
     /// The pod declares only other ports.
     pub is_undeclared: bool,
 }
@@ -78,12 +81,12 @@ pub struct Dial<'a> {
 impl<'a> Dial<'a> {
     pub fn new(port: Option<u16>, is_local: bool, request: Option<&'a Request>) -> Dial<'a> {
         let is_tls = request.is_some_and(|request| request.is_tls);
-        Dial { port, is_local, path: request.map(|request| request.path.as_str()), is_tls, is_undeclared: false }
+        Dial { port, is_local, path: request.map(|request| request.path.as_str()), is_tls, ..Dial::default() }
     }
 
     pub fn of_kubelet(request: &'a KubeletRequest) -> Dial<'a> {
-        let KubeletRequest { port, ref path, is_tls, is_undeclared } = *request;
-        Dial { port: Some(port), is_local: false, path: path.as_deref(), is_tls, is_undeclared }
+        let KubeletRequest { port, ref path, is_tls, is_grpc, is_undeclared } = *request;
+        Dial { port: Some(port), is_local: false, path: path.as_deref(), is_tls, is_grpc, is_undeclared }
     }
 }
 
@@ -130,6 +133,7 @@ impl Listener {
             },
             site: settings.root.as_deref().map(|root| Site::new(root, server, is_main)),
             is_main,
+            starts_after: software.starts_after,
             failure: start::failure(&disk, &settings, software.words == line),
             least_mebibytes: server.least_mebibytes,
         };
@@ -160,6 +164,11 @@ impl Listener {
     /// nothing, but still serves the files that it has.
     pub fn doubted(&self) -> Listener {
         Listener { site: self.web_root().map(Site::unchecked), ..Listener::default() }
+    }
+
+    /// The same container, if its server fails to start.
+    pub fn closed(&self) -> Listener {
+        Listener { starts_after: self.starts_after, ..Listener::none() }
     }
 
     /// Notes that unknown commands may add files.
@@ -221,6 +230,7 @@ impl Listener {
             return Ok(());
         }
         match self.speech {
+            Speech::PlainHttp | Speech::Other if dial.is_grpc => Err(Rejection::NoGrpc { port }),
             Speech::PlainHttp if dial.is_tls => Err(Rejection::NoTls { port }),
             Speech::Other if dial.path.is_some() => Err(Rejection::NoHttp { port }),
             Speech::PlainHttp | Speech::Other | Speech::Unknown => Ok(()),

@@ -7,6 +7,9 @@ use crate::docker::program::is_query;
 use crate::shell::disk::{Disk, absolute, base_name, files_below, is_within};
 use crate::shell::interior::{Software, is_unknown};
 
+/// A configuration is assumed to lower the least memory of a server by at most this factor.
+const MOST_SAVING: u64 = 4;
+
 pub(super) struct Settings {
     pub server: Server,
     /// `None` if they are not known.
@@ -115,19 +118,20 @@ fn of_image(disk: &Disk, software: &Software) -> Option<Settings> {
     let server = image.server.clone()?;
     let arguments =
         if image.software.is_none() && software.words == image.command { &[] } else { &software.words[1..] };
-    let is_given = |setting: &String| {
-        if setting.starts_with('/') {
-            return is_changed(disk, setting);
-        }
-        software.variables.contains_key(setting) || arguments.iter().any(|word| word.starts_with(setting))
-    };
+    let is_option = |setting: &String| arguments.iter().any(|word| word.starts_with(setting));
     // An operand is a subcommand or a file of settings.
-    if arguments.first().is_some_and(|word| !word.starts_with('-')) || server.settings.iter().any(is_given) {
+    if arguments.first().is_some_and(|word| !word.starts_with('-')) || server.settings.iter().any(is_option) {
         return None;
+    }
+    let is_given = |it: &String| it.starts_with('/') && is_changed(disk, it) || software.variables.contains_key(it);
+    if server.settings.iter().any(is_given) {
+        let server = Server { least_mebibytes: server.least_mebibytes / MOST_SAVING, ..Server::default() };
+        return Some(Settings { server, sockets: None, root: None, text: String::new() });
     }
     let variables = server.variables().filter(|name| software.variables.contains_key(*name));
     let text = Vec::from_iter(software.words.iter().chain(variables).map(String::as_str)).join(" ");
-    let mut settings = Settings { sockets: sockets(&server, software), root: image.web_root.clone(), server, text };
+    let root = image.web_root.clone().or(server.empty_root.clone());
+    let mut settings = Settings { sockets: sockets(&server, software), root, server, text };
     if settings.server.is_nginx {
         nginx::read(disk, &mut settings)?;
     }

@@ -55,7 +55,8 @@ impl Site {
         // Only the images of the table, and those that were built from them, have a size.
         let is_image_known = image.size.is_some() && !image.has_unknown_steps;
         self.places.clear();
-        for path in ["/", "/tmp"].into_iter().chain(image.web_root.as_deref()).filter(|it| disk.mount(it).is_none()) {
+        let own_root = image.web_root.as_deref().or_else(|| image.server.as_ref()?.empty_root.as_deref());
+        for path in ["/", "/tmp"].into_iter().chain(own_root).filter(|it| disk.mount(it).is_none()) {
             self.places.insert(path.to_owned(), is_image_known);
         }
         for (path, _) in &interior.mounts {

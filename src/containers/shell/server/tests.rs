@@ -58,6 +58,7 @@ fn a_known_server_serves_only_the_files_of_its_root() {
         assert_eq!(status(&listener("nginx", "", paths), 80, asked), expected, "{paths:?} {asked}");
     }
     assert_eq!(status(&listener("httpd", "", &[("/usr/local/apache2/htdocs", "")]), 80, "/"), 200);
+    assert_eq!(["tomcat", "tomcat:8.0"].map(|image| status(&listener(image, "", &[]), 8080, "/")), [404, 200]);
     assert_eq!(status(&listener("shop/web", "python -m http.server", &[]), 8000, "/own"), 200);
 }
 

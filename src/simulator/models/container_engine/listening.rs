@@ -53,20 +53,23 @@ impl ContainerEngine {
         }
     }
 
-    /// Ends a container whose server can't start, and returns the reason.
+    /// Plans the start of a well-known server, or the end of its container with the reason.
     pub fn start_server(&mut self, now: Time, id: &ContainerId) -> Option<StartFailure> {
         let container = self.containers.get(id).filter(|container| container.runs())?;
         let own = container.listening.as_ref().filter(|own| own.listener.is_main)?;
         if own.failure.is_some() {
             return own.failure.clone();
         }
-        let failure = own.listener.start_failure(&self.listeners_beside(id), container.memory.limit)?;
+        let failure = own.listener.start_failure(&self.listeners_beside(id), container.memory.limit);
+        let begins = now.max(container.process.as_ref()?.script_began + own.listener.starts_after);
         let container = self.containers.get_mut(id)?;
+        let process = container.process.as_mut()?;
+        process.ready_at = if failure.is_some() { Time::NEVER } else { process.ready_at.max(begins) };
+        let failure = failure?;
         container.oom_killed = failure.is_out_of_memory();
-        container.process.as_mut()?.ready_at = Time::NEVER;
         Arc::make_mut(container.listening.as_mut()?).failure = Some(failure.clone());
         self.version += 1;
-        self.end_at(id, now + FAILS_AFTER, failure.exit_code());
+        self.end_at(id, begins + FAILS_AFTER, failure.exit_code());
         Some(failure)
     }
 

@@ -174,7 +174,8 @@ impl PodSpec {
         container.probes().map(|probe| {
             let probe = probe.as_ref()?;
             let action = probe.http_get.as_ref().or(probe.tcp_socket.as_ref()).or(probe.grpc.as_ref())?;
-            self.request(container, &|name| action.get(name), probe.http_get.is_some())
+            let request = self.request(container, &|name| action.get(name), probe.http_get.is_some())?;
+            Some(KubeletRequest { is_grpc: probe.grpc.is_some(), ..request })
         })
     }
 

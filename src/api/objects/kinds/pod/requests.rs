@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Container, PodSpec, Probe};
+use crate::images::well_known;
 
 /// A connection to the address of a pod.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -12,6 +13,7 @@ pub struct KubeletRequest {
     /// Set for `httpGet`. It has no query.
     pub path: Option<String>,
     pub is_tls: bool,
+    pub is_grpc: bool,
     /// See [`PodSpec::declared_instead`].
     pub is_undeclared: bool,
 }
@@ -41,7 +43,8 @@ impl PodSpec {
         is_http: bool,
     ) -> Option<KubeletRequest> {
         let text = |name: &str| field(name).and_then(Value::as_str).unwrap_or_default();
-        if self.host_network || !text("host").is_empty() {
+        let is_known = || well_known(&container.image).is_some_and(|image| image.server.is_some());
+        if self.host_network && !is_known() || !text("host").is_empty() {
             return None;
         }
         let port = container.port_number(field("port")?)?;
@@ -49,7 +52,8 @@ impl PodSpec {
             port,
             path: if is_http { text("path").split('?').next().map(str::to_owned) } else { None },
             is_tls: text("scheme") == "HTTPS",
-            is_undeclared: self.declared_instead(port).is_some(),
+            is_grpc: false,
+            is_undeclared: !self.host_network && self.declared_instead(port).is_some(),
         })
     }
 }
