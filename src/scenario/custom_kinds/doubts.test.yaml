@@ -48,6 +48,7 @@
   spec: { gateways: [mesh, a/b, c] }
   mistakes:
     subset: { spec: { http: [{ route: [{ destination: { host: a, subset: b } }] }] } }
+    ServiceEntry: { spec: { http: [{ route: [{ destination: { host: a.shop } }] }] } }
 - kind: ScaledObject.keda.sh
   spec: { scaleTargetRef: { name: b }, minReplicaCount: 1, triggers: [{ type: cron, authenticationRef: { name: c } }] }
   mistakes:

@@ -158,6 +158,10 @@ rows:
       - if: >-
           object.spec.?http.orValue([]).exists(rule, rule.?route.orValue([]).exists(it, has(it.destination.subset)))
         give: it names a subset, and DestinationRules are not followed
+      - if: >-
+          object.spec.?http.orValue([]).exists(rule, rule.?route.orValue([]).exists(it, it.destination.host.contains('.')
+          && !it.destination.host.endsWith('.svc.cluster.local')))
+        give: a host with a dot needs the full name of a Service, or a ServiceEntry, which is not followed
     needs:
       - each: object.spec.?http.orValue([]) + object.spec.?tcp.orValue([]) + object.spec.?tls.orValue([])
         give:

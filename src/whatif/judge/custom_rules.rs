@@ -1,6 +1,7 @@
 //! Applies the `doubts`, `sealed` and `refers` of the table of custom kinds.
 
 use clustersim_base::{SortedMap, SortedSet};
+use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Object, Stored};
 use clustersim_scenario::custom_kinds::{CustomReference, Row};
 use serde_json::Value;
@@ -39,6 +40,7 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     for new in after.iter().filter(|it| run.written.contains(it.key)) {
         found.extend(new_doubts(run, new));
         found.extend(sealed_elsewhere(new, &before));
+        found.extend(second_root(run, new, &after));
     }
     let used: SortedSet<CustomReference> =
         before.iter().flat_map(|it| it.row.refers(&it.object).unwrap_or_default()).collect();
@@ -59,6 +61,19 @@ fn new_doubts(run: &ObservedRun, Described { key, row, object }: &Described) -> 
     let summary = format!("{key} may not work as intended");
     (!doubts.is_empty())
         .then(|| Finding::contradiction(Class::Unknown, Risk::ControllerRule, key, summary, doubts.join("; ")))
+}
+
+/// Contour invalidates all HTTPProxies of one class that have the same `fqdn`. A row sees only one
+/// object, so it can't state this.
+fn second_root(run: &ObservedRun, new: &Described, all: &[Described]) -> Option<Finding> {
+    let host = |object: &Value| ["spec.virtualhost.fqdn", "spec.ingressClassName"].map(|path| object.plain(path));
+    let own = host(&new.object);
+    if own[0].is_empty() || run.old(new.key).is_some_and(|old| host(&old.to_json()) == own) {
+        return None;
+    }
+    let other = all.iter().find(|other| other.key != new.key && host(&other.object) == own)?;
+    let summary = format!("{} has the fqdn of {}", new.key, other.key);
+    Some(Finding::contradiction(Class::Unknown, Risk::ControllerRule, new.key, summary, "Contour then serves neither"))
 }
 
 /// An encrypted value that has moved to another name, namespace or scope.

@@ -368,6 +368,12 @@ kinds:
     change: [[blog/blog.yaml, "env: []", *usesLogin], [blog/blog.yaml, "key: word", "key: ca.crt"]]
     expect: [4, needs the key ca.crt]
     twinBefore: [[blog/issuer.yaml, acme, selfSigned]]
+  two proxies of Contour have one name:
+    before: [[blog/one.yaml, &proxy { apiVersion: projectcontour.io/v1, kind: HTTPProxy, metadata: { name: one },
+      spec: { virtualhost: { fqdn: a.example }, routes: [{ services: [{ name: blog, port: 80 }] }] } }]]
+    change: [[blog/two.yaml, *proxy], [blog/two.yaml, one, two]]
+    expect: [4, has the fqdn of]
+    twin: [[blog/two.yaml, a.example, b.example]]
   a paused ScaledObject leaves no pod:
     before: [[blog/scaler.yaml, *scaler]]
     change: [[blog/scaler.yaml, *none, "annotations: { autoscaling.keda.sh/paused-replicas: '0' }"]]
