@@ -1,8 +1,10 @@
 //! `sim shake`: finds the bugs of the user's own controller.
 
 use std::ffi::OsString;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 
 use clap::Args;
 use clustersim_base::Duration;
@@ -11,7 +13,8 @@ use clustersim_report::folder::Reserved;
 use clustersim_scenario::secrets::plain_credentials;
 use clustersim_scenario::units::format_duration;
 use clustersim_scenario::{InputError, plain};
-use clustersim_serve::shake::{self, Ignored, Pool, Script, Setback, Settings, Verdict};
+use clustersim_serve::shake::{self, FaultPattern, Ignored, Pool, Report, Script, Setback, Settings, Stop, Verdict};
+use indicatif::ProgressBar;
 
 use super::errors::print_errors;
 use super::input::kinds::{CLUSTERS, explained};
@@ -24,16 +27,21 @@ const PATIENCE: Duration = Duration::from_secs(150);
 /// Find the bugs of your controller: kill it, lose its answers and stall its watches.
 ///
 /// Runs COMMAND with KUBECONFIG set, against many simulated clusters. Learns from undisturbed runs,
-/// tries each fault at each request, and reports the runs that end in another state. A scenario
-/// that has faults of the kind `client` is run with only those.
+/// tries each fault at each request, takes the steps while the controller is down, and reports the
+/// runs that end in another state. A scenario that has faults of the kind `client` is run with only
+/// those. Each bug is printed and saved when it is confirmed, so Ctrl-C loses none.
 #[derive(Args)]
 #[command(after_help = "\
+Faults: downtime, kill, lostAnswer, staleRestart, conflict, lateEvents, expiredWatch, cutWatch, internalError, \
+tooManyRequests.
+
 Exit status: 0 no bug found; 1 bugs; 2 the input or the command line is wrong; 3 the environment lacks something; \
-4 unsure, as when the controller does not start or writes nothing.
+4 unsure, as when the controller does not start, or the time limit ends a search without a bug.
 
 Examples:
   sim shake manifests/ -- kopf run --all-namespaces operator.py
   sim shake test.yaml --patience 20s --junit shake.xml -- bin/manager
+  sim shake test.yaml --time-limit 10m --only downtime,kill:secrets -- bin/manager
   sim shake output/test-shake/1.yaml -- bin/manager")]
 pub struct Shake {
     /// A scenario: its workload is the set-up, and its steps are the test. Or Kubernetes manifests:
@@ -45,15 +53,21 @@ pub struct Shake {
     /// The wall time in which the controller must recover from a fault. Default 150s.
     #[arg(long, value_name = "T", value_parser = |text: &str| super::whatif::time(text, 4))]
     patience: Option<Duration>,
+    /// End the search after this wall time. The most promising faults come first. Default: none.
+    #[arg(long, value_name = "T", value_parser = |text: &str| super::whatif::time(text, 1))]
+    time_limit: Option<Duration>,
     /// The number of combinations of faults to try, after all single ones.
     #[arg(long, value_name = "N", default_value_t = 20)]
     budget: u16,
     /// Don't compare these objects or fields: sites:status.retries. Can be repeated.
     #[arg(long, value_name = "PLURAL[/NAME][:PATH]", value_parser = |text: &str| Ignored::parse(text).map(|_| text.to_owned()))]
     ignore: Vec<String>,
-    /// Don't try this fault, or not at this resource: lostAnswer:sites. Can be repeated.
-    #[arg(long, value_name = "FAULT[:PLURAL]", value_parser = shake::Skipped::parse)]
-    skip: Vec<shake::Skipped>,
+    /// Try only these faults, or only at these resources: downtime,cutWatch:pods. Can be repeated.
+    #[arg(long, value_name = "FAULT[:PLURAL]", value_delimiter = ',', value_parser = FaultPattern::parse)]
+    only: Vec<FaultPattern>,
+    /// Don't try these faults, or not at these resources: lostAnswer:sites. Can be repeated.
+    #[arg(long, value_name = "FAULT[:PLURAL]", value_delimiter = ',', value_parser = FaultPattern::parse)]
+    skip: Vec<FaultPattern>,
     /// Leave the job of a component to the controller, as for `sim serve`. Can be repeated.
     #[arg(long, value_name = "COMPONENT")]
     without: Vec<String>,
@@ -75,7 +89,7 @@ pub struct Shake {
     /// Print JSON instead of text.
     #[arg(long)]
     json: bool,
-    /// Print no progress bar and no warnings.
+    /// Print only the result: no progress bar, no warnings, and no bugs before the end.
     #[arg(long, short)]
     quiet: bool,
 }
@@ -94,6 +108,13 @@ impl Trial {
     }
 }
 
+/// The result of a search. It is printed even if it could not be saved.
+struct Searched {
+    report: Report,
+    text: String,
+    saved: Result<(), Outcome>,
+}
+
 impl Shake {
     pub fn run(self) -> Outcome {
         self.shake().unwrap_or_else(|outcome| outcome)
@@ -107,37 +128,82 @@ impl Shake {
         let pool = Pool::new(self.settings()).map_err(lacking)?;
         let bar =
             if self.quiet { None } else { super::run_progress::bar(1, "{pos} of {len} runs so far · {elapsed}") };
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let receiver = Mutex::new(receiver);
+        // The signal ends the program after this, so it waits until the search has cleaned up.
         let stop = || {
+            pool.stop(Stop::Signal);
+            let text: Option<String> = receiver.lock().ok().and_then(|it| it.recv().ok());
             let (ended, planned) = pool.progress();
-            pool.stop();
-            format!("after {ended} of {planned} runs\n")
+            format!("after {ended} of {planned} runs\n{}", text.unwrap_or_default())
         };
-        let result =
-            watched(bar.as_ref(), &|bar| interrupt::set(bar, pool.progress()), &stop, || shake::shake(&script, &pool));
-        let report = result.map_err(|setback| match setback {
+        let work = || {
+            let sender = sender;
+            let searched = self.search(&script, &pool, &folder, reserved, bar.as_ref());
+            pool.remove_files();
+            searched.inspect(|it| _ = sender.send(it.text.clone()))
+        };
+        let searched = watched(bar.as_ref(), &|bar| interrupt::set(bar, pool.progress()), &stop, work)?;
+        if self.json {
+            print_json(&searched.report.json());
+        } else {
+            print_out(&searched.text);
+        }
+        searched.saved?;
+        Ok(match searched.report.verdict() {
+            Verdict::Bugs => Outcome::Failed,
+            Verdict::Unsure => Outcome::Unsure,
+            Verdict::NoBugFound => Outcome::Held,
+        })
+    }
+
+    fn search(
+        &self,
+        script: &Script,
+        pool: &Pool,
+        folder: &Path,
+        reserved: Reserved,
+        bar: Option<&ProgressBar>,
+    ) -> Result<Searched, Outcome> {
+        let result = shake::shake(script, pool, &|report, position| self.announce(report, position, folder, bar));
+        if let Some(bar) = bar {
+            bar.finish_and_clear();
+        }
+        let mut report = result.map_err(|setback| match setback {
             Setback::Environment(why) => lacking(why),
+            Setback::Stopped => Outcome::Unsure,
             Setback::WrongInput(why) => {
                 fail!("{why}");
                 Outcome::BadInput
             }
         })?;
-        let saved = report.save(&folder).and_then(|()| reserved.complete());
-        let repeat = |file: &str| self.command_line(file);
-        if self.json {
-            print_json(&report.json());
-        } else {
-            print_out(&report.text(&folder, &repeat));
+        let saved = self.save(&mut report, folder, reserved);
+        Ok(Searched { text: report.text(folder, &|file| self.command_line(file)), report, saved })
+    }
+
+    /// Saves and prints a bug while the search goes on.
+    fn announce(&self, report: &mut Report, position: usize, folder: &Path, bar: Option<&ProgressBar>) {
+        let mut text = format!("found: {}", report.finding_text(position, folder, &|file| self.command_line(file)));
+        if let Err(error) = report.save(folder) {
+            text += &format!("warning: {error}\n");
         }
-        saved.map_err(super::unwritten)?;
+        if self.quiet {
+            return;
+        }
+        let print = || _ = std::io::stderr().write_all(text.as_bytes());
+        match bar {
+            Some(bar) => bar.suspend(print),
+            None => print(),
+        }
+    }
+
+    fn save(&self, report: &mut Report, folder: &Path, reserved: Reserved) -> Result<(), Outcome> {
+        report.save(folder).and_then(|()| reserved.complete()).map_err(super::unwritten)?;
         if let Some(file) = &self.junit {
-            let xml = report.junit(&folder, &repeat);
+            let xml = report.junit(folder, &|file| self.command_line(file));
             clustersim_report::files::write_to(file, |out| out.write_all(xml.as_bytes())).map_err(lacking)?;
         }
-        Ok(match report.verdict() {
-            Verdict::Bugs => Outcome::Failed,
-            Verdict::Unsure => Outcome::Unsure,
-            Verdict::NoBugFound => Outcome::Held,
-        })
+        Ok(())
     }
 
     fn load(&self) -> Result<Script, Vec<InputError>> {
@@ -162,6 +228,8 @@ impl Shake {
             patience: std::time::Duration::from_nanos(self.patience.unwrap_or(PATIENCE).nanos()),
             budget: self.budget.into(),
             ignored: self.ignore.iter().flat_map(|text| Ignored::parse(text)).collect(),
+            only: self.only.clone(),
+            time_limit: self.time_limit.map(|limit| std::time::Duration::from_nanos(limit.nanos())),
             skipped: self.skip.clone(),
             jobs: self.jobs.into(),
             cores: std::thread::available_parallelism().map_or(1, usize::from),

@@ -66,6 +66,7 @@ pub(crate) struct Troubles {
 struct Waiting {
     number: usize,
     trouble: ClientTrouble,
+    request: ClientRequest,
     /// The number of fitting requests so far.
     passed: u32,
 }
@@ -122,8 +123,10 @@ impl Session {
         let faults = self.run.engine.faults();
         let known = std::mem::replace(&mut troubles.known, faults.len());
         for (number, planned) in faults.enumerate().skip(known) {
-            if let Fault::ClientTrouble(trouble) = &planned.fault {
-                troubles.waiting.push(Waiting { number, trouble: trouble.clone(), passed: 0 });
+            if let Fault::ClientTrouble(trouble) = &planned.fault
+                && let Some(request) = trouble.on.clone()
+            {
+                troubles.waiting.push(Waiting { number, trouble: trouble.clone(), request, passed: 0 });
             }
         }
         troubles.trace.is_some() || !troubles.waiting.is_empty() || troubles.stale.is_some()
@@ -183,12 +186,12 @@ impl Session {
     /// The positions of the active faults that wait for such a request.
     fn waiting_for(&self, point: &Point, user_agent: &str) -> Vec<usize> {
         let all = self.clients.troubles.waiting.iter().enumerate();
-        let fitting = all.filter(|(_, it)| is_meant(&it.trouble.on, point, user_agent) && self.is_active(it.number));
+        let fitting = all.filter(|(_, it)| is_meant(&it.request, point, user_agent) && self.is_active(it.number));
         fitting.map(|(index, _)| index).collect()
     }
 
     fn strike(&mut self, point: &Point, user_agent: &str, moment: Strikes) -> Option<Struck> {
-        let is_due = |it: &Waiting| it.trouble.meets.strikes() == moment && it.passed >= it.trouble.on.after;
+        let is_due = |it: &Waiting| it.trouble.meets.strikes() == moment && it.passed >= it.request.after;
         let index =
             self.waiting_for(point, user_agent).into_iter().find(|it| is_due(&self.clients.troubles.waiting[*it]))?;
         let troubles = &mut self.clients.troubles;
@@ -200,7 +203,7 @@ impl Session {
             troubles.stale = Some((struck, *changes.iter().nth_back(stale.lacks as usize)?));
         }
         troubles.struck.push(struck);
-        if matches!(trouble.meets, Mishap::Kill | Mishap::StaleRestart) {
+        if matches!(trouble.meets, Mishap::Kill | Mishap::StaleRestart | Mishap::Downtime) {
             self.clock.command.remote().kill();
         }
         if moment != Strikes::AtEvent && trouble.stale.is_none() {

@@ -1,13 +1,15 @@
 //! Turns the runs that ended with a difference into findings: groups, repeats and reduces them.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use clustersim_base::Duration;
 
 use super::difference::Difference;
 use super::pool::{Finished, both, side_by_side};
-use super::report::{Finding, Report, Standing, Tried};
+use super::report::{Finding, Standing, Tried};
 use super::script::{Fault, Script};
 use super::search::{LESSONS, Search, flaw, with_other_seed};
-use super::worker::{Order, Setback};
+use super::worker::{Order, Setback, unless_stopped};
 
 /// How often the faults of a finding are repeated.
 pub const REPEATS: usize = 3;
@@ -26,7 +28,7 @@ impl Suspect {
             None => 0,
             Some(Examined::Slow) => 1,
             Some(Examined::NotAgain) => 2,
-            Some(Examined::Found(finding)) => 3 + finding.times(),
+            Some(Examined::Found { times, .. }) => 3 + times,
         }
     }
 }
@@ -70,7 +72,7 @@ impl Search<'_> {
             let is_alike = |group: &Vec<Suspect>| self.signature(&group[0].run) == self.signature(&suspect.run);
             // A combination tells nothing new if one of its faults alone reveals a bug.
             let has_part = |group: &Vec<Suspect>| {
-                matches!(group[0].examined, Some(Examined::Found(_)))
+                matches!(group[0].examined, Some(Examined::Found { .. }))
                     && group.iter().any(|other| matches!(&other.faults[..], [only] if suspect.faults.contains(only)))
             };
             match groups.iter().position(is_alike) {
@@ -85,45 +87,64 @@ impl Search<'_> {
         groups
     }
 
-    pub fn confirm(&self, suspects: Vec<Suspect>) -> Result<Vec<Finding>, Setback> {
+    /// Examines each group that has no finding yet, and adds the suspects to their findings.
+    pub fn confirm(&self, suspects: Vec<Suspect>) -> Result<(), Setback> {
         let groups = self.grouped(suspects);
         let results = side_by_side(groups.len(), groups.len(), &|position| self.examine_group(&groups[position]));
-        let mut findings: Vec<Finding> = Vec::new();
         for (mut group, result) in groups.into_iter().zip(results) {
-            let mut finding = match result?.or(group[0].examined.take()) {
-                Some(Examined::Found(finding)) => *finding,
+            let position = match unless_stopped(result)? {
+                Some(Examined::Found { position, .. }) => position,
                 Some(Examined::Slow) => continue,
-                Some(Examined::NotAgain) | None => {
-                    let Suspect { faults, run, .. } = group.remove(0);
-                    Finding::new(Standing::Unconfirmed, self.order.script.with_faults(&faults), run)
-                }
+                Some(Examined::NotAgain) => self.publish_suspect(Standing::Unconfirmed, group.remove(0)),
+                None => self.publish_suspect(Standing::NotRepeated, group.remove(0)),
             };
-            finding.alike.extend(group.into_iter().map(|it| it.faults).filter(|it| *it != finding.script.faults));
-            // With the whole patience, two groups may end in the same way.
-            let is_same = |it: &&mut Finding| it.is_bug() && self.signature(&it.run) == self.signature(&finding.run);
-            match findings.iter_mut().find(is_same) {
-                Some(known) => known.alike.extend([finding.script.faults].into_iter().chain(finding.alike)),
-                None => findings.push(finding),
+            for suspect in group {
+                self.results.report().findings[position].add_alike(suspect.faults);
             }
         }
-        Ok(findings)
+        Ok(())
     }
 
-    /// Examines the first suspect, and then one that still differs after the whole patience. `None`
-    /// if the earlier result of the first suspect stands.
-    fn examine_group(&self, group: &[Suspect]) -> Result<Option<Examined>, Setback> {
-        let first = if group[0].examined.is_none() { Some(self.examine(&group[0])?) } else { None };
-        if let Some(Examined::Found(_)) = first.as_ref().or(group[0].examined.as_ref()) {
+    fn publish_suspect(&self, standing: Standing, Suspect { faults, run, .. }: Suspect) -> usize {
+        self.publish(Finding::new(standing, self.order.script.with_faults(&faults), run))
+    }
+
+    /// Adds a finding to the report, or merges it into one with the same main difference. Returns
+    /// its position, which never changes.
+    fn publish(&self, finding: Finding) -> usize {
+        let mut report = self.results.report();
+        let signature = self.signature(&finding.run);
+        let known = report.findings.iter().position(|it| self.signature(&it.run) == signature);
+        let position = known.unwrap_or(report.findings.len());
+        let is_news = finding.times() > report.findings.get(position).map_or(0, Finding::times);
+        match report.findings.get_mut(position) {
+            Some(known) => known.merge(finding),
+            None => report.findings.push(finding),
+        }
+        if is_news && !self.is_void.load(Relaxed) {
+            report.runs = self.pool.progress().0;
+            (self.results.announce)(&mut report, position);
+        }
+        position
+    }
+
+    /// Examines the first suspect, and then one that still differs after the whole patience.
+    fn examine_group(&self, group: &[Suspect]) -> Result<Examined, Setback> {
+        let first = match group[0].examined {
+            Some(earlier) => earlier,
+            None => self.examine(&group[0])?,
+        };
+        if let Examined::Found { .. } = first {
             return Ok(first);
         }
         let others = Vec::from_iter(group[1..].iter().map(|it| it.faults.clone()));
         let Some(position) = self.run(&others, self.order.patience)?.iter().position(has_difference) else {
             return Ok(first);
         };
-        Ok(Some(match self.examine(&group[position + 1])? {
+        Ok(match self.examine(&group[position + 1])? {
             Examined::Slow => Examined::NotAgain,
-            other @ (Examined::Found(_) | Examined::NotAgain) => other,
-        }))
+            other @ (Examined::Found { .. } | Examined::NotAgain) => other,
+        })
     }
 
     pub fn examine(&self, suspect: &Suspect) -> Result<Examined, Setback> {
@@ -137,7 +158,7 @@ impl Search<'_> {
             if last_stage(&finding.run) != last_stage(&suspect.run) || needs_all_steps(&finding.run) {
                 finding.script = self.order.script.with_faults(&faults);
             }
-            return Ok(Examined::Found(Box::new(finding)));
+            return Ok(Examined::Found { times: finding.times(), position: self.publish(finding) });
         }
         let can_heal =
             !matches!(suspect.run.outcome.differences[0], Difference::Failed { .. } | Difference::Deleted { .. });
@@ -162,15 +183,20 @@ impl Search<'_> {
     }
 
     /// Tries only these faults.
-    pub fn repeat(&self, faults: &[Fault], report: &mut Report) -> Result<(), Setback> {
+    pub fn repeat(&self, faults: &[Fault]) -> Result<(), Setback> {
+        self.results.report().unreached.insert(0, faults.to_vec());
         let script = self.order.script.with_faults(faults);
-        let repeats = self.run(&vec![faults.to_vec(); REPEATS], self.order.patience)?;
-        report
-            .tried
-            .extend(repeats.iter().map(|run| Tried::of(faults, run)).max_by_key(|it| (!it.has_passed, it.has_fired)));
-        if let Some(run) = repeats.iter().find(|run| has_difference(run)) {
-            let control = self.control(run)?;
-            report.findings.push(self.finding(script, repeats, &control));
+        let mut repeats = self.run(&vec![faults.to_vec(); REPEATS], self.order.patience)?;
+        let tried = repeats.iter().map(|run| Tried::of(faults, run)).max_by_key(|it| (!it.has_passed, it.has_fired));
+        if let Some(tried) = tried {
+            self.results.report().add_tried(0, tried);
+        }
+        if let Some(position) = repeats.iter().position(has_difference) {
+            let finding = match unless_stopped(self.control(&repeats[position]))? {
+                Some(control) => self.finding(script, repeats, &control),
+                None => Finding::new(Standing::NotRepeated, script, repeats.swap_remove(position)),
+            };
+            self.results.report().findings.push(finding);
         }
         Ok(())
     }
@@ -193,7 +219,7 @@ impl Search<'_> {
             return whole;
         }
         let script = whole.ending_after(last_stage(run));
-        let is_needed = |at: &Duration| *at == last_stage(run) || faults.iter().any(|fault| fault.at == *at);
+        let is_needed = |at: &Duration| *at == last_stage(run) || faults.iter().any(|fault| fault.covers(*at));
         let times = Vec::from_iter(script.step_times().into_iter().filter(|at| !is_needed(at)));
         let can_drop = |dropped: &[Duration]| self.still_shows(&script.without_steps(&|at| dropped.contains(&at)), run);
         let needless =
@@ -214,14 +240,19 @@ impl Search<'_> {
         if lessons.iter().any(|lesson| flaw(lesson).is_some()) {
             return false;
         }
-        let runs =
-            Search::new(self.pool, order, &lessons).run(std::slice::from_ref(&script.faults), self.short_patience());
+        let runs = Search::new(self.pool, self.results, order, &lessons)
+            .run(std::slice::from_ref(&script.faults), self.short_patience());
         runs.is_ok_and(|runs| self.shows(&runs[0], run))
     }
 }
 
+#[derive(Clone, Copy)]
 pub enum Examined {
-    Found(Box<Finding>),
+    /// The report has a finding at this position. `times` repeats have confirmed a bug.
+    Found {
+        position: usize,
+        times: usize,
+    },
     /// The controller only needs more time than the first look gave it.
     Slow,
     NotAgain,

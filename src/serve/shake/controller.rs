@@ -27,6 +27,8 @@ pub struct Controller {
     restart_at: Option<WallTime>,
     /// Whether it has sent a request since its last start.
     pub is_up: bool,
+    /// Whether a downtime keeps it from starting again.
+    pub is_held: bool,
 }
 
 impl Controller {
@@ -38,8 +40,20 @@ impl Controller {
         prepared.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?).process_group(0);
         // A kill would lose the lines that Python buffers.
         prepared.env("PYTHONUNBUFFERED", "1");
+        // A killed program can't remove its temporary files. These go with the trial's folder.
+        let temporary = folder.join("tmp");
+        std::fs::create_dir(&temporary)?;
+        prepared.env("TMPDIR", temporary);
         let command = Command::start(prepared, remote)?;
-        Ok(Controller { command, remote: remote.clone(), log, restarts: 0, restart_at: None, is_up: false })
+        Ok(Controller {
+            command,
+            remote: remote.clone(),
+            log,
+            restarts: 0,
+            restart_at: None,
+            is_up: false,
+            is_held: false,
+        })
     }
 
     /// Adds a line to the log.
@@ -47,9 +61,15 @@ impl Controller {
         _ = (&self.log).write_all(format!("--- sim shake: {line}\n").as_bytes());
     }
 
+    /// Kills it, and keeps it down while `is_held` is set.
+    pub fn hold(&mut self) {
+        self.remote.kill();
+        self.is_held = true;
+    }
+
     /// Restarts it after each end, as a kubelet would. Returns its status if it has just ended.
     pub fn keep_running(&mut self) -> io::Result<Option<u8>> {
-        if self.restart_at.take_if(|at| *at <= wall_now()).is_some() {
+        if !self.is_held && self.restart_at.take_if(|at| *at <= wall_now()).is_some() {
             self.is_up = false;
             self.command.start_again()?;
         } else if self.restart_at.is_none()

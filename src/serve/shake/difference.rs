@@ -5,7 +5,9 @@ use std::fmt;
 use clustersim_base::{Order, SortedSet};
 use serde::{Deserialize, Serialize};
 
-use super::reference::{Expected, ExpectedGroup, Field, Group, Reference, deletions};
+use super::gap::Gap;
+use super::random::{self, Place, Snapshot};
+use super::reference::{Expected, ExpectedGroup, Field, Group, Reference, deletions, plural_of};
 use super::state::{DELETION, Item, SECRET};
 use crate::session::troubles::Trace;
 
@@ -37,6 +39,17 @@ pub enum Difference {
         found: Vec<String>,
         expected: Vec<String>,
     },
+    /// Two fields have different random values, but the same one in each undisturbed run.
+    Unequal {
+        #[serde(flatten)]
+        field: Place,
+        other: Place,
+    },
+    /// The controller has replaced a random value that it otherwise keeps.
+    Changed {
+        #[serde(flatten)]
+        field: Place,
+    },
     EndlessWrites {
         object: String,
     },
@@ -58,7 +71,7 @@ impl Difference {
             {
                 1
             }
-            Difference::Number { .. } => 2,
+            Difference::Number { .. } | Difference::Unequal { .. } | Difference::Changed { .. } => 2,
             Difference::Field { expected, .. } if !expected.is_empty() => 3,
             Difference::Field { .. } | Difference::EndlessWrites { .. } | Difference::Failed { .. } => 4,
         }
@@ -76,6 +89,8 @@ impl Difference {
                 let states = found.iter().filter(|value| value.chars().all(char::is_alphabetic));
                 format!("{object} {} {:?}", reference.masked(path), Vec::from_iter(states))
             }
+            Difference::Unequal { field, other } => format!("unequal {field} {other}"),
+            Difference::Changed { field } => format!("changed {field}"),
             Difference::EndlessWrites { .. } => "endless".to_owned(),
             Difference::Failed { what, .. } => what.clone(),
         }
@@ -110,6 +125,8 @@ impl fmt::Display for Difference {
             Difference::Field { object, path, found, expected, .. } => {
                 write!(f, "{path} of {object} stays {}, not {}", shown(found), shown(expected))
             }
+            Difference::Unequal { field, other } => write!(f, "{field} no longer matches {other}"),
+            Difference::Changed { field } => write!(f, "it changes {field}, which it otherwise keeps"),
             Difference::EndlessWrites { object } => write!(f, "it never stops writing {object}"),
             Difference::Failed { what, seen } => write!(f, "\"{what}\" fails: {seen}"),
         }
@@ -123,11 +140,26 @@ pub struct Comparison<'a> {
     pub expected: &'a Expected,
     /// The resources that the controller has written, in this run or in the reference.
     pub written: &'a SortedSet<String>,
+    /// The values when the controller last finished a stage.
+    pub before: &'a Snapshot,
+    pub gap: Option<Gap<'a>>,
 }
 
 impl Comparison<'_> {
     /// The differences by their rank. `trace` is that of the stage.
     pub fn differences(&self, items: &[&Item], trace: &Trace) -> Vec<Difference> {
+        let all = self.relevant(self.of_objects(items, trace));
+        if !all.is_empty() || self.expected.random.is_empty() {
+            return all;
+        }
+        self.relevant(random::differences(&self.expected.random, self.before, &Snapshot::of(items, self.reference)))
+    }
+
+    fn relevant(&self, all: Vec<Difference>) -> Vec<Difference> {
+        if let Some(gap) = &self.gap { gap.relevant(&all) } else { all }
+    }
+
+    fn of_objects(&self, items: &[&Item], trace: &Trace) -> Vec<Difference> {
         let items =
             Vec::from_iter(items.iter().copied().filter(|item| item.is_custom || self.is_written(&item.plural)));
         let mut groups = self.reference.groups(&items);
@@ -155,7 +187,7 @@ impl Comparison<'_> {
         // Any pod may be replaced at any time.
         let is_lost =
             |it: &ExpectedGroup| it.least > 0 && plural_of(title) != "pods" && deletions(trace, title) > it.deletions;
-        if expected.is_some_and(is_lost) {
+        if expected.is_some_and(is_lost) && self.gap.as_ref().is_none_or(|gap| gap.keeps_object(title)) {
             vec![Difference::Deleted { object }]
         } else if let Some(finalizers) = group.items.iter().find_map(|item| item.held_by())
             && expected.is_none_or(|it| !it.fields.contains_key(DELETION))
@@ -199,10 +231,6 @@ impl Comparison<'_> {
     }
 }
 
-fn plural_of(title: &str) -> &str {
-    title.split('/').next().unwrap_or_default()
-}
-
 fn public(values: Vec<String>) -> Vec<String> {
     values.into_iter().map(|value| if value.starts_with(SECRET) { "a secret".to_owned() } else { value }).collect()
 }
@@ -211,13 +239,11 @@ fn public(values: Vec<String>) -> Vec<String> {
 mod tests {
     use serde_json::{Value, json};
 
-    use super::super::state::fields_of;
     use super::super::trial::Played;
     use super::*;
 
     fn site(name: &str, status: Value) -> Item {
-        let fields = fields_of(&json!({ "status": status }), &|_| false);
-        Item { plural: "sites".to_owned(), name: name.to_owned(), is_custom: true, fields }
+        Item::site(name, json!({ "status": status }))
     }
 
     #[test]
@@ -225,8 +251,13 @@ mod tests {
         let usual = |random: &str| site(&format!("a-{random}"), json!({ "phase": "Up", "token": random }));
         let runs = ["x1", "x2"].map(|random| [Played { items: vec![usual(random)], ..Played::default() }]);
         let reference = Reference::of(&[&runs[0], &runs[1]]);
-        let comparison =
-            Comparison { reference: &reference, expected: &reference.stages[0], written: &SortedSet::new() };
+        let comparison = Comparison {
+            reference: &reference,
+            expected: &reference.stages[0],
+            written: &SortedSet::new(),
+            before: &Snapshot::default(),
+            gap: None,
+        };
         for (items, words) in [
             (vec![usual("x3")], ""),
             (vec![], "sites/a-* is missing"),

@@ -2,15 +2,18 @@
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Order, SortedMap};
-use clustersim_simulator::engine::plan::{ClientRequest, ClientTrouble, Mishap, StaleCache, Strikes};
+use clustersim_simulator::engine::plan::{ClientRequest, ClientTrouble, Mishap, StaleCache};
 
-use super::reference::Reference;
+use super::reference::{Reference, written_resources};
 use super::script::Fault;
 use super::trial::Played;
 use crate::session::troubles::{Act, News, Point};
 
 /// The most events of one resource and stage at which its watch stalls.
 const STALLS: usize = 4;
+
+/// The most stages in a row that a controller misses.
+const LONGEST_GAP: usize = 3;
 
 /// The acts at each point, by the time of its stage and whether they are events.
 type Acts = SortedMap<(Duration, bool, Point), Vec<Act>>;
@@ -30,10 +33,10 @@ fn acts_of(run: &[Played], reference: &Reference) -> Acts {
 fn fault(at: Duration, meets: Mishap, point: &Point, after: usize) -> Fault {
     let Point { verb, resource, name } = point.clone();
     let on = ClientRequest { verb, resource, name, after: after as u32, user_agent: None };
-    Fault { at, client: ClientTrouble { meets, on, stale: None } }
+    Fault::new(at, ClientTrouble { meets, on: Some(on), stale: None })
 }
 
-/// Each single fault, in the order of their kinds.
+/// Each single fault, the most promising first.
 pub fn singles(runs: &[&[Played]], reference: &Reference) -> Vec<Fault> {
     let mut all = Vec::new();
     let of_runs = Vec::from_iter(runs.iter().map(|run| acts_of(run, reference)));
@@ -50,9 +53,79 @@ pub fn singles(runs: &[&[Played]], reference: &Reference) -> Vec<Fault> {
         }
     }
     all.extend(stale_restarts(runs[0], reference));
-    // Clients mostly repeat a refused request, so refusals reveal the least and come last.
-    all.order_by_key(|Fault { client, .. }| (client.meets.strikes() == Strikes::BeforeRequest, client.meets as u8));
+    let mut stages = Vec::from_iter(runs[0].iter().filter(|stage| stage.at < stage.until));
+    stages.dedup_by_key(|stage| stage.at);
+    let lasting = [downtimes(&stages), prolonged(&all, &stages)].concat();
+    all.extend(lasting.iter().map(|fault| fault.within(runs[0])));
+    by_promise(all)
+}
+
+/// The controller is killed at rest. It starts again at once, or after the next steps.
+fn downtimes(stages: &[&Played]) -> Vec<Fault> {
+    let down = |at| Fault::new(at, ClientTrouble { meets: Mishap::Downtime, on: None, stale: None });
+    let mut all = Vec::new();
+    for (position, stage) in stages.iter().enumerate() {
+        if !stage.steps.is_empty() {
+            all.extend(stages[position..].iter().take(LONGEST_GAP).map(|last| through(down(stage.at), last)));
+        }
+        if written_resources(&stage.trace).next().is_some() {
+            all.push(down(Duration::from_nanos(stage.at.nanos().midpoint(stage.until.nanos()))));
+        }
+    }
     all
+}
+
+/// Lets faults last through the next steps: each kill, and the stall that hides a step's own
+/// change. The controller keeps its memory during a stall, so that reveals other bugs.
+fn prolonged(faults: &[Fault], stages: &[&Played]) -> Vec<Fault> {
+    let mut all = Vec::new();
+    for (stage, next) in stages.iter().zip(stages.iter().skip(1)) {
+        for kill in faults.iter().filter(|it| it.at == stage.at && it.client.meets == Mishap::Kill) {
+            let client = ClientTrouble { meets: Mishap::Downtime, ..kill.client.clone() };
+            all.push(through(Fault::new(stage.at, client), next));
+        }
+        if !stage.steps.is_empty()
+            && let Some((point, _)) = stage.trace.iter().find(|(_, act)| matches!(act, Act::Event(_)))
+        {
+            let watch = Point { name: None, ..point.clone() };
+            all.push(through(fault(stage.at, Mishap::ExpiredWatch, &watch, 0), next));
+        }
+    }
+    all
+}
+
+fn through(mut fault: Fault, last: &Played) -> Fault {
+    fault.lasts = Some(last.until.saturating_sub(fault.at));
+    fault
+}
+
+/// Sorts the faults into rounds. A fault comes one round after the same one at a like request, so
+/// that a short search reaches each step and resource.
+fn by_promise(faults: Vec<Fault>) -> Vec<Fault> {
+    let mut next_rounds = SortedMap::new();
+    let mut ranked = Vec::new();
+    for fault in faults {
+        let request = fault.client.on.as_ref().map(|it| (it.verb, it.resource.clone()));
+        let likeness = (fault.at, fault.lasts.is_some(), fault.client.meets as u8, request);
+        let round = next_rounds.entry(likeness).or_insert(first_round(&fault));
+        ranked.push((*round, fault));
+        *round += 1;
+    }
+    ranked.order_by_key(|(round, fault)| (*round, fault.client.on.is_some(), fault.client.meets as u8));
+    ranked.into_iter().map(|(_, fault)| fault).collect()
+}
+
+/// Only the controller's own logic can make up for a restart. Its library mostly repeats a refused
+/// request and resumes a watch, so those faults reveal the least.
+fn first_round(fault: &Fault) -> usize {
+    match fault.client.meets {
+        Mishap::Downtime if fault.client.on.is_none() => 0,
+        Mishap::Kill | Mishap::StaleRestart => 0,
+        Mishap::LostAnswer => 1,
+        Mishap::Downtime | Mishap::Conflict | Mishap::LateEvents | Mishap::ExpiredWatch => 2,
+        Mishap::InternalError => 3,
+        Mishap::CutWatch | Mishap::TooManyRequests => 4,
+    }
 }
 
 /// `position` is that of the act among the `count` of its point.
@@ -104,6 +177,8 @@ fn stale_restarts(run: &[Played], reference: &Reference) -> Vec<Fault> {
 
 /// At most `budget` different sets of two or three faults. Most have faults of one stage.
 pub fn combinations(faults: &[Fault], seed: u64, budget: usize) -> Vec<Vec<Fault>> {
+    // A controller that misses steps would not send the requests of the other faults.
+    let faults = Vec::from_iter(faults.iter().filter(|fault| !fault.is_downtime() && fault.lasts.is_none()));
     let mut stream = Seed(seed).stream("shake");
     let mut sets: Vec<Vec<usize>> = Vec::new();
     for _ in 0..budget * 10 {
@@ -131,11 +206,12 @@ mod tests {
 
     use super::*;
 
+    fn write(name: &str) -> (Point, Act) {
+        let point = Point { verb: ClientVerb::Create, resource: "pods".to_owned(), name: Some(name.to_owned()) };
+        (point, Act::Write { has_precondition: false })
+    }
+
     fn planned() -> Vec<Fault> {
-        let write = |name: &str| {
-            let point = Point { verb: ClientVerb::Create, resource: "pods".to_owned(), name: Some(name.to_owned()) };
-            (point, Act::Write { has_precondition: false })
-        };
         let traces = [vec![write("web-a")], vec![write("web-b"), write("web-c")], vec![write("web-d")]];
         let runs = traces.map(|trace| [Played { trace, ..Played::default() }]);
         let runs = runs.each_ref().map(|run| &run[..]);
@@ -144,9 +220,34 @@ mod tests {
 
     #[test]
     fn each_usual_write_meets_each_fault_under_its_masked_name() {
-        let expected = ["killed after", "no answer after", "a 429 when", "a 500 when"]
+        let expected = ["killed after", "no answer after", "a 500 when", "a 429 when"]
             .map(|it| format!("{it} it created pods/web-*"));
         assert_eq!(Vec::from_iter(planned().iter().map(|fault| fault.client.to_string())), expected);
+    }
+
+    #[test]
+    fn steps_are_missed_alone_together_and_after_a_write_and_like_faults_come_later() {
+        let stage = |second: u64, step: &str, trace| Played {
+            at: Duration::from_secs(second),
+            until: Duration::from_secs(second + 2),
+            steps: vec![step.to_owned()],
+            trace,
+            ..Played::default()
+        };
+        let run = [stage(2, "apply", vec![write("a"), write("b")]), stage(4, "delete", Vec::new())];
+        let faults = singles(&[&run], &Reference::of(&[&run]));
+        let expected = [
+            r#"down during "apply""#,
+            "restarted at 3s",
+            r#"down during "delete""#,
+            "killed after it created pods/a",
+            r#"down during "apply" and "delete""#,
+            "killed after it created pods/b",
+            "no answer after it created pods/a",
+            "no answer after it created pods/b",
+            r#"killed after it created pods/a, and down during "delete""#,
+        ];
+        assert_eq!(Vec::from_iter(faults.iter().take(expected.len()).map(Fault::to_string)), expected);
     }
 
     #[test]

@@ -6,27 +6,31 @@
 //!
 //! `search` orders trials from the `pool`. Undisturbed ones give the `reference`, and the `faults`
 //! to try. A disturbed one ends with the first `difference` from the reference that lasts.
-//! `confirm` repeats and reduces these, and `report` words the result.
+//! `random` compares the values that differ in each run, and `gap` allows for missed steps.
+//! `confirm` repeats and reduces the differences, and `report` words the result.
 
 mod confirm;
 mod controller;
 mod difference;
 mod faults;
+mod gap;
 mod network;
+mod pattern;
 mod pool;
+mod random;
 mod reference;
 mod report;
 mod script;
 mod search;
-mod skipped;
 mod state;
 mod trial;
+mod uids;
 mod worker;
 
-pub use pool::{Pool, Settings};
+pub use pattern::FaultPattern;
+pub use pool::{Pool, Settings, Stop};
 pub use report::{Report, Verdict, output_files};
 pub use script::Script;
 pub use search::shake;
-pub use skipped::Skipped;
 pub use state::Ignored;
 pub use worker::{Setback, work};

@@ -10,13 +10,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::process::{ChildStdin, Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use clustersim_base::{Order as _, SortedMap};
+use serde::Serialize;
 use tempfile::TempDir;
 
-use super::skipped::Skipped;
+use super::pattern::FaultPattern;
 use super::state::Ignored;
 use super::trial::Outcome;
 use super::worker::{Message, Order, Setback};
@@ -31,13 +33,24 @@ pub struct Settings {
     /// The number of combinations to try.
     pub budget: usize,
     pub ignored: Vec<Ignored>,
-    pub skipped: Vec<Skipped>,
+    /// If it is not empty, only these faults are tried.
+    pub only: Vec<FaultPattern>,
+    pub skipped: Vec<FaultPattern>,
+    pub time_limit: Option<Duration>,
     /// The most trials at once.
     pub jobs: usize,
     pub cores: usize,
     /// The command that calls [`work`](super::work), with the folder as a further argument.
     pub worker: fn() -> io::Result<Command>,
     pub free_memory: fn() -> Option<u64>,
+}
+
+/// Why a search has ended early.
+#[derive(Clone, Copy, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Stop {
+    TimeLimit,
+    Signal,
 }
 
 pub struct Pool {
@@ -55,9 +68,10 @@ struct Load {
     /// The ranks of the trials that wait for room.
     waiting: BinaryHeap<Reverse<usize>>,
     started: u64,
+    finished: u64,
     planned: u64,
     is_serial: bool,
-    is_stopped: bool,
+    stop: Option<Stop>,
 }
 
 struct Running {
@@ -85,17 +99,40 @@ impl Pool {
     /// The numbers of the trials that have ended, and of all that are planned so far.
     pub fn progress(&self) -> (u64, u64) {
         let load = self.load();
-        (load.started - load.running.len() as u64, load.planned)
+        (load.finished, load.planned)
     }
 
-    /// Ends all trials with their controllers, and removes their files.
-    pub fn stop(&self) {
+    /// Ends all trials with their controllers. They and all later ones return `Setback::Stopped`.
+    pub fn stop(&self, why: Stop) {
         let mut load = self.load();
-        load.is_stopped = true;
+        load.stop.get_or_insert(why);
         for running in load.running.values_mut() {
             running.input = None;
         }
-        drop(self.changed.wait_while(load, |load| !load.running.is_empty()));
+    }
+
+    pub(super) fn stopped_by(&self) -> Option<Stop> {
+        self.load().stop
+    }
+
+    /// Does the `work`, and stops its trials at the time limit.
+    pub(super) fn within_time_limit<T>(&self, work: impl FnOnce() -> T) -> T {
+        let Some(limit) = self.settings.time_limit else { return work() };
+        let (is_working, ended) = channel::<()>();
+        let wait = move || {
+            if ended.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
+                self.stop(Stop::TimeLimit);
+            }
+        };
+        let work_and_hang_up = || {
+            let _is_working = is_working;
+            work()
+        };
+        both(wait, work_and_hang_up).1
+    }
+
+    /// Removes the files of all trials. Dropping does so too, but a signal ends a program without.
+    pub fn remove_files(&self) {
         _ = std::fs::remove_dir_all(self.folder.path());
     }
 
@@ -122,13 +159,18 @@ impl Pool {
     pub(super) fn run_one(&self, rank: usize, order: &dyn Fn() -> Order) -> Result<Finished, Setback> {
         let number = self.admit(rank)?;
         let finished = self.run(number, &order());
-        self.load().running.remove(&number);
+        let mut load = self.load();
+        load.running.remove(&number);
         self.changed.notify_all();
+        if load.stop.is_some() {
+            return Err(Setback::Stopped);
+        }
+        load.finished += 1;
         finished
     }
 
     /// Waits until there is room for another trial, and returns its number.
-    fn admit(&self, rank: usize) -> io::Result<u64> {
+    fn admit(&self, rank: usize) -> Result<u64, Setback> {
         let is_full = |load: &Load| {
             load.is_serial
                 || load.running.len() >= self.settings.jobs
@@ -142,8 +184,8 @@ impl Pool {
         }
         load.waiting.pop();
         self.changed.notify_all();
-        if load.is_stopped {
-            return Err(io::ErrorKind::Interrupted.into());
+        if load.stop.is_some() {
+            return Err(Setback::Stopped);
         }
         load.started += 1;
         let number = load.started;
@@ -153,7 +195,7 @@ impl Pool {
 
     fn update(&self, number: u64, change: impl FnOnce(&mut Running)) {
         let mut load = self.load();
-        if !load.is_stopped
+        if load.stop.is_none()
             && let Some(running) = load.running.get_mut(&number)
         {
             change(running);
@@ -193,7 +235,7 @@ impl Pool {
 /// are nested, so a pool that steals work would hold up one call behind another.
 pub(super) fn side_by_side<T: Send>(count: usize, threads: usize, work: &(dyn Fn(usize) -> T + Sync)) -> Vec<T> {
     let next = AtomicUsize::new(0);
-    let (sender, results) = std::sync::mpsc::channel();
+    let (sender, results) = channel();
     std::thread::scope(|scope| {
         for _ in 0..threads.min(count) {
             scope.spawn(|| {

@@ -7,6 +7,7 @@ use clustersim_base::{Duration, Order, SortedMap, SortedSet};
 use clustersim_simulator::engine::plan::ClientVerb;
 use serde::{Deserialize, Serialize};
 
+use super::random::{self, Place, RandomField, Snapshot};
 use super::state::{Fields, Item};
 use super::trial::Played;
 use crate::session::troubles::{Act, Trace};
@@ -24,6 +25,7 @@ pub struct Reference {
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Expected {
     pub groups: SortedMap<String, ExpectedGroup>,
+    pub random: Vec<RandomField>,
     /// The virtual time up to the last change.
     pub length: Duration,
     /// Whether the controller stops writing.
@@ -75,6 +77,11 @@ pub fn written_resources(trace: &Trace) -> impl Iterator<Item = String> {
     trace.iter().filter(|(_, act)| matches!(act, Act::Write { .. })).map(|(point, _)| point.resource.clone())
 }
 
+/// The plural in a title or in the name of a subresource.
+pub fn plural_of(title: &str) -> &str {
+    title.split('/').next().unwrap_or_default()
+}
+
 /// How often a trace deletes the object with this title.
 pub fn deletions(trace: &Trace, title: &str) -> usize {
     let deletes = trace.iter().map(|(point, _)| point).filter(|point| point.verb == ClientVerb::Delete);
@@ -87,10 +94,14 @@ impl Reference {
         let words = Vec::from_iter(runs.iter().map(|run| words_of(run)));
         let common = words[0].iter().filter(|word| words.iter().all(|of_run| of_run.contains(*word)));
         let mut reference = Reference { words: common.map(|word| word.to_string()).collect(), ..Reference::default() };
+        reference.written = runs.iter().copied().flatten().flat_map(|it| written_resources(&it.trace)).collect();
+        let mut before = Vec::new();
         for stage in 0..runs[0].len() {
             let played = Vec::from_iter(runs.iter().map(|run| &run[stage]));
-            reference.written.extend(played.iter().flat_map(|it| written_resources(&it.trace)));
             reference.stages.push(reference.expected(&played));
+            let ends = Vec::from_iter(played.iter().map(|it| Snapshot::of(&Vec::from_iter(&it.items), &reference)));
+            reference.stages[stage].random = random::learn(&reference, &ends, &before);
+            before = ends;
         }
         reference
     }
@@ -114,6 +125,7 @@ impl Reference {
         }
         Expected {
             groups,
+            random: Vec::new(),
             length: runs.iter().map(|run| run.length).max().unwrap_or_default(),
             is_silent: runs.iter().all(|run| run.idle_writes == 0),
         }
@@ -128,10 +140,25 @@ impl Reference {
         masked
     }
 
+    /// The title of an object's group.
+    pub fn title(&self, item: &Item) -> String {
+        format!("{}/{}", item.plural, self.masked(&item.name))
+    }
+
+    /// Whether the controller writes the resource or the status that has this field.
+    pub fn writes(&self, place: &Place) -> bool {
+        let plural = plural_of(&place.object);
+        if place.path.starts_with("status.") {
+            self.written.contains(&format!("{plural}/status"))
+        } else {
+            self.written.iter().any(|resource| plural_of(resource) == plural)
+        }
+    }
+
     pub fn groups<'i>(&self, items: &[&'i Item]) -> SortedMap<String, Group<'i>> {
         let mut groups: SortedMap<String, Group> = SortedMap::new();
         for item in items {
-            let group = groups.entry(format!("{}/{}", item.plural, self.masked(&item.name))).or_default();
+            let group = groups.entry(self.title(item)).or_default();
             group.items.push(item);
             for (path, values) in &item.fields {
                 let all = group.fields.entry(self.masked(path)).or_default();
@@ -142,15 +169,18 @@ impl Reference {
         groups
     }
 
-    /// The objects whose number differs between the runs, and the fields of custom objects that do.
+    /// The objects whose number differs between the runs, and the compared fields that do.
     pub fn varying(&self) -> SortedSet<String> {
         let mut all = SortedSet::new();
         for (title, group) in self.stages.iter().flat_map(|stage| &stage.groups) {
             if group.least < group.most {
                 all.insert(format!("the number of {title}"));
-            } else if group.is_custom {
-                let fields = group.fields.iter().filter(|(_, field)| !matches!(field, Field::Exactly(_)));
-                all.extend(fields.map(|(path, _)| format!("{title}:{path}")));
+                continue;
+            }
+            for (path, _) in group.fields.iter().filter(|(_, field)| !matches!(field, Field::Exactly(_))) {
+                if group.is_custom || self.writes(&Place { object: title.clone(), path: path.clone() }) {
+                    all.insert(format!("{title}:{path}"));
+                }
             }
         }
         all

@@ -5,9 +5,10 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use clustersim_base::SortedSet;
 use clustersim_base::text::printable;
 use clustersim_base::words::{count, some_of};
+use clustersim_base::{SortedMap, SortedSet};
+use clustersim_objects::print::look::Look;
 use clustersim_report::ReportError;
 use clustersim_report::{files, folder};
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
@@ -16,9 +17,8 @@ use serde_json::{Value, json};
 
 use super::confirm::REPEATS;
 use super::controller::LOG;
-use super::pool::Finished;
+use super::pool::{Finished, Stop};
 use super::script::{Fault, Script};
-use super::worker::Order;
 
 /// The files of a run that are kept for a finding.
 const EVIDENCE: [&str; 3] = [LOG, "scenario.json", clustersim_scenario::journal::FILE];
@@ -42,9 +42,15 @@ pub struct Report {
     pub(super) runs: u64,
     pub(super) sharing: Sharing,
     pub(super) varying: SortedSet<String>,
-    pub(super) tried: Vec<Tried>,
-    /// Each value of `--skip`, with the number of faults that it has left out.
-    pub(super) skipped: Vec<(String, usize)>,
+    /// The sets of faults that have had a run, by their positions in the search.
+    tried: SortedMap<usize, Tried>,
+    /// The other sets that are planned.
+    pub(super) unreached: SortedMap<usize, Vec<Fault>>,
+    /// Each `--only` and `--skip`, with the number of faults that it has left out.
+    pub(super) left_out: Vec<(String, usize)>,
+    /// False while the search runs, and if it has ended early.
+    pub(super) is_complete: bool,
+    pub(super) stopped_by: Option<Stop>,
     pub(super) findings: Vec<Finding>,
 }
 
@@ -71,7 +77,8 @@ pub(super) struct Finding {
     pub script: Script,
     pub run: Finished,
     /// Other sets of faults with the same main difference.
-    pub alike: Vec<Vec<Fault>>,
+    alike: Vec<Vec<Fault>>,
+    is_saved: bool,
 }
 
 #[derive(Clone, Copy, Serialize)]
@@ -82,6 +89,8 @@ pub(super) enum Standing {
         times: usize,
     },
     Unconfirmed,
+    /// The search was stopped during the runs that would confirm it.
+    NotRepeated,
     NeedsNoFault,
     FailsUndisturbed,
     Restless,
@@ -96,7 +105,7 @@ fn words(faults: &[Fault]) -> String {
     if faults.is_empty() {
         return "without a fault".to_owned();
     }
-    Vec::from_iter(faults.iter().map(|fault| fault.client.to_string())).join("; ")
+    Vec::from_iter(faults.iter().map(Fault::to_string)).join("; ")
 }
 
 fn written(faults: &[Fault]) -> Value {
@@ -112,7 +121,23 @@ impl Tried {
 
 impl Finding {
     pub fn new(standing: Standing, script: Script, run: Finished) -> Finding {
-        Finding { standing, script, run, alike: Vec::new() }
+        Finding { standing, script, run, alike: Vec::new(), is_saved: false }
+    }
+
+    pub fn add_alike(&mut self, faults: Vec<Fault>) {
+        if faults != self.script.faults && !self.alike.contains(&faults) {
+            self.alike.push(faults);
+        }
+    }
+
+    /// Keeps the finding that more repeats have confirmed, and the faults of the other.
+    pub fn merge(&mut self, mut other: Finding) {
+        if other.times() > self.times() {
+            std::mem::swap(self, &mut other);
+        }
+        for faults in [other.script.faults].into_iter().chain(other.alike) {
+            self.add_alike(faults);
+        }
     }
 
     pub fn is_bug(&self) -> bool {
@@ -131,6 +156,7 @@ impl Finding {
             Standing::Bug { times } => format!("{faults}: {difference} ({times} of {REPEATS} times)"),
             Standing::FailsUndisturbed => format!("{faults}: {difference}"),
             Standing::Unconfirmed => format!("unsure: {faults}: {difference} (once, and in none of {REPEATS} repeats)"),
+            Standing::NotRepeated => format!("unsure: {faults}: {difference} (the search ended before confirming it)"),
             Standing::NeedsNoFault => {
                 format!("unsure: even without a fault, {difference}. Raise --patience, or --ignore it")
             }
@@ -171,28 +197,44 @@ impl Finding {
 }
 
 impl Report {
-    pub(super) fn new(first: &Order) -> Report {
+    pub(super) fn new(name: &str, patience: Duration, quiet: Duration) -> Report {
         Report {
-            name: first.script.name().to_owned(),
-            patience: first.patience,
-            quiet: first.quiet,
+            name: name.to_owned(),
+            patience,
+            quiet,
             runs: 0,
             sharing: Sharing::OneNetwork,
             varying: SortedSet::new(),
-            tried: Vec::new(),
-            skipped: Vec::new(),
+            tried: SortedMap::new(),
+            unreached: SortedMap::new(),
+            left_out: Vec::new(),
+            is_complete: false,
+            stopped_by: None,
             findings: Vec::new(),
         }
     }
 
+    pub(super) fn add_tried(&mut self, position: usize, tried: Tried) {
+        self.unreached.remove(&position);
+        self.tried.insert(position, tried);
+    }
+
+    /// Takes back the results of all faults, because their reference was wrong.
+    pub(super) fn forget_faults(&mut self) {
+        self.findings.clear();
+        for (position, tried) in std::mem::take(&mut self.tried) {
+            self.unreached.insert(position, tried.faults);
+        }
+    }
+
     fn unfired(&self) -> usize {
-        self.tried.iter().filter(|it| !it.has_fired).count()
+        self.tried.values().filter(|it| !it.has_fired).count()
     }
 
     pub fn verdict(&self) -> Verdict {
         if self.findings.iter().any(Finding::is_bug) {
             Verdict::Bugs
-        } else if !self.findings.is_empty() || 2 * self.unfired() >= self.tried.len() {
+        } else if !self.is_complete || !self.findings.is_empty() || 2 * self.unfired() >= self.tried.len() {
             Verdict::Unsure
         } else {
             Verdict::NoBugFound
@@ -201,15 +243,48 @@ impl Report {
 
     fn headline(&self) -> String {
         let runs = count(self.runs as usize, "run");
-        match self.verdict() {
+        let result = match self.verdict() {
             Verdict::Bugs => {
                 format!("{} in {runs}", count(self.findings.iter().filter(|it| it.is_bug()).count(), "bug"))
             }
-            Verdict::Unsure if self.findings.is_empty() => {
-                format!("unsure after {runs}: too few faults met their request")
+            Verdict::Unsure if !self.is_complete || !self.findings.is_empty() => format!("unsure after {runs}"),
+            Verdict::Unsure if self.tried.is_empty() && !self.left_out.is_empty() => {
+                let flags = some_of(self.left_out.iter().map(|(flag, _)| printable(flag).to_string()));
+                format!("unsure after {runs}: no fault is left with {flags}")
             }
-            Verdict::Unsure => format!("unsure after {runs}"),
+            Verdict::Unsure => format!("unsure after {runs}: too few faults met their request"),
             Verdict::NoBugFound => format!("no bug found in {runs}"),
+        };
+        match self.stopped_by {
+            Some(Stop::TimeLimit) => format!("{result}; the time limit ended the search"),
+            Some(Stop::Signal) => format!("{result}; a signal ended the search"),
+            None => result,
+        }
+    }
+
+    /// The work that the search has left undone, if there is any.
+    fn unreached_words(&self) -> Option<String> {
+        let mut kinds: SortedMap<String, usize> = SortedMap::new();
+        let mut combinations = 0;
+        for faults in self.unreached.values() {
+            if let [single] = &faults[..] {
+                *kinds.entry(json!(single.client.meets).plain("")).or_default() += 1;
+            } else {
+                combinations += 1;
+            }
+        }
+        let mut parts = Vec::from_iter(kinds.iter().map(|(kind, number)| format!("{number} {kind}")));
+        if combinations > 0 {
+            parts.push(count(combinations, "combination"));
+        }
+        if !parts.is_empty() {
+            Some(parts.join(", "))
+        } else if self.is_complete {
+            None
+        } else if self.tried.is_empty() {
+            Some("all faults, since the undisturbed runs had not ended".to_owned())
+        } else {
+            Some("the end of the runs that confirm the result".to_owned())
         }
     }
 
@@ -223,12 +298,12 @@ impl Report {
         )];
         if !self.varying.is_empty() {
             all.push(format!(
-                "what differs between undisturbed runs does not matter: {}",
+                "what differs between undisturbed runs does not matter, if equal values stay equal: {}",
                 some_of(self.varying.iter().cloned())
             ));
         }
-        for (written, faults) in &self.skipped {
-            all.push(format!("what --skip {written} leaves out does not matter: {}", count(*faults, "fault")));
+        for (flag, faults) in &self.left_out {
+            all.push(format!("what {flag} leaves out does not matter: {}", count(*faults, "fault")));
         }
         match self.sharing {
             Sharing::OneNetwork => all.push("its runs share no files or services (--jobs 1)".to_owned()),
@@ -240,17 +315,23 @@ impl Report {
         all
     }
 
-    /// `repeat` returns the command line for a scenario file.
+    /// The lines of one finding. `repeat` returns the command line for a scenario file.
+    pub fn finding_text(&self, position: usize, folder: &Path, repeat: &dyn Fn(&str) -> String) -> String {
+        let finding = &self.findings[position];
+        let mut text = format!("{}\n", printable(&finding.sentence()));
+        for line in finding.details(&stem(folder, position + 1), repeat) {
+            _ = writeln!(text, "    {line}");
+        }
+        text
+    }
+
     pub fn text(&self, folder: &Path, repeat: &dyn Fn(&str) -> String) -> String {
         let mut text = self.headline() + "\n";
-        for (number, finding) in (1..).zip(&self.findings) {
-            _ = writeln!(text, "  {}", printable(&finding.sentence()));
-            for line in finding.details(&stem(folder, number), repeat) {
-                _ = writeln!(text, "    {line}");
-            }
+        for position in 0..self.findings.len() {
+            _ = write!(text, "  {}", self.finding_text(position, folder, repeat));
         }
         if !self.tried.is_empty() {
-            let singles = self.tried.iter().filter(|it| it.faults.len() == 1).count();
+            let singles = self.tried.values().filter(|it| it.faults.len() == 1).count();
             let combinations = count(self.tried.len() - singles, "combination");
             _ = writeln!(
                 text,
@@ -258,6 +339,9 @@ impl Report {
                 count(singles, "single fault"),
                 self.unfired()
             );
+        }
+        if let Some(unreached) = self.unreached_words() {
+            _ = writeln!(text, "Not reached: {unreached}");
         }
         if !self.tried.is_empty() || self.verdict() == Verdict::Bugs {
             let assumptions = Vec::from_iter(self.assumptions().iter().map(|line| printable(line).to_string()));
@@ -283,10 +367,13 @@ impl Report {
             "format": 1,
             "scenario": self.name,
             "verdict": self.verdict(),
+            "complete": self.is_complete,
+            "stoppedBy": self.stopped_by,
             "runs": self.runs,
             "sharing": self.sharing,
             "findings": Vec::from_iter((1..).zip(&self.findings).map(finding)),
-            "tried": Vec::from_iter(self.tried.iter().map(tried)),
+            "tried": Vec::from_iter(self.tried.values().map(tried)),
+            "notReached": Vec::from_iter(self.unreached.values().map(|faults| json!({ "faults": written(faults) }))),
             "neverFired": self.unfired(),
             "varying": self.varying,
             "assumptions": self.assumptions(),
@@ -316,32 +403,41 @@ impl Report {
                 .set_description(finding.details(&stem(folder, number), repeat).join("\n"));
             add(title(&finding.script.faults), status);
         }
-        if self.findings.is_empty() && self.verdict() == Verdict::Unsure {
+        if !self.is_complete || (self.findings.is_empty() && self.verdict() == Verdict::Unsure) {
             add(self.headline(), TestCaseStatus::non_success(NonSuccessKind::Error));
         }
-        for tried in self.tried.iter().filter(|tried| tried.has_passed) {
+        for tried in self.tried.values().filter(|tried| tried.has_passed) {
             add(
                 title(&tried.faults),
                 if tried.has_fired { TestCaseStatus::success() } else { TestCaseStatus::skipped() },
             );
+        }
+        for faults in self.unreached.values() {
+            let mut status = TestCaseStatus::skipped();
+            status.set_message("not reached");
+            add(title(faults), status);
         }
         let mut report = quick_junit::Report::new("sim shake");
         report.add_test_suite(suite);
         report.to_string().expect("the library removes control characters")
     }
 
-    /// Replaces the files of an earlier result.
-    pub fn save(&self, dir: &Path) -> Result<(), ReportError> {
-        for earlier in output_files(dir) {
-            folder::remove(dir, &earlier)?;
+    /// Replaces the files of an earlier result. A finding that has been saved is left alone: the
+    /// user may be working with it.
+    pub fn save(&mut self, dir: &Path) -> Result<(), ReportError> {
+        for earlier in numbers_in(dir).into_iter().filter(|number| *number > self.findings.len()) {
+            for name in files_of(earlier) {
+                folder::remove(dir, &name)?;
+            }
         }
-        for (number, finding) in (1..).zip(&self.findings) {
+        for (number, finding) in (1..).zip(&mut self.findings).filter(|(_, finding)| !finding.is_saved) {
             for name in EVIDENCE {
                 let copy = |path: &Path| files::create_private(path, &finding.evidence(name)?);
                 folder::write(dir, &format!("{number}/{name}"), copy)?;
             }
             let scenario = finding.script.to_yaml(&format!("{:.50}-{number}", self.name));
             folder::write_private(dir, &format!("{number}.yaml"), &scenario)?;
+            finding.is_saved = true;
         }
         folder::write_private(dir, JSON_FILE, &format!("{:#}\n", self.json()))
     }
@@ -349,16 +445,43 @@ impl Report {
 
 /// The names of the files that a result could replace in this folder.
 pub fn output_files(dir: &Path) -> Vec<String> {
-    let mut names = vec![JSON_FILE.to_owned()];
+    [JSON_FILE.to_owned()].into_iter().chain(numbers_in(dir).into_iter().flat_map(files_of)).collect()
+}
+
+/// The numbers of the findings that have files in a folder.
+fn numbers_in(dir: &Path) -> SortedSet<usize> {
+    let mut numbers = SortedSet::new();
     for entry in folder::entries(dir) {
         if let Ok(number @ 1..) = entry.trim_end_matches(".yaml").parse::<u16>() {
-            names.push(format!("{number}.yaml"));
-            names.extend(EVIDENCE.map(|name| format!("{number}/{name}")));
+            numbers.insert(number.into());
         }
     }
-    names
+    numbers
+}
+
+fn files_of(number: usize) -> Vec<String> {
+    [format!("{number}.yaml")].into_iter().chain(EVIDENCE.map(|name| format!("{number}/{name}"))).collect()
 }
 
 fn stem(folder: &Path, number: usize) -> String {
     folder.join(number.to_string()).display().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_incomplete_search_is_no_pass_and_names_what_is_left() {
+        let fault = Fault::new(Default::default(), serde_json::from_value(json!({ "meets": "downtime" })).unwrap());
+        let mut report = Report::new("test", Duration::ZERO, Duration::ZERO);
+        report.unreached = [1, 1, 2].map(|size| vec![fault.clone(); size]).into_iter().enumerate().collect();
+        report.add_tried(0, Tried { faults: vec![fault], has_fired: true, has_passed: true });
+        report.stopped_by = Some(Stop::TimeLimit);
+        let text = report.text(Path::new("out"), &str::to_owned);
+        assert!(text.starts_with("unsure after 0 runs; the time limit ended the search\n"), "{text}");
+        assert!(text.contains("Not reached: 1 downtime, 1 combination\n"), "{text}");
+        assert!(report.json()["verdict"] == "unsure" && report.json().list("notReached").len() == 2);
+        assert!(report.junit(Path::new("out"), &str::to_owned).contains("<error"));
+    }
 }

@@ -1,14 +1,19 @@
 //! The scenario of a test, and its stages.
 
+use std::fmt;
+
+use clustersim_base::words::some_of;
 use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_manifest::kubectl_yaml;
 use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
 use clustersim_scenario::units::{format_duration, parse_duration};
 use clustersim_scenario::{InputError, Loaded, Source, served};
-use clustersim_simulator::engine::plan::{ClientTrouble, Plan, When};
+use clustersim_simulator::engine::plan::{ClientTrouble, Mishap, Plan, Strikes, When};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+
+use super::trial::Played;
 
 /// A resolved scenario, apart from its faults of clients.
 #[derive(Clone, Serialize, Deserialize)]
@@ -21,7 +26,11 @@ pub struct Script {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub(super) struct Fault {
     pub at: Duration,
+    /// A downtime or a stall goes on during the steps within this time.
+    pub lasts: Option<Duration>,
     pub client: ClientTrouble,
+    /// The descriptions of the steps that the controller misses.
+    missed: Vec<String>,
 }
 
 pub(super) struct Stage {
@@ -30,14 +39,70 @@ pub(super) struct Stage {
     /// The time of the next steps, or the end of the scenario.
     pub until: Duration,
     pub steps: Vec<u32>,
+    /// Whether no steps follow.
+    pub is_last: bool,
     /// Whether it lets the time pass up to `until`. Other stages end when the cluster is steady.
     pub passes_time: bool,
 }
 
 impl Fault {
+    pub fn new(at: Duration, client: ClientTrouble) -> Fault {
+        Fault { at, lasts: None, client, missed: Vec::new() }
+    }
+
+    /// `entry` is the entry of `faults` that has `client`.
+    fn read(entry: &Value, client: ClientTrouble) -> Fault {
+        let mut fault = Fault::new(time_of(entry), client);
+        if fault.is_downtime() || fault.client.meets.strikes() == Strikes::AtEvent {
+            let until = parse_duration(entry.text("until"));
+            fault.lasts = parse_duration(entry.text("for")).or(until.map(|end| end.saturating_sub(fault.at)));
+        }
+        fault
+    }
+
     /// The entry of `faults`.
     pub fn written(&self) -> Value {
-        json!({ "at": format_duration(self.at), "client": self.client })
+        let mut entry = json!({ "at": format_duration(self.at), "client": self.client });
+        if let Some(lasts) = self.lasts {
+            entry["for"] = format_duration(lasts).into();
+        }
+        entry
+    }
+
+    pub fn is_downtime(&self) -> bool {
+        self.client.meets == Mishap::Downtime
+    }
+
+    /// Whether the fault lasts during the steps at this time.
+    pub fn covers(&self, time: Duration) -> bool {
+        time == self.at || self.lasts.is_some_and(|lasts| (self.at..self.at + lasts).contains(&time))
+    }
+
+    /// The fault as it happens in a run: it ends with the run, and names the steps that it covers.
+    pub fn within(&self, run: &[Played]) -> Fault {
+        let mut fault = Fault::new(self.at, self.client.clone());
+        if let Some((lasts, last)) = self.lasts.zip(run.last()) {
+            fault.lasts = Some(lasts.min(last.until.saturating_sub(self.at)));
+        }
+        for stage in run {
+            if self.covers(stage.at) && (stage.at > self.at || self.client.on.is_none()) {
+                fault.missed.extend_from_slice(&stage.steps);
+            }
+        }
+        fault
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let steps = some_of(self.missed.iter().map(|step| format!("\"{step}\"")));
+        match (self.is_downtime(), self.missed.is_empty()) {
+            (true, true) if self.client.on.is_none() => write!(f, "restarted at {}", format_duration(self.at)),
+            (true, true) => write!(f, "{} for a while", self.client),
+            (true, false) => write!(f, "{} during {steps}", self.client),
+            (false, true) => write!(f, "{}", self.client),
+            (false, false) => write!(f, "{} after {steps}", self.client),
+        }
     }
 }
 
@@ -60,7 +125,7 @@ impl Script {
         let mut others = Vec::new();
         for written in scenario.list("faults") {
             match ClientTrouble::deserialize(&written["client"]) {
-                Ok(client) => faults.push(Fault { at: time_of(written), client }),
+                Ok(client) => faults.push(Fault::read(written, client)),
                 Err(_) if faults.is_empty() => others.push(written.clone()),
                 Err(_) => {
                     // Expectations refer to faults by their positions.
@@ -174,9 +239,10 @@ pub(super) fn stages(plan: &Plan) -> Vec<Stage> {
     let mut stages = Vec::new();
     for (index, (at, steps)) in groups.iter().cloned().enumerate() {
         let until = groups.get(index + 1).map_or(plan.duration, |(next, _)| *next);
-        stages.push(Stage { at, until, steps, passes_time: false });
+        let is_last = index + 1 == groups.len();
+        stages.push(Stage { at, until, steps, is_last, passes_time: false });
         if depends_on_the_clock(plan) {
-            stages.push(Stage { at, until, steps: Vec::new(), passes_time: true });
+            stages.push(Stage { at, until, steps: Vec::new(), is_last, passes_time: true });
         }
     }
     stages

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use clustersim_base::{SortedMap, SortedSet};
@@ -10,12 +10,12 @@ use clustersim_base::{SortedMap, SortedSet};
 use super::confirm::Suspect;
 use super::difference::Difference;
 use super::faults;
-use super::pool::{Finished, Pool, both, side_by_side};
+use super::pool::{Finished, Pool, Settings, both, side_by_side};
 use super::reference::{Reference, written_resources};
 use super::report::{Finding, Report, Sharing, Standing, Tried};
 use super::script::{Fault, Script};
 use super::trial::Played;
-use super::worker::{Order, Setback};
+use super::worker::{Order, Setback, unless_stopped};
 
 /// The number of undisturbed runs from which the reference is made.
 pub const LESSONS: usize = 3;
@@ -24,23 +24,48 @@ const CANDIDATES: usize = 2;
 /// The least silence after which a controller is at rest.
 const QUIET: Duration = Duration::from_secs(1);
 
+/// Gets the report so far and the position of a bug in it, as soon as that is confirmed.
+pub type Announce<'a> = &'a (dyn Fn(&mut Report, usize) + Sync);
+
+/// The report of a running search, which its threads share.
+pub struct Results<'a> {
+    report: Mutex<Report>,
+    pub announce: Announce<'a>,
+}
+
+impl Results<'_> {
+    pub fn report(&self) -> MutexGuard<'_, Report> {
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 /// A test whose reference is known.
 pub struct Search<'p> {
     pub pool: &'p Pool,
+    pub results: &'p Results<'p>,
     /// The order of a run without faults.
     pub order: Order,
     pub reference: Arc<Reference>,
     /// Whether the reference has turned out to be incomplete. No further fault is then tried.
-    is_void: AtomicBool,
+    pub is_void: AtomicBool,
 }
 
-/// If the script has faults of clients, only those are tried.
-pub fn shake(script: &Script, pool: &Pool) -> Result<Report, Setback> {
-    let (mut report, longer) = attempt(script, pool, QUIET.max(pool.settings.patience / 12))?;
-    if let Some(quiet) = longer {
-        report = attempt(script, pool, quiet.max(report.quiet))?.0;
-    }
+/// If the script has faults of clients, only those are tried. A stopped search also has a report.
+pub fn shake(script: &Script, pool: &Pool, announce: Announce) -> Result<Report, Setback> {
+    let patience = pool.settings.patience;
+    let quiet = QUIET.max(patience / 12);
+    let results = Results { report: Mutex::new(Report::new(script.name(), patience, quiet)), announce };
+    unless_stopped(pool.within_time_limit(|| {
+        if let Some(longer) = attempt(script, pool, &results)? {
+            *results.report() = Report::new(script.name(), patience, longer.max(quiet));
+            attempt(script, pool, &results)?;
+        }
+        Ok(())
+    }))?;
+    let mut report = results.report.into_inner().unwrap_or_else(PoisonError::into_inner);
     report.runs = pool.progress().0;
+    report.stopped_by = pool.stopped_by();
+    report.is_complete = report.stopped_by.is_none();
     Ok(report)
 }
 
@@ -49,48 +74,63 @@ fn quiet_for(run: &Finished) -> Duration {
     QUIET + run.outcome.longest_pause.mul_f64(1.25)
 }
 
-/// The first run takes a silence of `quiet` for the end of a stage. The second result is the
-/// silence that it should have waited for, if the controller has gone on later.
-fn attempt(script: &Script, pool: &Pool, quiet: Duration) -> Result<(Report, Option<Duration>), Setback> {
+/// The first run takes the report's `quiet` for the end of a stage. Returns the silence that it
+/// should have waited for, if the controller has gone on later.
+fn attempt(script: &Script, pool: &Pool, results: &Results) -> Result<Option<Duration>, Setback> {
     let settings = &pool.settings;
     let mut order = Order {
         script: script.with_faults(&[]),
         seed: script.seed(),
         reference: None,
-        quiet,
+        quiet: results.report().quiet,
         patience: settings.patience,
         lingers_at: None,
         is_isolated: false,
         command: settings.command.clone(),
         ignored: settings.ignored.clone(),
     };
-    let mut report = Report::new(&order);
-    let mut lessons = learn(pool, &mut order, &mut report)?;
+    let mut lessons = learn(pool, &mut order, &mut results.report())?;
     if let Some((position, standing)) = lessons.iter().enumerate().find_map(|(at, run)| Some((at, flaw(run)?))) {
-        report.findings.push(Finding::new(standing, order.script, lessons.swap_remove(position)));
-        return Ok((report, None));
+        results.report().findings.push(Finding::new(standing, order.script, lessons.swap_remove(position)));
+        return Ok(None);
     }
-    let search = Search::new(pool, order, &lessons);
-    report.varying = search.reference.varying();
+    let search = Search::new(pool, results, order, &lessons);
+    results.report().varying = search.reference.varying();
+    let runs = stages_of(&lessons);
     let disturb = || {
         if script.faults.is_empty() {
-            let mut singles = faults::singles(&stages_of(&lessons), &search.reference);
-            for skipped in &settings.skipped {
-                let before = singles.len();
-                singles.retain(|fault| !skipped.covers(&fault.client));
-                report.skipped.push((skipped.written.clone(), before - singles.len()));
-            }
-            search.explore(&singles, &mut report)
+            let singles = selected(faults::singles(&runs, &search.reference), settings, &mut results.report());
+            search.explore(&singles)
         } else {
-            search.repeat(&script.faults, &mut report)
+            search.repeat(&Vec::from_iter(script.faults.iter().map(|fault| fault.within(runs[0]))))
         }
     };
     let (late, disturbed) = both(|| search.late_difference(), disturb);
-    disturbed?;
-    let Some(late) = late? else { return Ok((report, None)) };
+    unless_stopped(disturbed)?;
+    let Some(late) = late? else { return Ok(None) };
     let longer = search.is_void.load(Relaxed).then(|| quiet_for(&late));
+    let mut report = results.report();
+    if longer.is_some() {
+        report.forget_faults();
+    }
     report.findings.push(Finding::new(Standing::NeedsNoFault, search.order.script, late));
-    Ok((report, longer))
+    Ok(longer)
+}
+
+/// Applies `--only` and `--skip`, and notes in the report how many faults they leave out.
+fn selected(mut faults: Vec<Fault>, settings: &Settings, report: &mut Report) -> Vec<Fault> {
+    if !settings.only.is_empty() {
+        let before = faults.len();
+        faults.retain(|fault| settings.only.iter().any(|only| only.covers(&fault.client)));
+        let written = Vec::from_iter(settings.only.iter().map(|only| only.written.as_str()));
+        report.left_out.push((format!("--only {}", written.join(",")), before - faults.len()));
+    }
+    for skipped in &settings.skipped {
+        let before = faults.len();
+        faults.retain(|fault| !skipped.covers(&fault.client));
+        report.left_out.push((format!("--skip {}", skipped.written), before - faults.len()));
+    }
+    faults
 }
 
 /// Makes the undisturbed runs. The order gets the settings for all further runs.
@@ -113,7 +153,8 @@ fn learn(pool: &Pool, order: &mut Order, report: &mut Report) -> Result<Vec<Fini
         }
         let others = pool.run_all(LESSONS - 1, &|position| with_other_seed(order, position + 1));
         let is_like_the_first = |run: &Finished| flaw(run).is_none() && written(run) == written(&lessons[0]);
-        if sharing == Sharing::OneAtATime || others.as_ref().is_ok_and(|runs| runs.iter().all(is_like_the_first)) {
+        let is_last = sharing == Sharing::OneAtATime || pool.stopped_by().is_some();
+        if is_last || others.as_ref().is_ok_and(|runs| runs.iter().all(is_like_the_first)) {
             lessons.extend(others?);
             break;
         }
@@ -154,10 +195,11 @@ pub fn flaw(run: &Finished) -> Option<Standing> {
 }
 
 impl<'p> Search<'p> {
-    pub fn new(pool: &'p Pool, order: Order, lessons: &[Finished]) -> Search<'p> {
+    pub fn new(pool: &'p Pool, results: &'p Results<'p>, order: Order, lessons: &[Finished]) -> Search<'p> {
         let reference = Arc::new(Reference::of(&stages_of(lessons)));
         Search {
             pool,
+            results,
             order: Order { reference: Some(Arc::clone(&reference)), ..order },
             reference,
             is_void: AtomicBool::new(false),
@@ -190,10 +232,11 @@ impl<'p> Search<'p> {
     }
 
     /// The first suspects of each kind are examined at once, since that mostly waits.
-    fn explore(&self, singles: &[Fault], report: &mut Report) -> Result<(), Setback> {
+    fn explore(&self, singles: &[Fault]) -> Result<(), Setback> {
         let mut sets = Vec::from_iter(singles.iter().map(|fault| vec![fault.clone()]));
         sets.extend(faults::combinations(singles, self.order.seed, self.pool.settings.budget));
         self.pool.plan(sets.len());
+        self.results.report().unreached = sets.iter().cloned().enumerate().collect();
         let seen: Mutex<SortedMap<Option<String>, usize>> = Mutex::default();
         let is_new = |run: &Finished| {
             let mut seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
@@ -209,12 +252,9 @@ impl<'p> Search<'p> {
         }
         let mut suspects = Vec::new();
         for result in results.into_iter().flatten() {
-            let (tried, suspect) = result?;
-            report.tried.push(tried);
-            suspects.extend(suspect);
+            suspects.extend(unless_stopped(result)?.flatten());
         }
-        report.findings = self.confirm(suspects)?;
-        Ok(())
+        self.confirm(suspects)
     }
 
     fn try_set(
@@ -222,17 +262,17 @@ impl<'p> Search<'p> {
         position: usize,
         set: &[Fault],
         is_new: &dyn Fn(&Finished) -> bool,
-    ) -> Result<(Tried, Option<Suspect>), Setback> {
+    ) -> Result<Option<Suspect>, Setback> {
         let run = self.pool.run_one(position + 1, &|| self.order_for(set, self.short_patience()))?;
-        let tried = Tried::of(set, &run);
-        if tried.has_passed {
-            return Ok((tried, None));
+        self.results.report().add_tried(position, Tried::of(set, &run));
+        if run.outcome.differences.is_empty() {
+            return Ok(None);
         }
-        let faults = run.outcome.fired.iter().map(|at| set[*at].clone()).collect();
+        let faults = run.outcome.fired.iter().map(|at| set[*at].within(&run.outcome.stages)).collect();
         let mut suspect = Suspect { faults, run, examined: None };
         if set.len() == 1 && !self.is_void.load(Relaxed) && is_new(&suspect.run) {
-            suspect.examined = Some(self.examine(&suspect)?);
+            suspect.examined = unless_stopped(self.examine(&suspect))?;
         }
-        Ok((tried, Some(suspect)))
+        Ok(Some(suspect))
     }
 }

@@ -2,7 +2,8 @@
 
 use std::net::IpAddr;
 
-use clustersim_base::digest::stable_hash;
+use clustersim_apiserver::catalog::{Backing, Catalog};
+use clustersim_apiserver::rest;
 use clustersim_base::text::fits;
 use clustersim_base::{Order, Revision, SortedMap};
 use clustersim_objects::print::look::Look;
@@ -11,20 +12,20 @@ use clustersim_simulator::host::sim::Run;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::uids::Uids;
 use crate::session::troubles::short_name;
 
 /// The resources that are neither disturbed nor compared.
 pub const NOISE: [&str; 2] = ["events", "leases"];
 pub const DELETION: &str = "metadata.deletionTimestamp";
 /// The fields that are left out, at any depth.
-const BOOKKEEPING: [&str; 7] = [
+const BOOKKEEPING: [&str; 6] = [
     "deployment.kubernetes.io/revision",
     "generation",
     "kubectl.kubernetes.io/last-applied-configuration",
     "managedFields",
     "observedGeneration",
     "resourceVersion",
-    "uid",
 ];
 
 /// The values at each path. A list adds `[NAME]` or `[]` to a path, so its order does not count.
@@ -66,6 +67,12 @@ impl Ignored {
 }
 
 impl Item {
+    #[cfg(test)]
+    pub fn site(name: &str, object: Value) -> Item {
+        let fields = fields_of(&object, &|_| false);
+        Item { plural: "sites".to_owned(), name: name.to_owned(), is_custom: true, fields }
+    }
+
     /// The finalizers, if the object is being deleted.
     pub fn held_by(&self) -> Option<Vec<String>> {
         self.fields
@@ -79,17 +86,30 @@ impl Item {
     }
 }
 
+/// An object as it was last read.
+struct Tracked {
+    revision: Revision,
+    uid: String,
+    /// The UIDs in its values. It is read again when one of their objects is deleted.
+    mentions: Vec<String>,
+    item: Item,
+}
+
 #[derive(Default)]
 pub struct State {
     revision: Revision,
     /// The field of the latest change, as `--ignore` takes it.
     pub last_field: String,
-    objects: SortedMap<Key, (Revision, Item)>,
+    objects: SortedMap<Key, Tracked>,
+    uids: Uids,
+    catalog: Catalog,
+    /// The revisions of the CustomResourceDefinitions in the catalog.
+    definitions: Vec<Revision>,
 }
 
 impl State {
     pub fn items(&self) -> Vec<&Item> {
-        self.objects.values().map(|(_, item)| item).collect()
+        self.objects.values().map(|tracked| &tracked.item).collect()
     }
 
     /// Returns whether anything has changed.
@@ -98,44 +118,97 @@ impl State {
         if std::mem::replace(&mut self.revision, observer.revision()) == self.revision {
             return false;
         }
+        self.update_catalog(run);
+        let deleted = self.update_uids(run);
         let before = self.objects.len();
         self.objects.retain(|key, _| observer.get(key).is_some());
         let mut has_changed = self.objects.len() < before;
         for (key, stored) in observer.objects().iter() {
             let known = self.objects.get(key);
-            if known.is_some_and(|(revision, _)| *revision == stored.revision) || NOISE.contains(&key.kind().resource())
-            {
+            let is_current =
+                |it: &Tracked| it.revision == stored.revision && !it.mentions.iter().any(|uid| deleted.contains(uid));
+            if known.is_some_and(is_current) || NOISE.contains(&key.kind().resource()) {
                 continue;
             }
-            let mut item = item_of(stored, &|name| observer.get(&Key::node(name)).is_some());
+            let Some(json) = self.served(stored) else { continue };
+            let mut item = item_of(key, json, &|name| observer.get(&Key::node(name)).is_some());
             let title = item.title();
             if ignored.iter().any(|it| it.covers_object(&title)) {
                 continue;
             }
             item.fields.retain(|path, _| !ignored.iter().any(|it| it.covers_field(&title, path)));
-            if let Some((_, old)) = known
+            let mut mentions = Vec::new();
+            for values in item.fields.values_mut() {
+                for value in values.iter_mut() {
+                    mentions.extend(self.uids.replace_in(value));
+                }
+                values.order();
+            }
+            if let Some(Tracked { item: old, .. }) = known
                 && let Some((path, _)) = item.fields.iter().find(|(path, values)| old.fields.get(*path) != Some(values))
             {
                 self.last_field = format!("{title}:{path}");
             }
-            has_changed |= known.is_none_or(|(_, old)| *old != item);
-            self.objects.insert(key.clone(), (stored.revision, item));
+            has_changed |= known.is_none_or(|old| old.item != item);
+            let uid = stored.object.meta().uid.to_string();
+            self.objects.insert(key.clone(), Tracked { revision: stored.revision, uid, mentions, item });
         }
         has_changed
     }
+
+    /// Returns the UIDs of the objects that have been deleted since the last update.
+    fn update_uids(&mut self, run: &Run) -> Vec<String> {
+        let observer = run.engine.actors.observer();
+        let mut deleted = Vec::new();
+        for (key, tracked) in &self.objects {
+            if observer.get(key).is_none_or(|stored| *stored.object.meta().uid != *tracked.uid) {
+                self.uids.mark_deleted(&tracked.uid);
+                deleted.push(tracked.uid.clone());
+            }
+        }
+        for (key, stored) in observer.objects().iter() {
+            if self.objects.get(key).is_none_or(|tracked| tracked.revision != stored.revision) {
+                let name = if key.kind() == Kind::Node { "*".to_owned() } else { short_name(key) };
+                self.uids.add(&stored.object.meta().uid, format!("{}/{name}", key.kind().resource()));
+            }
+        }
+        deleted
+    }
+
+    fn update_catalog(&mut self, run: &Run) {
+        let objects = run.engine.actors.observer().objects().values();
+        let definitions = Vec::from_iter(objects.filter(|stored| stored.key.kind() == Kind::DEFINITION));
+        let revisions = Vec::from_iter(definitions.iter().map(|stored| stored.revision));
+        if revisions != self.definitions {
+            self.catalog = Catalog::new(definitions.iter().map(|stored| &*stored.object));
+            self.definitions = revisions;
+        }
+    }
+
+    /// The JSON that the server sends for an object. `None` if no client can read it.
+    fn served(&self, stored: &Stored) -> Option<Value> {
+        let kind = stored.key.kind();
+        if kind == Kind::DEFINITION {
+            // Its schema can have a megabyte.
+            return Some(Value::Null);
+        }
+        // Another version than the stored one may need a conversion webhook.
+        let written = stored.object.to_json();
+        let versions = self.catalog.resources().iter().filter(|it| it.kind == kind && it.backing == Backing::Stored);
+        let resource = versions.min_by_key(|it| it.api_version != *written.text("apiVersion"))?;
+        Some(rest::view(resource, stored))
+    }
 }
 
-fn item_of(Stored { key, object, .. }: &Stored, is_node: &dyn Fn(&str) -> bool) -> Item {
+fn item_of(key: &Key, mut json: Value, is_node: &dyn Fn(&str) -> bool) -> Item {
     let kind = key.kind();
-    // The schema of a CustomResourceDefinition can have a megabyte.
-    let mut json = if kind == Kind::DEFINITION { Value::Null } else { object.to_json() };
     if kind.resource() == "secrets" {
         // Frameworks copy the data into annotations.
         for part in ["/data", "/metadata/annotations"] {
             for value in
                 json.pointer_mut(part).and_then(Value::as_object_mut).into_iter().flat_map(|all| all.values_mut())
             {
-                *value = format!("{SECRET}{:x}", stable_hash(&value.text(""))).into();
+                *value = format!("{SECRET}{}", value.text("")).into();
             }
         }
     }
@@ -147,13 +220,14 @@ fn item_of(Stored { key, object, .. }: &Stored, is_node: &dyn Fn(&str) -> bool) 
     }
 }
 
-/// Begins the hash of a Secret's value. Reports don't show the hash either.
+/// Marks the value of a Secret, which no difference may show.
 pub const SECRET: &str = "\0secret ";
 
-pub fn fields_of(object: &Value, is_node: &dyn Fn(&str) -> bool) -> Fields {
+fn fields_of(object: &Value, is_node: &dyn Fn(&str) -> bool) -> Fields {
     let mut fields = Fields::new();
     add_fields(object, "", is_node, &mut fields);
     fields.remove("metadata.name");
+    fields.remove("metadata.uid");
     if let Some(observed) = object.at("status.observedGeneration").as_i64() {
         let word = if observed == object.int("metadata.generation") { "current" } else { "outdated" };
         fields.insert("status.observedGeneration".to_owned(), vec![word.to_owned()]);

@@ -9,14 +9,18 @@ use std::rc::Rc;
 use std::time::Duration as WallDuration;
 
 use clustersim_base::{Duration, SortedSet, Time};
+use clustersim_protocol::wire::What;
 use clustersim_scenario::journal::Entry;
+use clustersim_simulator::engine::plan::Mishap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::controller::Controller;
 use super::difference::{Comparison, Difference};
+use super::gap::Gap;
+use super::random::Snapshot;
 use super::reference::{Expected, written_resources};
-use super::script::{Stage, stages};
+use super::script::{Fault, Stage, stages};
 use super::state::{Item, NOISE, State};
 use super::worker::{Message, Order, tell};
 use crate::Link;
@@ -46,6 +50,9 @@ const LOOP: usize = 10;
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Played {
     pub at: Duration,
+    pub until: Duration,
+    /// The descriptions of its steps.
+    pub steps: Vec<String>,
     /// The objects at its end. A disturbed run leaves them out.
     pub items: Vec<Item>,
     /// A repeated read is in it once.
@@ -66,6 +73,9 @@ pub struct Outcome {
     /// The status of the controller's last end.
     pub exit: Option<u8>,
     pub listens: bool,
+    /// The position of the first stage that a fault has kept the controller from finishing. Its
+    /// history then differs from the reference, so the run ends when it has caught up.
+    pub gap_from: Option<usize>,
     /// The longest silence before a change by the controller.
     pub longest_pause: WallDuration,
     /// The longest time from a step or a fault to the end of its stage.
@@ -87,6 +97,10 @@ pub struct Trial {
     outcome: Outcome,
     /// The current stage so far.
     played: Played,
+    /// The end of the current stage in the reference.
+    expected: Option<Expected>,
+    /// The values when the controller last finished a stage.
+    before: Snapshot,
     /// The differences from the reference, unless something has changed since they were found.
     differences: Option<Vec<Difference>>,
     written: SortedSet<String>,
@@ -106,6 +120,10 @@ pub struct Trial {
     is_active: bool,
 }
 
+fn reaches_next_steps(fault: &Fault, stage: &Stage) -> bool {
+    !stage.is_last && fault.covers(stage.until)
+}
+
 impl Trial {
     pub fn new(link: Link, order: Rc<Order>, controller: Controller) -> Trial {
         link.change(|session| session.clients.troubles.trace = Some(Trace::new()));
@@ -118,6 +136,8 @@ impl Trial {
             state: State::default(),
             outcome: Outcome::default(),
             played: Played::default(),
+            expected: None,
+            before: Snapshot::default(),
             differences: None,
             reads: SortedSet::new(),
             injected: Vec::new(),
@@ -134,13 +154,24 @@ impl Trial {
         for stage in self.link.change(|session| stages(&session.plan)) {
             let began = self.link.now();
             self.played.at = stage.at;
+            self.played.until = stage.until;
+            let position = self.outcome.stages.len();
+            self.expected = self.order.reference.as_ref().and_then(|it| it.stages.get(position)).cloned();
             self.differences = None;
             if !stage.passes_time {
                 self.begin(&stage)?;
             }
             self.outcome.differences = self.settle(&stage).await?;
+            let is_unfinished = self.fault_goes_on(&stage);
+            if is_unfinished {
+                self.outcome.gap_from.get_or_insert(position);
+            } else if self.outcome.differences.is_empty() {
+                self.remember_values();
+                self.outcome.differences = self.restart_between_steps(&stage).await?;
+            }
             self.end_stage(began);
-            if !self.outcome.differences.is_empty() || self.is_broken() {
+            let has_caught_up = self.outcome.gap_from.is_some() && !is_unfinished;
+            if !self.outcome.differences.is_empty() || self.is_broken() || has_caught_up {
                 return Ok(self.outcome);
             }
         }
@@ -153,22 +184,31 @@ impl Trial {
     }
 
     fn begin(&mut self, stage: &Stage) -> io::Result<()> {
+        self.begin_downtime(&|fault| fault.covers(stage.at));
+        let faults = &self.order.script.faults;
         self.link.change(|session| {
             // A fault whose request has not come must not hit that of another stage.
-            for (number, _) in &self.injected {
-                if session.is_active(*number) {
+            for (number, position) in &self.injected {
+                let goes_on = self.outcome.fired.contains(position) && faults[*position].covers(stage.at);
+                if session.is_active(*number) && !goes_on {
                     session.end_trouble(*number);
                 }
             }
-            for (position, fault) in self.order.script.faults.iter().enumerate() {
-                if (stage.at..stage.until).contains(&fault.at) {
+            for (position, fault) in faults.iter().enumerate() {
+                if (stage.at..stage.until).contains(&fault.at) && fault.client.on.is_some() {
                     self.injected.push((session.run.engine.faults().len(), position));
-                    let written = json!({ "at": "0s", "client": fault.client });
+                    let mut written = json!({ "at": "0s", "client": fault.client });
+                    if fault.is_downtime() {
+                        // The server only kills. The trial delays the restart.
+                        written["client"]["meets"] = json!(Mishap::Kill);
+                    }
                     session.inject(written).map_err(|failure| io::Error::other(failure.message))?;
                 }
             }
             for step in &stage.steps {
-                self.controller.note(&session.plan.steps[*step as usize].description);
+                let description = &session.plan.steps[*step as usize].description;
+                self.controller.note(description);
+                self.played.steps.push(description.to_string());
                 session.feed(Entry::BeginStep(*step));
             }
             io::Result::Ok(())
@@ -177,6 +217,62 @@ impl Trial {
         self.is_disturbed = false;
         self.note_impulse();
         Ok(())
+    }
+
+    /// Fires the downtimes that need no request and are due. Returns whether there were any.
+    fn begin_downtime(&mut self, is_due: &dyn Fn(&Fault) -> bool) -> bool {
+        let known = self.outcome.fired.len();
+        for (position, fault) in Rc::clone(&self.order).script.faults.iter().enumerate() {
+            if fault.client.on.is_none() && is_due(fault) {
+                self.fire(position);
+            }
+        }
+        self.outcome.fired.len() > known
+    }
+
+    fn fire(&mut self, position: usize) {
+        let Err(index) = self.outcome.fired.binary_search(&position) else { return };
+        self.outcome.fired.insert(index, position);
+        let fault = &self.order.script.faults[position];
+        self.controller.note(&fault.to_string());
+        if fault.is_downtime() {
+            self.controller.hold();
+        }
+        self.is_disturbed = true;
+        self.note_impulse();
+    }
+
+    fn remember_values(&mut self) {
+        if let Some(reference) = &self.order.reference
+            && self.expected.as_ref().is_some_and(|it| it.random.iter().any(|field| field.is_durable))
+        {
+            self.before = Snapshot::of(&self.state.items(), reference);
+        }
+    }
+
+    /// Plays a downtime that ends before the next steps. It must change nothing.
+    async fn restart_between_steps(&mut self, stage: &Stage) -> io::Result<Vec<Difference>> {
+        if !self.begin_downtime(&|fault| fault.at < stage.until && !reaches_next_steps(fault, stage)) {
+            return Ok(Vec::new());
+        }
+        for field in self.expected.iter_mut().flat_map(|it| &mut it.random) {
+            field.is_kept = field.is_durable;
+        }
+        self.settle(stage).await
+    }
+
+    /// Whether the next steps begin during a downtime or a stall. They don't while a step waits for
+    /// the controller, as a deletion waits for a finalizer.
+    fn fault_goes_on(&self, stage: &Stage) -> bool {
+        let mut fired = self.outcome.fired.iter().map(|position| &self.order.script.faults[*position]);
+        fired.any(|fault| reaches_next_steps(fault, stage))
+            && (self.controller.is_held || !self.stalls().is_empty())
+            && stage.steps.iter().all(|step| self.has_ended(*step))
+    }
+
+    fn has_ended(&self, number: u32) -> bool {
+        let is_end = |what: &What| matches!(what, What::StepDone { step, .. } | What::StepFailed { step, .. } if *step == number);
+        self.link.inspect(|run| run.engine.recorder.facts().iter().any(|entry| is_end(&entry.fact.what)))
     }
 
     fn end_stage(&mut self, began: Time) {
@@ -205,16 +301,21 @@ impl Trial {
             let limit = least.max(self.order.patience + self.order.quiet + GRACE);
             if self.outcome.exit.is_some() && self.order.reference.is_none() {
                 return Ok(vec![Difference::Down]);
-            } else if waited > limit && !self.release_watches() {
+            } else if waited > limit && !self.end_faults() {
                 return Ok(self.last_differences());
-            } else if waited > self.order.patience.mul_f64(0.9) && !self.differences().is_empty() {
+            } else if waited > self.order.patience.mul_f64(0.9)
+                && !self.controller.is_held
+                && !self.differences().is_empty()
+            {
                 recovery_ends.get_or_insert(self.link.now() + RECOVERY);
             }
             if !self.is_busy() {
                 if self.cluster_has_work(stage, until, recovery_ends) {
                     self.advance(stage, until).await;
                     continue;
-                } else if self.silence() >= self.order.quiet && !self.release_watches() {
+                } else if self.silence() >= self.order.quiet && self.fault_goes_on(stage) {
+                    break;
+                } else if self.silence() >= self.order.quiet && !self.end_faults() {
                     if self.is_over(stage) {
                         break;
                     } else if waited > self.order.patience {
@@ -294,22 +395,20 @@ impl Trial {
 
     fn look_at_faults(&mut self) {
         let struck = self.link.0.session.borrow().clients.troubles.struck.clone();
-        let fired = self.injected.iter().filter(|(number, _)| struck.iter().any(|it| it.number == *number));
-        let fired = Vec::from_iter(fired.map(|(_, position)| *position));
-        for position in &fired {
-            if !self.outcome.fired.contains(position) {
-                self.controller.note(&self.order.script.faults[*position].client.to_string());
-                self.is_disturbed = true;
-                self.note_impulse();
+        for (number, position) in self.injected.clone() {
+            if struck.iter().any(|it| it.number == number) {
+                self.fire(position);
+            } else {
+                // The server takes back a conflict that it could not cause.
+                self.outcome.fired.retain(|fired| *fired != position);
             }
         }
-        self.outcome.fired = fired;
     }
 
     /// Whether the controller starts, or reacts to the last change.
     fn is_busy(&mut self) -> bool {
         let since_change = wall_now() - self.change.wall;
-        let is_starting = !self.controller.is_working();
+        let is_starting = !self.controller.is_working() && !self.controller.is_held;
         let may_react = is_starting || (since_change < COMPUTATION && self.is_active);
         let is_busy =
             since_change < REACTION || (may_react && self.link.0.session.borrow_mut().clock.command.compute());
@@ -323,10 +422,6 @@ impl Trial {
         is_busy || is_starting
     }
 
-    fn expected(&self) -> Option<&Expected> {
-        self.order.reference.as_ref()?.stages.get(self.outcome.stages.len())
-    }
-
     fn cluster_has_work(&mut self, stage: &Stage, until: Time, recovery_ends: Option<Time>) -> bool {
         let now = self.link.now();
         // Some clusters never stop changing.
@@ -338,7 +433,7 @@ impl Trial {
         } else if stage.passes_time && now < until {
             return true;
         }
-        let horizon = match self.expected().map(|expected| self.cause + expected.length) {
+        let horizon = match self.expected.as_ref().map(|expected| self.cause + expected.length) {
             None => until,
             Some(usual) if self.differences().is_empty() => usual.min(until),
             Some(usual) if now < usual => return true,
@@ -357,20 +452,27 @@ impl Trial {
         }
     }
 
-    /// Ends the faults that hold up watches. Returns whether there were any.
-    fn release_watches(&mut self) -> bool {
-        let mut session = self.link.0.session.borrow_mut();
+    /// The numbers of the faults that hold up watches.
+    fn stalls(&self) -> Vec<usize> {
+        let session = self.link.0.session.borrow();
         let struck = session.clients.troubles.struck.iter().map(|it| it.number);
-        let open = Vec::from_iter(struck.filter(|number| session.is_active(*number)));
-        for number in &open {
-            session.end_trouble(*number);
+        struck.filter(|number| session.is_active(*number)).collect()
+    }
+
+    /// Ends all stalls and downtimes. Returns whether there were any.
+    fn end_faults(&mut self) -> bool {
+        let stalls = self.stalls();
+        for number in &stalls {
+            self.link.0.session.borrow_mut().end_trouble(*number);
         }
-        drop(session);
-        if !open.is_empty() {
-            self.controller.note("the stall ends");
-            self.note_impulse();
+        let was_down = std::mem::take(&mut self.controller.is_held);
+        if stalls.is_empty() && !was_down {
+            return false;
         }
-        !open.is_empty()
+        self.controller.note(if was_down { "the downtime ends" } else { "the stall ends" });
+        self.is_disturbed = true;
+        self.note_impulse();
+        true
     }
 
     fn is_over(&mut self, stage: &Stage) -> bool {
@@ -386,14 +488,15 @@ impl Trial {
     /// Whether the controller writes several times a second, and changes only time stamps.
     fn is_looping(&self) -> bool {
         let seconds = (wall_now() - self.change.wall).as_secs() as usize;
-        self.expected().is_some_and(|it| it.is_silent) && self.played.idle_writes >= LOOP.max(2 * seconds)
+        self.expected.as_ref().is_some_and(|it| it.is_silent) && self.played.idle_writes >= LOOP.max(2 * seconds)
     }
 
     fn differences(&mut self) -> &[Difference] {
         if self.differences.is_none()
-            && let Some((reference, expected)) = self.order.reference.as_deref().zip(self.expected())
+            && let Some((reference, expected)) = self.order.reference.as_deref().zip(self.expected.as_ref())
         {
-            let comparison = Comparison { reference, expected, written: &self.written };
+            let gap = self.outcome.gap_from.map(|first| Gap::new(reference, first, self.outcome.stages.len()));
+            let comparison = Comparison { reference, expected, written: &self.written, before: &self.before, gap };
             self.differences = Some(comparison.differences(&self.state.items(), &self.played.trace));
         }
         self.differences.as_deref().unwrap_or_default()

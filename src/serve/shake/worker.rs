@@ -51,11 +51,22 @@ pub enum Message {
 pub enum Setback {
     WrongInput(String),
     Environment(String),
+    /// The time limit or a signal has ended the search.
+    Stopped,
 }
 
 impl From<io::Error> for Setback {
     fn from(error: io::Error) -> Setback {
         Setback::Environment(error.to_string())
+    }
+}
+
+/// `None` if the search was stopped first.
+pub fn unless_stopped<T>(result: Result<T, Setback>) -> Result<Option<T>, Setback> {
+    match result {
+        Ok(value) => Ok(Some(value)),
+        Err(Setback::Stopped) => Ok(None),
+        Err(other @ (Setback::WrongInput(_) | Setback::Environment(_))) => Err(other),
     }
 }
 
@@ -109,7 +120,7 @@ fn carry_out(folder: PathBuf) -> Result<Outcome, Setback> {
     };
     let mut outcome = outcome?;
     if outcome.differences.is_empty() {
-        outcome.differences = failures(&ended.record);
+        outcome.differences = failures(&ended.record, &outcome);
     }
     Ok(outcome)
 }
@@ -127,12 +138,16 @@ fn stop_with_input(link: Link) {
     });
 }
 
-fn failures(record: &Record) -> Vec<Difference> {
+fn failures(record: &Record, outcome: &Outcome) -> Vec<Difference> {
     let mut all = Vec::new();
     let mut add =
         |what: &str, seen: &str| all.push(Difference::Failed { what: what.to_owned(), seen: seen.to_owned() });
     for breach in &record.violations {
         add("the invariants of the cluster hold", breach);
+    }
+    if outcome.gap_from.is_some() {
+        // The run has ended early, and its steps may need objects that the controller never made.
+        return all;
     }
     for (step, how) in record.broken_steps() {
         add(&step.description, &format!("the step {how}: {}", step.reason));

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "the controllers are real processes")]
 
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -17,6 +18,8 @@ use crate::program::{complaints, printed, sim, status};
 const MANIFESTS: &str = "tests/serve/shake/manifests";
 const AGAIN: &str = "tests/serve/shake/again.yaml";
 const CONTROLLER: &str = "exec python3 -S tests/serve/shake/controller.py";
+const UPDATE: &str = "tests/serve/shake/update.yaml";
+const CLASSIC: &str = "exec python3 -BS tests/serve/shake/classic.py";
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 /// `line` has the scenario and options. `controller` is a command of the shell.
@@ -90,8 +93,88 @@ fn no_process_outlives_an_interrupt_or_a_kill() {
     }
 }
 
-/// Returns the first finding that this fault causes.
-fn finds(bug: &str, out: &Path) -> Value {
+#[test]
+fn a_search_that_the_time_limit_ends_is_no_pass_and_leaves_no_temporary_file() {
+    let [out, temporary] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let mut command = command(&format!("{MANIFESTS} --time-limit 1s"), out.path(), "mktemp; exec sleep 300");
+    let output = command.env("TMPDIR", temporary.path()).output().unwrap();
+    let report: Value = printed(&output).parse().unwrap();
+    assert!(status(&output) == 4 && report["complete"] == false && report["stoppedBy"] == "timeLimit", "{report}");
+    assert_eq!(fs::read_dir(temporary.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn only_a_downtime_needs_no_request() {
+    for (meets, expected, words) in [("downtime", 0, "only sim shake"), ("kill", 2, "lacks the field")] {
+        let faults = format!("faults={}", json!([{ "at": "1m", "client": { "meets": meets } }]));
+        let output = sim(".", &["run", AGAIN, "--no-output", "--set", &faults]);
+        assert!(status(&output) == expected && complaints(&output).contains(words), "{output:?}");
+    }
+}
+
+#[test]
+#[ignore = "shake: needs python3"]
+fn a_bug_is_printed_and_saved_at_once_and_outlasts_a_signal() {
+    let [out, temporary] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let line = format!("{MANIFESTS} --patience 5s --budget 5000 --jobs 8 --skip downtime");
+    let mut command = command(&line, out.path(), &format!("{CLASSIC} two_passwords"));
+    let mut child = command.env("TMPDIR", temporary.path()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let found = lines.find(|line| line.starts_with("found: ")).unwrap();
+    let was_saved = out.path().join("1.yaml").exists();
+    kill(Pid::from_raw(child.id() as i32), Signal::SIGTERM).unwrap();
+    let rest = String::from_iter(lines);
+    assert!(child.wait().unwrap().code().is_none() && rest.contains("Not reached: "), "{rest}");
+    let expected = "data.url of configmaps/client no longer matches data.password of secrets/server";
+    assert!(was_saved && found.contains(expected), "{found}");
+    let report: Value = fs::read_to_string(out.path().join("shake.json")).unwrap().parse().unwrap();
+    assert!(report["verdict"] == "bugs" && report["stoppedBy"] == "signal" && !report.list("notReached").is_empty());
+    assert_eq!(fs::read_dir(temporary.path()).unwrap().count(), 0);
+}
+
+/// Checks that a controller of `classic.py` has a finding with these words, whose file repeats it,
+/// and that its twin passes.
+fn check_classic(name: &str, line: &str, words: &str) {
+    let [found, again] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let controller = format!("{CLASSIC} {name}");
+    let line = format!("{line} --patience 5s --budget 0");
+    let report = shake(&line, found.path(), &controller, 1);
+    let finding = report.list("findings").iter().find(|it| it["kind"] == "bug" && it.text("summary").contains(words));
+    let finding = finding.unwrap_or_else(|| panic!("{name}: {:#}", report["findings"]));
+    let repeat = format!("{} --patience 5s", found.path().join(finding.text("repeat")).display());
+    assert_eq!(shake(&repeat, again.path(), &controller, 1)["findings"][0]["summary"], finding["summary"]);
+    assert_eq!(shake(&line, again.path(), &format!("{controller} repaired"), 0)["complete"], true);
+}
+
+#[test]
+#[ignore = "shake: needs python3"]
+fn a_step_is_taken_while_the_controller_is_down() {
+    let words = r#"and down during "delete Site default/blog": configmaps/page is left over"#;
+    check_classic("late_finalizer", &format!("{MANIFESTS} --only downtime"), words);
+}
+
+#[test]
+#[ignore = "shake-all: needs python3, and takes minutes"]
+fn each_classic_bug_is_found_and_its_repaired_twin_passes() {
+    for (name, scenario, words) in [
+        ("two_passwords", MANIFESTS, "no longer matches data.password of secrets/server"),
+        ("password_in_memory", MANIFESTS, "it changes data.password of secrets/server"),
+        ("no_owner", MANIFESTS, "configmaps/page is left over"),
+        ("late_finalizer", AGAIN, "configmaps/page is left over"),
+        ("early_release", MANIFESTS, "configmaps/page is left over"),
+        ("duplicate", MANIFESTS, "the number of configmaps/page-* stays 2, not 1"),
+        ("dangling_name", MANIFESTS, "metadata.name of configmaps/page-* no longer matches status.page"),
+        ("early_status", UPDATE, "data.title of configmaps/page stays Blog, not News"),
+        ("edge_triggered", UPDATE, "data.title of configmaps/page stays Blog, not News"),
+        ("cached_by_name", AGAIN, r#"expired after "apply Site default/blog": configmaps/page is missing"#),
+        ("old_uid", AGAIN, "stays (the UID of a deleted object), not (the UID of sites/blog)"),
+    ] {
+        check_classic(name, scenario, words);
+    }
+}
+
+/// Returns the findings that this fault causes. There is at least one.
+fn finds(bug: &str, out: &Path) -> Vec<Value> {
     let scenario = if bug == "staleRestart" { AGAIN } else { MANIFESTS };
     let line = format!("{scenario} --patience 12s --budget 0 --junit {}/junit.xml", out.display());
     let report = shake(&line, out, &format!("{CONTROLLER} {bug}"), 1);
@@ -100,16 +183,19 @@ fn finds(bug: &str, out: &Path) -> Value {
         finding["kind"] == "bug" && sets.any(|faults| faults[0]["client"]["meets"] == bug)
     };
     assert!(fs::read_to_string(out.join("junit.xml")).unwrap().contains("<failure"));
-    report.list("findings").iter().find(is_it).unwrap_or_else(|| panic!("{bug}: {:#}", report["findings"])).clone()
+    let findings = Vec::from_iter(report.list("findings").iter().filter(is_it).cloned());
+    assert!(!findings.is_empty(), "{bug}: {:#}", report["findings"]);
+    findings
 }
 
 #[test]
 #[ignore = "shake: needs python3, and takes minutes"]
 fn a_planted_bug_is_found_and_repeated_and_its_repaired_twin_passes() {
     let [found, again] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let finding = finds("lostAnswer", found.path());
+    let findings = finds("lostAnswer", found.path());
     let expected = "no answer after it created configmaps/log-*: the number of configmaps/log-* stays 2, not 1";
-    assert!(finding.text("summary").starts_with(expected), "{finding}");
+    let finding = findings.iter().find(|it| it.text("summary").starts_with(expected));
+    let finding = finding.unwrap_or_else(|| panic!("{findings:?}"));
     assert_eq!(status(&sim(found.path(), &["run", "1/scenario.json", "--no-output"])), 0);
 
     let line = format!("{} --patience 12s", found.path().join(finding.text("repeat")).display());

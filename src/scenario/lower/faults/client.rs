@@ -14,7 +14,13 @@ impl Written for ClientTrouble {
         &["{ at: 4m, client: { meets: kill, request: { verb: create, resource: pods } } }"];
 
     fn lower(form: &ClientTrouble, path: &str, _lasts: Option<Duration>, scenario: &mut Lowering<'_>) -> Vec<Draft> {
-        if !scenario.is_served {
+        if form.meets == Mishap::Downtime {
+            scenario.warn(Concern::Other, path, "only sim shake keeps a client down".to_owned());
+        } else if form.on.is_none() {
+            scenario.error(path, "lacks the field \"request\"".to_owned(), |error| {
+                error.expecting("a request such as { verb: create, resource: pods }")
+            });
+        } else if !scenario.is_served {
             scenario.warn(
                 Concern::Other,
                 path,
@@ -22,7 +28,7 @@ impl Written for ClientTrouble {
             );
         }
         let verbs = form.meets.verbs();
-        if !verbs.contains(&form.on.verb) {
+        if form.on.as_ref().is_some_and(|request| !verbs.contains(&request.verb)) {
             let message = format!("{} can't happen to this verb", json!(form.meets));
             scenario.error(&at(&at(path, "request"), "verb"), message, |error| {
                 error.expecting(format!("one of {}", json!(verbs)))

@@ -15,9 +15,9 @@ use super::Target;
 pub struct ClientTrouble {
     /// What happens.
     pub meets: Mishap,
-    /// The request to which it happens.
-    #[serde(rename = "request")]
-    pub on: ClientRequest,
+    /// The request to which it happens. Only `downtime` needs none.
+    #[serde(rename = "request", default, skip_serializing_if = "Option::is_none")]
+    pub on: Option<ClientRequest>,
     /// With `staleRestart`: how old the cache is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<StaleCache>,
@@ -46,6 +46,9 @@ pub enum Mishap {
     /// Like `kill`. Until the fault ends, lists with resourceVersion=0 then get an older state, and
     /// watches are silent.
     StaleRestart,
+    /// Only in `sim shake`. Like `kill`, but the controller stays down during the steps up to the
+    /// fault's end. Without a request, it is killed before the steps at the fault's time.
+    Downtime,
 }
 
 /// The moment at which a mishap strikes.
@@ -103,7 +106,7 @@ impl Mishap {
     pub fn strikes(self) -> Strikes {
         match self {
             Mishap::TooManyRequests | Mishap::InternalError | Mishap::Conflict => Strikes::BeforeRequest,
-            Mishap::Kill | Mishap::LostAnswer | Mishap::StaleRestart => Strikes::AfterRequest,
+            Mishap::Kill | Mishap::LostAnswer | Mishap::StaleRestart | Mishap::Downtime => Strikes::AfterRequest,
             Mishap::LateEvents | Mishap::CutWatch | Mishap::ExpiredWatch => Strikes::AtEvent,
         }
     }
@@ -114,7 +117,9 @@ impl Mishap {
         match self {
             Mishap::TooManyRequests | Mishap::InternalError => &[Get, List, Watch, Create, Update, Patch, Delete],
             Mishap::Conflict => &[Update, Patch, Delete],
-            Mishap::Kill | Mishap::LostAnswer | Mishap::StaleRestart => &[Create, Update, Patch, Delete],
+            Mishap::Kill | Mishap::LostAnswer | Mishap::StaleRestart | Mishap::Downtime => {
+                &[Create, Update, Patch, Delete]
+            }
             Mishap::LateEvents | Mishap::CutWatch | Mishap::ExpiredWatch => &[Watch],
         }
     }
@@ -147,7 +152,7 @@ impl fmt::Display for ClientRequest {
 
 impl fmt::Display for ClientTrouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let request = &self.on;
+        let Some(request) = &self.on else { return f.write_str("down") };
         let watch = format!("its watch of {} stalled at event {}", request.resource, u64::from(request.after) + 1);
         match self.meets {
             Mishap::Kill => write!(f, "killed after {request}"),
@@ -159,12 +164,13 @@ impl fmt::Display for ClientTrouble {
             Mishap::CutWatch => write!(f, "{watch}, and was cut"),
             Mishap::ExpiredWatch => write!(f, "{watch}, and expired"),
             Mishap::StaleRestart => write!(f, "restarted on a stale cache after {request}"),
+            Mishap::Downtime => write!(f, "killed after {request}, and down"),
         }
     }
 }
 
-impl Target for ClientRequest {
+impl Target for Option<ClientRequest> {
     fn names(&self, _machines: &[Name]) -> Vec<Name> {
-        vec![Name::new(&self.resource)]
+        self.iter().map(|request| Name::new(&request.resource)).collect()
     }
 }
