@@ -144,12 +144,22 @@ fn update(specs: &mut Specs, current: &Stored, mut object: Arc<Object>) -> Resul
     new.set_defaults();
     if new.raises_generation(old) {
         new.meta_mut().generation += 1;
+    } else if changes_custom_content(old, new) {
+        new.meta_mut().generation = old.meta().generation.max(1) + 1;
     }
     if *new == *old {
         return Ok(Outcome::Unchanged);
     }
     valid(key.kind(), key.name(), &validation::validate_update(old, new))?;
     Ok(removed_or_put(old, object))
+}
+
+/// Whether a custom object changes outside of its metadata and status. One that a scenario has
+/// created is stored without a generation, and served with generation 1.
+fn changes_custom_content(old: &Object, new: &Object) -> bool {
+    let (Object::Data(before), Object::Data(after)) = (old, new) else { return false };
+    let mut fields = before.fields.keys().chain(after.fields.keys());
+    old.kind().is_custom() && fields.any(|it| it != "status" && before.fields.get(it) != after.fields.get(it))
 }
 
 /// An update of `/status`.
@@ -330,8 +340,8 @@ pub fn delete(now: Time, key: &Key, options: &DeleteOptions, current: &Stored) -
         None => {
             meta.deletion_timestamp = Some((now + Duration::from_secs(grace)).truncate_to_second());
             meta.deletion_grace_period_seconds = Some(grace);
-            if meta.generation > 0 {
-                meta.generation += 1;
+            if meta.generation > 0 || key.kind().is_custom() {
+                meta.generation = meta.generation.max(1) + 1;
             }
         }
         // The period can only become shorter. It counts from the first request and doesn't end in

@@ -44,6 +44,9 @@ pub(super) fn finish_update(resource: &Resource, old: &Object, new: &mut Object,
         let mut fields = [shown, document].into_iter().filter_map(Value::as_object).flat_map(|fields| fields.keys());
         if fields.any(|field| is_counted(&field) && field != "apiVersion" && shown[field] != document[field]) {
             new.meta_mut().generation = old.meta().generation.max(1) + 1;
+        } else if resource.custom.is_some() {
+            // `write` compares the stored forms, which also differ by new defaults or versions.
+            new.meta_mut().generation = old.meta().generation;
         }
     }
     (resource.kind.strategy().finish_update)(old, new);
