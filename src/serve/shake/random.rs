@@ -16,7 +16,7 @@ use super::state::{Item, SECRET};
 
 /// Words with fewer characters are too often equal by chance.
 const SHORTEST_WORD: usize = 4;
-/// A number with this many digits may be a Unix time.
+/// A number with this many digits may be a Unix time or a date, if it begins like one.
 const TIME_DIGITS: usize = 10;
 
 /// A field of a group of objects. Both parts are masked.
@@ -61,9 +61,14 @@ impl Spellings {
     /// Whether a word may be a time or a part of one. Two times are equal only if nothing delays
     /// the controller.
     fn may_be_time(&self, word: &str) -> bool {
-        let is_short_number = word.len() < TIME_DIGITS && word.parse::<u32>().is_ok();
-        let is_whole_value = self.0.iter().any(|text| text == word);
-        word.chars().all(|it| it.is_ascii_digit() || "TZ:.-".contains(it)) && !(is_short_number && is_whole_value)
+        let is_number = word.bytes().all(|it| it.is_ascii_digit());
+        if is_number && word.len() >= TIME_DIGITS {
+            return ("17".."22").contains(&word);
+        } else if is_number {
+            return self.0.iter().all(|text| text != word);
+        }
+        let without_unit = ["ms", "µs", "ns", "s"].iter().find_map(|unit| word.strip_suffix(unit)).unwrap_or(word);
+        without_unit.chars().all(|it| it.is_ascii_digit() || "TZ:.-".contains(it))
     }
 }
 
@@ -129,7 +134,8 @@ impl RandomField {
         }
         let field =
             RandomField { place: place.clone(), constant, copies: Vec::new(), is_durable: false, is_kept: false };
-        runs.iter().all(|run| !field.random_words(run).is_empty()).then_some(field)
+        let varies = |run: &Snapshot| run.values(place).iter().any(|value| !field.varying_words(value).is_empty());
+        runs.iter().all(varies).then_some(field)
     }
 
     fn varying_words<'v>(&self, value: &'v Spellings) -> Vec<&'v str> {
@@ -268,6 +274,12 @@ mod tests {
     }
 
     #[test]
+    fn a_port_is_found_in_an_address() {
+        let state = |one: &str, other: &str| vec![site("a", one), site("b", &format!("server:{other}"))];
+        assert_ne!(found(["31007", "30412", "32555", "30001"], &state), "");
+    }
+
+    #[test]
     fn a_reference_to_a_generated_name_must_stay_valid() {
         let state = |one: &str, other: &str| vec![site("a", &format!("b-{one}")), site(&format!("b-{other}"), "")];
         assert_eq!(found(WORDS, &state), "spec.key of sites/a no longer matches metadata.name of sites/b-*");
@@ -280,6 +292,8 @@ mod tests {
             (["a!b#c$d%", "e!f#g$h%", "i!j#k$l%", "m!n#o$p%"], true),
             (["1798918501", "1798918507", "1798918508", "1798918520"], false),
             (["at-193501", "at-193507", "at-193508", "at-193520"], false),
+            (["84719305521", "30958127746", "55120938471", "91827364550"], true),
+            (["1.204ms", "3.871ms", "2.455ms", "9.012ms"], false),
             (["1", "2", "3", "4"], false),
             (["left", "right", "left", "right"], false),
         ] {

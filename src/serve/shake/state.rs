@@ -228,6 +228,9 @@ fn fields_of(object: &Value, is_node: &dyn Fn(&str) -> bool) -> Fields {
     add_fields(object, "", is_node, &mut fields);
     fields.remove("metadata.name");
     fields.remove("metadata.uid");
+    // A scheduler marks a victim before it deletes it, and may choose another one on a retry.
+    // Kubernetes expects such stale conditions: its disruption controller sets them to False.
+    fields.retain(|path, _| !path.starts_with("status.conditions[DisruptionTarget]"));
     if let Some(observed) = object.at("status.observedGeneration").as_i64() {
         let word = if observed == object.int("metadata.generation") { "current" } else { "outdated" };
         fields.insert("status.observedGeneration".to_owned(), vec![word.to_owned()]);
@@ -286,6 +289,12 @@ mod tests {
             first,
             fields(json!({ "at": "2026-01-01T00:00:00Z", "ip": "10.0.0.1", "members": ["a", "b", "b"] }))
         );
+    }
+
+    #[test]
+    fn the_mark_of_an_abandoned_disruption_does_not_count() {
+        let count = |kind| fields_of(&json!({ "status": { "conditions": [{ "type": kind }] } }), &|_| false).len();
+        assert_eq!(["DisruptionTarget", "Ready"].map(count), [0, 1]);
     }
 
     #[test]

@@ -7,4 +7,4 @@ workload: [{ file: manifests/crd.yaml }]
 steps:
   - { at: 1m, apply: [{ file: manifests/site.yaml }] }
   - { at: 2m, patch: { kind: Site, name: blog, fields: { spec: { title: News } } } }
-  - { at: 3m, patch: { kind: Site, name: blog, fields: { spec: { title: Blog } } } }
+  - { at: 3m, apply: [{ file: manifests/site.yaml }] }

@@ -60,6 +60,16 @@ fn a_fault_meets_one_request_of_a_served_cluster_and_its_journal_replays() {
 }
 
 #[test]
+fn steps_raise_the_generation_of_a_custom_object() {
+    let server = Server::start(&[UPDATE, "--paused"]);
+    for generation in 1..=3 {
+        server.ctl(&["advance", "62s"]);
+        let site = server.get("/apis/example.com/v1/namespaces/default/sites/blog");
+        assert_eq!(site.int("metadata.generation"), generation);
+    }
+}
+
+#[test]
 fn a_controller_that_ends_or_cannot_start_is_no_pass() {
     let folder = tempfile::tempdir().unwrap();
     let [first, again] = [(); 2].map(|()| shake(MANIFESTS, folder.path(), "echo no licence; exit 7", 4));
@@ -231,4 +241,16 @@ fn the_real_controller_manager_has_no_finding() {
         --secure-port 0 --controllers statefulset,deployment,replicaset";
     let report = shake("tests/serve/shake/workloads.yaml", tempfile::tempdir().unwrap().path(), controller, 0);
     assert!(report.int("runs") >= 200, "{report}");
+}
+
+#[test]
+#[ignore = "shake-real: needs SIM_PROGRAMS"]
+fn the_real_scheduler_has_only_its_known_bug() {
+    let scheduler =
+        "PATH=$SIM_PROGRAMS exec kube-scheduler --kubeconfig \"$KUBECONFIG\" --leader-elect=false --secure-port 0";
+    let line = "tests/serve/shake/preemption.yaml --patience 30s --budget 0";
+    let report = shake(line, tempfile::tempdir().unwrap().path(), scheduler, 1);
+    // It forgets the pod, and binds another one to the full node.
+    let known = "no answer after it created the binding of pods/urgent: the number of pods/low-";
+    assert!(report.list("findings").iter().all(|it| it.text("summary").starts_with(known)), "{:#}", report["findings"]);
 }
