@@ -228,9 +228,7 @@ fn fields_of(object: &Value, is_node: &dyn Fn(&str) -> bool) -> Fields {
     add_fields(object, "", is_node, &mut fields);
     fields.remove("metadata.name");
     fields.remove("metadata.uid");
-    // A scheduler marks a victim before it deletes it, and may choose another one on a retry.
-    // Kubernetes expects such stale conditions: its disruption controller sets them to False.
-    fields.retain(|path, _| !path.starts_with("status.conditions[DisruptionTarget]"));
+    remove_preemption_marks(&mut fields);
     if let Some(observed) = object.at("status.observedGeneration").as_i64() {
         let word = if observed == object.int("metadata.generation") { "current" } else { "outdated" };
         fields.insert("status.observedGeneration".to_owned(), vec![word.to_owned()]);
@@ -239,6 +237,15 @@ fn fields_of(object: &Value, is_node: &dyn Fn(&str) -> bool) -> Fields {
         values.order();
     }
     fields
+}
+
+/// A preemption that is repeated or abandoned leaves marks without effect. Kubernetes expects that:
+/// it sets a stale DisruptionTarget to False, and reads the nominated node only of a pending pod.
+fn remove_preemption_marks(fields: &mut Fields) {
+    fields.retain(|path, _| !path.starts_with("status.conditions[DisruptionTarget]"));
+    if fields.contains_key("spec.nodeName") {
+        fields.remove("status.nominatedNodeName");
+    }
 }
 
 fn add_fields(value: &Value, path: &str, is_node: &dyn Fn(&str) -> bool, fields: &mut Fields) {
@@ -292,9 +299,13 @@ mod tests {
     }
 
     #[test]
-    fn the_mark_of_an_abandoned_disruption_does_not_count() {
+    fn the_marks_of_an_abandoned_preemption_do_not_count() {
         let count = |kind| fields_of(&json!({ "status": { "conditions": [{ "type": kind }] } }), &|_| false).len();
         assert_eq!(["DisruptionTarget", "Ready"].map(count), [0, 1]);
+        for node in [None, Some("a")] {
+            let pod = json!({ "spec": { "nodeName": node }, "status": { "nominatedNodeName": "b" } });
+            assert_eq!(fields_of(&pod, &|_| false).contains_key("status.nominatedNodeName"), node.is_none());
+        }
     }
 
     #[test]

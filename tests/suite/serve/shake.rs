@@ -249,8 +249,10 @@ fn the_real_scheduler_has_only_its_known_bug() {
     let scheduler =
         "PATH=$SIM_PROGRAMS exec kube-scheduler --kubeconfig \"$KUBECONFIG\" --leader-elect=false --secure-port 0";
     let line = "tests/serve/shake/preemption.yaml --patience 30s --budget 0";
-    let report = shake(line, tempfile::tempdir().unwrap().path(), scheduler, 1);
-    // It forgets the pod, and binds another one to the full node.
+    let output = command(line, tempfile::tempdir().unwrap().path(), scheduler).output().unwrap();
+    let report: Value = printed(&output).parse().unwrap();
+    assert!(report.list("tried").len() > 80 && report.int("neverFired") < 20, "{report}");
+    // It forgets the pod. Unless its watch is faster, it then binds another one to the full node.
     let known = "no answer after it created the binding of pods/urgent: the number of pods/low-";
-    assert!(report.list("findings").iter().all(|it| it.text("summary").starts_with(known)), "{:#}", report["findings"]);
+    assert!(report.list("findings").iter().all(|it| it.text("summary").contains(known)), "{:#}", report["findings"]);
 }
