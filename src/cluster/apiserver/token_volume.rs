@@ -32,7 +32,7 @@ impl ApiServer {
         let secrets = self.seen(number, &account).map_or(&[][..], |account| account.field(PULL_SECRETS).list(""));
         let Object::Pod(pod) = Arc::make_mut(object) else { return };
         if !has_secrets && !secrets.is_empty() {
-            pod.spec.update(|spec| _ = spec.rest.insert(PULL_SECRETS, secrets.into()));
+            pod.spec.update(|spec| spec.rest.insert(PULL_SECRETS, secrets.into()));
         }
         if mounts_token {
             // The suffix depends only on the spec, so that the pods of a template still share it.

@@ -228,10 +228,8 @@ impl PodWorker {
         };
         conditions.set(pod_ready);
         conditions.set(Condition::new("ContainersReady", ready, reason(ready, "ContainersNotReady"), now));
-        if conditions
-            .iter()
-            .any(|condition| condition.kind == "PodScheduled" && condition.status != ConditionStatus::True)
-        {
+        let is_stale = |it: &Condition| it.status != ConditionStatus::True || !it.reason.is_empty();
+        if conditions.iter().any(|condition| condition.kind == "PodScheduled" && is_stale(condition)) {
             conditions.set(Condition::new("PodScheduled", true, "", now));
         }
         // The kubelet puts its own conditions first (k/k `pkg/kubelet/kubelet_pods.go`,

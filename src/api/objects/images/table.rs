@@ -97,6 +97,10 @@ pub fn well_known(image: &str) -> Option<&'static Arc<Contents>> {
     let (name, tag) = name_and_tag(image);
     let is_mirror = name == "busybox" && BUSYBOX_MIRRORS.iter().any(|mirror| image.starts_with(mirror));
     let is_of_library = !image.contains('/') || is_mirror || image.contains("/library/") || is_official(image);
+    // One row stands for the whole family. Its debug images have busybox.
+    if image.starts_with("gcr.io/distroless/") && !tag.contains("debug") {
+        return well_known("gcr.io/distroless");
+    }
     let majors = if is_of_library { TABLE.get(name)? } else { TABLE.get(&repository(image))? };
     let variants = majors.get(tag.split(['.', '-']).next()?).or(majors.get(""))?;
     Some(if tag.contains("alpine") {
@@ -123,6 +127,10 @@ mod tests {
             assert_eq!(well_known(image).unwrap().ports, [80], "{image}");
         }
         assert_ne!(well_known("postgres:18.1").unwrap().volumes, well_known("postgres:17").unwrap().volumes);
+        assert!(
+            well_known("gcr.io/distroless/cc").unwrap().lacks("sh")
+                && well_known("gcr.io/distroless/cc:debug").is_none()
+        );
         assert!(well_known("shop.example/nginx").is_none());
         assert!(
             well_known("shop.example/hardened/busybox").is_none() && well_known("registry.k8s.io/busybox").is_some()

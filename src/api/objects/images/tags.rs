@@ -5,7 +5,7 @@ use super::table::{name_and_tag, well_known};
 /// Whether an image is known to exist. For a repository without a line in `tags.txt`, only `latest`
 /// is. A known version and a known word count in any combination.
 pub fn is_known_to_exist(image: &str) -> bool {
-    if well_known(image).is_none() || image.contains('@') {
+    if well_known(image).is_none() || image.contains('@') || image.contains("/distroless") {
         return false;
     }
     let (name, tag) = name_and_tag(image);

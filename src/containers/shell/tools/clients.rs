@@ -155,6 +155,9 @@ pub(super) fn curl(call: &mut Call) -> Option<()> {
         }
         Ok(response) => {
             let head = given.has("i I head").then(|| status_line(status) + "\n\n");
+            if head.is_some() {
+                call.effect.errors += "[simulated] the headers of a response are left out\n";
+            }
             let text = String::from_iter(head.into_iter().chain((!given.has("I head")).then(|| body(&response))));
             call.save(given.get("o output").unwrap_or("-"), &text, false);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clustersim_base::words::some_of;
-use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_base::{Map, Name, SortedMap, SortedSet, stable_hash};
 use clustersim_manifest::Concern;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::{Container, Reference};
@@ -33,16 +33,23 @@ impl Lowering<'_> {
 
     pub fn commands(&mut self, behaviours: &BTreeMap<Name, Behaviour>) {
         let (mut assumed, mut flaws) = (SortedMap::<&str, SortedSet<String>>::new(), Vec::new());
-        let mut known = SortedMap::new();
+        let mut known = Map::default();
+        let mut checked = SortedSet::new();
         for (key, object) in self.written_objects() {
             let Some(spec) = object.pod_spec() else { continue };
             let behaviour = behaviours.get(&of_one(key)).or_else(|| behaviours.get(key.name()));
             if spec.lasting_containers().all(|container| self.believes(behaviour, container))
+                && checked.insert(stable_hash(spec))
                 && let Some((container, why)) = listeners::flaw(spec, Instance::AllOf(object))
             {
                 flaws.push(format!("{}: the container {} fails: {why}", Reference::to(key), container.name));
+                // Each copy of a flawed template gets its warning.
+                checked.remove(&stable_hash(spec));
             }
             for (container, duty) in duties(spec) {
+                if container.is_default_server() && self.believes(behaviour, container) {
+                    continue;
+                }
                 let has_command = ["command", "args"].iter().any(|field| container.rest.get(field).is_some());
                 let Some(commands) = spec.commands(container, Instance::Example).or(has_command.then(Default::default))
                 else {
@@ -52,7 +59,7 @@ impl Lowering<'_> {
                     continue;
                 }
                 let is_described = behaviour.is_some_and(|behaviour| !behaviour.is_end_assumed);
-                let script = known.entry(format!("{commands:?}")).or_insert_with(|| Script::read(&commands));
+                let script = known.entry(stable_hash(&commands)).or_insert_with(|| Script::read(&commands));
                 let is_server = script.listener.is_main && self.believes(behaviour, container);
                 let is_unknown = |kind: usize| {
                     script.probes[kind].is_empty()

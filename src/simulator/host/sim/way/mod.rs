@@ -70,6 +70,9 @@ pub(super) struct Network {
     surge: (Time, Cause),
 }
 
+/// The version of the listeners on the machine of a pod, and what stops a connection to that pod.
+type Verdict = (u64, Option<Box<Stop>>);
+
 /// What connections leave behind.
 #[derive(Clone)]
 pub(super) struct Memory {
@@ -77,10 +80,9 @@ pub(super) struct Memory {
     /// The Services as known to each machine's proxy, and the phase of the proxy's updates.
     /// The flag marks the view of clients that bypass a stalled proxy.
     tables: Map<(MachineId, bool), (NodeTable, Duration)>,
-    /// These three follow from the objects, and are cleared when those change. A verdict also has
-    /// the version of the listeners on the machine of its pod.
+    /// These three follow from the objects, and are cleared when those change.
     dialled: Map<(Key, Option<u16>, Protocol), Arc<Dialled>>,
-    verdicts: Map<(Sender, PodIp, u32), (u64, Option<Box<Stop>>)>,
+    verdicts: Map<(Sender, PodIp, u32), Verdict>,
     searches: Map<(Sender, Name), Option<Arc<dns::Search>>>,
     /// The number of entries that `dialled` has had.
     ids: u32,
