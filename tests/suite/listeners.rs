@@ -10,6 +10,7 @@ use clustersim_scenario::Source;
 use clustersim_simulator::engine::record::Record;
 use serde_json::{Value, json};
 
+use crate::program::{complaints, printed, sim, status};
 use crate::runs::{for_each, load_source, seeds, simulate_plan};
 
 fn draw(random: &mut Stream, choices: &Value) -> Value {
@@ -97,6 +98,58 @@ fn probes_tools_and_calls_get_the_same_answer() {
     });
     let kinds = [[true, true], [false, true], [false, false]];
     assert!(answers.len() < 40 || kinds.iter().all(|kind| answers.contains(kind)));
+}
+
+fn deployment(name: &str, container: Value) -> Value {
+    let labels = json!({ "app": name });
+    let template = json!({ "metadata": { "labels": labels }, "spec": { "containers": [container] } });
+    json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": name },
+        "spec": { "selector": { "matchLabels": labels }, "template": template } })
+}
+
+/// Runs `sim` beside these files, and returns its status and all that it prints.
+fn answer(files: &[(&str, Value)], line: &str) -> (i32, String) {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, content) in files {
+        std::fs::write(folder.path().join(name), content.to_string()).unwrap();
+    }
+    let output = sim(folder.path(), &Vec::from_iter(line.split(' ').chain(["--no-output"])));
+    (status(&output), format!("{}{}", printed(&output), complaints(&output)))
+}
+
+#[test]
+fn a_what_if_knows_the_ports_and_the_end_of_a_server() {
+    let service = |target: u16| {
+        json!({ "apiVersion": "v1", "kind": "Service", "metadata": { "name": "cache" },
+            "spec": { "selector": { "app": "cache" }, "ports": [{ "port": 6379, "targetPort": target }] } })
+    };
+    let job = |container: Value| {
+        json!({ "apiVersion": "batch/v1", "kind": "Job", "metadata": { "name": "seed" },
+            "spec": { "template": { "spec": { "restartPolicy": "Never", "containers": [container] } } } })
+    };
+    let caller = json!({ "name": "a", "image": "app:1", "env": [{ "name": "REDIS_ADDR", "value": "cache:6379" }] });
+    let items =
+        [deployment("cache", json!({ "name": "a", "image": "redis" })), deployment("api", caller), service(6379)];
+    let cluster = json!({ "apiVersion": "v1", "kind": "List", "items": items });
+    for (change, expected, sentence) in [
+        (service(6380), 1, "default/api can't reach cache: default/cache listens on port 6379, not on 6380"),
+        (job(json!({ "name": "a", "image": "nginx" })), 1, "runs a server, which never ends"),
+        (job(json!({ "name": "a", "image": "nginx", "args": ["sleep", "1"] })), 0, "no harm found"),
+    ] {
+        let files = [("old.json", cluster.clone()), ("new.json", change)];
+        let (code, text) = answer(&files, "whatif old.json --apply new.json --seed 1");
+        assert!(code == expected && text.contains(sentence), "{text}");
+    }
+}
+
+#[test]
+fn two_compose_services_in_one_network_namespace_cannot_share_a_port() {
+    for (image, expected) in [("httpd", 1), ("redis", 0)] {
+        let services =
+            json!({ "web": { "image": "nginx" }, "side": { "image": image, "network_mode": "service:web" } });
+        let (code, text) = answer(&[("compose.yaml", json!({ "services": services }))], "run compose.yaml");
+        assert_eq!((code, text.contains("Address already in use")), (expected, expected == 1), "{text}");
+    }
 }
 
 /// The images are rebuilt from Debian's programs, without their entrypoints. So PostgreSQL never

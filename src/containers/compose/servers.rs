@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
+use clustersim_base::SortedMap;
 use clustersim_manifest::{Node, Path, Value};
-use clustersim_objects::images::{Contents, Files, StartFailure, account, well_known};
+use clustersim_objects::images::{Contents, Files, account, well_known};
 
 use super::load::Loader;
 use super::merge::as_map;
@@ -18,14 +19,23 @@ pub fn check(model: &mut Node, loader: &mut Loader) {
     if !has_all_values {
         return;
     }
-    for entry in entries_mut(model, "services").iter_mut() {
+    let services = entries_mut(model, "services");
+    let listeners = SortedMap::from_iter(services.iter().map(|entry| (entry.key.clone(), listener(&entry.node))));
+    let mut on_host = Vec::new();
+    for entry in services.iter_mut() {
         let service = &mut entry.node;
-        let Some(image) = service.get("image").and_then(|name| well_known(&scalar(name))) else { continue };
-        let (code, why) = if has_any(service, &["build", "entrypoint", "env_file", "x-sim"]) {
-            continue;
-        } else if lacks_variable(service, image) {
+        let Some(image) = usual_image(service) else { continue };
+        let own = listeners[&entry.key].as_ref();
+        let mode = service.get("network_mode").map(scalar).unwrap_or_default();
+        let mut beside = Vec::from_iter(mode.strip_prefix("service:").and_then(|name| listeners.get(name)?.as_ref()));
+        // Servers on the host's network race for a port. The first in the file is taken to win.
+        if mode == "host" && !has_any(service, &["profiles"]) {
+            beside.clone_from(&on_host);
+            on_host.extend(own);
+        }
+        let (code, why) = if lacks_variable(service, image) {
             (1, format!("its image does not start without {}", image.requires[0]))
-        } else if let Some(failure) = start_failure(service, image) {
+        } else if let Some(failure) = own.and_then(|own| own.start_failure(&beside, memory_limit(service))) {
             (failure.exit_code(), format!("{failure}; {}", failure.remedy()))
         } else {
             continue;
@@ -39,6 +49,19 @@ fn has_any(service: &Node, keys: &[&str]) -> bool {
     keys.iter().any(|key| service.get(key).is_some())
 }
 
+/// The well-known image of a service, unless the service may run other software.
+fn usual_image(service: &Node) -> Option<&'static Arc<Contents>> {
+    if has_any(service, &["build", "entrypoint", "env_file", "x-sim"]) {
+        return None;
+    }
+    well_known(&scalar(service.get("image")?))
+}
+
+fn memory_limit(service: &Node) -> Option<u64> {
+    let limit = service.at("deploy.resources.limits.memory").or(service.get("mem_limit"))?;
+    units::bytes(&scalar(limit)).ok().filter(|bytes| *bytes > 0)
+}
+
 /// A volume may have data that is set up already.
 fn lacks_variable(service: &Node, image: &Contents) -> bool {
     let given = service.get("environment").map(|all| all.to_json().to_string()).unwrap_or_default();
@@ -47,7 +70,8 @@ fn lacks_variable(service: &Node, image: &Contents) -> bool {
         && !image.requires.iter().any(|name| given.contains(name))
 }
 
-fn start_failure(service: &Node, image: &Arc<Contents>) -> Option<StartFailure> {
+fn listener(service: &Node) -> Option<Listener> {
+    let image = usual_image(service)?;
     if has_any(service, &["configs", "privileged", "volumes_from"]) {
         return None;
     }
@@ -67,8 +91,6 @@ fn start_failure(service: &Node, image: &Arc<Contents>) -> Option<StartFailure> 
     interior.user = user.map_or(image.user_id(), |user| account(user.split(':').next()?));
     interior.privileges.dropped = texts("cap_drop");
     interior.privileges.added = texts("cap_add");
-    let limit = service.at("deploy.resources.limits.memory").or(service.get("mem_limit"));
-    let limit = limit.and_then(|size| units::bytes(&scalar(size)).ok()).filter(|bytes| *bytes > 0);
     let line = image.command_line(&arguments).filter(|line| !line.is_empty())?;
-    Listener::rehearse(&context, Files::new(), &line).start_failure(&[], limit)
+    Some(Listener::rehearse(&context, Files::new(), &line))
 }

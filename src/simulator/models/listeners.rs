@@ -33,10 +33,25 @@ pub fn after_hook(script: &Script, mut listener: Listener) -> Listener {
     listener
 }
 
+fn scripts(spec: &PodSpec, instance: Instance) -> Vec<Script> {
+    let read = |container| spec.commands(container, instance).map(|it| Script::read(&it)).unwrap_or_default();
+    spec.lasting_containers().map(read).collect()
+}
+
+/// Whether the well-known servers of a pod take a connection from another pod. `None` if unknown
+/// software may take it, or if the pod has only simulated commands.
+pub fn answer_at(spec: &PodSpec, instance: Instance, port: u16) -> Option<Result<(), Rejection>> {
+    let scripts = scripts(spec, instance);
+    let listeners = Vec::from_iter(scripts.iter().map(|script| &*script.listener));
+    match server::accept(&listeners, Dial::new(Some(port), false, None)) {
+        Ok(taker) => listeners[taker].has_port(port).then_some(Ok(())),
+        Err(rejection) => listeners.iter().any(|listener| listener.is_main).then_some(Err(rejection)),
+    }
+}
+
 /// The first container of a pod whose well-known server is certain to end, or to fail a probe.
 pub fn flaw<'p>(spec: &'p PodSpec, instance: Instance) -> Option<(&'p Container, Hindrance)> {
-    let read = |container| spec.commands(container, instance).map(|it| Script::read(&it)).unwrap_or_default();
-    let scripts = Vec::from_iter(spec.lasting_containers().map(read));
+    let scripts = scripts(spec, instance);
     let listeners = Vec::from_iter(scripts.iter().map(|script| &*script.listener));
     for (position, container) in spec.lasting_containers().enumerate().filter(|(at, _)| listeners[*at].is_main) {
         let limit = container.memory_limit().map(|limit| limit.value().unsigned_abs()).filter(|bytes| *bytes > 0);

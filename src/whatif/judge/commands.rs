@@ -2,8 +2,9 @@
 //! not start them at all: a CronJob is not due, or an import has masked the old command.
 
 use clustersim_analysis::model::path_name;
+use clustersim_objects::images::Rejection;
 use clustersim_objects::pod::environment::Instance;
-use clustersim_objects::{Key, Kind, Object, Phase};
+use clustersim_objects::{Container, Key, Kind, Object, Phase};
 use clustersim_simulator::models::listeners;
 use clustersim_simulator::models::script::{Duty, Script, duties};
 
@@ -12,7 +13,12 @@ use crate::Assumption;
 use crate::run::ObservedRun;
 
 pub const NEEDS_THE_CLUSTER: &str = "its command may need a Service or a file that only the real cluster has";
-const REMEDY: &str = "correct the command";
+
+/// Why the pods of an object cannot work.
+struct Trouble {
+    cause: String,
+    remedy: &'static str,
+}
 
 /// Adds to the findings of the other judges. A workload that already has harm gets only the cause,
 /// if that is missing or its new pods have restarted.
@@ -20,8 +26,8 @@ pub fn add_findings(run: &ObservedRun, found: &mut Vec<Finding>) {
     let merged = run.written.iter().filter_map(|key| run.get(key));
     for object in merged.chain(run.applied()) {
         let key = object.key();
-        let remedy = if flaw_of_server(run, &key, object).is_some() { "correct the container" } else { REMEDY };
-        let Some(cause) = trouble(run, &key, object) else {
+        add_endless_job(run, object, found);
+        let Some(Trouble { cause, remedy }) = trouble(run, &key, object) else {
             add_failure_in_run(run, &key, found);
             continue;
         };
@@ -58,18 +64,67 @@ pub fn flaw_of_server(run: &ObservedRun, key: &Key, object: &Object) -> Option<S
     is_believed.then(|| format!("the container {} fails: {why}", container.name))
 }
 
-/// Why the pods of an object cannot work.
-fn trouble(run: &ObservedRun, key: &Key, object: &Object) -> Option<String> {
+/// Adds a finding for a Job or CronJob that begins to run a well-known server.
+fn add_endless_job(run: &ObservedRun, object: &Object, found: &mut Vec<Finding>) {
+    let key = object.key();
+    let Some(container) = endless_server(run, object) else { return };
+    let is_known = found.iter().any(|it| it.subject == (&key).into() && it.name.risk == Risk::FailingCommand);
+    if is_known || run.old(&key).is_some_and(|old| endless_server(run, old).is_some()) {
+        return;
+    }
+    let mut why = Explanation::new(format!("the container {} runs a server, which never ends", container.name))
+        .instead("give it a command that ends, or make it an init container with restartPolicy Always");
+    if object.pod_spec().is_some_and(|spec| spec.containers.len() > 1) {
+        why = why.unsure("another container may stop that server");
+    }
+    let summary = format!("no pod of {} completes", path_name(&key));
+    found.push(Finding::of_workload(Class::Latent, &key, summary, why).called(Risk::FailingCommand));
+}
+
+/// The first container of a Job or CronJob in which a well-known server starts.
+fn endless_server<'o>(run: &ObservedRun, object: &'o Object) -> Option<&'o Container> {
+    let spec = object.pod_spec()?;
+    if !object.kind().is_finite()
+        || !believes_images(run, object)
+        || flaw_of_server(run, &object.key(), object).is_some()
+    {
+        return None;
+    }
+    let is_server = |container: &&Container| {
+        let commands = spec.commands(container, Instance::AllOf(object));
+        commands.is_some_and(|commands| Script::read(&commands).listener.is_main)
+    };
+    spec.containers.iter().find(is_server)
+}
+
+/// Whether the table of images counts for all containers of an object. A dump may show otherwise.
+fn believes_images(run: &ObservedRun, object: &Object) -> bool {
+    let behaviour = run.behaviour(&object.key());
+    let is_believed = |it: &Container| behaviour.is_none_or(|behaviour| behaviour.believes(&it.name, &it.image));
+    run.experiment.plan.imported.is_none()
+        && object.pod_spec().is_some_and(|spec| spec.lasting_containers().all(is_believed))
+}
+
+/// Whether the well-known servers of an object take a connection. `None` if that is not known.
+pub fn answer_of_server(run: &ObservedRun, object: &Object, port: u16) -> Option<Result<(), Rejection>> {
+    let spec = object.pod_spec()?;
+    if spec.host_network || !believes_images(run, object) {
+        return None;
+    }
+    listeners::answer_at(spec, Instance::AllOf(object), port)
+}
+
+fn trouble(run: &ObservedRun, key: &Key, object: &Object) -> Option<Trouble> {
     // The behaviours of an import are measurements of the old commands.
     let (spec, behaviour) = (object.pod_spec()?, run.behaviour(key).filter(|_| run.experiment.plan.imported.is_none()));
-    if let Some(flaw) = flaw_of_server(run, key, object) {
-        return Some(flaw);
+    if let Some(cause) = flaw_of_server(run, key, object) {
+        return Some(Trouble { cause, remedy: "correct the container" });
     }
     duties(spec).find_map(|(container, duty)| {
         let commands = spec.commands(container, Instance::AllOf(object))?;
         let is_described = behaviour.is_some_and(|behaviour| behaviour.overrules(container, duty, &commands));
         let flaw = Script::read(&commands).flaw(duty).filter(|_| !is_described)?;
-        Some(format!("the container {} {flaw}", container.name))
+        Some(Trouble { cause: format!("the container {} {flaw}", container.name), remedy: "correct the command" })
     })
 }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use clustersim_base::SortedMap;
 use serde::{Deserialize, Serialize};
 
-pub use self::server::{Rejection, Server, StartFailure, Written};
+pub use self::server::{MovedData, Rejection, Server, StartFailure, Written};
 pub use self::table::{well_known, well_known_names};
 pub use self::tags::is_known_to_exist;
 

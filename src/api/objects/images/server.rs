@@ -43,10 +43,24 @@ pub struct Server {
     /// The capabilities that the program needs as root, and those that the entrypoint needs.
     pub capabilities: Vec<String>,
     pub entrypoint_capabilities: Vec<String>,
-    /// It relies on the entrypoint to change to another user.
+    /// It relies on the entrypoint to change to another user, unless it gets one of `user_options`.
     pub refuses_root: bool,
+    pub user_options: Vec<String>,
+    /// The entrypoint adds this option. Without it, the server listens only on 127.0.0.1.
+    pub public_option: Option<String>,
+    pub moved_data: Option<MovedData>,
     /// A cautious estimate of the memory below which it can't start.
     pub least_mebibytes: u64,
+}
+
+/// The folder in which earlier versions kept their data. The entrypoint refuses a mount there.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct MovedData {
+    pub from: String,
+    pub to: String,
+    /// The environment variable that chooses the folder, and so turns the check off.
+    pub unless: String,
 }
 
 /// A file or folder that a server creates at its start.
@@ -60,6 +74,8 @@ pub struct Written {
     pub is_open: bool,
     /// The server's user must own the folder.
     pub must_own: bool,
+    /// Only the entrypoint creates it, so the server needs a folder that has it already.
+    pub is_of_entrypoint: bool,
     /// The options, directives and environment variables that choose another path.
     pub moved_by: Vec<String>,
     /// A string of the command line, without which the server does not write it.
@@ -170,6 +186,8 @@ pub enum StartFailure {
     NoSettings { path: String },
     Memory { least_mebibytes: u64 },
     Background,
+    NoData { folder: String },
+    OldMount { folder: String, instead: String },
 }
 
 impl StartFailure {
@@ -190,7 +208,10 @@ impl StartFailure {
             }
             StartFailure::NotOwner { folder } => format!("keep the data in a folder below {folder}"),
             StartFailure::Capability { name } => format!("add the capability {name}, or run it as another user"),
-            StartFailure::AsRoot => "keep the entrypoint of the image, and give it only arguments".to_owned(),
+            StartFailure::AsRoot | StartFailure::NoData { .. } => {
+                "keep the entrypoint of the image, and give it only arguments".to_owned()
+            }
+            StartFailure::OldMount { instead, .. } => format!("mount the volume at {instead}, and migrate its data"),
             StartFailure::NoSettings { path } => format!("provide {path}"),
             StartFailure::Memory { .. } => "raise the memory limit".to_owned(),
             StartFailure::Background => "keep the server in the foreground".to_owned(),
@@ -208,6 +229,10 @@ impl fmt::Display for StartFailure {
             StartFailure::NotOwner { folder } => write!(f, "does not own {folder}: Operation not permitted"),
             StartFailure::Capability { name } => write!(f, "lacks the capability {name}: Operation not permitted"),
             StartFailure::AsRoot => f.write_str("refuses to run as root"),
+            StartFailure::NoData { folder } => write!(f, "finds no initialised data in {folder}"),
+            StartFailure::OldMount { folder, .. } => {
+                write!(f, "refuses a mount at {folder}, which only earlier versions use")
+            }
             StartFailure::NoSettings { path } => write!(f, "finds no complete configuration in {path}"),
             StartFailure::Memory { least_mebibytes } => write!(f, "needs at least {least_mebibytes}Mi of memory"),
             StartFailure::Background => f.write_str("goes into the background, so its container ends"),

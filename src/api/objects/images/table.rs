@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 use clustersim_base::{Map, SortedMap};
 use serde::Deserialize;
 
-use super::{Contents, Server};
+use super::{Contents, MovedData, Server};
 use crate::image_reference::{is_official, repository};
 
 #[derive(Deserialize)]
@@ -35,6 +35,7 @@ struct Row {
 struct Major {
     volumes: Option<Vec<String>>,
     least_mebibytes: Option<u64>,
+    moved_data: Option<MovedData>,
     #[serde(default)]
     may_have_pages: bool,
 }
@@ -55,7 +56,8 @@ impl Row {
         if let Some(server) = &self.server {
             let least_mebibytes = major.least_mebibytes.unwrap_or(server.least_mebibytes);
             let empty_root = if major.may_have_pages { None } else { server.empty_root.clone() };
-            contents.server = Some(Server { least_mebibytes, empty_root, ..server.clone() });
+            let moved_data = major.moved_data.clone();
+            contents.server = Some(Server { least_mebibytes, empty_root, moved_data, ..server.clone() });
         }
         let size = self.megabytes * 1_000_000;
         let variant =

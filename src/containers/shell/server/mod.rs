@@ -115,7 +115,8 @@ impl Listener {
     /// The listener of the `software` that the command `line` of a container has come to.
     pub fn new(context: &Context, files: &mut Files, software: &Software, line: &[String]) -> Listener {
         let disk = Disk { inside: &context.inside(), workdir: &software.workdir, files };
-        let Some(settings) = Settings::read(&disk, software) else {
+        let has_entrypoint = software.words == line && !context.interior.skips_entrypoint;
+        let Some(settings) = Settings::read(&disk, software, has_entrypoint) else {
             return Listener::of_stated(&context.interior.image);
         };
         let is_main = start::is_last(software, line);
@@ -134,7 +135,7 @@ impl Listener {
             site: settings.root.as_deref().map(|root| Site::new(root, server, is_main)),
             is_main,
             starts_after: software.starts_after,
-            failure: start::failure(&disk, &settings, software.words == line),
+            failure: start::failure(&disk, &settings, software, has_entrypoint),
             least_mebibytes: server.least_mebibytes,
         };
         if let Some(site) = &mut listener.site {

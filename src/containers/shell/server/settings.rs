@@ -35,7 +35,7 @@ fn is_loopback(addresses: &str) -> bool {
 
 /// The last value of an option, in the forms `-p 80`, `-p80`, `--port=80` and `--port 80`, or else
 /// that of an environment variable. It reaches up to the next option.
-fn value(software: &Software, names: &[String]) -> Option<String> {
+pub(super) fn value(software: &Software, names: &[String]) -> Option<String> {
     for (position, word) in software.words.iter().enumerate().skip(1).rev() {
         for name in names {
             let Some(rest) = word.strip_prefix(name) else { continue };
@@ -57,8 +57,9 @@ pub(super) fn is_changed(disk: &Disk, path: &str) -> bool {
 }
 
 impl Settings {
-    /// `None` if the software is unknown, or has settings that are not read.
-    pub fn read(disk: &Disk, software: &Software) -> Option<Settings> {
+    /// `None` if the software is unknown, or has settings that are not read. `has_entrypoint` says
+    /// whether the entrypoint of the image has started it.
+    pub fn read(disk: &Disk, software: &Software, has_entrypoint: bool) -> Option<Settings> {
         let words = Vec::from_iter(software.words.iter().map(String::as_str));
         let image = &disk.inside.interior.image;
         if software.follows_gap || is_query(&software.words) || words.iter().any(|word| is_unknown(word)) {
@@ -66,7 +67,9 @@ impl Settings {
         }
         match (base_name(words.first()?), &words[1..]) {
             (_, ["-m", "http.server", rest @ ..] | ["-u", "-m", "http.server", rest @ ..]) => of_python(disk, rest),
-            _ if image.server.is_some() && image.is_software(&software.words) => of_image(disk, software),
+            _ if image.server.is_some() && image.is_software(&software.words) => {
+                of_image(disk, software, has_entrypoint)
+            }
             ("httpd", rest) if image.programs.iter().any(|it| it == "busybox") || rest.contains(&"-p") => {
                 of_busybox(disk, rest)
             }
@@ -113,7 +116,7 @@ fn of_busybox(disk: &Disk, arguments: &[&str]) -> Option<Settings> {
     Some(Settings::of_files(server, socket, absolute(disk.workdir, root)))
 }
 
-fn of_image(disk: &Disk, software: &Software) -> Option<Settings> {
+fn of_image(disk: &Disk, software: &Software, has_entrypoint: bool) -> Option<Settings> {
     let image = &disk.inside.interior.image;
     let server = image.server.clone()?;
     let arguments =
@@ -131,7 +134,7 @@ fn of_image(disk: &Disk, software: &Software) -> Option<Settings> {
     let variables = server.variables().filter(|name| software.variables.contains_key(*name));
     let text = Vec::from_iter(software.words.iter().chain(variables).map(String::as_str)).join(" ");
     let root = image.web_root.clone().or(server.empty_root.clone());
-    let mut settings = Settings { sockets: sockets(&server, software), root, server, text };
+    let mut settings = Settings { sockets: sockets(&server, software, has_entrypoint), root, server, text };
     if settings.server.is_nginx {
         nginx::read(disk, &mut settings)?;
     }
@@ -142,13 +145,16 @@ fn of_image(disk: &Disk, software: &Software) -> Option<Settings> {
     Some(settings)
 }
 
-fn sockets(server: &Server, software: &Software) -> Option<Vec<Socket>> {
+fn sockets(server: &Server, software: &Software, has_entrypoint: bool) -> Option<Vec<Socket>> {
     let mut all = Vec::from_iter(server.listens.iter().map(|port| Socket { port: *port, is_loopback: false }));
     let main = all.first_mut()?;
     if let Some(port) = value(software, &server.port_options) {
         *main = Socket::parse(&port)?;
     }
-    main.is_loopback |= value(software, &server.address_options).is_some_and(|addresses| is_loopback(&addresses));
+    main.is_loopback |= match value(software, &server.address_options) {
+        Some(addresses) => is_loopback(&addresses),
+        None => !has_entrypoint && server.public_option.as_ref().is_some_and(|it| !software.words.contains(it)),
+    };
     all.extend(server.listens_locally.iter().map(|port| Socket { port: *port, is_loopback: true }));
     Some(all)
 }

@@ -2,7 +2,7 @@
 
 use clustersim_objects::images::{File, StartFailure, Written};
 
-use super::settings::Settings;
+use super::settings::{Settings, is_changed, value};
 use crate::shell::disk::{Disk, WRITE, absolute, is_within};
 use crate::shell::interior::Software;
 use crate::shell::syntax::{Node, Part, call, parse};
@@ -42,28 +42,42 @@ fn program(node: &Node) -> Option<String> {
     None
 }
 
-/// If the server is not `is_direct`, a script has started it.
-pub(super) fn failure(disk: &Disk, Settings { server, text, .. }: &Settings, is_direct: bool) -> Option<StartFailure> {
+/// `has_entrypoint` says whether the entrypoint of the image has started the server.
+pub(super) fn failure(
+    disk: &Disk,
+    settings: &Settings,
+    software: &Software,
+    has_entrypoint: bool,
+) -> Option<StartFailure> {
+    let Settings { server, text, .. } = settings;
     let interior = &disk.inside.interior;
     let has = |string: &String| text.contains(string);
     if let Some(path) = &server.needs_file {
         return Some(StartFailure::NoSettings { path: path.clone() });
     }
-    for written in &server.writes {
-        if has(&written.only_with)
-            && !written.moved_by.iter().any(has)
-            && let Some(failure) = failure_to_write(disk, written)
-        {
-            return Some(failure);
-        }
+    if let Some(moved) = &server.moved_data
+        && has_entrypoint
+        && !has(&moved.unless)
+        && interior.mounts.iter().any(|(mount, _)| *mount == moved.from)
+    {
+        return Some(StartFailure::OldMount { folder: moved.from.clone(), instead: moved.to.clone() });
+    }
+    let is_written = |written: &&Written| has(&written.only_with) && !written.moved_by.iter().any(has);
+    let writes = Vec::from_iter(server.writes.iter().filter(is_written));
+    if let Some(failure) = writes.iter().find_map(|written| failure_to_write(disk, written)) {
+        return Some(failure);
     }
     if interior.user == Some(0) {
-        let has_entrypoint = is_direct && !interior.skips_entrypoint;
         let of_entrypoint = if has_entrypoint { &server.entrypoint_capabilities[..] } else { &[] };
         if let Some(name) = server.capabilities.iter().chain(of_entrypoint).find(|it| interior.privileges.lacks(it)) {
             return Some(StartFailure::Capability { name: name.clone() });
-        } else if server.refuses_root && !has_entrypoint {
+        } else if server.refuses_root && !has_entrypoint && value(software, &server.user_options).is_none() {
             return Some(StartFailure::AsRoot);
+        }
+    }
+    for written in writes {
+        if written.is_of_entrypoint && !has_entrypoint && !is_changed(disk, &written.folder) {
+            return Some(StartFailure::NoData { folder: written.folder.clone() });
         }
     }
     let stays = server.foreground.is_empty() || server.foreground.iter().any(has);

@@ -117,6 +117,29 @@ fn a_server_ends_its_container_only_as_the_last_command() {
 }
 
 #[test]
+fn a_database_depends_on_its_entrypoint() {
+    let data = [("/var/lib/mysql", "?")];
+    let no_data = Some(StartFailure::NoData { folder: "/var/lib/mysql".to_owned() });
+    for (image, script, paths, expected) in [
+        ("mariadb", "mariadbd", &data[..], Some(StartFailure::AsRoot)),
+        ("mariadb", "mariadbd --user=mysql", &data, None),
+        ("mysql", "mysqld --user=mysql", &data, None),
+        ("mysql", "mysqld --user=mysql", &[], no_data),
+    ] {
+        assert_eq!(listener(image, script, paths).start_failure(&[], None), expected, "{script}");
+    }
+    let scripts = ["", "mongod --bind_ip_all", "mongod --bind_ip 0.0.0.0", "mongod"];
+    assert_eq!(scripts.map(|script| status(&listener("mongo", script, &[]), 27017, "/")), [200, 200, 200, 0]);
+}
+
+#[test]
+fn postgres_18_refuses_the_mount_of_earlier_versions() {
+    let fails = |image, mount| listener(image, "", &[(mount, "?")]).start_failure(&[], None).is_some();
+    assert!(fails("postgres:18-alpine", "/var/lib/postgresql/data"));
+    assert!(!fails("postgres:18", "/var/lib/postgresql") && !fails("postgres:17", "/var/lib/postgresql/data"));
+}
+
+#[test]
 fn each_server_of_the_table_starts_within_its_idle_memory() {
     for name in clustersim_objects::images::well_known_names() {
         let image = well_known(name).unwrap();

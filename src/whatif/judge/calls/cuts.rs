@@ -6,6 +6,7 @@ use clustersim_base::words::some_of;
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
 use clustersim_clients::network::connection::{DNS_PORT, Filter, dialled_port};
 use clustersim_manifest::nearest;
+use clustersim_objects::images::Rejection;
 use clustersim_objects::imported::REDACTED;
 use clustersim_objects::kinds::service::ServicePort;
 use clustersim_objects::service::selects;
@@ -22,6 +23,7 @@ use clustersim_simulator::network::policy::{Denial, NETWORK_POLICY, Peer, Polici
 use clustersim_simulator::network::ports::{Protocol, target_port};
 
 use super::{Break, before, is_accepted};
+use crate::judge::commands::answer_of_server;
 use crate::judge::inputs::lacks_dump;
 use crate::judge::{Class, Explanation, FOR_GOOD, Finding, Risk};
 use crate::run::{ObservedRun, state};
@@ -41,6 +43,11 @@ enum Cut {
     NoTarget {
         workload: Key,
         is_certain: bool,
+    },
+    /// The well-known server of this workload does not take the connection.
+    Rejected {
+        workload: Key,
+        why: Rejection,
     },
     Denied {
         denial: Denial,
@@ -74,6 +81,7 @@ fn is_route(key: &Key) -> bool {
 
 /// The objects that decide whether a connection is made, before or after the changes.
 struct Network<'o> {
+    run: &'o ObservedRun<'o>,
     application: Application<'o>,
     policies: Policies,
     settings: &'o Networking,
@@ -82,13 +90,14 @@ struct Network<'o> {
 }
 
 impl<'o> Network<'o> {
-    fn new(application: Application<'o>, objects: &'o SortedMap<Key, Stored>, settings: &'o Networking) -> Network<'o> {
+    fn new(run: &'o ObservedRun, application: Application<'o>, objects: &'o SortedMap<Key, Stored>) -> Network<'o> {
+        let settings = &run.experiment.plan.networking;
         let read = [NETWORK_POLICY, Kind::Namespace].into_iter().flat_map(|kind| state::of_kind(objects, kind));
         let policies = Policies::new(read.map(|(_, object)| object));
         let has_local = state::of_kind(objects, Kind::Service).filter_map(|(_, it)| it.as_service()).any(is_local);
         let pods = state::of_kind(objects, Kind::Pod).take_while(|_| has_local).filter_map(|(_, it)| it.as_pod());
         let pods = PodsByLabel::new(pods.filter(|pod| pod.is_ready() && pod.is_active()));
-        Network { application, policies, settings, pods }
+        Network { run, application, policies, settings, pods }
     }
 
     fn filter(&self) -> Filter<'_> {
@@ -135,7 +144,15 @@ impl<'o> Network<'o> {
             let object = self.application.get(workload).filter(|it| it.pods() > 0 || it.kind().has_pod_per_node())?;
             let lacking = |is_certain| Some(Cut::NoTarget { workload: workload.clone(), is_certain });
             let Some(target) = target_port(port, object.pod_spec()?) else { return lacking(true) };
-            let blockage = self.filter().at_endpoint(from, service, Peer::of(object)?, target)?;
+            let mut filter = self.filter();
+            let mut answer = None;
+            if target.protocol == Protocol::Tcp && !filter.has_open_ports {
+                answer = answer_of_server(self.run, object, target.number);
+                filter.has_open_ports = answer.is_some();
+            }
+            let Some(blockage) = filter.at_endpoint(from, service, Peer::of(object)?, target) else {
+                return Some(Cut::Rejected { workload: workload.clone(), why: answer?.err()? });
+            };
             let Blockage::Denied { policies, is_egress, port, .. } = blockage else { return lacking(false) };
             Some(Cut::Denied { denial: Denial { is_egress, policies }, port })
         })
@@ -276,6 +293,7 @@ impl Comparison<'_> {
             Cut::NoTarget { workload, .. } => {
                 (format!("the Service leads to a port that {} does not declare", path_name(workload)), workload.clone())
             }
+            Cut::Rejected { workload, why } => (format!("{} {why}", path_name(workload)), workload.clone()),
             Cut::Denied { denial, port } => {
                 let way = if denial.is_egress { "egress" } else { "ingress" };
                 (
@@ -302,8 +320,10 @@ impl Comparison<'_> {
             Cut::NotLocal(_) if self.run.experiment.question.manifests.is_some() => Some("the nodes are assumed"),
             Cut::Host { .. } | Cut::NoTarget { .. } | Cut::Denied { .. } | Cut::NoDns(_) => None,
             Cut::NoService | Cut::NoPort(_) | Cut::NoResolver { .. } | Cut::NotLocal(_) => None,
+            Cut::Rejected { .. } => None,
         };
         let remedy = match cut {
+            Cut::Rejected { why, .. } => Some(Remedy::Other(why.remedy())),
             Cut::NoResolver { .. } => Some("use ClusterFirst, or with hostNetwork ClusterFirstWithHostNet".into()),
             Cut::NotLocal(_) => {
                 Some(Remedy::of_blockage(&Blockage::NoLocalEndpoint { service: service.clone(), lag: None }))
@@ -379,12 +399,8 @@ pub fn find(run: &ObservedRun, known: &Graph, found: &mut Vec<Finding>, breaks: 
     let masked: Vec<&Object> =
         run.applied().filter(|_| run.experiment.plan.imported.is_some()).filter(is_masked).collect();
     let after = Application::new(&mut objects.values().map(|stored| &*stored.object).chain(masked.iter().copied()));
-    let settings = &run.experiment.plan.networking;
-    let both = Comparison {
-        run,
-        old: Network::new(before(run), &run.before, settings),
-        new: Network::new(after, objects, settings),
-    };
+    let both =
+        Comparison { run, old: Network::new(run, before(run), &run.before), new: Network::new(run, after, objects) };
     let (changed, after) = (both.changed_settings(&masked), &both.new.application);
     let mut graph = known.clone();
     graph.calls.retain(|ends, call| {
