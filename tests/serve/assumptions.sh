@@ -74,8 +74,27 @@ run docker exec --user root idle ps aux
 has '^ +1 700 +0:00 sleep 1d$' ' root +0:00 ps aux$'
 
 run docker run -d --name tool acme/tool
-attached=$(mktemp "$HOME/attached.XXXXXX")
-docker attach --no-stdin tool >"$attached" 2>&1 &
-eventually 'is not simulated' cat "$attached"
-run docker stop tool
-wait
+unsimulated docker attach --no-stdin tool
+run docker ps --filter name=tool
+has ' Up '
+
+# The output names what it leaves out.
+run kubectl run load --image polinux/stress -- stress --vm 1
+has 'cannot run the command of the container load'
+run kubectl run bare --image gcr.io/distroless/static --command -- /app
+run sim ctl advance 30s
+refused kubectl exec bare -- sh -c true
+has 'executable file not found'
+run kubectl exec web -- sh -c 'env; ls -l /usr/share/nginx/html'
+has 'variables that the image .* left out' '^total 4$' 'a question mark stands for'
+run kubectl exec web -- curl -sv web
+has '^\* +Trying [0-9.]+:80' '^< HTTP/1.1 200 OK' 'headers of a response are left out'
+run kubectl get nodes -o wide
+has 'containerd://simulated'
+run kubectl explain service.spec
+has 'descriptions of built-in kinds'
+run kubectl create -f - <<<'{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"},
+    "spec": {"storageClassName": "gp3", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}'
+has 'no StorageClass gp3'
+run kubectl exec midway -- wget -O page web
+has "^'page' saved$"

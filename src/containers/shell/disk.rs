@@ -354,8 +354,8 @@ impl Disk<'_> {
         let is_applet = tools::is_tool(name)
             && !["curl", "dig"].contains(&name)
             && image.programs.iter().any(|all| all == "busybox");
-        // A script may have installed it.
-        let is_as_built = !self.inside.interior.may_install;
+        // A script may have installed it, unless the image has no shell.
+        let is_as_built = !self.inside.interior.may_install || image.lacks("sh");
         is_as_built && !is_applet && !super::interior::is_unknown(name) && image.lacks(name)
     }
 

@@ -7,12 +7,11 @@ use clustersim_apiserver::webhooks::Webhook;
 use clustersim_base::SortedSet;
 use clustersim_base::text::quoted;
 use clustersim_objects::image_reference::{canonical, check};
-use clustersim_objects::pod::ResourceList;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::pod::surroundings::Sources;
-use clustersim_objects::pod::{PullPolicy, RestartPolicy};
+use clustersim_objects::pod::{PullPolicy, ResourceList};
 use clustersim_objects::print::look::Look;
-use clustersim_objects::{Container, Key, Object, Pod};
+use clustersim_objects::{Container, Key, Kind, Object, Pod};
 use clustersim_simulator::host::sim::Run;
 use clustersim_simulator::models::script::Script;
 use serde_json::Value;
@@ -71,20 +70,35 @@ pub(super) fn of_images(session: &mut Session, object: &Object, is_dry_run: bool
         if session.run.assumes_image(image) {
             let image = quoted(image);
             warnings.push(format!(
-                "the simulator assumes that the image {image} exists. If it does not, run \
-                 `sim ctl remove-image {image}`, and create its pods again"
+                "the simulator assumes that the image {image} exists, and that its program works. If it is missing, \
+                 run `sim ctl remove-image {image}`, and create its pods again. If it exits or is slow, describe that \
+                 with `sim ctl behave`"
             ));
         }
     }
     warnings
 }
 
-/// A warning for each container of a Job, or of a single pod that should end, whose command is
-/// given and not understood.
+/// A warning if a PersistentVolumeClaim names a StorageClass that this cluster lacks. The user's
+/// own cluster may have it.
+pub(super) fn of_claim(run: &Run, object: &Object) -> Option<String> {
+    let class = object.as_persistent_volume_claim()?.class();
+    let observer = run.engine.actors.observer();
+    if class.is_empty() || observer.get(&Key::new(Kind::StorageClass, "", &class)).is_some() {
+        return None;
+    }
+    Some(format!(
+        "the simulated cluster has no StorageClass {}, so the claim is bound only to a PersistentVolume that you \
+         create. `kubectl get storageclasses` lists the classes",
+        quoted(&class)
+    ))
+}
+
+/// A warning for each container of a Job, or of a single pod, whose command is given and not
+/// understood.
 pub(super) fn of_commands(run: &Run, object: &Object) -> Vec<String> {
     let is_left_running = object.as_pod().is_some_and(|pod| {
-        pod.spec.restart_policy() != RestartPolicy::Always
-            && pod.meta.controller().is_none()
+        pod.meta.controller().is_none()
             && [Pod::BEHAVIOUR, "helm.sh/hook"].iter().all(|name| pod.meta.annotation(name).is_none())
     });
     let outcome =

@@ -231,6 +231,7 @@ impl Call<'_> {
             warnings.extend(gaps::of_rules(object));
             if done.effect == Effect::Created {
                 warnings.extend(self.api.link.inspect(|run| gaps::of_commands(run, object)));
+                warnings.extend(self.api.link.inspect(|run| gaps::of_claim(run, object)));
             }
         }
         warn(&mut response, &warnings);

@@ -9,8 +9,6 @@ use tokio::time::Instant;
 use super::{Abort, POLL, Session};
 use crate::http::channels::Channel;
 
-const NOT_FOUND: i32 = 127;
-
 impl Session {
     /// Returns the exit code of `tar`.
     pub(super) async fn copy(&mut self, tar: Tar) -> Result<i32, Abort> {
@@ -19,9 +17,8 @@ impl Session {
             Tar::Extract { .. } => self.receive_archive().await?,
         };
         let (context, before) = self.target.inside().ok_or(Abort::ContainerEnded)?;
-        if context.lacks("tar") {
-            self.terminal.print(Channel::Errors, "exec: \"tar\": executable file not found in $PATH\n");
-            return Ok(NOT_FOUND);
+        if let Some(code) = self.fail_to_start("tar") {
+            return Ok(code);
         }
         let inside = context.inside();
         let mut files = before.clone();

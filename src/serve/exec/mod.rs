@@ -13,7 +13,9 @@ use std::time::Duration as WallDuration;
 pub(crate) use attach::FailedAttaches;
 use clustersim_base::Name;
 use clustersim_base::{Duration, Time};
+use clustersim_containers::docker::launch::{Lack, StartError};
 use clustersim_containers::shell::archive::Tar;
+use clustersim_containers::shell::disk::Program;
 use clustersim_containers::shell::interpreter::is_plain_shell;
 use clustersim_objects::images::is_bare;
 use clustersim_objects::print::look::{Look, strings};
@@ -129,6 +131,7 @@ impl Session {
         let outcome = match log {
             Some(log) => self.follow(log).await,
             None if let Some(tar) = Tar::read(&words) => self.copy(tar).await,
+            None if let Some(code) = words.first().and_then(|program| self.fail_to_start(program)) => Ok(code),
             None => self.run(&words).await,
         };
         let code = match outcome {
@@ -144,6 +147,16 @@ impl Session {
             self.target.link.change(|session| session.feed(Entry::Exit(self.target.id.clone(), code)));
         }
         self.terminal.channels.close(if self.is_attach { 0 } else { code }).await
+    }
+
+    /// Prints the error of the container runtime if the container lacks this program, and returns
+    /// the exit code.
+    fn fail_to_start(&mut self, program: &str) -> Option<i32> {
+        let (context, mut files) = self.target.inside()?;
+        let Program::Lacking(lack) = context.program(program, &mut files) else { return None };
+        let failure = StartError { path: program.to_owned(), lack }.failure("OCI runtime exec failed");
+        self.terminal.print(Channel::Errors, &format!("{}\n", failure.text));
+        Some(if lack == Lack::NotExecutable { 126 } else { 127 })
     }
 
     async fn run(&mut self, words: &[String]) -> Result<i32, Abort> {

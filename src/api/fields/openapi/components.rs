@@ -8,6 +8,9 @@ use crate::table::{Column, Shape, Type};
 
 pub(super) const PREFIX: &str = "#/components/schemas/";
 
+/// `kubectl explain` shows this for a built-in kind, and for each object within it.
+const NO_DESCRIPTION: &str = "[simulated] The descriptions of built-in kinds and fields are left out.";
+
 const HEADER: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
 /// Each method adds a schema with all that it refers to, and returns a reference to it.
@@ -93,6 +96,9 @@ impl Components {
         }
         if let Some(api_version) = of.api_version() {
             schema[KIND] = json!([kind_of(api_version, of.name())]);
+        }
+        if of.name() != "ObjectMeta" {
+            schema["description"] = NO_DESCRIPTION.into();
         }
         if of.is_atomic() {
             schema["x-kubernetes-map-type"] = "atomic".into();

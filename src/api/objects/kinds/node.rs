@@ -215,7 +215,13 @@ impl Resource for Node {
 impl NodeStatus {
     /// What a kubelet of this release reports about itself in `nodeInfo`.
     pub fn info(version: KubernetesVersion) -> Value {
-        json!({"architecture": "amd64", "kubeletVersion": version.kubelet(), "operatingSystem": "linux"})
+        let mut info =
+            json!({"architecture": "amd64", "kubeletVersion": version.kubelet(), "operatingSystem": "linux"});
+        info["containerRuntimeVersion"] = "containerd://simulated".into();
+        for field in ["bootID", "kernelVersion", "machineID", "osImage", "systemUUID"] {
+            info[field] = "simulated".into();
+        }
+        info
     }
 }
 

@@ -58,6 +58,8 @@ pub struct Served {
     pub is_on: bool,
     /// Whether the engine last ended without removing its socket.
     pub was_killed: bool,
+    /// Whether a client has been told what pulled images lack.
+    pub has_explained_images: bool,
     pub calendar: Calendar,
     pub outbox: Outbox,
     host: Name,

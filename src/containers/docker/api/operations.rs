@@ -245,6 +245,14 @@ impl Engine {
         Ok(Reply::Later)
     }
 
+    /// Gives an exit code to the latest client that waits, although the container runs on.
+    pub(super) fn end_latest_wait(&mut self, at: usize, code: i32) {
+        if let Some((connection, _)) = self.served.entries.get_mut(&at).and_then(|entry| entry.waiters.pop()) {
+            self.served.outbox.line(connection, &json!({"StatusCode": code}));
+            self.served.outbox.end(connection);
+        }
+    }
+
     /// Answers the clients that wait for an exit, and all that wait if the container is gone.
     pub(super) fn end_waits(&mut self, at: usize, is_gone: bool) {
         let Some(entry) = self.served.entries.get_mut(&at) else { return };

@@ -10,22 +10,27 @@ use crate::shell::disk::base_name;
 use crate::shell::sandbox::{NOT_SIMULATED, Stream};
 
 impl Engine {
-    /// Takes note of a client that attaches before the start, as `docker run` does without `-d`. A
-    /// later one only gets a note: `docker attach` ends only with its container.
-    pub(super) fn await_result(&mut self, at: usize, reader: &Reader) {
+    /// Takes note of a client that attaches before the start, as `docker run` does without `-d`.
+    /// Returns whether the client may stay attached.
+    ///
+    /// `docker attach` asks for the exit code just before it attaches, and ends when it has one.
+    pub(super) fn await_result(&mut self, at: usize, reader: &Reader) -> bool {
         let container = &self.containers[at];
         // `docker compose up` attaches to all services, only to show their output.
         if container.spec.config.labels.get("com.docker.compose.oneoff").is_some_and(|it| it == "False") {
-            return;
+            return true;
         }
         if !container.state.running {
             self.served.input_of(at).is_awaited.set(true);
         } else if self.has_unknown_result(at) {
             let name = software_name(&container.software.words);
-            let note = format!("[simulated] {name} is not simulated: it prints nothing, and runs until it is stopped");
+            let note = format!("[simulated] {name} is not simulated; the container runs until it is stopped");
             let end = if container.spec.config.tty { "\r\n" } else { "\n" };
             reader.send(&mut self.served.outbox, Stream::Errors, &(note + end));
+            self.end_latest_wait(at, NOT_SIMULATED);
+            return false;
         }
+        true
     }
 
     pub(super) fn explain_behaviour(&mut self, now: Time, at: usize) {

@@ -282,9 +282,9 @@ impl Engine {
         let wants = (request.flag("stdout"), request.flag("stderr"));
         let reader = Reader { connection, wants, has_frames: !config.tty, view: None };
         reader.begin(&mut self.served.outbox, request);
-        let exits = request.flag("stream").then_some(container.exits);
-        if exits.is_some() {
-            self.await_result(at, &reader);
+        let mut exits = request.flag("stream").then_some(container.exits);
+        if exits.is_some() && !self.await_result(at, &reader) {
+            exits = None;
         }
         self.event(now, at, "attach", &[]);
         match self.served.entries.get_mut(&at) {

@@ -218,11 +218,14 @@ pub(super) fn full_name(name: &str) -> String {
     }
 }
 
+/// The note for the first pull of a host.
+const ESTIMATES: &str = "[simulated] pulled images have invented IDs, estimated sizes and layers, and no entrypoint";
+
 /// The warning for a client that has pulled an image which may not exist.
 fn assumption(name: &str) -> String {
     let name = quoted(&canonical(name));
     format!(
-        "WARNING: the simulator assumes that the image {name} exists. If it does not: \
+        "WARNING: the simulator assumes that the image {name} exists, and that its program works. If it is missing: \
          sim ctl remove-image {name} && docker rmi -f {name}"
     )
 }
@@ -331,6 +334,9 @@ impl Engine {
         }
         if pulled.is_newly_assumed && job.caller.is_some() {
             lines.push(Status::new("", assumption(name)));
+        }
+        if job.caller.is_some() && !std::mem::replace(&mut self.served.has_explained_images, true) {
+            lines.push(Status::new("", ESTIMATES));
         }
         let status = if is_new { "Downloaded newer image" } else { "Image is up to date" };
         let last = [format!("Digest: {}", image.digest()), format!("Status: {status} for {}", canonical(name))];

@@ -124,11 +124,12 @@ pub(super) fn wget(call: &mut Call) -> Option<()> {
         Ok(response) if response.status != 200 => {
             call.give_up(1, &format!("server returned error: {}", status_line(response.status)), &response.words)
         }
-        Ok(_) if given.has("spider") => {}
-        Ok(response) => {
-            let name = path.rsplit('/').next().filter(|name| !name.is_empty()).unwrap_or("index.html");
-            call.save(given.get("O output-document").unwrap_or(name), &body(&response), false);
+        Ok(_) if given.has("spider") => {
+            if !given.has("q quiet") {
+                call.effect.errors += "remote file exists\n";
+            }
         }
+        Ok(response) => download(call, &given, &path, &response),
         Err((Failure::NoName, why)) => call.give_up(1, &format!("bad address '{host}'"), &why),
         Err((Failure::Refused, why)) => {
             call.give_up(1, &format!("can't connect to remote host ({address}): Connection refused"), &why)
@@ -138,6 +139,20 @@ pub(super) fn wget(call: &mut Call) -> Option<()> {
     Some(())
 }
 
+/// Saves a response as wget does. Its progress bar is left out.
+fn download(call: &mut Call, given: &Arguments, path: &str, response: &Response) {
+    let name = path.rsplit('/').next().filter(|name| !name.is_empty()).unwrap_or("index.html");
+    let target = given.get("O output-document").unwrap_or(name);
+    call.save(target, &body(response), false);
+    if given.has("q quiet") || call.effect.code != 0 {
+        return;
+    }
+    call.effect.errors += &match target {
+        "-" => "writing to stdout\nwritten to stdout\n".to_owned(),
+        file => format!("saving to '{file}'\n'{file}' saved\n"),
+    };
+}
+
 pub(super) fn curl(call: &mut Call) -> Option<()> {
     let flags = "s silent S show-error f fail k insecure L location v i I head";
     let given = Arguments::read(call.words, flags, "o output m max-time connect-timeout H header w write-out cacert")?;
@@ -145,9 +160,15 @@ pub(super) fn curl(call: &mut Call) -> Option<()> {
         .filter(|text| !text.replace("%{http_code}", "").contains("%{"))?;
     let trusts_cluster = given.has("k insecure cacert") || call.variables.named.contains_key("CURL_CA_BUNDLE");
     let question = question_of_url(&given, "H header", trusts_cluster)?;
-    let (_, result) = call.connect(&question, given.get("m max-time connect-timeout"))?;
+    let (address, result) = call.connect(&question, given.get("m max-time connect-timeout"))?;
     let host = question.host;
     let port = question.port?;
+    if given.has("v") && !address.is_empty() {
+        call.effect.errors += &format!("*   Trying {address}:{port}...\n");
+    }
+    if let (Ok(response), true) = (&result, given.has("v")) {
+        call.effect.errors += &format!("< {}\n", status_line(response.status));
+    }
     let status = result.as_ref().map_or(0, |response| response.status);
     match result {
         Ok(response) if status != 200 && given.has("f fail") => {
@@ -155,7 +176,7 @@ pub(super) fn curl(call: &mut Call) -> Option<()> {
         }
         Ok(response) => {
             let head = given.has("i I head").then(|| status_line(status) + "\n\n");
-            if head.is_some() {
+            if given.has("i I head v") {
                 call.effect.errors += "[simulated] the headers of a response are left out\n";
             }
             let text = String::from_iter(head.into_iter().chain((!given.has("I head")).then(|| body(&response))));

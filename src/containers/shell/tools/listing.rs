@@ -6,7 +6,10 @@ use clustersim_objects::images::File;
 use super::Call;
 use super::arguments::Arguments;
 use crate::docker::images::written::size_of;
-use crate::shell::disk::{Disk, SET_GROUP};
+use crate::shell::disk::{Disk, SET_GROUP, absolute};
+
+/// The size of a block of ext4 and XFS, in bytes.
+const BLOCK: u64 = 4096;
 
 /// A file or a folder whose mode and owner are known.
 struct Entry {
@@ -21,7 +24,7 @@ impl Entry {
     }
 
     fn size(&self) -> u64 {
-        if self.is_folder { 4096 } else { size_of(&self.file.text) }
+        if self.is_folder { BLOCK } else { size_of(&self.file.text) }
     }
 
     /// As in `-rw-r--r--`.
@@ -55,9 +58,18 @@ pub(super) fn ls(call: &mut Call) -> Option<()> {
         if given.has("a") {
             names.extend([".", ".."].map(str::to_owned));
         }
-        for name in names.iter().filter(|name| given.has("a A") || !name.starts_with('.')) {
-            list(call, &given, name, &crate::shell::disk::absolute(&whole, name));
+        let names = Vec::from_iter(names.iter().filter(|name| given.has("a A") || !name.starts_with('.')));
+        if given.has("l n") {
+            let size = |name: &&String| Entry::at(&call.disk, &absolute(&whole, name)).map_or(BLOCK, |it| it.size());
+            let bytes: u64 = names.iter().map(|name| size(name).next_multiple_of(BLOCK)).sum();
+            call.line(&format!("total {}", bytes / 1024));
         }
+        for name in names {
+            list(call, &given, name, &absolute(&whole, name));
+        }
+    }
+    if given.has("l n") && call.effect.output.contains('?') {
+        call.explain("a question mark stands for a time, a count of links or a mode that is not known");
     }
     Some(())
 }

@@ -144,6 +144,13 @@ impl Call<'_> {
         self.effect.output.extend([text, "\n"]);
     }
 
+    /// Tells a person what the output lacks. No script depends on that.
+    fn explain(&mut self, omission: &str) {
+        if self.disk.inside.interior.explains {
+            self.effect.errors += &format!("[simulated] {omission}\n");
+        }
+    }
+
     /// Reports the error of an operation on a path.
     fn check<T>(&mut self, path: &str, outcome: Outcome<T>) -> Option<T> {
         outcome.inspect_err(|why| self.fail(1, &format!("{path}: {why}"))).ok()

@@ -46,6 +46,9 @@ pub(super) fn env(call: &mut Call) -> Option<()> {
     for (name, value) in call.variables.exported().iter() {
         call.line(&format!("{name}={value}"));
     }
+    if !call.disk.inside.interior.image.is_whole {
+        call.explain("the variables that the image or its base sets are left out");
+    }
     call.words.is_empty().then_some(())
 }
 
