@@ -147,7 +147,7 @@ impl Model<'_> {
     /// What reports call a fault or step: `power loss of worker-3`, `drain worker-1`.
     pub fn description(&self, origin: Origin) -> &str {
         match origin {
-            Origin::Start => "before the first answer",
+            Origin::Start => "before the first response",
             Origin::Fault(fault) => &self.faults()[fault].description,
             Origin::Step(number) => self.step(number).map_or(APPLY_WORKLOAD, |step| step.description),
             Origin::Autoscaler => "node removals by the autoscaler",

@@ -20,14 +20,14 @@ use super::{Outcome, print_errors, print_out, saved};
 /// Compare the results of two runs, and find where they diverge.
 ///
 /// Prints the key figures and expectations of both runs, and the first second in which they differ,
-/// with the facts of each and their causes. Writes compare.csv and compare.png (ready replicas and
+/// with the events of each and their causes. Writes compare.csv and compare.png (ready replicas and
 /// failed requests of both runs over time).
 ///
 /// With --seeds, it simulates both scenarios with each seed instead. It then prints and draws the
 /// difference of each metric with its confidence interval, and says which are worse or better.
 #[derive(Args)]
 #[command(after_help = "\
-Exit status: 0 all facts of both runs are the same, or with --seeds no metric differs; 1 they differ; 2 a run, a \
+Exit status: 0 all events of both runs are the same, or with --seeds no metric differs; 1 they differ; 2 a run, a \
 scenario or the command line is wrong; 3 the folder cannot be written.
 
 Examples:

@@ -5,7 +5,7 @@ use clap_complete::Shell;
 
 use super::{Outcome, print_out};
 
-/// Print a script that completes sim's verbs and options in a shell.
+/// Print a script that completes sim's subcommands and options in a shell.
 #[derive(Args)]
 #[command(
     after_help = "Examples:\n  sim completions bash > ~/.local/share/bash-completion/completions/sim\n  sim completions fish > \

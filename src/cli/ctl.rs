@@ -39,7 +39,7 @@ pub struct Ctl {
     /// The socket of a served Docker host: unix://PATH. Default: the variable DOCKER_HOST.
     #[arg(long, short = 'H', global = true, value_name = "SOCKET", conflicts_with = "kubeconfig")]
     host: Option<String>,
-    /// Print the answer of the server as JSON.
+    /// Print the response of the server as JSON.
     #[arg(long, global = true)]
     json: bool,
 }
@@ -48,7 +48,7 @@ pub struct Ctl {
 enum Action {
     /// Show the time and the state of the clock.
     Status,
-    /// Stop the clock. A request still advances it until its answer.
+    /// Stop the clock. A request still advances it until its response.
     Pause,
     /// Start the clock again.
     Resume,

@@ -21,7 +21,7 @@ use super::{Outcome, print_errors, print_out};
 ///
 /// Simulates the scenario without writing files. Prints the conclusion first: how things stand at
 /// the end of the run, and what stands in the way. Then prints what happened to the object in order
-/// of time. Below each fact are its causes, back to the fault or step that started it. The causes
+/// of time. Below each event are its causes, back to the fault or step that started it. The causes
 /// of a cause are listed only once. Below each attempt to schedule a pod are the nodes that were
 /// rejected, by plugin and reason, and the scores of the best remaining nodes.
 ///
@@ -61,7 +61,7 @@ pub struct Explain {
     /// Change a field of the scenario: faults[0].at=3m, cluster.nodes[0].count=5. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
-    /// Print JSON: every fact with all its causes.
+    /// Print JSON: every event with all its causes.
     #[arg(long)]
     json: bool,
     #[command(flatten)]

@@ -53,7 +53,7 @@ pub struct Graph {
 
 #[derive(Args, Clone, Default)]
 pub struct GraphFiles {
-    /// Read calls, entries and load from a file of `sim graph -o`, or from the JSON result of a
+    /// Read calls, entry points and load from a file of `sim graph -o`, or from the JSON result of a
     /// Prometheus query. Can be repeated.
     #[arg(long, value_name = "FILE")]
     graph: Vec<String>,
@@ -98,7 +98,7 @@ impl Graph {
         };
         let mut lines = vec![graph.size()];
         for (title, items) in [
-            ("Entries", Vec::from_iter(graph.entries.iter().map(entry))),
+            ("Entry points", Vec::from_iter(graph.entries.iter().map(entry))),
             ("Calls", graph.call_lines()),
             ("Load", graph.load.iter().map(peak).collect()),
             ("Cycles that never start cold", graph.cycles().iter().map(|cycle| cycle.words()).collect()),

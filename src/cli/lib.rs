@@ -1,7 +1,7 @@
 //! The command line: verbs, flags, exit statuses and progress bars, with one file per verb. Raw
 //! arguments become typed ones here. No other module knows about the terminal.
 //!
-//! Exit status: 0 everything held; 1 the cluster did not do what was expected; 2 the input or the
+//! Exit status: 0 all checks passed; 1 the cluster did not do what was expected; 2 the input or the
 //! command line is wrong; 3 the environment lacks something, such as a writable output folder;
 //! 4 the answer is unsure.
 
@@ -45,7 +45,7 @@ mod regress;
 mod report;
 mod run;
 mod run_progress;
-mod schema;
+pub mod schema;
 mod serve;
 mod shake;
 mod sweep;
@@ -92,7 +92,7 @@ impl From<Outcome> for ExitCode {
 
 /// The end of `sim run --help`.
 const RUN_HELP: &str = "\
-Exit status: 0 all expectations and invariants held; 1 some failed; 2 the scenario or the command line is wrong; \
+Exit status: 0 all expectations and invariants passed; 1 some failed; 2 the scenario or the command line is wrong; \
 3 the folder can't be written, or the machine lacks memory; 4 plain manifests have workloads that are not simulated.
 
 Examples:
@@ -116,11 +116,11 @@ To write your own scenario: sim new --help";
     version,
     arg_required_else_help = true,
     after_help = "\
-Exit status: 0 everything held; 1 the cluster did not do what was expected; 2 the input or the command line is wrong; \
+Exit status: 0 all checks passed; 1 the cluster did not do what was expected; 2 the input or the command line is wrong; \
 3 the environment lacks something, such as memory or a writable folder; 4 the answer is unsure (sim whatif), or \
 some workloads are not simulated (sim run).
 
-Start with one of these. Each verb has its own help: sim run --help
+Start with one of these. Each subcommand has its own help: sim run --help
   sim run node-failure          a shipped scenario; sim list has all
   sim new my-cluster            writes a commented scenario; sim schema explains its fields
   sim serve --docker --nodes 3  a cluster for your kubectl, docker or controller

@@ -10,7 +10,7 @@ use clustersim_report::folder::Clash;
 
 use super::{Outcome, lacking};
 
-/// Write the manual pages: sim.1, and one for each verb, such as sim-run.1.
+/// Write the manual pages: sim.1, and one for each subcommand, such as sim-run.1.
 #[derive(Args)]
 pub struct Manual {
     /// The folder for the pages. It is created if it is missing.
@@ -27,7 +27,7 @@ impl Manual {
     }
 
     fn write_all(&self, program: Command) -> Result<(), ReportError> {
-        let mut program = program.disable_help_subcommand(true).subcommand_help_heading("VERBS");
+        let mut program = program.disable_help_subcommand(true).subcommand_help_heading("SUBCOMMANDS");
         // This gives the verbs their full names, such as `sim run` and `sim-run`.
         program.build();
         let mut pages = vec![self.page(&program, "")];

@@ -15,7 +15,7 @@ use super::{Outcome, lacking, print_errors};
 /// has not ended, or is from another build of sim, it names the shard and writes nothing.
 #[derive(Args)]
 #[command(after_help = "\
-Exit status: 0 all expectations and invariants held with every seed; 1 some seed failed; 2 the shards are not \
+Exit status: 0 all expectations and invariants passed with every seed; 1 some seed failed; 2 the shards are not \
 complete, or don't belong together; 3 the folder can't be written.
 
 Example:

@@ -108,7 +108,7 @@ impl PlainOptions {
                 if String::from_utf8_lossy(&cluster.source.text).contains(REDACTED) {
                     eprintln!(
                         "note: the import has masked values such as env and args, so a change of only these starts \
-                         no roll-out (sim whatif compares them with a dump)"
+                         no rollout (sim whatif compares them with a dump)"
                     );
                 }
                 Target::Cluster(cluster.source)

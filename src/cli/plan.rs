@@ -103,7 +103,7 @@ pub struct Plan {
     json: bool,
 }
 
-/// Shorter waits for room are not reported. A roll-out may need them.
+/// Shorter waits for room are not reported. A rollout may need them.
 const SHORT: Duration = Duration::from_secs(10);
 
 /// A trial in JSON.

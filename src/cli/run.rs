@@ -30,8 +30,8 @@ use super::{Outcome, lacking, print_coloured, print_errors, print_out, saved, un
 /// Simulate a scenario, and write its reports to a folder.
 ///
 /// Prints a summary of what happened. Its last line is the digest of the run: runs with the same
-/// digest are the same, fact by fact. The folder gets tables (CSV, times in seconds since the
-/// start), pictures (PNG), the page report.html, summary.json, the scenario with all changes, and
+/// digest are the same, event by event. The folder gets tables (CSV, times in seconds since the
+/// start), pictures (PNG and SVG), report.html, summary.json, the scenario with all changes, and
 /// the record that `sim report`, `sim explain` and `sim compare` read. It contains a file
 /// INCOMPLETE until everything is written.
 #[derive(Args)]

@@ -20,7 +20,7 @@ Examples:
   sim schema expectations.within
   sim schema cluster.nodes
   sim schema > scenario.schema.json   then put \"$schema\": \"./scenario.schema.json\" into the scenario")]
-pub struct Schema {
+pub(crate) struct Schema {
     /// A field, as in error messages and --set. Indexes can be left out: faults,
     /// faults.partition.from, cluster.nodes[0].taints.
     field: Option<String>,
@@ -46,6 +46,25 @@ impl Schema {
 /// How many variants the type of a field names.
 const NAMES_SHOWN: usize = 4;
 
+/// A field of a scenario, or one of the values that a field can have.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Field {
+    pub name: String,
+    /// Its type in words. `None` for a value.
+    pub kind: Option<String>,
+    pub is_required: bool,
+    pub meaning: String,
+}
+
+/// The fields within the one at this path. `root` is the schema of scenarios.
+pub fn fields_at(root: &Value, path: &[&str]) -> Option<Vec<Field>> {
+    let mut schema = root;
+    for name in path {
+        schema = property(inside(root, schema), name)?;
+    }
+    Some(fields(root, inside(root, schema)))
+}
+
 /// Explains a field, and the fields in it.
 fn meaning(root: &Value, field: &str) -> Result<String, InputError> {
     let mut schema = root;
@@ -55,7 +74,7 @@ fn meaning(root: &Value, field: &str) -> Result<String, InputError> {
     for name in names {
         let inner = inside(root, schema);
         let Some(found) = property(inner, name) else {
-            let mut known = fields(root, inner).into_iter().map(|(name, ..)| name).collect::<Vec<_>>();
+            let mut known = fields(root, inner).into_iter().map(|field| field.name).collect::<Vec<_>>();
             known.retain(|name| !name.starts_with('$'));
             let message =
                 format!("{} has no field \"{name}\"", if walked.is_empty() { "a scenario" } else { walked.as_str() });
@@ -78,10 +97,11 @@ fn meaning(root: &Value, field: &str) -> Result<String, InputError> {
     for line in wrapped(description.unwrap_or_default(), 96) {
         writeln!(text, "  {line}").expect("text takes text");
     }
-    for (name, kind, required, meaning) in fields(root, inside(root, schema)) {
-        let must = if required { ", required" } else { "" };
+    for Field { name, kind, is_required, meaning } in fields(root, inside(root, schema)) {
+        let kind = kind.as_deref().unwrap_or("value");
+        let must = if is_required { ", required" } else { "" };
         write!(text, "\n  {name} ({kind}{must})\n").expect("text takes text");
-        for line in wrapped(meaning, 92) {
+        for line in wrapped(&meaning, 92) {
             writeln!(text, "      {line}").expect("text takes text");
         }
     }
@@ -125,8 +145,8 @@ fn choices(schema: &Value) -> impl Iterator<Item = &Value> {
     schema.get("oneOf").or(schema.get("anyOf")).and_then(Value::as_array).into_iter().flatten()
 }
 
-/// The fields or variants of a schema: (name, type, whether it is required, description).
-fn fields<'a>(root: &'a Value, schema: &'a Value) -> Vec<(String, String, bool, &'a str)> {
+/// The fields or variants of a schema.
+fn fields(root: &Value, schema: &Value) -> Vec<Field> {
     let required = |name: &str| {
         schema
             .get("required")
@@ -134,17 +154,20 @@ fn fields<'a>(root: &'a Value, schema: &'a Value) -> Vec<(String, String, bool, 
             .is_some_and(|names| names.iter().any(|required| required.as_str() == Some(name)))
     };
     let mut found = Vec::new();
+    let mut add = |name: &str, kind, is_required, meaning: &str| {
+        found.push(Field { name: name.to_owned(), kind, is_required, meaning: meaning.to_owned() });
+    };
     for (name, property) in schema.get("properties").and_then(Value::as_object).into_iter().flatten() {
         let meaning = text_of(property).or(text_of(resolved(root, property))).unwrap_or_default();
-        found.push((name.clone(), type_of(root, property), required(name), meaning));
+        add(name, Some(type_of(root, property)), required(name), meaning);
     }
     for variant in choices(schema) {
         let meaning = text_of(variant).unwrap_or_default();
         if let Some(name) = variant.get("const").and_then(Value::as_str) {
-            found.push((name.to_owned(), "value".to_owned(), false, meaning));
+            add(name, None, false, meaning);
         }
         for (name, property) in variant.get("properties").and_then(Value::as_object).into_iter().flatten() {
-            found.push((name.clone(), type_of(root, property), false, meaning));
+            add(name, Some(type_of(root, property)), false, meaning);
         }
     }
     found
@@ -243,13 +266,10 @@ mod tests {
         let mut paths = vec![String::new()];
         let mut seen = 0;
         while let Some(path) = paths.pop() {
-            let mut schema = &root;
-            for name in path.split('.').filter(|name| !name.is_empty()) {
-                schema = property(inside(&root, schema), name).unwrap();
-            }
-            for (name, kind, _, meaning) in fields(&root, inside(&root, schema)) {
+            let names = Vec::from_iter(path.split('.').filter(|name| !name.is_empty()));
+            for Field { name, kind, meaning, .. } in fields_at(&root, &names).unwrap() {
                 assert!(!meaning.is_empty(), "{path}.{name} says nothing");
-                if kind != "value" {
+                if kind.is_some() {
                     paths.push(if path.is_empty() { name } else { format!("{path}.{name}") });
                 }
             }

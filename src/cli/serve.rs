@@ -25,7 +25,7 @@ use super::{Outcome, lacking, print_errors, print_out};
 /// repeats the run without its clients.
 #[derive(Args)]
 #[command(after_help = "\
-Exit status: 0 all expectations and invariants held; 1 some failed; 2 the scenario or the command line is wrong; \
+Exit status: 0 all expectations and invariants passed; 1 some failed; 2 the scenario or the command line is wrong; \
 3 the folder can't be written, or the port is taken. If a COMMAND fails, its status is used instead.
 
 Examples:
@@ -53,7 +53,7 @@ pub struct Serve {
     /// Virtual seconds per second, or `max`.
     #[arg(long, value_name = "SPEED", default_value = "1", allow_negative_numbers = true, value_parser = Speed::parse)]
     speed: Speed,
-    /// Start with the clock stopped. A request still advances it until its answer.
+    /// Start with the clock stopped. A request still advances it until its response.
     #[arg(long)]
     paused: bool,
     /// Jump ahead while no client is busy and the cluster has something to wait for.
@@ -63,7 +63,7 @@ pub struct Serve {
     /// `deployment` or `horizontal-pod-autoscaler`. Can be repeated.
     #[arg(long, value_name = "COMPONENT")]
     without: Vec<String>,
-    /// Open the page in a browser. It shows the cluster, and has buttons for faults and the clock.
+    /// Open a live view in a browser. It shows the cluster, and has buttons for faults and the clock.
     #[arg(long)]
     open: bool,
     /// The port on 127.0.0.1. Default: a free one.

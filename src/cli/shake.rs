@@ -24,7 +24,7 @@ use super::{Outcome, lacking};
 
 const PATIENCE: Duration = Duration::from_secs(150);
 
-/// Find the bugs of your controller: kill it, lose its answers and stall its watches.
+/// Find the bugs of your controller: kill it, drop its responses and stall its watches.
 ///
 /// Runs COMMAND with KUBECONFIG set, against many simulated clusters. Learns from undisturbed runs,
 /// tries each fault at each request, takes the steps while the controller is down, and reports the

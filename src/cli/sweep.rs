@@ -18,7 +18,7 @@ use super::{Outcome, lacking, print_errors, print_out, saved};
 /// Simulate a scenario with many seeds, on all cores.
 ///
 /// Writes sweep.csv (one row per run), summary.json and sweep.png. The summary has the median, p95,
-/// p99 and confidence interval of each recovery figure, how often each expectation held, and for
+/// p99 and confidence interval of each recovery figure, how often each expectation passed, and for
 /// each failing seed the command that repeats its run. If a sweep is interrupted, the same command
 /// continues it.
 ///
@@ -26,7 +26,7 @@ use super::{Outcome, lacking, print_errors, print_out, saved};
 /// first one, and also writes differences.csv and differences.png.
 #[derive(Args)]
 #[command(after_help = "\
-Exit status: 0 all expectations and invariants held with every seed; 1 some seed failed; 2 the scenario or the \
+Exit status: 0 all expectations and invariants passed with every seed; 1 some seed failed; 2 the scenario or the \
 command line is wrong; 3 the folder can't be written, or the machine lacks memory.
 
 Examples:

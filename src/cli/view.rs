@@ -16,13 +16,13 @@ use clustersim_simulator::engine::record::Record;
 use super::input::{self, kinds::InputKind};
 use super::{Outcome, lacking, print_out};
 
-/// Open a saved run in a browser: the verdict, the map, the timeline, and the cause of each fact.
+/// Open a saved run in a browser: the verdict, the map, the timeline, and the cause of each event.
 ///
 /// Writes report.html into the folder of the run. The file works offline, and can be passed on. The
 /// variable BROWSER names the program that opens it.
 #[derive(Args)]
 #[command(after_help = "\
-Exit status: 0 the page is written; 2 the folder has no saved run; 3 the page cannot be written.
+Exit status: 0 the HTML report is written; 2 the folder has no saved run; 3 it cannot be written.
 
 Examples:
   sim view output/node-failure-seed1
@@ -30,7 +30,7 @@ Examples:
 pub struct View {
     /// A folder written by `sim run`, `sim serve` or `sim whatif`.
     run: PathBuf,
-    /// Write the page to this file. Default: report.html in the folder.
+    /// Write the report to this file. Default: report.html in the folder.
     #[arg(long, short, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Start no browser.
@@ -87,7 +87,7 @@ fn warn_of_docker_credentials(record: &Record) {
         }
     }
     let json = serde_json::json!({ "a command": Vec::from_iter(commands).join("\n") });
-    super::files::warn_of_credentials("the page", plain_credentials(&json.to_string()));
+    super::files::warn_of_credentials("the HTML report", plain_credentials(&json.to_string()));
 }
 
 /// The line that announces a page.
@@ -104,6 +104,6 @@ pub fn open(file: &Path) {
     // In a group of its own, the browser survives the Ctrl-C that ends a server.
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
     if let Err(error) = std::path::absolute(file).and_then(|file| command.arg(file).spawn()) {
-        eprintln!("warning: cannot start {}: {error} (open the page yourself, or set BROWSER)", program.display());
+        eprintln!("warning: cannot start {}: {error} (open the file yourself, or set BROWSER)", program.display());
     }
 }

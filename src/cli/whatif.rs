@@ -45,7 +45,7 @@ OBJECT is KIND/[NAMESPACE/]NAME. Changes can be repeated. They run in their orde
 With --each, they come first in each question.
 
 Verdicts, the gravest first:
-  BLOCKED   the API server refuses a change, or a drain, a roll-out or a scale-up does not finish
+  BLOCKED   the API server refuses a change, or a drain, a rollout or a scale-up does not finish
   HARM      a pod is lost permanently, replicas are missing at the end, a Service or workload has no
             ready pod, a PodDisruptionBudget is broken, requests fail, or the next drain or pod would
   UNSURE    the result depends on something that is not in the dump, was skipped, or is not modelled

@@ -54,7 +54,7 @@ pub fn lines(state: &ImportState, dump: &Dump, clock: Clock, verbose: bool) -> V
         ("Cordoned", line_of(cordoned, verbose)),
         ("Assumed from their pods", line_of(others, verbose)),
         ("Assumed to be bound, and usable on every node", line_of(volumes, verbose)),
-        ("Custom controllers (their pods are restored, their roll-outs are not modelled)", line_of(owners, verbose)),
+        ("Custom controllers (their pods are restored, their rollouts are not modelled)", line_of(owners, verbose)),
         ("Finalizers removed (their controllers are not modelled)", line_of(&known.finalizers_removed, verbose)),
     ];
     lines.extend(parts.iter().filter(|(_, text)| !text.is_empty()).map(|(title, text)| format!("{title}: {text}")));

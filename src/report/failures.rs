@@ -65,9 +65,9 @@ pub(crate) fn trouble(model: &Model, failed: &Entry) -> Option<String> {
         (_, Some(Setback::QueueFull | Setback::TimedOut { is_busy: true, .. })) => return None,
         (None, Some(Setback::NotListening { .. })) => return Some("pods got requests before they served".to_owned()),
         (None, Some(Setback::TimedOut { .. } | Setback::Slow { .. })) => {
-            return Some("answers took longer than the clients wait".to_owned());
+            return Some("responses took longer than the clients wait".to_owned());
         }
-        (None, Some(Setback::Errors { .. })) => return Some("pods answered with errors".to_owned()),
+        (None, Some(Setback::Errors { .. })) => return Some("pods responded with errors".to_owned()),
         (None, Some(Setback::UnknownHost)) => return Some("a host does not exist".to_owned()),
         _ => {}
     }

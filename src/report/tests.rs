@@ -60,7 +60,7 @@ fn a_lost_node_is_one_row_with_the_times_counted_by_hand() {
     assert_eq!(
         lines(dir.path(), "disruptions.csv")[1..],
         [
-            "start,before the first answer,0.000000,,,,,,,0.000000,0.000000,default/web,391,6.000000,7.000000,7.000000,201"
+            "start,before the first response,0.000000,,,,,,,0.000000,0.000000,default/web,391,6.000000,7.000000,7.000000,201"
         ]
     );
     let pods = lines(dir.path(), "pods.csv");
@@ -409,10 +409,10 @@ HARM: 2,048 requests to default/web failed during 49 s
       168.0 s  worker-3 is found not Ready, 48.0 s after the fault
       468.0 s  2 pods of default/web evicted, the last one 0.2 s later
       468.2 s  2 replacement pods bound in their place
-      471.3 s  default/web is whole again
+      471.3 s  default/web is fully available again
                default/web: 178,495 requests, 98.63 % ok, 391 refused, 6 reset, 2,042 timed out
                  2,048 failed because of power loss of worker-3, from 121 s to 169 s, up to 48 in one second
-                 391 failed before the first answer, from 6 s to 7 s, up to 201 in one second
+                 391 failed before the first response, from 6 s to 7 s, up to 201 in one second
 
                                        seen by the control plane                                           by clients
   fault                   workload     detected   evicted  replaced  ready again  unavailable pod-seconds  failed requests

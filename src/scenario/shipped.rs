@@ -38,9 +38,9 @@ shipped! {
         "runtime-hang": "a node's container runtime hangs for five minutes: what still works, and when it is noticed",
         "random-failures": "a small cluster for a week, with random failures",
     }
-    "Roll-outs and pods" {
+    "Rollouts and pods" {
         "rolling-update": "a new image is rolled out under traffic, without an outage",
-        "daemon-rollout": "a roll-out of a DaemonSet stops while one node is down",
+        "daemon-rollout": "a rollout of a DaemonSet stops while one node is down",
         "preemption": "a high-priority workload preempts other pods, but respects a PodDisruptionBudget",
         "bad-rollout": "a rollout to an image that does not exist: it stops, and is rolled back",
         "quota-rollout": "a ResourceQuota has no room for the extra pods of a rollout, which stops",
@@ -58,7 +58,7 @@ shipped! {
     }
     "Autoscaling" {
         "autoscalers-day": "one day of load, to compare the cost and the disruption of both node autoscalers",
-        "autoscaler-rollout": "an autoscaler counts the surge pods of a roll-out, and doubles a workload without need",
+        "autoscaler-rollout": "an autoscaler counts the surge pods of a rollout, and doubles a workload without need",
         "traffic-triples": "traffic triples: the HPA's pods wait for the Cluster Autoscaler, and requests fail",
         "placeholder-pods": "the same with placeholder pods, which give up their room at once",
         "zone-without-capacity": "a zone has no machines left: its node group backs off, and spread pods wait",
@@ -70,7 +70,7 @@ shipped! {
         "control-plane-loss": "an API server and the leading controller manager are killed: traffic goes on",
         "missed-cronjob": "the control plane is down when CronJobs are due: one runs an hour late, one skips the night",
         "webhook-deadlock": "a drain evicts the only pod of a webhook that covers itself: no pod can be created",
-        "expired-certificate": "a webhook's certificate expires: nothing happens until the next roll-out, which gets no pod",
+        "expired-certificate": "a webhook's certificate expires: nothing happens until the next rollout, which gets no pod",
         "etcd-chaos": "etcd alone under random faults of all kinds, while clients read and write",
         "etcd-membership-churn": "etcd members are added, promoted, removed and replaced while clients write",
         "etcd-slow-disk": "a slow disk of an etcd follower does no harm, a slow disk of the leader does",

@@ -36,7 +36,7 @@ test("the causes of a replacement pod lead to the fault, which the control plane
 
 test("the map of services shows a failure spread from a slow callee, and end", () =>
   visit(`${report(0, "run", "slow-callee")}#item=&at=90000`, async (tab) => {
-    await shows(tab, ".service.warn", /ranking.*answers slowly/);
+    await shows(tab, ".service.warn", /ranking.*responds slowly/);
     await shows(tab, ".service.bad", /trusting.*requests fail/);
     await shows(tab, ".service.good", "wary");
     await tab.keyboard.press("End");

@@ -2,6 +2,7 @@
 //! the example.
 
 mod commands;
+mod reference;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -56,10 +57,13 @@ fn the_readme_shows_what_the_first_scenario_prints() {
 }
 
 #[test]
-fn the_readme_lists_every_page() {
-    let readme = page("README.md");
-    for (path, _) in pages() {
-        assert!(path == Path::new("README.md") || readme.contains(&format!("]({})", path.display())), "{path:?}");
+fn an_index_lists_every_page() {
+    assert!(page("README.md").contains("](docs/README.md)"));
+    for (path, _) in pages().iter().filter(|(path, _)| path.starts_with("docs") && path != "docs/README.md") {
+        let mut indexes = path.ancestors().skip(1).map(|folder| folder.join("README.md"));
+        let index = indexes.find(|index| index != path && index.exists()).expect("docs/ has an index");
+        let link = path.strip_prefix(index.parent().unwrap()).unwrap();
+        assert!(page(&index.to_string_lossy()).contains(&format!("]({})", link.display())), "{index:?} lacks {link:?}");
     }
 }
 

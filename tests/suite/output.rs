@@ -212,7 +212,7 @@ fn the_summary_names_each_problem_with_its_reason() {
     let record = record_of("problems");
     let told = summary(&record);
     for part in [
-        "roll-out of default/shop not finished: 1 of 3 pods updated; shop-",
+        "rollout of default/shop not finished: 1 of 3 pods updated; shop-",
         " in ImagePullBackOff: image shop:2 not found\n",
         "default/big never had all its pods available (0 of 2 at most): 2 pods Pending: ",
         "Insufficient cpu on 2 nodes",
@@ -223,9 +223,9 @@ fn the_summary_names_each_problem_with_its_reason() {
         "autoscaler default/shop cannot act: ",
         "drain worker-2 failed: cannot delete Pods that declare no controller (use --force to override): default/tool\n",
         "drain worker-2 deleted 1 pod that nothing creates again: default/tool\n",
-        "✓ by 1m40s: the roll-out of shop is complete\n",
-        "✓ by 5m: the roll-out of shop goes on\n",
-        "✗ at the end: the roll-out of shop is complete: 1 of 3 pods updated at 480.000 s\n",
+        "✓ by 1m40s: the rollout of shop is complete\n",
+        "✓ by 5m: the rollout of shop goes on\n",
+        "✗ at the end: the rollout of shop is complete: 1 of 3 pods updated at 480.000 s\n",
     ] {
         assert_has(&told, part);
     }

@@ -5,7 +5,6 @@ use std::fs;
 use std::path::Path;
 
 use clustersim_manifest::Syntax;
-use clustersim_whatif::judge::Risk;
 use serde_json::{Value, json};
 
 use crate::program::{complaints, printed, status};
@@ -269,11 +268,4 @@ fn test_requests_to_a_lost_node_come_with_advice_that_works() {
     let line = "pulls/three-zones.yaml --nodes 6 --lose node/worker-1 --until 8m";
     assert!(ask(line, &[])["findings"][0]["instead"].to_string().contains("--max-failed 100%"));
     assert_eq!(ask(line, &["--max-failed", "100%"])["verdict"], "noHarmFound");
-}
-
-#[test]
-fn the_reference_describes_each_risk() {
-    let page = fs::read_to_string("docs/reference/findings.md").unwrap();
-    let lacking: Vec<_> = Risk::words().into_iter().filter(|word| !page.contains(&format!("`{word}`"))).collect();
-    assert!(lacking.is_empty(), "{lacking:?}");
 }

@@ -271,7 +271,7 @@ fn compare_reports_the_differences_of_two_runs() {
     // A run's folder and a new run of its scenario.
     let (status, told) = seen(&["compare", "one", "node-failure", "--no-output"], folder.path());
     assert_eq!(status, Some(0), "{told}");
-    assert!(told.contains("the same, fact by fact"), "{told}");
+    assert!(told.contains("the same, event by event"), "{told}");
     for (arguments, words) in [
         (["compare", "one", "one"], "expected two different runs"),
         (["compare", "one", "both"], "record.bin.zst: can't be read"),

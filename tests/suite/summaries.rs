@@ -27,7 +27,7 @@ fn a_container_that_starts_after_a_reboot_has_it_as_its_cause() {
 #[test]
 fn a_service_without_pods_never_answered() {
     let told = summary(&[r#"workload[service/web].spec.selector={"app":"none"}"#]);
-    assert!(told.contains("failed and the Service never answered"), "{told}");
+    assert!(told.contains("failed and the Service never responded"), "{told}");
 }
 
 #[test]

@@ -192,7 +192,7 @@ fn more_requests_for_pods_of_unknown_capacity_are_an_assumption() {
     assert_eq!(
         record.assumptions,
         ["default/web: up to 100 requests/s per pod (at 10 s), 4 times as many as before; \
-          the pods' capacity is unknown (behaviours: serving)"]
+          the pods' capacity is unknown (describe it with `serving` in behaviours)"]
     );
 }
 

@@ -311,7 +311,7 @@ table! {
             "Pods that were Pending at the end",
             UnlistedHarm(Risk, 0.0, 1.0, 1.0, None);
         WantedPods: "wanted_pods", "desired pods", Count("pods"),
-            "The most pods that a workload wanted",
+            "The most pods that a workload desired",
             UnlistedHarm(Risk, 0.0, 1.0, 1.0, None);
         Nodes: "nodes", "nodes", Count("nodes"),
             "The most nodes at one time",

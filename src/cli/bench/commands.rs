@@ -28,7 +28,7 @@ pub enum Verb {
     Check,
     /// sim import, of the dump of --dump
     Import,
-    /// sim run, of that scenario with a lost zone, with all reports and the page
+    /// sim run, of that scenario with a lost zone, with all reports
     Run,
     /// sim explain, of a lost node in that run
     Explain,

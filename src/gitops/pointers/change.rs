@@ -42,7 +42,7 @@ pub fn render(builder: &Builder, all: &[Trees], needs_all: bool) -> Result<Vec<R
     for pair in all.iter().flat_map(pairs) {
         let unit = pair.latest();
         if unit.parent.is_none() && unit.release().is_some() && !unit.is_followed.get() {
-            let why = "no pointer gives this chart its values: name it as the path";
+            let why = "no Flux or Argo CD resource gives this chart its values: name it as the path";
             notes.skipped.extend(pair.is_touched(builder).then(|| (unit.name.clone(), why.to_owned())));
         } else if pair.is_touched(builder) && !pair.is_below_failure() && !pair.is_idle_root(builder, all) {
             parts.push(pair.render(builder, &mut notes)?);
@@ -232,7 +232,7 @@ impl<'t> Pair<'t> {
             && pointers(&old) != pointers(&new)
             && self.old.is_none_or(|it| !it.is_followed.get())
         {
-            doubt("it has pointers from outside the repository, which are not followed".to_owned());
+            doubt("it has Flux or Argo CD resources from outside the repository, which are not followed".to_owned());
         }
         if unit.order.variables.is_some() {
             // Variables that were undefined before the change are no news.

@@ -119,7 +119,7 @@ fn joined(groups: &[&Group], kinds: &CustomKinds) -> Rendered {
     let roots =
         some_of(changed.iter().filter(|it| it.parent.is_none() && !it.is_followed.get()).map(|it| it.name.clone()));
     if !roots.is_empty() {
-        assumptions.insert(format!("what no pointer deploys is applied as it is: {roots}"));
+        assumptions.insert(format!("files that no Flux or Argo CD resource deploys are applied as they are: {roots}"));
     }
     if !changed.is_empty() {
         let names = some_of(changed.iter().map(|unit| unit.name.clone()));

@@ -106,9 +106,10 @@ pub fn note_unread(builder: &Builder, all: &[Trees], notes: &mut Input) {
     let excluded: SortedSet<&PathBuf> = units().flat_map(|unit| &unit.order.excluded).collect();
     others.extend(new.files.changed.iter().filter(|file| excluded.contains(file)).map(|it| it.display().to_string()));
     if !others.is_empty() {
-        notes
-            .assumptions
-            .push(format!("changed files that no pointer reads are not deployed: {}", some_of(others.into_iter())));
+        notes.assumptions.push(format!(
+            "changed files that no Flux or Argo CD resource reads are not deployed: {}",
+            some_of(others.into_iter())
+        ));
     }
 }
 
@@ -146,7 +147,7 @@ pub fn unused_values(builder: &Builder, all: &[Trees]) -> Vec<(String, String)> 
             if !unused.is_empty() {
                 found.push((
                     checkout.shown(folder),
-                    format!("no pointer passes {unused}: name the chart with --values"),
+                    format!("no Flux or Argo CD resource passes {unused}: name the chart with --values"),
                 ));
             }
         }

@@ -146,7 +146,11 @@ impl Growth<'_> {
 
     fn add_all(&mut self, pointer: &Pointer, units: Vec<Unit>) -> Result<(), Failure> {
         if ancestors(&self.units, &pointer.parent).count() > DEEPEST || self.units.len() > MOST_UNITS {
-            return Err(wrong(&pointer.document.file, "its pointers lead to ever more pointers").into());
+            return Err(wrong(
+                &pointer.document.file,
+                "its Flux or Argo CD resources refer to further ones without end",
+            )
+            .into());
         }
         let [_, id @ ..] = pointer.document.id();
         let own_name = unit_name(id);

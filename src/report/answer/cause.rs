@@ -210,8 +210,8 @@ fn of_requests(model: &Model, harm: &Harm, entry: &Entry) -> Option<String> {
     let trouble = starvation(model, entry).or(failures::refusal(model, entry)).or(trouble);
     let own = match setback {
         _ if is_overload => Some("its pods were overloaded"),
-        Setback::Errors { .. } => Some("its pods answered with errors"),
-        Setback::Slow { .. } => Some("its pods answered too slowly"),
+        Setback::Errors { .. } => Some("its pods responded with errors"),
+        Setback::Slow { .. } => Some("its pods responded too slowly"),
         _ => None,
     };
     let words = match (path.or(own.map(str::to_owned)), trouble) {

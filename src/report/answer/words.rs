@@ -150,10 +150,13 @@ pub fn sentence(report: &Report, harm: &Harm) -> String {
 fn sentence_of_sum(report: &Report, harm: &Harm) -> String {
     let Harm { kind, subject, measure, .. } = harm;
     let end = if measure.lasts { ", until the end" } else { "" };
-    let plain = words(*kind, subject, measure.amount).0;
+    let mut plain = words(*kind, subject, measure.amount).0;
+    if *kind == HarmKind::WaitingPodSeconds && crate::summary::trace::batch_pods(&report.model).is_some() {
+        plain = format!("batch pods waited for {} in all", figure(*kind, measure.amount));
+    }
     if let (HarmKind::NeedlessPods, Some((usual, peak))) = (kind, measure.pods) {
         return format!(
-            "the autoscaler took {subject} from {usual} to {peak} pods during a roll-out, without more load"
+            "the autoscaler took {subject} from {usual} to {peak} pods during a rollout, without more load"
         );
     }
     let is_removal = |fact: usize| {
@@ -198,7 +201,7 @@ fn doubt_sentence(report: &Report, doubt: &Doubt) -> String {
         Doubt::Unchecked(number) => format!("the run ended too early for {}", count(*number, "expectation")),
         Doubt::HeldAtBoot(position) => {
             let description = record.expectations.get(*position).map_or("", |it| &it.description);
-            format!("the expectation \"{description}\" held only during the boot")
+            format!("the expectation \"{description}\" passed only while the cluster was starting")
         }
         Doubt::UnderWay(step) => format!("the step \"{}\" is still under way: {}", step.description, step.reason),
         Doubt::Dormant(fault) => {
@@ -224,7 +227,7 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
         MissingPodSeconds => (format!("{of} lacked pods for {n}"), format!("{of} lacks pods")),
         SecondsWithoutPods => (format!("{of} had no ready pod for {n}"), format!("{of} has no pod")),
         FailedRequests => (format!("{} to {of} failed", some("request")), format!("failed requests to {of}")),
-        SlowSeconds => (format!("{of} answered slowly for {n}"), format!("{of} answers slowly")),
+        SlowSeconds => (format!("{of} responded slowly for {n}"), format!("{of} responds slowly")),
         Restarts => (format!("{of} had {}", some("restart")), format!("restarts of {of}")),
         OomKills => (format!("{of} had {}", some("OOM kill")), format!("OOM kills of {of}")),
         Evictions => (format!("kubelets evicted {} of {of}", some("pod")), format!("evicted pods of {of}")),
@@ -242,15 +245,15 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
         LeaderlessSeconds => (format!("{of} had no leader for {n}"), format!("{of} has no leader")),
         LeaderChanges => (format!("etcd had {}", some("new leader")), "new leaders of etcd".to_owned()),
         FullSeconds => (format!("etcd was full for {n}"), "etcd is full".to_owned()),
-        UnfinishedRollout => (format!("the roll-out of {of} did not finish"), format!("the roll-out of {of} finishes")),
+        UnfinishedRollout => (format!("the rollout of {of} did not finish"), format!("the rollout of {of} finishes")),
         StalledSeconds => {
-            (format!("the roll-out of {of} stood still for {n}"), format!("the roll-out of {of} stands still"))
+            (format!("the rollout of {of} stood still for {n}"), format!("the rollout of {of} stands still"))
         }
         FailedStep => (format!("the step \"{of}\" failed or did not end"), format!("the step \"{of}\" succeeds")),
         FailedExpectation => (format!("the expectation \"{of}\" failed"), format!("the expectation \"{of}\" holds")),
         DeletedPods => (format!("{of} was deleted with {}", some("ready pod")), format!("deleted pods of {of}")),
         NeedlessPods => (
-            format!("the autoscaler of {of} added {} during a roll-out, without more load", some("pod")),
+            format!("the autoscaler of {of} added {} during a rollout, without more load", some("pod")),
             format!("needless pods of {of}"),
         ),
         SecondsWithoutEndpoints => {

@@ -25,7 +25,7 @@ pub fn add(
     page: &mut Page,
 ) {
     let (model, record) = (&report.model, report.model.record);
-    let story = if report.has_cluster() { summary::story(report) } else { Vec::new() };
+    let story = if report.has_cluster() { summary::story(report).lines } else { Vec::new() };
     let checks = checks(record);
     page.subtitle = subtitle(report, interest);
     page.answer = verdict(report, interest, answer);
@@ -179,7 +179,7 @@ fn figures(report: &Report, interest: Interest, answer: &answer::Answer) -> Vec<
             false if held < all => Tone::Warn,
             false => Tone::Good,
         };
-        figures.push(Figure::new(format!("{held} of {all}"), "expectations held", tone));
+        figures.push(Figure::new(format!("{held} of {all}"), "expectations passed", tone));
     }
     figures
 }

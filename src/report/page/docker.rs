@@ -80,7 +80,7 @@ fn add_notes(results: &HostResults, first: usize, ids: &Map<&str, ItemId>, page:
         page.facts.push(FactNumber(first + number), cause, item, Line { at: Some(millis(note.at)), ..line });
     }
     if story.notes.len() > facts::MOST_FACTS {
-        page.left_out.push(format!("Only the first {} facts are in this page", grouped(facts::MOST_FACTS as u64)));
+        page.left_out.push(format!("Only the first {} events are in this report", grouped(facts::MOST_FACTS as u64)));
     } else if story.is_empty() && !results.record.facts.is_empty() {
         page.left_out.push("An earlier version saved this run without causes".to_owned());
     }

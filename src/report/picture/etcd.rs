@@ -9,7 +9,7 @@ use super::axis::{Panel, round_up};
 use super::{header, marks, nothing};
 use crate::Report;
 
-const TITLE: &str = "The store: leaders, commits, load";
+const TITLE: &str = "etcd: leaders, commits, load";
 const LANE: f64 = 44.0;
 const LABELS: f64 = 80.0;
 
@@ -20,7 +20,7 @@ pub fn draw(report: &Report) -> Canvas {
     let samples = report.samples();
     let members = samples.iter().map(|sample| sample.etcd.len()).max().unwrap_or(0);
     if members == 0 {
-        return nothing(report, TITLE, "The store was not sampled.");
+        return nothing(report, TITLE, "etcd was not sampled.");
     }
     let mut scratch = Canvas::new(WIDTH, 100.0);
     let mut lanes = Panel {

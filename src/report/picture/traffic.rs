@@ -114,7 +114,7 @@ fn draw_series(report: &Report, series: &[Series], kinds: &[Outcome], leaders: &
     let mut canvas = Canvas::new(WIDTH, top);
     let mut legend: Vec<(Swatch, String)> =
         kinds.iter().map(|&(name, colour, _)| (Swatch::Fill(colour), name.to_string())).collect();
-    legend.push((Swatch::Line(palette::BLUE), "half of the answers are faster (p50)".to_string()));
+    legend.push((Swatch::Line(palette::BLUE), "half of the responses are faster (p50)".to_string()));
     legend.push((Swatch::Line(palette::TEXT), "99 % are faster (p99)".to_string()));
     if !leaders.is_empty() {
         legend.push((Swatch::Line(palette::PURPLE), "a new leader".to_string()));

@@ -168,7 +168,7 @@ fn phrases(record: &Record, fact: &Fact, [was, its]: [&str; 2]) -> Words {
         }
         What::Endpoints { ready, total, .. } => same(Aspect::Counts, format!("had {ready} of {total} endpoints ready")),
         What::Replicas { wanted, current, ready, available, .. } => {
-            let mut words = format!("had {available} of {wanted} wanted pods available");
+            let mut words = format!("had {available} of {wanted} desired pods available");
             if current != wanted {
                 words.push_str(&format!(", {current} in all"));
             }
@@ -236,7 +236,7 @@ fn phrases(record: &Record, fact: &Fact, [was, its]: [&str; 2]) -> Words {
             let now = format!("{metric} at {}, target {}", percent(current), percent(target));
             let words = match replicas == wanted {
                 true => format!("kept {replicas} pods, with {now}"),
-                false => format!("wanted {wanted} instead of {replicas} pods, with {now}"),
+                false => format!("desired {wanted} instead of {replicas} pods, with {now}"),
             };
             same(Aspect::Counts, with_reason(&words, limit_of_size(limited_by)))
         }

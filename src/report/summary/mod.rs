@@ -136,7 +136,9 @@ fn answer(report: &Report, paint: &Paint) -> String {
 /// A sentence about each expectation that held only because nothing was up yet.
 pub(crate) fn boot_warnings(record: &Record) -> impl Iterator<Item = String> {
     let verdicts = record.ending.held_at_boot.iter().filter_map(|position| record.expectations.get(*position));
-    verdicts.map(|it| format!("the expectation \"{}\" held only during the boot ({})", it.description, it.seen))
+    verdicts.map(|it| {
+        format!("the expectation \"{}\" passed only while the cluster was starting ({})", it.description, it.seen)
+    })
 }
 
 fn expectations(verdicts: &[Verdict], paint: &Paint) -> String {
@@ -178,9 +180,12 @@ fn cluster(report: &Report, paint: &Paint) -> String {
         if report.has_nodes() { crate::size(report) } else { count(scenario.etcd_members.into(), "etcd member") },
         span(report.duration()),
     );
-    text.push_str(&paint.lines(YELLOW, &timeline::text(record, None)));
+    let story = story(report);
+    if !story.has_all_faults {
+        text.push_str(&paint.lines(YELLOW, &timeline::text(record, None)));
+    }
     text.push_str(&format!("\n{}\n", answer(report, paint)));
-    for line in story(report) {
+    for line in story.lines {
         let words = printable(&line.text);
         let words = if line.grave { paint.with(YELLOW, &words) } else { words.into_owned() };
         match line.at {
@@ -194,7 +199,14 @@ fn cluster(report: &Report, paint: &Paint) -> String {
     text
 }
 
-pub(crate) fn story(report: &Report) -> Vec<Line> {
+/// The lines below the verdict.
+pub(crate) struct Story {
+    pub lines: Vec<Line>,
+    /// Whether they tell when each fault began and ended, so that no list of faults is needed.
+    has_all_faults: bool,
+}
+
+pub(crate) fn story(report: &Report) -> Story {
     let model = &report.model;
     let mut lines = Vec::new();
     store::add(report, &mut lines);
@@ -235,18 +247,35 @@ pub(crate) fn story(report: &Report) -> Vec<Line> {
             ),
         );
         // A Job that is done needs no pods.
-        tell(row.ready_again.filter(|_| !is_finite), format!("{workload} is whole again"));
+        tell(row.ready_again.filter(|_| !is_finite), format!("{workload} is fully available again"));
     }
     // The sort is stable, so simultaneous lines stay in the order in which they were added. Lines
     // without a time come first, the grave ones before the others.
     lines.order_by_key(|line| (line.at, line.at.is_none() && !line.grave));
     let timed = lines.split_off(lines.partition_point(|line| line.at.is_none()));
     let room = STORY.saturating_sub(lines.len()).max(STORY / 2);
+    let has_all_faults =
+        timed.len() <= room && model.record.notable_entries().filter(begins_fault).count() == model.faults().len();
     lines.extend(shortened(timed, room));
     requests::add(report, &mut lines);
     let settings =
         report.answer().settings.iter().filter(|it| !deciding::is_told_in_summary(&it.effect)).take(SETTINGS);
     lines.extend(settings.map(|it| Line { at: None, text: deciding::sentence(model.record, it), grave: false }));
+    Story { lines: without_repetitions(report, lines), has_all_faults }
+}
+
+fn begins_fault(entry: &&Entry) -> bool {
+    matches!(entry.fact.what, What::FaultInjected { .. })
+}
+
+/// Leaves out each line without a time that the verdict or a longer line quotes as its reason.
+fn without_repetitions(report: &Report, mut lines: Vec<Line>) -> Vec<Line> {
+    let mut all = crate::answer::details(report, report.answer());
+    all.extend(lines.iter().map(|line| line.text.clone()));
+    lines.retain(|line| {
+        let as_reason = format!(": {}", line.text);
+        line.at.is_some() || !all.iter().any(|other| other.ends_with(&as_reason))
+    });
     lines
 }
 
@@ -288,10 +317,16 @@ fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
     let ended: SortedMap<u32, Time> = model.record.step_ends().collect();
     let mut began: SortedMap<u32, Time> = SortedMap::new();
     let mut leaders = 0;
+    // The pictures and `sim explain` use the same numbers.
+    let name = |fault: u32| match model.faults().len() {
+        1 => "fault".to_owned(),
+        _ => format!("fault {}", model.fault_order(fault) + 1),
+    };
     for entry in model.record.notable_entries() {
         let (text, grave) = match &entry.fact.what {
-            what @ (What::FaultInjected { .. } | What::StepFailed { .. }) => (what.to_string(), true),
-            what @ What::FaultEnded { .. } => (what.to_string(), false),
+            What::FaultInjected { fault, description, .. } => (format!("{} began: {description}", name(*fault)), true),
+            What::FaultEnded { fault, description, .. } => (format!("{} ended: {description}", name(*fault)), false),
+            what @ What::StepFailed { .. } => (what.to_string(), true),
             what @ What::StepBegan { step, .. } => {
                 if ended.get(step).is_some_and(|end| end.since(entry.at) < LONG_STEP) {
                     continue;
@@ -310,7 +345,7 @@ fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
                 if leaders == 1 {
                     continue;
                 }
-                (format!("{} leads the store in term {term}", entry.fact.subject), false)
+                (format!("{} leads etcd in term {term}", entry.fact.subject), false)
             }
             _ => continue,
         };

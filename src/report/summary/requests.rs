@@ -8,6 +8,7 @@ use clustersim_base::{Duration, Order, Time};
 
 use super::line::Line;
 use crate::Report;
+use crate::answer::Verdict;
 use crate::chains::{self, Chain};
 use crate::failures::{self, Failures};
 use crate::model::Model;
@@ -67,7 +68,11 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
         causes.order_by_key(|(_, failed)| Reverse(failed.requests));
         let more = causes.len().saturating_sub(MOST_CAUSES);
         causes.truncate(MOST_CAUSES);
-        let texts = causes.iter().map(|(why, failed)| because(model, why, failed));
+        let is_told = matches!(&causes[..], [(why, _)] if is_cause_of_verdict(report, &name, why));
+        let texts = causes.iter().map(|(why, failed)| match is_told {
+            true => format!("{} failed {}", grouped(failed.requests), when(model, failed)),
+            false => because(model, why, failed),
+        });
         lines.extend(texts.map(|text| Line { at: None, text: format!("  {text}"), grave: false }));
         if more > 0 {
             let tables = [(&report.recovery, "recovery.csv"), (&report.other_losses, "disruptions.csv")];
@@ -114,29 +119,40 @@ fn optional_calls(report: &Report, lines: &mut Vec<Line>) {
 fn origin(model: &Model, origin: Origin, why: String, failed: &Failures) -> String {
     match origin {
         Origin::Start if model.traffic[failed.service].sum(|bucket| bucket.ok) == 0 => {
-            "and the Service never answered".to_owned()
+            "and the Service never responded".to_owned()
         }
-        Origin::Start => "before the first answer".to_owned(),
+        Origin::Start => "before the first response".to_owned(),
         _ if why.is_empty() => why,
         _ => format!("because {why}"),
     }
 }
 
+/// Whether the verdict is about the requests to this Service, and its cause has these words.
+fn is_cause_of_verdict(report: &Report, service: &str, why: &str) -> bool {
+    let answer = report.answer();
+    let Some(harm) = answer.harms.first() else { return false };
+    let Some(cause) = crate::answer::cause(report, answer, harm) else { return false };
+    let is_same = why.strip_prefix("because of ").is_some_and(|words| cause.starts_with(words));
+    answer.verdict <= Verdict::Harm && harm.kind == HarmKind::FailedRequests && harm.subject == service && is_same
+}
+
 /// `88 failed because of power loss of worker-3, from 121 s to 162 s, up to 9 in one second`.
 fn because(model: &Model, why: &str, failed: &Failures) -> String {
-    let second = |at: Time| at.since(model.start).as_secs();
     let why = match (why, failed.requests) {
         ("", 1) => "with no fault or step behind it",
         ("", _) => "with no fault or step behind them",
         (why, _) => why,
     };
-    let requests = grouped(failed.requests);
+    format!("{} failed {why}, {}", grouped(failed.requests), when(model, failed))
+}
+
+/// `from 121 s to 162 s, up to 9 in one second`
+fn when(model: &Model, failed: &Failures) -> String {
+    let [from, to] = [failed.first, failed.last].map(|at| at.since(model.start).as_secs());
     if failed.first == failed.last {
-        return format!("{requests} failed {why}, at {} s", second(failed.first));
+        return format!("at {from} s");
     }
-    let most = grouped(failed.most);
-    let (from, to) = (second(failed.first), second(failed.last));
-    format!("{requests} failed {why}, from {from} s to {to} s, up to {most} in one second")
+    format!("from {from} s to {to} s, up to {} in one second", grouped(failed.most))
 }
 
 /// Adds one line about all etcd clients.

@@ -25,7 +25,7 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
     let shown = if rollouts.len() > FEW + 1 { FEW } else { rollouts.len() };
     for rollout in &rollouts[..shown] {
         let name = path_name(&rollout.workload);
-        let mut text = format!("roll-out of {name} not finished: {}", rollout.progress);
+        let mut text = format!("rollout of {name} not finished: {}", rollout.progress);
         let why = waiting::of_workload(record, &rollout.workload);
         if !why.is_empty() {
             text.push_str(&format!("; {why}"));
@@ -35,11 +35,11 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
     }
     if shown < rollouts.len() {
         let names = rollouts[shown..].iter().map(|rollout| path_name(&rollout.workload));
-        lines.push(Line::about_the_end(format!("roll-outs of {} not finished", some_of(names))));
+        lines.push(Line::about_the_end(format!("rollouts of {} not finished", some_of(names))));
     }
     for object in &record.objects {
         if let Some(why) = held(&object.0) {
-            let text = format!("roll-out of {} waits: {why}", path_name(&object.0.key()));
+            let text = format!("rollout of {} waits: {why}", path_name(&object.0.key()));
             lines.push(Line::about_the_end(text));
         }
     }
@@ -58,7 +58,7 @@ fn add_finished(model: &Model, lines: &mut Vec<Line>) {
         let (name, took) = (path_name(rollout.workload), tenths(finished.since(rollout.began)));
         lines.push(Line {
             at: Some(finished),
-            text: format!("roll-out of {name} finished after {took} s"),
+            text: format!("rollout of {name} finished after {took} s"),
             grave: false,
         });
     }
@@ -86,7 +86,7 @@ fn add_replaced(model: &Model, lines: &mut Vec<Line>) {
                 let replaced = going.insert(key, Going { since: entry.at, why: None });
                 let Some(Going { since, why: Some(why) }) = replaced else { continue };
                 let (name, age) = (path_name(key), tenths(entry.at.since(since)));
-                let text = format!("roll-out of {name} replaced after {age} s, before it had finished: {why}");
+                let text = format!("rollout of {name} replaced after {age} s, before it had finished: {why}");
                 lines.push(Line { at: Some(entry.at), text, grave: true });
             } else if [Change::Progress(Deployment::COMPLETE.into()), Change::UpdateComplete].contains(change) {
                 going.remove(key);

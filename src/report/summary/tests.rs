@@ -46,7 +46,7 @@ fn an_unfinished_roll_out_has_one_line_with_its_reason() {
     let progress = Name::new("1 of 3 pods updated");
     record.ending.rollouts.push(UnfinishedRollout { workload: shop.clone(), progress });
     record.ending.waiting.push(waiting(&shop, 1, "ImagePullBackOff", "image shop:2 not found"));
-    let line = "roll-out of default/shop not finished: 1 of 3 pods updated; shop-1 in ImagePullBackOff: image shop:2 not \
+    let line = "rollout of default/shop not finished: 1 of 3 pods updated; shop-1 in ImagePullBackOff: image shop:2 not \
                 found";
     assert_eq!(untimed(&record), [line], "the missing pod needs no line of its own");
 }
@@ -188,7 +188,7 @@ fn a_roll_out_that_another_one_replaced_says_what_was_wrong_with_it() {
     change(&mut story, 400_000, Change::Template);
     let told = text::summary(&Report::new(&record(story)), false);
     let line =
-        "300.0 s  roll-out of default/shop replaced after 240.0 s, before it had finished: image shop:2 not found\n";
+        "300.0 s  rollout of default/shop replaced after 240.0 s, before it had finished: image shop:2 not found\n";
     assert!(told.contains(line), "{told}");
     assert_eq!(told.matches("replaced after").count(), 1, "{told}");
 }

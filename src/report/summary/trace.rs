@@ -13,14 +13,15 @@ const FEWEST: usize = 100;
 /// The queues with the longest waits get a line each.
 const MOST_QUEUES: usize = 8;
 
+/// The pods of the run's trace. `None` without one.
+pub(crate) fn batch_pods<'m>(model: &'m Model) -> Option<&'m BatchPods> {
+    let mut bare_pods = model.pods.iter().filter(|pod| pod.workload.is_none() && pod.created > model.start);
+    BatchPods::of(model).filter(|pods| !pods.firsts_of_trace.is_empty() || bare_pods.nth(FEWEST - 1).is_some())
+}
+
 /// How many pods got a node, and how long they waited for it. Empty without a trace.
 pub(crate) fn text(model: &Model) -> String {
-    let mut bare_pods = model.pods.iter().filter(|pod| pod.workload.is_none() && pod.created > model.start);
-    let Some(pods) =
-        BatchPods::of(model).filter(|pods| !pods.firsts_of_trace.is_empty() || bare_pods.nth(FEWEST - 1).is_some())
-    else {
-        return String::new();
-    };
+    let Some(pods) = batch_pods(model) else { return String::new() };
     let [bound, ended] = [pods.bound, pods.ended].map(|pods| grouped(pods as u64));
     let makespan = pods.makespan().map(|time| format!(" within {} s", shown(time))).unwrap_or_default();
     let mut text =

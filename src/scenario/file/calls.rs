@@ -25,7 +25,7 @@ pub struct Call {
     /// The mean number of calls for each request, one after another: 0.001 to 100. Default 1.
     #[serde(default)]
     pub per_request: Option<f64>,
-    /// How long the caller waits for the answer to each attempt. Default 15s.
+    /// How long the caller waits for the response to each attempt. Default 15s.
     #[serde(default)]
     pub timeout: Option<Span>,
     /// How a failed call is repeated. A budget applies to each pod. Default: it is not repeated.
@@ -73,7 +73,7 @@ pub struct Need {
     /// `exitsAfter`, and otherwise "readinessProbe".
     #[serde(rename = "for")]
     pub uses: Vec<NeedUse>,
-    /// For "start" and "running": the process exits if it has had no answer for this long. Default:
+    /// For "start" and "running": the process exits if it has had no response for this long. Default:
     /// it goes on waiting.
     pub exits_after: Option<Span>,
     /// The exit code: 0 to 255. Default 1.
@@ -85,15 +85,15 @@ pub struct Need {
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum NeedUse {
-    /// The process asks once a second, and does nothing else until it has an answer.
+    /// The process asks once a second, and does nothing else until it has a response.
     Start,
     /// The process asks once a second for as long as it runs.
     Running,
-    /// The startup probe fails without an answer.
+    /// The startup probe fails without a response.
     StartupProbe,
-    /// The readiness probe fails without an answer.
+    /// The readiness probe fails without a response.
     ReadinessProbe,
-    /// The liveness probe fails without an answer.
+    /// The liveness probe fails without a response.
     LivenessProbe,
 }
 

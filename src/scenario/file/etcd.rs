@@ -15,18 +15,18 @@ pub struct EtcdClients {
     #[serde(default = "one")]
     pub count: u64,
     /// The average number of operations per second of each client, at random times. The client
-    /// doesn't wait for answers.
+    /// doesn't wait for responses.
     #[serde(default)]
     pub rate: Option<Rate>,
-    /// The time between two operations of a client. The client doesn't wait for answers. At least
+    /// The time between two operations of a client. The client doesn't wait for responses. At least
     /// 1us.
     #[serde(default)]
     pub interval: Option<Span>,
-    /// How many operations each client has in flight. Each answer is followed by the next
+    /// How many operations each client has in flight. Each response is followed by the next
     /// operation.
     #[serde(default)]
     pub pipeline: Option<u64>,
-    /// The mean pause between an answer and the next operation, exponentially distributed. Only
+    /// The mean pause between a response and the next operation, exponentially distributed. Only
     /// with `pipeline`. Default 0s.
     #[serde(default)]
     pub think_time: Option<Span>,
@@ -37,7 +37,7 @@ pub struct EtcdClients {
     /// serializableGet 10, put 25, delete 5, txn 20.
     #[serde(default)]
     pub mix: Option<EtcdMix>,
-    /// How long a client waits for the answer to an operation. Default 2s.
+    /// How long a client waits for the response to an operation. Default 2s.
     #[serde(default)]
     pub timeout: Option<Span>,
     /// The size of each value in bytes. Default 32.

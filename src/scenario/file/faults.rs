@@ -30,7 +30,7 @@ macro_rules! fault {
             #[serde(default)]
             pub every: Option<Every>,
             /// Start the fault on each machine at its own random time, at most this long after
-            /// `at`. For example, a bad roll-out reaches one machine after another.
+            /// `at`. For example, a bad rollout reaches one machine after another.
             #[serde(default)]
             pub spread_over: Option<Span>,
             /// The fault's description in reports. Default: generated from the other fields.

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use super::{Capacity, Effect};
 use crate::units::Span;
 
-/// Nodes to replace. The successor of a node is called `NAME-new`. It has the old node's zone,
+/// Nodes to replace. The replacement of a node is called `NAME-new`. It has the old node's zone,
 /// labels, taints and size.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -14,7 +14,7 @@ pub struct ReplaceNodes {
     /// A label selector as for `kubectl get nodes -l`, or the name of a node or of a group.
     pub selector: String,
     /// How many nodes are replaced at the same time. With 0, each old node is removed before its
-    /// successor is ordered. Default 1.
+    /// replacement is ordered. Default 1.
     #[serde(default)]
     pub surge: Option<u64>,
     /// From the order of a machine until its kubelet starts. Default 1m.

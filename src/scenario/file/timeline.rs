@@ -116,7 +116,7 @@ pub struct Step {
     /// Sets the number of replicas of a workload, such as a Deployment.
     #[serde(default)]
     pub scale: Option<Scale>,
-    /// Sets the image of a workload's container. For a Deployment, this starts a roll-out.
+    /// Sets the image of a workload's container. For a Deployment, this starts a rollout.
     #[serde(default)]
     pub set_image: Option<SetImage>,
     /// Changes the CPU or memory of running pods in place, as `kubectl patch --subresource resize`
@@ -147,7 +147,7 @@ pub struct Step {
     /// Grows a node pool: new nodes like the existing ones join.
     #[serde(default)]
     pub add_nodes: Option<AddNodes>,
-    /// Starts a roll-out with the same images, as `kubectl rollout restart` does.
+    /// Starts a rollout with the same images, as `kubectl rollout restart` does.
     #[serde(default)]
     pub restart: Option<Restart>,
     /// Adds a taint to a node or removes it, as `kubectl taint --overwrite` does.
@@ -344,10 +344,10 @@ pub struct Expectation {
     /// The number of Jobs in a state: a Job, or the runs of a CronJob.
     #[serde(default)]
     pub jobs: Option<Jobs>,
-    /// How far the roll-out of a workload has come, as `kubectl rollout status` shows it.
+    /// How far the rollout of a workload has come, as `kubectl rollout status` shows it.
     #[serde(default)]
     pub rollout: Option<Rollout>,
-    /// A workload has all the replicas that it wants, and no roll-out is going on. A bare Pod is
+    /// A workload has all the replicas that it wants, and no rollout is going on. A bare Pod is
     /// ready or has succeeded.
     #[serde(default)]
     pub available: Option<Available>,
@@ -537,13 +537,13 @@ pub enum JobState {
     /// The Job succeeded.
     #[default]
     Complete,
-    /// The Job failed for good.
+    /// The Job failed permanently.
     Failed,
     /// The CronJob has created no Job within a minute after the scheduled time.
     Missed,
 }
 
-/// The roll-out of a workload's current template.
+/// The rollout of a workload's current template.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Rollout {
@@ -552,7 +552,7 @@ pub struct Rollout {
     /// The namespace. Default "default".
     #[serde(default)]
     pub namespace: Option<String>,
-    /// The state of the roll-out. Default complete.
+    /// The state of the rollout. Default complete.
     #[serde(default)]
     pub state: RolloutState,
 }
@@ -565,7 +565,7 @@ pub struct Available {
     pub workload: String,
 }
 
-/// A state of a roll-out.
+/// A state of a rollout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum RolloutState {
@@ -606,7 +606,7 @@ pub struct Unavailable {
     pub namespace: Option<String>,
     /// The largest allowed sum of missing pods over time, in pod-seconds: two missing pods for 10 s
     /// are
-    /// 20. Missing pods are the wanted ones minus the available ones.
+    /// 20. Missing pods are the desired ones minus the available ones.
     pub at_most_pod_seconds: u64,
 }
 

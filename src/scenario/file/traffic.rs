@@ -7,7 +7,7 @@ use super::OutlierDetection;
 use super::timeline::Places;
 use crate::units::{Percent, Probability, Rate, Span};
 
-/// Requests to a service: at a `rate`, along a `curve`, or from `clients` that wait for answers.
+/// Requests to a service: at a `rate`, along a `curve`, or from `clients` that wait for responses.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Traffic {
@@ -41,7 +41,7 @@ pub struct Traffic {
     /// With `clients`: the mean time that they think, exponentially distributed. Default 1s.
     #[serde(default)]
     pub think_time: Option<Span>,
-    /// How long a client waits for an answer before the request counts as failed. With `retries`,
+    /// How long a client waits for a response before the request counts as failed. With `retries`,
     /// this applies to each attempt. Default 1s.
     #[serde(default)]
     pub timeout: Option<Span>,
@@ -99,7 +99,7 @@ pub struct Retries {
 }
 
 /// Limits for the requests of all clients of a Service. Give at least one. Times count from the
-/// first attempt to the answer, and a request without an answer is slower than every limit.
+/// first attempt to the response, and a request without a response is slower than every limit.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Slo {
@@ -108,19 +108,19 @@ pub struct Slo {
     /// Its namespace. Default "default".
     #[serde(default)]
     pub namespace: Option<String>,
-    /// The smallest share of requests that get an answer: "99.9%".
+    /// The smallest share of requests that get a response: "99.9%".
     #[serde(default)]
     pub availability: Option<Probability>,
-    /// Half of the requests get an answer within this time.
+    /// Half of the requests get a response within this time.
     #[serde(default)]
     pub p50: Option<Span>,
-    /// 90 % of the requests get an answer within this time.
+    /// 90 % of the requests get a response within this time.
     #[serde(default)]
     pub p90: Option<Span>,
-    /// 99 % of the requests get an answer within this time.
+    /// 99 % of the requests get a response within this time.
     #[serde(default)]
     pub p99: Option<Span>,
-    /// 99.9 % of the requests get an answer within this time.
+    /// 99.9 % of the requests get a response within this time.
     #[serde(default)]
     pub p999: Option<Span>,
 }

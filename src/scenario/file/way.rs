@@ -1,11 +1,11 @@
-//! The part of a scenario file about the way of a request: DNS, load balancers and Ingress.
+//! The part of a scenario file about the network path of a request: DNS, load balancers and Ingress.
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::units::{Probability, Rate, Span};
 
-/// What the manifests don't say about the way of a request.
+/// What the manifests don't say about the network path of a request.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Networking {

@@ -22,7 +22,7 @@ pub struct WebhookBehaviour {
     /// Only requests about objects with these labels are affected. Default: all requests.
     #[serde(default)]
     pub labels: SortedMap<String, String>,
-    /// How long an answer takes. A call fails if this reaches its `timeoutSeconds`. Default 0s.
+    /// How long a response takes. A call fails if this reaches its `timeoutSeconds`. Default 0s.
     #[serde(default)]
     pub answers_after: Option<Span>,
     /// The message with which the webhook denies requests, also with `failurePolicy: Ignore`.

@@ -147,11 +147,11 @@ impl Graph {
         graph
     }
 
-    /// `16 calls (15 of unknown need) and 1 entry`
+    /// `16 calls (15 of unknown need) and 1 entry point`
     pub fn size(&self) -> String {
         let unknown = self.real_calls().filter(|(_, call)| call.need == Necessity::Unknown).count();
         let unknown = if unknown > 0 { format!(" ({unknown} of unknown need)") } else { String::new() };
-        let entries = if self.entries.len() == 1 { "entry" } else { "entries" };
+        let entries = if self.entries.len() == 1 { "entry point" } else { "entry points" };
         format!("{}{unknown} and {} {entries}", count(self.real_calls().count(), "call"), self.entries.len())
     }
 

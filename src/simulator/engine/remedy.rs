@@ -90,7 +90,7 @@ impl Remedy {
                 format!("let the load balancer notice sooner, or add a preStop sleep well above {}", span(*lag))
             }
             Blockage::NoTarget { .. } => {
-                "keep a healthy target: in a roll-out, with minReadySeconds or a preStop sleep".to_owned()
+                "keep a healthy target: in a rollout, with minReadySeconds or a preStop sleep".to_owned()
             }
             Blockage::NoRoute { url } => format!("add a route for {url}"),
             Blockage::NoBackend { route, .. } => {

@@ -449,7 +449,7 @@ impl Script {
             (_, Duty::Serves) => {
                 let (_, probe) =
                     ["liveness", "readiness", "startup"].iter().enumerate().find(|(kind, _)| fails(*kind))?;
-                Some(format!("fails its {probe} probe for good"))
+                Some(format!("fails its {probe} probe permanently"))
             }
         }
     }

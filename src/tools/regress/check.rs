@@ -212,8 +212,8 @@ fn divergence(baseline: &Baseline, record: &Record, baselines: &Path) -> Diverge
         Err(why) => why,
         Ok(kept) => match difference::first(&kept, &facts) {
             DifferenceSearch::Difference(difference) => return Divergence::At(difference),
-            DifferenceSearch::Incomplete => format!("the baseline keeps {} facts", kept.len()),
-            DifferenceSearch::Equal => "the facts that it keeps are the same".to_owned(),
+            DifferenceSearch::Incomplete => format!("the baseline keeps {} events", kept.len()),
+            DifferenceSearch::Equal => "the events that it keeps are the same".to_owned(),
         },
     };
     if baseline.ignores_digest() {

@@ -96,9 +96,9 @@ pub fn headline(check: &Check) -> String {
                 // The facts only explain the other differences.
                 _ if changes.digest.is_none() => {}
                 Divergence::None => parts.push("the digest".to_owned()),
-                Divergence::At(difference) => parts.push(format!("the facts from second {} on", difference.second)),
+                Divergence::At(difference) => parts.push(format!("the events from second {} on", difference.second)),
                 Divergence::Between { to, .. } => {
-                    parts.push(format!("the facts from second {} on", to.saturating_sub(1)))
+                    parts.push(format!("the events from second {} on", to.saturating_sub(1)))
                 }
             }
             let of_seeds = changes.differences.as_ref().filter(|it| it.differing().next().is_some());
@@ -175,7 +175,7 @@ pub(super) fn of_one_seed(changes: &BaselineChanges) -> String {
         }
         Divergence::Between { from, to, why, is } => {
             text.push_str(&format!(
-                "\nthe first difference is between {from} s and {to} s; the facts of the baseline are not available: {why}\n"
+                "\nthe first difference is between {from} s and {to} s; the events of the baseline are not available: {why}\n"
             ));
             text.push_str(&of_side("is", is, ""));
         }
@@ -270,7 +270,7 @@ pub fn of_difference(difference: &FirstDifference, names: [&str; 2]) -> String {
     }
     let Some(worded) = &difference.worded else {
         if text.is_empty() {
-            text.push_str("the facts differ only in the template hashes in the names of pods and ReplicaSets\n");
+            text.push_str("the events differ only in the template hashes in the names of pods and ReplicaSets\n");
         }
         return text;
     };

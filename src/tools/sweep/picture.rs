@@ -68,7 +68,7 @@ fn caption(figure: &Statistics) -> String {
     match (&figure.of.source, metric) {
         (Source::All, Metric::FailedRequests) => format!("{workload}{} (clients)", metric.row().label),
         (Source::All, _) => format!("{workload}{} in the whole run, in {}", metric.row().label, figure.unit),
-        (Source::Start, _) => format!("{workload}{} before the first answer (clients)", metric.row().label),
+        (Source::Start, _) => format!("{workload}{} before the first response (clients)", metric.row().label),
         (Source::Unknown, _) => format!("{workload}{} with no fault or step behind them (clients)", metric.row().label),
         (_, Metric::FailedRequests) => format!("{workload}{} because of {cause} (clients)", metric.row().label),
         (_, metric) => {
@@ -271,7 +271,7 @@ fn heat_maps(summary: &SweepSummary) -> Canvas {
     )];
     header(&mut canvas, summary, &legend);
     let held: Vec<Option<f64>> = summary.variations.iter().map(|part| Some(part.held.share * 100.0)).collect();
-    let mut maps = vec![("all expectations and invariants held: % of the runs".to_owned(), held)];
+    let mut maps = vec![("all expectations and invariants passed: % of the runs".to_owned(), held)];
     for figure in figures {
         let medians = summary.variations.iter().map(|part| part.figures[figure].median).collect();
         maps.push((format!("median, {}", caption(&summary.variations[0].figures[figure])), medians));

@@ -57,7 +57,7 @@ pub fn summary(summary: &SweepSummary) -> String {
             let mark = if held.held == held.runs { "✓" } else { "✗" };
             let interval = format!("95 % interval {:.1} to {:.1} %", held.low * 100.0, held.high * 100.0);
             text.push_str(&format!(
-                "  {mark} {}: held in {} of {} ({interval})\n",
+                "  {mark} {}: passed in {} of {} ({interval})\n",
                 printable(&expectation.description),
                 held.held,
                 held.runs

@@ -46,9 +46,9 @@
     - when: [rollout]
       vary: { spec.strategy: { type: RollingUpdate } }
       to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } }, { type: Recreate }]
-    - { name: oldPodFirst, title: "let a roll-out end one old pod first, to make room", safeUnread: [severalPods],
+    - { name: oldPodFirst, title: "let a rollout end one old pod first, to make room", safeUnread: [severalPods],
         with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: $to } } } }
-    - { name: surgeFirst, title: start the new pod of a roll-out before the old one ends,
+    - { name: surgeFirst, title: start the new pod of a rollout before the old one ends,
         safe: [ownVolumes], safeUnread: [stateless, rollsOut],
         with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: $to, maxUnavailable: 0 } } } }
     - { name: rollingUpdate, safe: [ownVolumes],

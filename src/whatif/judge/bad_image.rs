@@ -36,7 +36,7 @@ pub fn replace_findings(run: &ObservedRun, without: &Course, findings: &mut Vec<
         findings.retain(|finding| !is_own(finding) || finding.class < Class::BelowStrategy);
         let all = count(wanted as usize, "pod");
         let (class, summary) = if lacking == 0 {
-            (Class::Blocked, format!("the roll-out of {name} stops, and its strategy keeps {old} of {all} serving"))
+            (Class::Blocked, format!("the rollout of {name} stops, and its strategy keeps {old} of {all} serving"))
         } else {
             (Class::MissingReplicas, format!("a bad image leaves {name} with {old} of {all} serving"))
         };
@@ -71,12 +71,12 @@ fn why_unprotected(
         && container.readiness_probe.is_none()
         && (lacking > allowed || bad.flaw == Flaw::Unready)
     {
-        let unprobed = "without a readiness probe its pods count as ready, so the roll-out goes on";
+        let unprobed = "without a readiness probe its pods count as ready, so the rollout goes on";
         let remedy = format!("add a readiness probe to the container {}", bad.container);
         Explanation::new(format!("{does}, but {unprobed}")).instead(remedy)
     } else {
         let pods = count(lacking as usize, "old pod");
-        let why = Explanation::new(format!("{does}, and the roll-out ends {pods} before it stops"));
+        let why = Explanation::new(format!("{does}, and the rollout ends {pods} before it stops"));
         if key.kind() == Kind::Deployment { why.instead(Remedy::SurgeFirst { workload: key.clone() }) } else { why }
     }
 }

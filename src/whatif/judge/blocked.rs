@@ -143,7 +143,7 @@ fn missed_goal(run: &ObservedRun, without: &Course, key: &Key) -> Option<Finding
     let (object, tally, name) = (run.get(key)?, run.tally(key), path_name(key));
     let is_updated = run.old(key).is_some_and(|old| !state::same_template(old, object));
     let summary = match object.rollout().filter(|_| is_updated) {
-        Some(rollout) => format!("the roll-out of {name} does not finish ({})", rollout.progress),
+        Some(rollout) => format!("the rollout of {name} does not finish ({})", rollout.progress),
         None if key.kind() == Kind::Pod || key.kind().is_finite() => format!("{key} does not run"),
         None if tally.wanted.saturating_sub(tally.available) <= missing_anyway(run, without, key) => return None,
         None => format!("{name} gets {} of {} pods", tally.available, tally.wanted),

@@ -278,9 +278,7 @@ pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
     } else if is_updated {
         let release = run.experiment.plan.timings.kubelet.version;
         let most = count(state::max_unavailable_in(release, new, new.pods()) as usize, "pod");
-        Explanation::new(format!(
-            "the roll-out of {name} takes up to {most} at a time, and asks no PodDisruptionBudget"
-        ))
+        Explanation::new(format!("the rollout of {name} takes up to {most} at a time, and asks no PodDisruptionBudget"))
     } else {
         let why = Explanation::new(format!("\"{by}\" ends {} of {name}", count(touched.ended.len(), "pod")));
         if touched.is_evicted && !run.has_budget(new) {

@@ -215,7 +215,7 @@ fn fewer_replicas(run: &ObservedRun, key: &Key, dip: Dip) -> Option<Finding> {
 }
 
 fn below_strategy(run: &ObservedRun, key: &Key, dip: Dip) -> Finding {
-    let summary = format!("{}, and its roll-out strategy needs {}", has_ready(key, dip), dip.lowest.needed);
+    let summary = format!("{}, and its rollout strategy needs {}", has_ready(key, dip), dip.lowest.needed);
     Finding::of_workload(Class::BelowStrategy, key, summary, why_fewer(run, key).unwrap_or_default())
 }
 

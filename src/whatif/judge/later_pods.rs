@@ -119,7 +119,7 @@ fn without_node(
     } else {
         let lacking = Some(stranded(&pods)).filter(|lacking| *lacking > 0)?;
         let cause = format!(
-            "it keeps running on {nodes}, but no other node can take it after a restart, a roll-out or an eviction"
+            "it keeps running on {nodes}, but no other node can take it after a restart, a rollout or an eviction"
         );
         let summary = format!("{name} will have no node for {lacking} of its {}", count(all.len(), "pod"));
         (summary, with_more_nodes(run, Explanation::new(cause)))

@@ -23,7 +23,7 @@
 //! | [`autoscaled`] | all of these for node autoscalers |
 //! | `causes`, `growth` | why pods are missing, and what helps |
 //! | `inputs` | the file and line of a finding, and what an assumed cluster may lack |
-//! | `names`, `own_outage`, `program` | the names by which findings are accepted |
+//! | `names`, `risks`, `own_outage`, `program` | the names by which findings are accepted |
 //! | `assumptions`, `effects` | the lists below the verdict |
 
 mod arrival;
@@ -64,6 +64,7 @@ mod program;
 mod references;
 mod removals;
 mod reviewers;
+mod risks;
 mod services;
 mod start_ups;
 mod sync;
@@ -86,8 +87,9 @@ pub(crate) use failures::failing_anyway;
 pub use finding::{About, Finding};
 pub(crate) use finding::{Explanation, FOR_GOOD};
 pub(crate) use members::Remainder;
-pub use names::{FindingName, Risk};
+pub use names::FindingName;
 pub(crate) use names::{MAYBE, PROGRAM};
+pub use risks::Risk;
 
 /// The findings of all judges, and the assumptions that the inputs don't contradict.
 pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) -> (Vec<Finding>, Vec<Assumption>) {

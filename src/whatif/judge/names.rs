@@ -6,109 +6,13 @@ use std::fmt;
 use clustersim_analysis::model::path_name;
 use serde::Serialize;
 
-use super::{About, Class};
+use super::{About, Risk};
 
 /// Begins the name of a harm whose cause the real cluster may not have.
 pub(crate) const MAYBE: &str = "maybe-";
 
 /// In a pattern, stands for all risks that only the program can settle.
 pub(crate) const PROGRAM: &str = "program";
-
-macro_rules! risks {
-    ($($risk:ident $word:literal,)*) => {
-        /// Which doubt or harm a finding is. `docs/reference/findings.md` describes each.
-        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-        pub enum Risk {
-            /// The finding has no closer name than that of its class.
-            Of(Class),
-            $($risk,)*
-        }
-
-        impl Risk {
-            pub fn word(self) -> &'static str {
-                match self {
-                    Risk::Of(class) => class.word(),
-                    $(Risk::$risk => $word,)*
-                }
-            }
-
-            /// The words of all risks.
-            pub fn words() -> Vec<&'static str> {
-                Class::ALL.iter().map(|class| class.word()).chain([$($word,)*]).collect()
-            }
-        }
-    };
-}
-
-risks! {
-    // Outages that end by themselves.
-    Outage "outage",
-    OwnOutage "own-outage",
-    LostMajority "lost-majority",
-    // What is wrong before any change.
-    Broken "broken",
-    // What follows from calls.
-    ColdStart "cold-start",
-    // What comes later.
-    BlockedDrains "blocked-drains",
-    NextRollOut "next-roll-out",
-    FailingCommand "failing-command",
-    NoGrowth "no-growth",
-    // What the deploying tool does.
-    Sync "sync",
-    // What is removed.
-    Removed "removed",
-    StillNeeded "still-needed",
-    LostData "lost-data",
-    // What contradicts an assumption.
-    Overload "overload",
-    NoScaling "no-scaling",
-    Schedule "schedule",
-    Deadline "deadline",
-    Suspended "suspended",
-    Retention "retention",
-    SharedClaim "shared-claim",
-    Unprotected "unprotected",
-    BrokenReference "broken-reference",
-    MissingEntry "missing-entry",
-    UnknownField "unknown-field",
-    ControllerRule "controller-rule",
-    Setting "setting",
-    DroppedSetting "dropped-setting",
-    OtherImage "other-image",
-    Route "route",
-    Selection "selection",
-    Permissions "permissions",
-    NetworkPolicy "network-policy",
-    // What is not known.
-    Field "field",
-    Annotation "annotation",
-    Label "label",
-    Limit "limit",
-    Port "port",
-    Scaling "scaling",
-    UnseenObject "unseen-object",
-    CustomResource "custom-resource",
-    CustomController "custom-controller",
-    StoredKind "stored-kind",
-    Admission "admission",
-    ChangedAdmission "changed-admission",
-    SystemSettings "system-settings",
-    Platform "platform",
-    Namespace "namespace",
-    NodeAutoscaler "node-autoscaler",
-    OtherStatus "other-status",
-    Masked "masked",
-    Skipped "skipped",
-    AbsentKinds "absent-kinds",
-    StillChanging "still-changing",
-}
-
-impl Risk {
-    pub(crate) const ENTRY: Risk = Risk::Of(Class::FailedEntry);
-    pub(crate) const NEXT_POD: Risk = Risk::Of(Class::Latent);
-    pub(crate) const UNTESTED: Risk = Risk::Of(Class::Unknown);
-}
 
 /// The name by which a finding is accepted.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -85,7 +85,7 @@ fn unsettled(run: &ObservedRun, workload: &Key, symptoms: &[Symptom]) -> Finding
     let tally = run.tally(workload);
     let why = why_unsettled(run, workload, symptoms);
     if tally.ready >= tally.wanted {
-        return Finding::unknown(Risk::Broken, workload, format!("the roll-out of {name} has not finished"), why);
+        return Finding::unknown(Risk::Broken, workload, format!("the rollout of {name} has not finished"), why);
     }
     let summary = format!("{name} has {} of {} ready", tally.ready, count(tally.wanted as usize, "pod"));
     let finding = Finding::of_workload(Class::MissingReplicas, workload, summary, why).called(Risk::Broken);

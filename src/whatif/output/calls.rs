@@ -49,5 +49,5 @@ fn calls(answer: &Answer, most: usize) -> Vec<String> {
 
 /// Both lists, each with its title. With `most` at its maximum, they have all calls.
 pub(crate) fn lists(answer: &Answer, most: usize) -> [(&'static str, Vec<String>); 2] {
-    [("Entries", some(&entries(answer), most)), ("Calls", calls(answer, most))]
+    [("Entry points", some(&entries(answer), most)), ("Calls", calls(answer, most))]
 }

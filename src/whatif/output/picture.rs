@@ -105,7 +105,7 @@ pub fn draw(answer: &Answer) -> Canvas {
     canvas.text(MARGIN, 62.0, &shorten(&subtitle, 180)).size(15.0).colour(palette::SUBTLE).draw();
     let swatches = [
         (Swatch::Fill(palette::BLUE.lighter(0.65)), "ready"),
-        (Swatch::Dashes(palette::TEXT), "wanted by a workload, needed by a Service or budget"),
+        (Swatch::Dashes(palette::TEXT), "desired by a workload, needed by a Service or budget"),
         (Swatch::Hatch(palette::BACKGROUND, palette::VERMILLION.lighter(0.25)), "missing, or not evicted"),
         (Swatch::Line(palette::STEP), "a change begins"),
     ];

@@ -31,7 +31,8 @@ impl Survey {
             let mut details = Vec::from_iter(
                 case.findings.iter().take(MOST_NAMES).map(|it| format!("{}: {}", case.name, it.summary)),
             );
-            details.push(format!("For the page of this case, replace --each by {}", self.option(point.question)));
+            details
+                .push(format!("For the HTML report of this case, replace --each by {}", self.option(point.question)));
             TableRow {
                 tone: tone(point.verdict),
                 cells,

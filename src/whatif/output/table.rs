@@ -82,7 +82,7 @@ impl Ranking {
             ("Cause", finding.cause.clone()),
             ("Instead", finding.instead.clone().unwrap_or_default()),
             ("If it is safe", accept.map(|name| format!("--accept {}", quoted(name))).unwrap_or_default()),
-            ("Entries", some(&point.entry_lines(), most).join("; ")),
+            ("Entry points", some(&point.entry_lines(), most).join("; ")),
             ("Likewise", some(&point.likewise, most).join(", ")),
         ];
         (summary_among(finding, self.seeds.len()), parts)
@@ -212,7 +212,7 @@ pub fn markdown(ranking: &Ranking, command: &str) -> String {
     let row = |(number, point): (usize, &WeakPoint)| {
         let (summary, [(_, cause), (_, instead), _, (_, entries), (_, others)]) = ranking.parts(point, FEW_NAMES);
         let summary = if others.is_empty() { summary } else { format!("{summary}; likewise {others}") };
-        let summary = if entries.is_empty() { summary } else { format!("{summary}; entries: {entries}") };
+        let summary = if entries.is_empty() { summary } else { format!("{summary}; entry points: {entries}") };
         let cells = [some_of(point.found_in.iter().cloned()), summary, cause, instead];
         format!("\n| {} | {} | {} |", number + 1, word(point.verdict), cells.map(|cell| escaped(&cell)).join(" | "))
     };

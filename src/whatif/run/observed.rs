@@ -309,7 +309,7 @@ impl<'e> ObservedRun<'e> {
             if tally.ready < tally.wanted {
                 self.unhealthy.push(format!("{} ({} of {} ready)", path_name(key), tally.ready, tally.wanted));
             } else if state::is_rolling(object) {
-                self.unhealthy.push(format!("{} (roll-out not finished)", path_name(key)));
+                self.unhealthy.push(format!("{} (rollout not finished)", path_name(key)));
             }
         }
         for (key, pod) in state::pods(observer) {

@@ -325,7 +325,7 @@ fn patches_values_and_post_renderers_of_pointers_apply() {
     repository.try_edit(["charts/api/Chart.yaml", "1.0.0", "1.1.0"], &[], 0, &replaced);
     repository.try_edit([file, "[]", "[{ kustomize: { images: [{ name: api, newTag: b }] } }]"], &[], 0, &replaced);
     repository.write("charts/api/values-prod.yaml", "replicas: 0");
-    repository.expect(&ALL, 4, &["no pointer passes charts/api/values-prod.yaml"]);
+    repository.expect(&ALL, 4, &["no Flux or Argo CD resource passes charts/api/values-prod.yaml"]);
 }
 
 #[test]

@@ -11,7 +11,7 @@ impl Role {
     pub fn run(self) -> Outcome {
         let mut input = std::io::stdin();
         let Ok(Some(setup)) = frame::next::<Setup>(&mut input) else {
-            fail!("only sim validate starts this verb; it expects its setup on standard input");
+            fail!("only sim validate starts this subcommand; it expects its setup on standard input");
             return Outcome::BadInput;
         };
         let plan = match plan_of(&setup) {

@@ -70,7 +70,7 @@ fn of_periods(periods: SortedMap<Millis, Period>) -> Vec<Health> {
         // Tenths are exact enough, and keep the page small.
         let (tone, text) = match (failed * 10 + sent / 2) / sent {
             _ if failed == 0 && is_unreached => (Tone::Plain, "its look-up fails".to_owned()),
-            _ if failed == 0 && is_slow => (Tone::Warn, "answers slowly".to_owned()),
+            _ if failed == 0 && is_slow => (Tone::Warn, "responds slowly".to_owned()),
             _ if failed == 0 => (Tone::Good, "no request fails".to_owned()),
             _ if failed == sent => (Tone::Bad, "all requests fail".to_owned()),
             0 => (Tone::Warn, "a few requests fail".to_owned()),

@@ -135,7 +135,7 @@ pub fn step(world: &World, number: usize) -> Vec<String> {
     }
     let named = fewest.iter().take(NAMED);
     lines.extend(named.map(|(key, (least, wanted))| {
-        format!("{} had only {least} of {wanted} wanted pods available because of it", path_name(key))
+        format!("{} had only {least} of {wanted} desired pods available because of it", path_name(key))
     }));
     let model = Model::new(record);
     let losses = recoveries(&model);

@@ -152,7 +152,7 @@ mod tests {
         assert_eq!(
             concluded(web(), 900),
             [
-                "10 of 10 wanted pods are available".to_owned(),
+                "10 of 10 desired pods are available".to_owned(),
                 format!("Was short of up to 2 pods from 168.0 s to 471.3 s, {because}"),
             ]
         );

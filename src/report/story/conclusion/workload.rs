@@ -51,13 +51,13 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         lines.push(format!("Short of {} of {wanted}{why}", plain_count(missing as usize, "pod")));
         obstacles.clear();
     } else if wanted > 0 {
-        lines.push(format!("{available} of {wanted} wanted pods are available"));
+        lines.push(format!("{available} of {wanted} desired pods are available"));
     } else if !key.kind().is_finite() {
         lines.push("Wants no pods".to_owned());
     }
     lines.extend(roll_out(world, key, &pods, &obstacles));
     let held = world.record.object(key).filter(|_| world.is_end()).and_then(updates::held);
-    lines.extend(held.map(|why| format!("The roll-out waits: {why}")));
+    lines.extend(held.map(|why| format!("The rollout waits: {why}")));
     if obstacles.is_empty() || matches!(key.kind(), Kind::Deployment | Kind::CronJob) {
         lines.extend(past(world, key, missing > 0));
     } else {
@@ -288,7 +288,7 @@ fn counted(obstacles: &[Obstacle]) -> Vec<String> {
 fn roll_out(world: &World, key: &Key, pods: &[&Pod], obstacles: &[String]) -> Option<String> {
     if key.kind() != Kind::Deployment {
         let rollout = world.record.ending.rollouts.iter().find(|it| it.workload == *key && world.is_end())?;
-        return Some(format!("The roll-out has not finished: {}", rollout.progress));
+        return Some(format!("The rollout has not finished: {}", rollout.progress));
     }
     let sets: Vec<&Key> = world.below(key).filter(|set| set.kind() == Kind::ReplicaSet).collect();
     let prefix = format!("{}-", newest(world, &sets)?.name());
@@ -302,7 +302,7 @@ fn roll_out(world: &World, key: &Key, pods: &[&Pod], obstacles: &[String]) -> Op
     let begun =
         begun.last().map_or_else(String::new, |entry| format!(" that began at {}", since(world.record, entry.at)));
     let why = if obstacles.is_empty() { String::new() } else { format!(": {}", obstacles.join("; ")) };
-    Some(format!("The roll-out{begun} has not finished, {old} old and {updated} new pods exist{why}"))
+    Some(format!("The rollout{begun} has not finished, {old} old and {updated} new pods exist{why}"))
 }
 
 /// The ReplicaSet that was created or grew last. A roll-back lets an old one grow again.

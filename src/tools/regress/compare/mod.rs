@@ -133,8 +133,8 @@ impl<'r> RunComparison<'r> {
         text.push('\n');
         match &self.difference {
             Some(difference) => text.push_str(&indented(&text::of_difference(difference, ["A", "B"]), 2)),
-            None if self.equal() => text.push_str("  no difference: the outcomes are the same, fact by fact\n"),
-            None => text.push_str("  the facts are the same\n"),
+            None if self.equal() => text.push_str("  no difference: the outcomes are the same, event by event\n"),
+            None => text.push_str("  the recorded events are the same\n"),
         }
         text
     }

@@ -153,7 +153,7 @@ fn header(canvas: &mut Canvas, comparison: &RunComparison) {
     canvas.text(MARGIN, 34.0, "Two runs compared").size(25.0).bold().draw();
     let [a, b] = [comparison.a, comparison.b].map(|run| &run.record.scenario);
     let name = if a.name == b.name { a.name.to_string() } else { format!("{} and {}", a.name, b.name) };
-    let result = if comparison.equal() { "the outcomes are the same, fact by fact" } else { "the outcomes differ" };
+    let result = if comparison.equal() { "the outcomes are the same, event by event" } else { "the outcomes differ" };
     canvas
         .text(MARGIN, 62.0, &format!("{}  ·  {result}", shorten(&name, 100)))
         .size(15.0)

@@ -201,7 +201,7 @@ fn of_entry(graph: &Graph, entry: &Key, way: &Way, lasts: Duration, first: &Find
     let (last, callee) = (callers.last().cloned().unwrap_or_default(), name(&way.from.service));
     let lacks = if way.from.caller.is_some() { "can't reach" } else { "has no" };
     let lack = if callers.is_empty() { format!("it is behind {callee}") } else { format!("{last} {lacks} {callee}") };
-    let summary = format!("the entry {}: {lack}", failure.words());
+    let summary = format!("the entry point {}: {lack}", failure.words());
     let chain =
         way.gate.map(|_| name(entry)).into_iter().chain(callers).chain([callee]).collect::<Vec<_>>().join(" → ");
     let why = if failure.certain {

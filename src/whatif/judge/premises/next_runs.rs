@@ -123,10 +123,10 @@ pub fn roll_outs(run: &ObservedRun) -> Premise {
         let mut found = Vec::from_iter(stopped(key, old, new));
         let is_changed = state::has_other_strategy(old, new);
         if is_changed && allowed[0] < wanted && allowed[1] >= wanted {
-            let summary = format!("the next roll-out of {} leaves it without a ready pod", path_name(key));
+            let summary = format!("the next rollout of {} leaves it without a ready pod", path_name(key));
             found.push(doubt(Risk::NextRollOut, key, summary, "its new strategy ends all old pods at once"));
         }
         (!found.is_empty() || is_changed).then(|| (path_name(key), found))
     });
-    Premise::checked("the new strategy of {} suits its later roll-outs", cases)
+    Premise::checked("the new strategy of {} suits its later rollouts", cases)
 }

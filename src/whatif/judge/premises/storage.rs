@@ -96,11 +96,11 @@ pub fn lucky_attachments(run: &ObservedRun) -> Vec<Finding> {
         let claims = spec.volumes.iter().filter_map(|volume| volume.persistent_volume_claim.as_ref());
         let mut claims = claims.map(|used| Key::new(Kind::PersistentVolumeClaim, key.namespace(), &used.claim_name));
         if let Some(claim) = claims.find(|claim| is_attached_once(run, claim)) {
-            let summary = format!("the roll-out of {} may not finish on a cluster with more nodes", path_name(key));
+            let summary = format!("the rollout of {} may not finish on a cluster with more nodes", path_name(key));
             let cause = format!(
                 "a new pod on another node can't attach the ReadWriteOnce volume of {claim} while an old one runs"
             );
-            found.push(doubt(Risk::SharedClaim, key, summary, cause).detailed("roll-out"));
+            found.push(doubt(Risk::SharedClaim, key, summary, cause).detailed("rollout"));
         }
     }
     found

@@ -315,7 +315,7 @@ impl SimHost {
             let (namespace, name) = (service.namespace(), service.name());
             Some(Name::from(format!(
                 "{namespace}/{name}: up to {load} requests/s per pod (at {at} s), {factor} times as many as before; \
-                 the pods' capacity is unknown (behaviours: serving)"
+                 the pods' capacity is unknown (describe it with `serving` in behaviours)"
             )))
         });
         more.collect()

@@ -339,7 +339,7 @@ impl SimHost {
             let names = asked.join(", ");
             let cost = REQUEST_COST.to_go();
             all.push(
-                format!("{names}: a request is assumed to cost {cost} of CPU time (behaviours: cpu.perRequest)").into(),
+                format!("{names}: a request is assumed to cost {cost} of CPU time (describe it with `cpu.perRequest` in behaviours)").into(),
             );
         }
         all
