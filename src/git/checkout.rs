@@ -55,6 +55,21 @@ impl Revision {
         Ok(listing)
     }
 
+    /// The submodules that have another commit than in this revision, and are not checked out.
+    pub fn changed_absent_submodules(&self) -> Result<Vec<String>, String> {
+        let compare = ["diff-index", "--cached", "--name-only", "--ignore-submodules=none", "-z", &self.commit, "--"];
+        let changed = entries(&self.top, &compare)?;
+        let index = entries(&self.top, &["ls-files", "--stage", "-z"])?;
+        let mut submodules = Vec::new();
+        for (fields, path) in index.iter().filter_map(|line| line.split_once('\t')) {
+            let is_absent = fields.starts_with("160000") && !self.top.join(path).join(".git").exists();
+            if is_absent && changed.iter().any(|other| other == path) {
+                submodules.push(path.to_owned());
+            }
+        }
+        Ok(submodules)
+    }
+
     /// The files of the working tree whose CRLF a commit would turn into LF.
     pub fn converted_files(&self) -> Result<SortedSet<String>, String> {
         let setting = git(&self.top, &["config", "core.autocrlf"]).unwrap_or_default().to_lowercase();

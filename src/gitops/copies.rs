@@ -37,6 +37,8 @@ pub struct Copies {
     pub path: PathBuf,
     /// The files that Git ignores, such as `.env`. Both copies have today's.
     pub ignored: Vec<String>,
+    /// The submodules with another commit whose files are not there.
+    pub absent_submodules: Vec<String>,
     pub ancestry: Ancestry,
     /// The files that can't be merged. The new copy has those of the working tree.
     pub conflicts: Vec<String>,
@@ -83,7 +85,7 @@ impl Copies {
         })?;
         let of_git = |error: String| wrong("--since", error);
         let tree = commit.tree().map_err(of_git)?;
-        let [mut present, untracked, ignored] = commit.working_tree().map_err(of_git)?;
+        let [mut present, untracked, mut ignored] = commit.working_tree().map_err(of_git)?;
         let absent = commit.not_checked_out().map_err(of_git)?;
         let converted = commit.converted_files().map_err(of_git)?;
         let path = full.strip_prefix(top).unwrap_or(&full).to_owned();
@@ -94,7 +96,10 @@ impl Copies {
             return Err(wrong(&path.display().to_string(), message).expecting("--base and --apply").into());
         }
         // Archives of charts depend on the side: see `Renderer::add_dependency`.
-        let ignored = ignored.into_iter().filter(|file| !file.ends_with('/') && !file.ends_with(".tgz")).collect();
+        ignored.retain(|file| !file.ends_with('/') && !file.ends_with(".tgz"));
+        // The change deletes a file that the revision tracks, although it stays on the disk.
+        ignored.retain(|file| !tree.tracked.contains_key(file));
+        let absent_submodules = commit.changed_absent_submodules().map_err(of_git)?;
         let make = || {
             let guard = tempfile::Builder::new().prefix("sim").permissions(Permissions::from_mode(0o700)).tempdir()?;
             let (folder, top, revision) = (guard.path().canonicalize()?, top.to_owned(), revision.to_owned());
@@ -108,6 +113,7 @@ impl Copies {
                 remotes: commit.remotes(),
                 path,
                 ignored,
+                absent_submodules,
                 broken_links: Vec::new(),
             };
             let mut old = Draft::new(copies.root(Side::Old), &tree)?;

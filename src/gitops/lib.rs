@@ -150,6 +150,10 @@ impl RenderOptions {
         }
         for Rendered { sides: [_, new], .. } in &mut clusters {
             note_ancestry(copies, new);
+            for path in &copies.absent_submodules {
+                new.skipped
+                    .push((path.clone(), "this submodule has another commit, and is not checked out".to_owned()));
+            }
         }
         Ok((clusters, files.repaired.take()))
     }

@@ -13,6 +13,7 @@ use clustersim_whatif::change::input::{Document, Input};
 use clustersim_whatif::change::sync::HELM_HOOK;
 use serde_json::{Value, json};
 
+use super::delivery::Tool;
 use super::unit::{Contents, Order, Recipe, Rendering, Unit};
 use crate::copies::Side;
 use crate::files::{Checkout, File, is_data};
@@ -123,6 +124,10 @@ impl<'a> Builder<'a> {
         let mut overrides = Overrides::new(renderer.checkout)?;
         unit.order.excluded.iter().try_for_each(|file| overrides.hide(file))?;
         let mut input = self.run_recipe(renderer, unit, &mut overrides)?;
+        if matches!(unit.delivery.tool, Tool::Flux(_) | Tool::Helm(_)) {
+            // Flux ignores the annotations that make an object a hook of Argo CD.
+            input.documents.append(&mut input.idle_hooks);
+        }
         for path in &unit.reach.paths {
             let links = renderer.copies().broken_links(side, path);
             input.skipped.extend(

@@ -212,6 +212,9 @@ impl Flux<'_> {
             chart: chart.as_ref().ok().map(|chart| self.name_of(chart)),
         };
         unit.delivery = Delivery::of_release(self, identity);
+        if spec.has("upgrade.remediation") {
+            unit.assumptions.push(format!("Flux neither rolls back nor uninstalls {name} if its upgrade fails"));
+        }
         unit.order.recipe = match chart {
             Ok(chart) => {
                 if let Chart::Local(folder) = &chart {

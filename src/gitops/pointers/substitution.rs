@@ -1,6 +1,6 @@
 //! The variables of Flux's `postBuild`.
 
-use clustersim_base::{SortedMap, SortedSet};
+use clustersim_base::{SortedMap, SortedSet, key_hash};
 use clustersim_manifest::{Node, Value};
 use clustersim_whatif::change::input::Input;
 
@@ -23,11 +23,13 @@ pub struct Variables {
     pub are_incomplete: bool,
 }
 
-/// What a substitution has met.
+/// The unknown and undefined variables found during a substitution.
 #[derive(Default)]
 struct Met {
     has_unknown: bool,
     undefined: SortedSet<String>,
+    /// The expressions whose operator is not implemented, each with a hash of its variable's value.
+    unevaluated: SortedSet<(String, u64)>,
 }
 
 impl Variables {
@@ -48,6 +50,11 @@ impl Variables {
                     format!("${{{name}}}"),
                     format!("nothing defines it, so Flux leaves it empty in {}", document.title()),
                 ));
+            }
+            // An entry that both versions have is dropped later, so only a changed value is named.
+            for (expression, hash) in met.unevaluated {
+                let why = format!("its operator is not simulated (the value has the hash {hash:x})");
+                input.skipped.push((format!("${{{expression}}}"), why));
             }
         }
     }
@@ -107,7 +114,13 @@ impl Variables {
         match default {
             Some(default) if value.is_empty() => Some(self.in_text(default, met)),
             Some(_) => Some(value),
-            None => operate(&value, operation),
+            None => {
+                let result = operate(&value, operation);
+                if result.is_none() {
+                    met.unevaluated.insert((expression.to_owned(), key_hash(&value)));
+                }
+                result
+            }
         }
     }
 }

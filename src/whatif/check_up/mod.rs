@@ -25,7 +25,7 @@ mod verdicts;
 use std::sync::Arc;
 
 use clustersim_analysis::model::path_name;
-use clustersim_base::SortedSet;
+use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::{Kind, Object};
 use serde::Serialize;
 
@@ -256,6 +256,17 @@ fn assumptions(round: &Round, fixes: &[FixRow]) -> Vec<String> {
         all.push(
             "a workload needs the pods of its PodDisruptionBudget, and a StatefulSet otherwise a majority".to_owned(),
         );
+    }
+    let mut kinds: SortedMap<String, SortedSet<Kind>> = SortedMap::new();
+    for object in round.topics.iter().take(1).flat_map(|topic| topic.survey.common.plan.manifests()) {
+        if object.kind().has_rollouts() {
+            kinds.entry(path_name(&object.key())).or_default().insert(object.kind());
+        }
+    }
+    for (name, _) in kinds.iter().filter(|(_, kinds)| kinds.len() > 1) {
+        all.push(format!(
+            "the workloads of different kinds that are called {name} share one row, with their worst results"
+        ));
     }
     let doubled = fixes.iter().filter(|row| row.fix == RowName::TwoReplicas).flat_map(|row| &row.objects);
     all.extend(

@@ -47,6 +47,10 @@ pub fn no_longer_created(run: &ObservedRun) -> Vec<Key> {
     old.flat_map(|object| created_by(run, object)).filter(|key| !is_created(run, key)).collect()
 }
 
+/// The endings of API groups whose kinds are not all in the catalogue of published CRDs: those of
+/// Kubernetes itself, and the constraints that Gatekeeper generates.
+const PUBLIC_GROUPS: [&str; 3] = [".k8s.io", ".x-k8s.io", ".gatekeeper.sh"];
+
 /// Why the effect of a written custom object is not known.
 pub struct Unexplained {
     pub cause: String,
@@ -56,7 +60,8 @@ pub struct Unexplained {
 
 /// `None` if the row of its kind covers the change.
 pub fn unexplained(run: &ObservedRun, key: &Key) -> Option<Unexplained> {
-    let is_own = !is_published(&key.kind().qualified_name());
+    let is_public = PUBLIC_GROUPS.iter().any(|ending| key.kind().group().ends_with(ending));
+    let is_own = !is_public && !is_published(&key.kind().qualified_name());
     let unknown = |cause: &str| Some(Unexplained { cause: cause.to_owned(), is_left_to_program: false });
     let Some(row) = row(run, key.kind()) else {
         let cause = "custom controllers are not modelled, and no row of --kinds describes this kind".to_owned();

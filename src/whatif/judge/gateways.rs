@@ -18,8 +18,17 @@ struct Gateways<'r>(Vec<(&'r Key, Value)>);
 /// Something that a route or Gateway asks of another object.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Request {
-    Grant { kind: String, namespace: String, name: String },
-    Attachment { gateway: Key, section: String },
+    Grant {
+        kind: String,
+        namespace: String,
+        name: String,
+    },
+    Attachment {
+        gateway: Key,
+        section: String,
+    },
+    /// Any parent of a route may serve one of its hostnames.
+    Hostname(String),
 }
 
 fn is_relevant(key: &Key) -> bool {
@@ -38,6 +47,10 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
         if is_allowed || was_allowed == Some(false) || may_be_pruned(run, key) {
             continue;
         }
+        let is_told = found.iter().any(|it: &Finding| it.subject == key.into());
+        if matches!(request, Request::Hostname(_)) && (was_allowed.is_none() || is_told) {
+            continue;
+        }
         let (summary, cause) = match request {
             Request::Grant { kind, namespace, name } => (
                 format!("{key} may not use the {kind} {namespace}/{name}"),
@@ -46,6 +59,10 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
             Request::Attachment { gateway, .. } => (
                 format!("{gateway} does not accept {key}"),
                 "no listener fits its sectionName, port, kind, hostnames and namespace".to_owned(),
+            ),
+            Request::Hostname(name) => (
+                format!("no Gateway serves {name} for {key}"),
+                "no listener that accepts the route covers this hostname".to_owned(),
             ),
         };
         // For a new request, the inputs may lack the grant or the labels of the namespace.
@@ -90,7 +107,12 @@ impl<'r> Gateways<'r> {
                 let accepts = |listener: &Value| fits(listener, parent, object) && self.admits(listener, gateway, key);
                 let request =
                     Request::Attachment { gateway: Key::clone(gateway), section: parent.plain("sectionName") };
-                all.insert((*key, request), content.list("spec.listeners").iter().any(accepts));
+                let listeners = Vec::from_iter(content.list("spec.listeners").iter().filter(|it| accepts(it)));
+                all.insert((*key, request), !listeners.is_empty());
+                for name in object.list("spec.hostnames").iter().map(|name| name.text("")) {
+                    let is_served = listeners.iter().any(|listener| overlap(listener.text("hostname"), name));
+                    *all.entry((*key, Request::Hostname(name.to_owned()))).or_default() |= is_served;
+                }
             }
         }
         all

@@ -132,6 +132,21 @@ pub(super) fn judge(run: &ObservedRun, found: &mut Vec<Finding>) {
     }
 }
 
+/// Adds the majorities that a single question takes for a time from members that vote.
+pub(super) fn add_lost_majorities(run: &ObservedRun, found: &mut Vec<Finding>) {
+    for (key, set) in run.all(Kind::StatefulSet) {
+        let keeps_its_size = run.old(key).is_some_and(|old| old.pods() == set.pods());
+        let is_told = |it: &Finding| it.would_be < Class::Unknown && it.workloads.contains(&path_name(key));
+        if matches!(Members::of(set), Members::Voting)
+            && keeps_its_size
+            && run.touched.contains_key(key)
+            && !found.iter().any(is_told)
+        {
+            found.extend(passing_minority(run, key));
+        }
+    }
+}
+
 /// A store whose members have all come back with empty volumes. Its pods are ready, so no other
 /// finding shows it.
 fn emptied_store(run: &ObservedRun, key: &Key) -> Option<Finding> {

@@ -148,6 +148,8 @@ pub(crate) fn judge(run: &ObservedRun, without: &Course, alone: Option<&Alone>) 
     if run.experiment.is_check_up {
         present::drop_repetitions(run, &mut found);
         members::judge(run, &mut found);
+    } else {
+        members::add_lost_majorities(run, &mut found);
     }
     for finding in &mut found {
         finding.only_program_knows = program::decides(run, finding);

@@ -7,6 +7,7 @@ use clustersim_base::SortedSet;
 use clustersim_objects::pod::pull_secrets;
 use clustersim_objects::print::look::{Look, plain};
 use clustersim_objects::{Key, Kind, Object};
+use clustersim_scenario::custom_kinds::STANDS_FOR;
 use serde_json::Value;
 
 use super::custom;
@@ -193,7 +194,13 @@ fn missing_reference(
         return (!has_entry(object, entry)).then(|| finding.named(path_name(needed)));
     }
     if is_written || run.get(needed).is_some() {
-        let summary = format!("{name} needs {what}, which {} deleted", if is_written { "is" } else { "may be" });
+        // Whether a controller deletes what it has made may depend on its settings.
+        let is_of_controller = run.old(needed).is_some_and(|old| old.meta().annotation(STANDS_FOR).is_some());
+        let summary = match (is_of_controller, is_written) {
+            (true, _) => format!("{name} needs {what}, which its controller deletes or no longer updates"),
+            (false, true) => format!("{name} needs {what}, which is deleted"),
+            (false, false) => format!("{name} needs {what}, which may be deleted"),
+        };
         let why = why.instead("remove the reference first");
         return (!custom::is_created(run, needed))
             .then(|| Finding::contradiction(Class::Unknown, Risk::StillNeeded, user, summary, why));

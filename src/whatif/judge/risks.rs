@@ -69,8 +69,8 @@ risks! {
 
     /// In a check-up, a StatefulSet of three or more pods has at most half of them ready for a
     /// while, and no PodDisruptionBudget allows that. This is harm. The members of etcd, ZooKeeper
-    /// and a few other well-known images always need a majority. A single question with `--drain`
-    /// or `--lose` does not judge majorities.
+    /// and a few other well-known images always need a majority. A single question, such as
+    /// `--drain`, judges only these and the workloads that are annotated as needing one.
     ///
     /// Example: Two of three etcd members run on the node that the check-up drains. The finding is
     /// `lost-majority:StatefulSet/shop/etcd`.

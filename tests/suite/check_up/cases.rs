@@ -157,3 +157,23 @@ fn only_the_masters_of_a_search_engine_need_a_majority() {
         assert_eq!(first_row(&check_up(&members(name, "opensearch:3", 2), &[]).1)[0], expected);
     }
 }
+
+const ETCD: &str = "{ apiVersion: apps/v1, kind: StatefulSet, metadata: { name: store }, spec: { replicas: 3, \
+    selector: { matchLabels: { app: store } }, template: { metadata: { labels: { app: store } }, \
+    spec: { containers: [{ name: main, image: 'quay.io/coreos/etcd:v3.6.0' }] } } } }";
+
+#[test]
+fn a_single_drain_finds_the_lost_majority_that_the_check_up_finds() {
+    let text = format!("---\n{ETCD}");
+    let has_finding = |arguments: &[&str]| check_up(&text, arguments).1.to_string().contains("lost-majority:");
+    assert!(has_finding(&["--nodes", "2"]));
+    let drains = ["worker-1", "worker-2"].map(|node| has_finding(&["--nodes", "2", "--drain", node]));
+    assert!(drains[0] != drains[1], "only one node has two members");
+}
+
+#[test]
+fn workloads_of_one_name_are_said_to_share_a_row() {
+    let twin = ETCD.replace("StatefulSet", "Deployment").replace("app: store", "app: other");
+    let (_, found) = check_up(&format!("---\n{ETCD}\n---\n{twin}"), &[]);
+    assert!(found["assumptions"].to_string().contains("called default/store share one row"), "{found:#}");
+}

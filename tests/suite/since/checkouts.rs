@@ -32,6 +32,32 @@ fn sparse_checkouts_line_ends_and_plain_links_give_the_same_answer() {
     }
 }
 
+#[test]
+fn a_file_that_leaves_git_is_deleted_although_it_stays_on_the_disk() {
+    let repository = fleet(&[]);
+    repository.shell("cp late/notes.yaml web/notes.yaml; git rm -q late/notes.yaml");
+    repository.write("late/README.md", "empty");
+    repository.commit();
+    repository.shell(&format!("echo {WEB} >.gitignore; git rm -q --cached {WEB}"));
+    repository.expect(&["--since=HEAD", "."], 1, &["shop/web is deleted"]);
+}
+
+#[test]
+fn a_new_commit_of_a_submodule_without_its_files_is_not_known() {
+    let repository = fleet(&[]);
+    let point_to = |digit: &str| {
+        repository.shell(&format!(
+            "mkdir -p web/base; git update-index --add --cacheinfo 160000,{},web/base",
+            digit.repeat(40)
+        ));
+    };
+    point_to("1");
+    repository.shell("git -c user.name=a -c user.email=a@example.com commit -qm submodule");
+    repository.expect(&["--since=HEAD", "."], 0, &["nothing changes"]);
+    point_to("2");
+    repository.expect(&["--since=HEAD", "."], 4, &["is not checked out"]);
+}
+
 /// The branch `topic` has a new image. Meanwhile, `trunk` has scaled up, added and removed objects.
 fn diverged() -> Repository {
     let repository = fleet(&[]);

@@ -23,6 +23,10 @@
 - { set: { Deployment/cache pod/volumes/0/persistentVolumeClaim/claimName: cahce }, finds: "blocked:Deployment/data/cache" }
 - { set: { Deployment/worker pod/priorityClassName: hgih }, finds: "blocked:Deployment/shop/worker" }
 - { set: { Deployment/web container/ports/0/name: web, Deployment/web container/readinessProbe/httpGet/port: web }, finds: "no-endpoint:Service/shop/web" }
+- both: { Service/web spec/ports: [{ name: http, port: 80, targetPort: http }, { name: metrics, port: 81, targetPort: metrics },
+    { name: grpc, port: 82, targetPort: grpc }], Deployment/web container/ports/-: { name: grpc, containerPort: 8082 } }
+  set: { Deployment/web container/ports/1/name: rpc }
+  finds: "no-endpoint:Service/shop/web"
 - { set: { Service/web spec/ports/0/targetPort: htp }, finds: "no-endpoint:Service/shop/web" }
 - { set: { Service/web spec/ports/0/port: 8080 }, finds: "missing-entry.80:Service/shop/web" }
 - { set: { Service/api spec/ports/0/name: web }, finds: "missing-entry.http:Service/shop/api" }

@@ -47,6 +47,19 @@ rendering:
     before: [*kustomized]
     change: [[web/kustomization.yaml, resources, resource]]
     expect: [1, shop/web is deleted]
+  a variable changes behind an operator that is not simulated:
+    before: [[cluster/web.yaml, "  postBuild: { substitute: { tag: v3, note: a } }"], [web/web.yaml, "web:1", "web:${tag#v}"]]
+    change: [[cluster/web.yaml, v3, v4]]
+    expect: [4, its operator is not simulated]
+    twin: [[cluster/web.yaml, "v4, note: a", "v3, note: b"]]
+  Flux applies what Argo CD would skip:
+    before: [[web/web.yaml, *none, "annotations: { argocd.argoproj.io/hook: Skip }"]]
+    change: [[web/web.yaml, "env: []", "resources: { requests: { cpu: 5000 } }"]]
+    expect: [1, shop/web does not finish]
+  a rollback is an assumption:
+    before: [[cluster/api.yaml, "  upgrade: { remediation: { retries: 3 } }"]]
+    change: [[api/templates/api.yaml, "env: []", "env: [{ name: A, value: b }]"]]
+    expect: [0, neither rolls back nor uninstalls]
   an ignored file is pruned:
     before: [[web/README.md, a]]
     change: [[.sourceignore, /web/web.yaml]]
@@ -391,6 +404,15 @@ kinds:
     change: [[blog/route.yaml, *route]]
     expect: [4, no ReferenceGrant in shop]
     twinBefore: [[web/grant.yaml, *grant], [late/gateway.yaml, *gateway]]
+  a route loses one of its hostnames:
+    before: [[blog/route.yaml, *route], [blog/route.yaml, '"rules"', '"hostnames": ["a.example", "b.example"], "rules"'], [web/grant.yaml, *grant],
+      [late/gateway.yaml, *gateway]]
+    change: [[late/gateway.yaml, '"port"', '"hostname": "a.example", "port"']]
+    expect: [1, no Gateway serves b.example]
+    twin: [[late/gateway.yaml, a.example, "*.example"]]
+  a kind of Kubernetes itself is not left to the program:
+    change: [[late/policy.yaml, { apiVersion: policy.networking.k8s.io/v1alpha1, kind: AdminNetworkPolicy, metadata: { name: closed }, spec: {} }]]
+    expect: [4, "custom-resource:AdminNetworkPolicy"]
   a listener no longer admits a route:
     before: [[blog/route.yaml, *route], [web/grant.yaml, *grant], [late/gateway.yaml, *gateway]]
     change: [[late/gateway.yaml, All, Same]]
