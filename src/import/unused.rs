@@ -26,7 +26,7 @@ impl fmt::Display for Unused {
         f.write_str(match self {
             Unused::Empty => "it is empty",
             Unused::NotListed => "kubectl could not list them",
-            Unused::ErrorMessage => "it has an error message, so objects may be missing",
+            Unused::ErrorMessage => "it has an error message beside its objects",
             Unused::Unparsable => "it can't be parsed",
             Unused::Packed => "it is an archive: unpack it, or name a zip archive on the command line",
             Unused::AfterArchive => "it has data after the end of its archive",

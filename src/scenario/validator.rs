@@ -122,6 +122,10 @@ impl<'a> Walker<'a> {
                 types.map(|name| self.expected_type(node, name, schema)).collect::<Vec<_>>().join(" or ")
             }
         };
+        // A value of `--set` has no place, and is a string if it is not JSON.
+        let is_yaml = node.place.is_none() && node.as_str().is_some_and(|text| text.starts_with(['[', '{']));
+        let expected =
+            if is_yaml { format!("{expected}, in JSON: put keys and strings in double quotes") } else { expected };
         let error = self.error(node, path, format!("{} is not valid here", shown(node))).expecting(expected);
         self.push(error);
         false

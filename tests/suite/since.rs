@@ -330,7 +330,7 @@ fn the_action_fetches_the_base_and_writes_the_summary() {
 #[ignore = "renderers: needs SIM_RENDERERS"]
 fn actionlint_accepts_the_action_in_the_workflow_of_the_guide() {
     let (repository, guide) =
-        (Repository::new(&["actionlint"]), fs::read_to_string("docs/guides/pull-requests.md").unwrap());
+        (Repository::new(&["actionlint"]), fs::read_to_string("docs/guides/github-actions.md").unwrap());
     let workflow = guide.split("```").find_map(|block| Some(&block[block.find("on: pull_request")?..])).unwrap();
     let workflow = workflow.replace("OWNER/clustersim", ".").replace("@COMMIT", "");
     repository

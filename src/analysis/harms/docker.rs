@@ -82,11 +82,7 @@ impl Measures {
         for served in &results.requests {
             let (Some((first, _)), Some((last, _))) = (served.failed.first(), served.failed.last()) else { continue };
             let is_down = self.all.get(&(SecondsWithoutPods, served.container.to_string())).is_some_and(|it| it.lasts);
-            let measure = self.count(
-                FailedRequests,
-                &served.container,
-                served.failed.iter().map(|(_, count)| *count as f64).sum(),
-            );
+            let measure = self.count(FailedRequests, &served.container, served.failed.len() as f64);
             measure.from = Some(in_run(*first));
             measure.lasts = is_down && served.end.min(end).since(*last) <= BRIEF;
             measure.note = note_at(&served.container, *first);

@@ -114,7 +114,9 @@ fn has_successor(model: &Model, pods: &[&Pod], deleted: Time) -> bool {
             return false;
         }
         let first = model.pods_of(number).next();
-        let is_near = |pod: &Pod| pod.created > model.start + SLOW && pod.created + REACTION > deleted;
+        let is_near = |pod: &Pod| {
+            pod.created > model.start + SLOW && pod.created + REACTION > deleted && pod.created < deleted + REACTION
+        };
         first
             .is_some_and(|pod| is_near(pod) && !own.contains(pod.key) && pod.key.namespace() == pods[0].key.namespace())
     };

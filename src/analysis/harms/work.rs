@@ -24,7 +24,9 @@ impl Measures {
         // The Jobs are late if they take much longer than the work of their pods.
         let pods = Vec::from_iter(model.pods_of(workload).filter(|pod| pod.phase != Phase::Failed));
         let ended = |pod: &Pod| pod.exits.last().map_or(model.end, |exit| model.record.facts[*exit].at);
-        let longest = pods.iter().filter_map(|pod| Some(ended(pod).since(pod.started?))).max().unwrap_or_default();
+        let stops = &model.levels().stops;
+        let worked = |pod: &&Pod| Some(stops.running_time(pod, pod.started?, ended(pod)));
+        let longest = pods.iter().filter_map(worked).max().unwrap_or_default();
         let first_end = pods.iter().map(|pod| ended(pod)).min();
         let at_once = pods.iter().filter(|pod| Some(pod.created) <= first_end).count().max(1);
         let work = longest.as_secs_f64() * pods.len().div_ceil(at_once) as f64;
@@ -37,14 +39,25 @@ impl Measures {
             |pod: &Pod| pod.bound.is_none() && pod.alive_at(model.end) && model.end.since(pod.created) > BRIEF;
         let losses = model.pods_of(workload).filter(|pod| !has_ended_by_itself(pod)).filter_map(|pod| pod.deleted);
         let last_loss = losses.map(|deleted| deleted.at).max();
-        let is_stranded = last_loss.is_some() && model.pods_of(workload).any(has_no_node);
-        let is_unfinished = |job: &&&Job| has_failed(job) || ((is_late || is_stranded) && completed(job).is_none());
+        // Nor does one whose pod is on a dead node, until that pod is evicted.
+        let open_pods = model.pods_of(workload).filter(|pod| pod.deleted.is_none() && !pod.phase.is_terminal());
+        let stop = open_pods.filter_map(|pod| stops.last_of(pod)).max_by_key(|stop| stop.from);
+        let is_stranded = stop.is_some() || (last_loss.is_some() && model.pods_of(workload).any(has_no_node));
+        let last_loss = last_loss.max(stop.map(|stop| stop.from));
+        // The punctual runs of a CronJob must not make up for a stuck one.
+        let usual = longest.as_secs_f64().max(work / jobs.len().max(1) as f64);
+        let is_overdue = |job: &Job| model.end.since(job.created).as_secs_f64() > 1.5 * usual + SLOW.as_secs_f64();
+        let is_unfinished =
+            |job: &&&Job| has_failed(job) || ((is_late || is_stranded || is_overdue(job)) && completed(job).is_none());
         let open_since = if is_stranded { last_loss } else { None };
         let case = |job: &&Job| (job.end.map_or(open_since.unwrap_or(Time::NEVER), |end| end.at), key.clone());
         let unfinished = jobs.iter().filter(is_unfinished).count();
         let failures = model.pods_of(workload).filter(|pod| pod.phase != Phase::Succeeded);
         let failure = failures.filter_map(|pod| pod.exits.last().copied().or(pod.deleted.map(|it| it.fact))).last();
-        let trouble = failure.or(facts.obstacles(key).first().copied());
+        let trouble = stop.map(|stop| stop.fact).or(failure).or(facts.obstacles(key).first().copied());
+        if unfinished == 0 && model.pods_of(workload).any(has_no_node) {
+            self.starting = Some(key.clone());
+        }
         let measure = self.count_of(UnfinishedJobs, key, unfinished as f64).shown_by(model, trouble);
         let is_retried = jobs.iter().filter(has_failed).all(|job| job.end.is_none())
             && model.pods_of(workload).any(|pod| pod.alive_at(model.end) && pod.is_ready);

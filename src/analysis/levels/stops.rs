@@ -1,6 +1,6 @@
 //! The times in which the pods of a node can't serve, whatever the control plane believes.
 
-use clustersim_base::Time;
+use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_simulator::engine::plan::Impact;
@@ -75,6 +75,15 @@ impl Stops {
     /// The stop of a pod's node that never ends.
     pub fn last_of(&self, pod: &Pod) -> Option<Stop> {
         self.of_node(pod).last().copied().filter(|stop| stop.until == Time::NEVER)
+    }
+
+    /// The part of this time in which the node of a pod is not stopped.
+    pub fn running_time(&self, pod: &Pod, from: Time, until: Time) -> Duration {
+        let mut left = until.since(from);
+        for stop in self.of_node(pod).iter().filter(|stop| stop.from < until && from < stop.until) {
+            left = left.saturating_sub(stop.until.min(until).since(stop.from.max(from)));
+        }
+        left
     }
 
     /// The times in which a pod counts as ready although it is stopped.

@@ -21,7 +21,9 @@ pub fn is_named(figure: &Figure, name: &str) -> bool {
     }
     let Some((owner, _)) = name.rsplit_once('.') else { return is_main(figure) };
     let is_of_subject = figure.subject.as_ref().is_some_and(|subject| {
-        fits(owner, subject) || subject.rsplit_once('#').is_some_and(|(repeated, _)| fits(owner, repeated))
+        // A repeated name ends in a number, or in the kind of its workload.
+        let plain = subject.rsplit_once('#').or(subject.rsplit_once(" ("));
+        fits(owner, subject) || plain.is_some_and(|(plain, _)| fits(owner, plain))
     });
     fits(name, &figure.name()) || fits(owner, &figure.source.name()) || (is_of_subject && is_main(figure))
 }

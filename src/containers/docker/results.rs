@@ -45,7 +45,7 @@ pub struct Served {
     pub start: Time,
     pub end: Time,
     pub sent: u64,
-    /// The times of the requests that failed.
+    /// Each request that failed: its time, and the number of requests up to it.
     pub failed: Vec<(Time, u64)>,
     /// The longest time without service, while requests were sent.
     pub longest_gap: Duration,

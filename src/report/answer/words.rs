@@ -232,9 +232,10 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
         OomKills => (format!("{of} had {}", some("OOM kill")), format!("OOM kills of {of}")),
         Evictions => (format!("kubelets evicted {} of {of}", some("pod")), format!("evicted pods of {of}")),
         Preemptions => (format!("the scheduler preempted {} of {of}", some("pod")), format!("preempted pods of {of}")),
-        WaitingPodSeconds => {
-            (format!("pods without a controller waited for {n} in all"), "pods without a controller wait".to_owned())
-        }
+        WaitingPodSeconds => (
+            format!("pods without a controller were not ready for {n} in all"),
+            "pods without a controller wait".to_owned(),
+        ),
         LostPods => {
             (format!("the cluster lost {} permanently", some("pod")), "pods that are lost permanently".to_owned())
         }

@@ -97,7 +97,7 @@ pub struct Scenario {
     /// The programs that add and remove nodes. Default: Karpenter if a manifest is a NodePool.
     #[serde(default)]
     pub autoscaling: Option<Autoscaling>,
-    /// A Docker host without Kubernetes, instead of a cluster.
+    /// Docker hosts, instead of a cluster or beside one.
     #[serde(default)]
     pub docker: Option<DockerHost>,
     /// Pods, and optionally nodes, from CSV files.

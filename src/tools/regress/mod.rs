@@ -206,7 +206,8 @@ impl BaselineChanges {
     /// One seed can't show that nothing else got worse.
     fn are_improvements(&self) -> bool {
         let Some(differences) = &self.differences else { return false };
-        let holds_now = |it: &ChangedExpectation| it.is == Some(Some(true));
+        // Only the first seed judges an expectation that the baseline lacks.
+        let holds_now = |it: &ChangedExpectation| it.was.is_some() && it.is == Some(Some(true));
         self.violations.is_empty()
             && self.digest.is_none()
             && self.expectations.iter().all(holds_now)

@@ -1,5 +1,5 @@
 //! Recognises the states in which Kubernetes stays stuck too, and the one harm whose cause the
-//! simulator reports as unknown (docs/internals/fidelity.md). Each has a case in `tests/races`.
+//! simulator reports as unknown (docs/internals/convergence.md). Each has a case in `tests/races`.
 
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind};
