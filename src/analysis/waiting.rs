@@ -6,7 +6,7 @@ use clustersim_protocol::wire::fact::Subject;
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::EventObject;
-use clustersim_simulator::engine::record::ending::CREATING;
+use clustersim_simulator::engine::record::ending::{CREATING, INITIALIZING};
 use clustersim_simulator::engine::record::ending::{NOT_READY, READY, TERMINATING};
 use clustersim_simulator::engine::record::{Record, WaitingPods};
 
@@ -45,7 +45,9 @@ pub fn for_volumes(record: &Record, until: Time) -> Vec<VolumeWait<'_>> {
 /// Whether nothing is known to be wrong with these pods.
 pub fn is_starting(group: &WaitingPods, end: Time) -> bool {
     let is_late = group.since.is_some_and(|since| end.since(since) > SLOW);
-    !is_late && (group.reason.is_empty() || matches!(&*group.state, NOT_READY | READY | TERMINATING | CREATING))
+    !is_late
+        && (group.reason.is_empty()
+            || matches!(&*group.state, NOT_READY | READY | TERMINATING | CREATING | INITIALIZING))
 }
 
 /// The workloads for which the API server has refused pods, each time with the event and the

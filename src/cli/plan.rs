@@ -426,7 +426,7 @@ fn line(trial: &Trial, groups: &[Group]) -> String {
     }
     if let Some((first, runs)) = trial.failed.first() {
         let runs = if trial.runs == 1 { String::new() } else { format!(" (in {runs} of {} runs)", trial.runs) };
-        parts.push(format!("{} did not hold: {first}{runs}", trial.failed.len()));
+        parts.push(format!("{} failed: {first}{runs}", trial.failed.len()));
     }
     let changes = if trial.fixes.is_empty() { String::new() } else { format!("with {}: ", changes(trial)) };
     let growing = groups.iter().zip(&trial.added).filter(|(_, more)| **more > 0);

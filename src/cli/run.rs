@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clustersim_base::Name;
+use clustersim_base::text::quoted;
 use clustersim_report::folder::Reserved;
 use clustersim_report::{Report, ReportError, SCENARIO_FILE, summary};
 use clustersim_scenario::compose::ComposeFiles;
@@ -218,6 +219,10 @@ impl Run {
                 fail!("--until: \"{until}\" is not a duration (expected a value such as \"90s\" or \"5m30s\")");
                 return Err(Outcome::BadInput);
             };
+            if span > plan.duration && !self.quiet {
+                let until = quoted(until);
+                eprintln!("warning: the scenario ends before --until {until}; --set duration={until} makes it longer");
+            }
             plan.stop_after = Some(span);
         }
         check_memory(&plan, self.force)?;

@@ -289,7 +289,7 @@ fn plan_finds_what_helps_where_more_nodes_do_not() {
     let told = sim(folder.path(), &["plan", "drains.yaml", "--most", "2"]);
     assert_eq!(status(&told), 1, "{}", complaints(&told));
     let text = printed(&told);
-    assert!(text.starts_with("+0 (3 nodes): everything fits; 1 did not hold"), "{text}");
+    assert!(text.starts_with("+0 (3 nodes): everything fits; 1 failed"), "{text}");
     assert!(text.contains("worker: everything fits with the 3 nodes; more nodes don't help"), "{text}");
     assert!(text.contains("what helps: preStop.sleep of 5 s in deployment/shop; then all expectations hold"), "{text}");
     // The settings that it prints help.

@@ -133,9 +133,15 @@ fn apply(model: &Model, harm: &mut Harm, found: &Attribution) {
         harm.evidence = Evidence::ByItself;
         return;
     };
-    let partners = Vec::from_iter(others.iter().map(|(partner, _)| *partner));
-    let is_joint = found.is_joint && !partners.is_empty();
-    harm.origin = *origin;
+    let mut partners = Vec::from_iter(others.iter().map(|(partner, _)| *partner));
+    let mut is_joint = found.is_joint && !partners.is_empty();
+    if harm.origin == Origin::Autoscaler {
+        // No repetition leaves the autoscaler out, so none can clear it.
+        is_joint |= partners.is_empty();
+        partners.insert(0, *origin);
+    } else {
+        harm.origin = *origin;
+    }
     harm.evidence = match found.is_proven && has_strong_cause {
         true => Evidence::Measured { without: *without, partners, is_joint },
         false => Evidence::Probable,

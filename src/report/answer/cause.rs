@@ -134,11 +134,25 @@ pub fn origin_words(report: &Report, harm: &Harm) -> Option<String> {
     named(&report.model, harm.origin).filter(|_| !harm.is_failure_of(harm.origin))
 }
 
+/// What happened to a Docker container between the origin of its harm and its failure.
+fn of_container(report: &Report, harm: &Harm) -> Option<String> {
+    let story = &report.docker()?.record.story;
+    let note = harm.measure.note?;
+    let mut causes = story.causes(note);
+    let nearest = &story.notes[causes.next()?];
+    // The last cause is the origin, which is named already.
+    let is_own = nearest.container == story.notes[note].container && causes.next().is_some();
+    is_own.then(|| format!("{} {}", nearest.container, nearest.text))
+}
+
 /// How its origin has led to it.
 fn own_means(report: &Report, harm: &Harm) -> Option<String> {
     use HarmKind::*;
     let model = &report.model;
     let record = model.record;
+    if let Some(means) = of_container(report, harm) {
+        return Some(means);
+    }
     let entry = harm.measure.fact.map(|fact| &record.facts[fact]);
     match harm.kind {
         FailedRequests => of_requests(model, harm, entry?),

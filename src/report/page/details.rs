@@ -55,7 +55,7 @@ pub fn add(items: &mut Items, interest: Interest, page: &mut Page) {
         items[id].detail = Some(Box::new(detail));
     }
     let lacking = [
-        (untold, "list only their own events in place of a story: sim explain has it"),
+        (untold, "list only their own state changes in place of a story: sim explain has it"),
         (items.all.len() - chosen.len(), "lack their events and description: sim describe has them"),
     ];
     for (number, what) in lacking.into_iter().filter(|(number, _)| *number > 0 && interest.live.is_none()) {

@@ -46,8 +46,8 @@ pub fn add(report: &Report, results: &HostResults, page: &mut Page) {
     add_notes(results, report.model.record.facts.len(), &ids, page);
     for served in &results.requests {
         let mut seconds: SortedMap<u64, f64> = SortedMap::new();
-        for (at, failed) in &served.failed {
-            *seconds.entry(millis(*at).0 / 1000 * 1000).or_default() += *failed as f64;
+        for (at, _) in &served.failed {
+            *seconds.entry(millis(*at).0 / 1000 * 1000).or_default() += 1.0;
         }
         let points = seconds.into_iter().flat_map(|(at, failed)| [(Millis(at), failed), (Millis(at + 1000), 0.0)]);
         let (label, item) = (format!("Requests to {}", served.container), ids.get(served.container.as_str()).copied());
@@ -80,7 +80,8 @@ fn add_notes(results: &HostResults, first: usize, ids: &Map<&str, ItemId>, page:
         page.facts.push(FactNumber(first + number), cause, item, Line { at: Some(millis(note.at)), ..line });
     }
     if story.notes.len() > facts::MOST_FACTS {
-        page.left_out.push(format!("Only the first {} events are in this report", grouped(facts::MOST_FACTS as u64)));
+        page.left_out
+            .push(format!("Only the first {} state changes are in this report", grouped(facts::MOST_FACTS as u64)));
     } else if story.is_empty() && !results.record.facts.is_empty() {
         page.left_out.push("An earlier version saved this run without causes".to_owned());
     }

@@ -61,7 +61,7 @@ pub fn add(items: &mut Items, opening: Option<FactNumber>, since: Time, page: &m
     if count < all {
         let [others, all] = [all - count, all].map(|facts| grouped(facts as u64));
         page.left_out.push(format!(
-            "{others} of {all} events are not in this report. Faults, steps and their effects were chosen first, each \
+            "{others} of {all} state changes are not in this report. Faults, steps and their effects were chosen first, each \
              with all its causes. sim explain has the others"
         ));
     }

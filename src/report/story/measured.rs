@@ -1,10 +1,12 @@
 //! What repetitions of a run have shown about an object, where its chains of causes tell less.
 
 use clustersim_analysis::causes::evidence::Evidence;
+use clustersim_analysis::harms::{CONTROLLER_MANAGER, ETCD, SCHEDULER};
+use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::Time;
 
 use super::facts::Begun;
-use super::object::Topic;
+use super::object::{Led, Topic};
 use crate::Report;
 use crate::answer::{Harm, cause, sentence};
 use crate::origin::Origin;
@@ -22,7 +24,9 @@ pub(super) fn conclusion(report: &Report, topic: &Topic, at: Time) -> Option<Str
             Topic::Step(place) => {
                 Begun::steps(report.model.record).get(*place).is_some_and(|step| has_part(Origin::Step(step.number)))
             }
-            Topic::Etcd | Topic::Lease(_) => harm.measure.object.is_none(),
+            Topic::Etcd => harm.subject == ETCD || matches!(harm.kind, HarmKind::FullSeconds | HarmKind::LeaderChanges),
+            Topic::Lease(Led::ControllerManager) => harm.subject == CONTROLLER_MANAGER,
+            Topic::Lease(Led::Scheduler) => harm.subject == SCHEDULER,
         };
         is_about && harm.measure.from <= Some(at) && (traced != harm.origin || !partners.is_empty())
     };

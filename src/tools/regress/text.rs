@@ -237,14 +237,14 @@ fn of_expectation(expectation: &ChangedExpectation) -> String {
     let words = |held: Option<Option<bool>>| match held {
         None => "was not there",
         Some(None) => "was not reached",
-        Some(Some(true)) => "held",
+        Some(Some(true)) => "passed",
         Some(Some(false)) => "failed",
     };
     let now = match expectation.is {
         None => "is gone",
         Some(None) => "is not reached",
-        Some(Some(true)) => "holds",
-        Some(Some(false)) => "does not hold",
+        Some(Some(true)) => "passes",
+        Some(Some(false)) => "fails",
     };
     let seen = if expectation.seen.is_empty() { String::new() } else { format!(" ({})", expectation.seen) };
     let (description, seen) = (printable(&expectation.description), printable(&seen));

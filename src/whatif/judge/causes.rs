@@ -263,12 +263,14 @@ pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
     }
 
     let is_updated = !state::same_template(old, new);
-    Some(if new.pods() < old.pods() && workload.kind().is_scalable() {
+    let has_shrunk = new.pods() < old.pods() && workload.kind().is_scalable();
+    let is_hit = touched.is_evicted || run.ended_pods(workload).any(|pod| run.is_on_lost_node(pod));
+    Some(if has_shrunk && (new.pods() == 0 || !is_hit) {
         Explanation::new(format!("{name} is scaled from {} to {}", old.pods(), new.pods()))
     } else if is_updated && state::recreates(new) {
         Explanation::new(format!("the strategy Recreate ends all pods of {name} before it starts new ones"))
             .instead(Remedy::RollingUpdate { workload: workload.clone() })
-    } else if old.pods() == 1 {
+    } else if old.pods() == 1 || (has_shrunk && new.pods() == 1) {
         let why = Explanation::new(format!("\"{by}\" ends the only pod of {name} before another one is ready"));
         if is_updated && workload.kind() == Kind::Deployment && state::max_unavailable(new, 1) > 0 {
             why.instead(Remedy::SurgeFirst { workload: workload.clone() })
@@ -280,7 +282,13 @@ pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
         let most = count(state::max_unavailable_in(release, new, new.pods()) as usize, "pod");
         Explanation::new(format!("the rollout of {name} takes up to {most} at a time, and asks no PodDisruptionBudget"))
     } else {
-        let why = Explanation::new(format!("\"{by}\" ends {} of {name}", count(touched.ended.len(), "pod")));
+        let pods = count(touched.ended.len(), "pod");
+        let may_be_shared = run.begun.len() > 1 && run.experiment.side_by_side.is_empty() && touched.ended.len() > 1;
+        let why = Explanation::new(if may_be_shared {
+            format!("the changes end {pods} of {name}, and it has the fewest after \"{by}\"")
+        } else {
+            format!("\"{by}\" ends {pods} of {name}")
+        });
         if touched.is_evicted && !run.has_budget(new) {
             why.instead(Remedy::AddBudget { workload: workload.clone() })
         } else {

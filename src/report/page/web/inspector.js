@@ -70,7 +70,7 @@ function why() {
   const fact = selectedFact();
   if (!fact) {
     const latest = run.facts.filter((it) => it.at <= state.at).reverse();
-    return [note("Select a pod, a node or an event to see its causes."), sentences("Latest events", latest)];
+    return [note("Select a pod, a node or a state change to see its causes."), sentences("Latest state changes", latest)];
   }
   const [root, ...links] = run.chain(fact);
   const [nearest, more] = limited(`chain ${fact.fact}`, links.reverse(), 10);
@@ -99,7 +99,7 @@ function story(item) {
     sentences("Story", lines.length > 0 ? lines : run.factsOf(item)),
     parts.length > 0 && h("section", {}, h("h3", {}, "Parts"), h("div.row", {}, parts.map(link)), more),
   ];
-  return views.some(Boolean) ? views : [note("This report has no events about it.")];
+  return views.some(Boolean) ? views : [note("This report has no state changes about it.")];
 }
 
 /** @param {Item} item */

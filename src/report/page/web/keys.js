@@ -16,7 +16,7 @@ const KEYS = [
   [[" "], "Play or pause", togglePlay],
   [["ArrowLeft", "ArrowRight"], "Move in time", move],
   [["Home", "End"], "Go to the start or the end", (sign) => seek(sign * end())],
-  [[",", "."], "Previous or next event of the selection", neighbour],
+  [[",", "."], "Previous or next state change of the selection", neighbour],
   [["c"], "Go to the cause", () => select(selectedFact()?.cause)],
   [["ArrowUp", "ArrowDown"], "Previous or next pod, node, lane or line", focusNext],
   [["w", "s"], "Zoom in or out", (sign) => new Axis().zoom(1.5 ** sign)],

@@ -57,7 +57,7 @@ export function search() {
     role: "combobox",
     autocomplete: "off",
     spellcheck: false,
-    placeholder: "Search pods, nodes, events",
+    placeholder: "Search pods, nodes, changes",
     "aria-label": "Search",
     "aria-controls": "results",
     "aria-expanded": state.query !== "",

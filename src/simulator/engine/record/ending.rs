@@ -17,6 +17,7 @@ pub const NOT_RUNNING: &str = "not running";
 pub const PENDING: &str = "Pending";
 pub const NOT_READY: &str = "not Ready";
 pub const CREATING: &str = "ContainerCreating";
+pub const INITIALIZING: &str = "PodInitializing";
 pub const READY: &str = "Ready";
 pub const TERMINATING: &str = "Terminating";
 
@@ -134,6 +135,7 @@ fn state<'p>(pod: &'p Pod, obstacle: &Obstacle) -> &'p str {
         Obstacle::Image { .. } => "ImagePullBackOff",
         _ if let Some(reason) = pod.waiting_reasons().find(|reason| !is_usual(reason)) => reason,
         Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. } | Obstacle::Probe { .. } => NOT_READY,
+        _ if pod.waiting_reasons().any(|reason| reason == INITIALIZING) => INITIALIZING,
         _ => pod.waiting_reasons().next().map_or(NOT_READY, |_| CREATING),
     }
 }
