@@ -95,7 +95,12 @@ fn left_in(group: &Path) -> Option<u64> {
 pub fn parallel_runs(plan: &clustersim_simulator::engine::plan::Plan, factor: u64) -> usize {
     let needed = clustersim_simulator::engine::plan::memory::estimate(plan).max(1).saturating_mul(factor);
     let fitting = available().map_or(u64::MAX, |available| available / needed);
-    std::thread::available_parallelism().map_or(1, usize::from).min(fitting.clamp(1, 1024) as usize)
+    cores().min(fitting.clamp(1, 1024) as usize)
+}
+
+/// The number of threads that can run at once.
+pub fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 #[cfg(test)]

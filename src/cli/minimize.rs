@@ -75,7 +75,7 @@ impl Minimize {
             fail!("--out: {} already exists (expected the name of a new file)", self.output.display());
             return Outcome::BadInput;
         }
-        let jobs = self.jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, usize::from), usize::from);
+        let jobs = self.jobs.map_or_else(crate::memory::cores, usize::from);
         let check_full = self.check == "full";
         let bar = (!self.quiet && std::io::stderr().is_terminal()).then(ProgressBar::new_spinner);
         let folder = self.output.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));

@@ -121,7 +121,7 @@ impl Regress {
         }
         let bless = self.bless.then_some(Bless { with_digest: self.digest });
         let runs = || cases.iter().filter(|case| case.needs_run(bless));
-        let cores = || std::thread::available_parallelism().map_or(1, usize::from);
+        let cores = crate::memory::cores;
         let each = runs().map(|case| case.memory).max().unwrap_or(0);
         let fitting = memory::available().map_or(usize::MAX, |available| (available / each.max(1)) as usize);
         // The seeds of one scenario use further threads only as far as the memory allows.

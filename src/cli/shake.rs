@@ -232,7 +232,7 @@ impl Shake {
             time_limit: self.time_limit.map(|limit| std::time::Duration::from_nanos(limit.nanos())),
             skipped: self.skip.clone(),
             jobs: self.jobs.into(),
-            cores: std::thread::available_parallelism().map_or(1, usize::from),
+            cores: crate::memory::cores(),
             worker,
             free_memory: super::memory::available,
         }

@@ -160,7 +160,7 @@ impl Sweep {
                 eprintln!("warning: {warning}");
             }
         }
-        let cores = || std::thread::available_parallelism().map_or(1, usize::from);
+        let cores = crate::memory::cores;
         let jobs = self.jobs.map_or_else(cores, usize::from).min(runs);
         let each = plan.variations.iter().map(|variation| variation.memory).max().unwrap_or(0);
         let needed = each.saturating_mul(jobs as u64);

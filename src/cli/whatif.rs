@@ -138,7 +138,8 @@ pub struct Whatif {
     #[arg(long, value_name = "RESOURCES", value_parser = node_size)]
     node_size: Option<serde_json::Value>,
     /// The number of nodes for plain manifests, in the zones a, b and c. Default: 3, or as many
-    /// as the manifests need.
+    /// as the manifests need. For a change of workloads, the nodes grow until the pods fit, unless
+    /// --node-size is given.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     nodes: Option<u64>,
     /// The most virtual time from the first change on. Runs end earlier once they are steady.
@@ -246,6 +247,10 @@ impl Whatif {
         let matches = matches.subcommand_matches("whatif").expect("this is the verb");
         let changes = self.changes.in_order(matches, self.places().1);
         let is_check_up = changes.is_empty() && self.changes.each.is_none() && !self.changes.savings;
+        // The report about an early error must not be appended to an input that was not read yet.
+        for file in self.cluster.iter().chain(&self.base).chain(&self.changes.apply).chain(&self.accept_file) {
+            clustersim_manifest::inputs::note(file.as_ref());
+        }
         let prepared = self.prepare_all(&changes, is_check_up).map_err(|failure| {
             let (outcome, errors) = match failure {
                 Failure::Lacking(error) => (super::lacking(&error), vec![error]),
@@ -334,7 +339,7 @@ impl Whatif {
             seeds.count = seeds.count.min(MOST_RUNS / questions).max(1);
         }
         let runs = questions.saturating_mul(seeds.count);
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let cores = crate::memory::cores();
         let jobs = cores.min(fitting(&survey.common, runs)?);
         let (bar, progress) = (super::run_progress::bar(1, "{pos} of {len} runs, {eta} left"), &survey.common.progress);
         let show = |bar: &indicatif::ProgressBar| interrupt::set(bar, progress.runs());
@@ -484,7 +489,7 @@ fn simulate(experiment: &Experiment, seeds: Seeds) -> Result<Answer, Outcome> {
     let fitting = fitting(experiment, seeds.count)?;
     // With one thread per core, the last of five seeds would leave all other cores idle.
     let spare = (SPARE_MEMORY / engine::plan::memory::estimate(&experiment.plan).max(1)).min(SEEDS) as usize;
-    let jobs = std::thread::available_parallelism().map_or(1, usize::from).max(spare).min(fitting);
+    let jobs = crate::memory::cores().max(spare).min(fitting);
     let (bar, progress) = (super::run_progress::bar(1, "{msg}, up to {eta} left"), &experiment.progress);
     let show = |bar: &indicatif::ProgressBar| {
         interrupt::set(bar, experiment.simulated());

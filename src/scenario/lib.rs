@@ -15,6 +15,7 @@
 #[doc(hidden)]
 pub mod beyond;
 pub mod compose;
+#[doc(hidden)]
 pub mod custom_kinds;
 #[doc(hidden)]
 pub mod file;

@@ -312,6 +312,22 @@ fn set(root: &mut Node, path: &[Step], text: &str) -> Result<Vec<Step>, String> 
     clustersim_manifest::set(root, &steps, value).map(|()| steps)
 }
 
+/// Keeps each expectation with `within` at its fault when an earlier fault is removed.
+fn renumber_faults(root: &mut Node, removed: u64) -> Result<(), String> {
+    let expectations = root.get("expectations").map(Node::to_json).unwrap_or_default();
+    for (position, expectation) in expectations.as_array().into_iter().flatten().enumerate() {
+        let Some(within) = expectation.get("within") else { continue };
+        let fault = within["fault"].as_u64().unwrap_or(0);
+        if fault == removed {
+            return Err(format!("expectations[{position}] counts from this fault: first --set 'expectations=[]'"));
+        } else if fault > removed {
+            let path = clustersim_manifest::parse_path(&format!("expectations[{position}].within.fault"))?;
+            clustersim_manifest::set(root, &path, Node::from_json(&(fault - 1).into()))?;
+        }
+    }
+    Ok(())
+}
+
 /// Takes an item out of a list of the scenario. The later ones move up.
 fn remove(root: &mut Node, list: &str, index: usize) -> Result<(), String> {
     let mut items = match root.get(list) {
@@ -322,6 +338,9 @@ fn remove(root: &mut Node, list: &str, index: usize) -> Result<(), String> {
         return Err(format!("\"{list}\" has no item [{index}] to remove"));
     }
     items.remove(index);
+    if list == "faults" {
+        renumber_faults(root, index as u64)?;
+    }
     let place = root.get(list).and_then(|list| list.place);
     clustersim_manifest::set(root, &[Step::Key(list.to_owned())], Node { value: Value::List(items), place })
 }
@@ -464,6 +483,17 @@ workload:
         assert_eq!(images(&resolved["workload"][3]["manifest"]["items"][0]["spec"]["containers"]), ["i:2"]);
         assert_eq!(resolved["cluster"]["nodes"][1]["count"], 5);
         assert_eq!(loaded.plan.nodes.len(), 6);
+    }
+
+    #[test]
+    fn an_expectation_stays_with_its_fault_when_another_is_removed() {
+        let scenario = serde_json::json!({ "faults": ["a", "b", "c"], "expectations": [{ "within": { "fault": 1 } }] });
+        let without = |index| {
+            let mut root = Node::from_json(&scenario);
+            remove(&mut root, "faults", index).map(|()| root.to_json()["expectations"][0]["within"]["fault"].as_u64())
+        };
+        assert_eq!([0, 2].map(without), [Ok(Some(0)), Ok(Some(1))]);
+        assert!(without(1).is_err());
     }
 
     #[test]

@@ -45,8 +45,16 @@ impl<'a> Cells<'a> {
 
     pub fn amount(&mut self, column: Column, dimension: Dimension) -> i64 {
         values::amount(self.text(column), dimension, column.unit).unwrap_or_else(|| {
-            let expected =
-                if column.unit.is_some() { "a number" } else { "a value such as \"2\", \"500m\" or \"8Gi\"" };
+            let is_memory = dimension != Dimension::Cpu;
+            let expected = if is_memory && self.text(column).ends_with(['n', 'c']) {
+                "the memory of the whole job, without Slurm's n (per node) or c (per core)"
+            } else if is_memory && self.text(column).ends_with('m') {
+                "Mi or M for megabytes, since Kubernetes reads m as thousandths of a byte"
+            } else if column.unit.is_some() {
+                "a number"
+            } else {
+                "a value such as \"2\", \"500m\" or \"8Gi\""
+            };
             self.is_not(column, "a quantity", expected);
             0
         })

@@ -1,5 +1,6 @@
 //! The pods of a CSV file.
 
+use clustersim_base::words::count;
 use clustersim_base::{Duration, Map, Name, Order};
 use clustersim_manifest::InputError;
 use clustersim_scheduler::policies::{Demand, MOST_GPUS, Models, WHOLE_GPU};
@@ -232,7 +233,7 @@ impl Layout {
         if count == 0 || milli == 0 { (0, 0) } else { (count as usize, milli) }
     }
 
-    fn row(&self, cells: &mut Cells, shape: u32, has_dates: &mut Option<bool>) -> PodRow {
+    fn row(&self, cells: &mut Cells, shape: u32, has_dates: &mut Option<bool>, odd: &mut OddTimes) -> PodRow {
         let line = cells.row.line;
         let [arrival, start, end] = [self.arrival, self.start, self.end].map(|column| cells.instant(column, has_dates));
         // A pod that was never scheduled is assumed to run from its creation.
@@ -242,7 +243,32 @@ impl Layout {
             name => Name::new(name),
         };
         let hints = hints(cells.text(self.gang), cells.span(self.estimate));
-        PodRow { line, name, shape, arrival, duration: cells.span(self.duration).or(until_end), hints }
+        let duration = cells.span(self.duration);
+        if duration.is_none() && end.is_some() {
+            odd.without_start += usize::from(self.start.is_some() && start.is_none());
+            odd.ending_first += usize::from(end < start.or(arrival));
+        }
+        PodRow { line, name, shape, arrival, duration: duration.or(until_end), hints }
+    }
+}
+
+/// The numbers of rows whose times give no true duration.
+#[derive(Default)]
+struct OddTimes {
+    without_start: usize,
+    ending_first: usize,
+}
+
+impl OddTimes {
+    fn warn(&self, text: &Text, findings: &mut Findings) {
+        for (pods, what) in [
+            (self.without_start, "without a start: assumed to run from the arrival to the end"),
+            (self.ending_first, "with an end before the start: assumed to take no time"),
+        ] {
+            if pods > 0 {
+                findings.warn(text, None, format!("{} {what}", count(pods, "pod")));
+            }
+        }
     }
 }
 
@@ -273,10 +299,15 @@ impl PodRows {
         };
         let mut pods = PodRows { rows: Vec::with_capacity(text.line_count()), ..PodRows::default() };
         let mut has_dates = None;
+        let mut odd = OddTimes::default();
         table.for_each_row(findings, &mut |cells| {
             let shape = pods.number_of(layout.shape(cells));
-            pods.rows.push(layout.row(cells, shape, &mut has_dates));
+            pods.rows.push(layout.row(cells, shape, &mut has_dates, &mut odd));
         });
+        // The study of openb has these rules for its own trace.
+        if names.is_some() {
+            odd.warn(text, findings);
+        }
         if has_dates == Some(true) {
             let first = pods.first_arrival();
             for arrival in pods.rows.iter_mut().filter_map(|row| row.arrival.as_mut()) {
@@ -404,6 +435,11 @@ mod tests {
             ("cpu,runtime\n1,5", "\"runtime\" as duration"),
             ("cpu,user,priority\n1,ann,high", "not read: \"user\", \"priority\""),
             ("cpu\n1", "no column has the memory"),
+            ("cpu,name\n1,\"a\n1,b\n", "f:2:3: this quote is not closed"),
+            ("cpu,memory\n1,900m\n1,1g", "Mi or M for megabytes"),
+            ("cpu,memory\n1,4Gn", "without Slurm's n"),
+            ("cpu,submit,start,end\n1,0,None,9\n1,0,1,2", "1 pod without a start"),
+            ("cpu,submit,start,end\n1,0,9,5", "1 pod with an end before the start"),
             ("cpu,mem\n1,4096", "trace.podColumns.memory=mem (MiB)"),
             ("cpu,arrival\r\n1,5\r\n\r\n1,2026-03-01", "f:4:3: arrival: \"2026-03-01\" is not like the first time"),
             ("cpu,submit\n1,03/01/2026", "is not a time"),

@@ -107,13 +107,21 @@ impl<'t> CsvTable<'t> {
     /// Reads each row. Stops with an error at a row that has more or fewer fields than the header.
     pub fn for_each_row(&self, findings: &mut Findings, read: &mut dyn FnMut(&mut Cells)) {
         let Some(mut rows) = Rows::new(&self.text.text) else { return };
+        let last = self.width() - 1;
+        // The csv crate lets a quoted field end with the file, and so swallow all further rows.
+        let mut long_field = None;
         while let Some(row) = rows.next() {
             if row.fields.len() != self.width() {
                 let message = format!("the row has {} fields, but the header has {}", row.fields.len(), self.width());
                 let error = InputError::new(&self.text.shown, Some(row.place(0)), "", message);
                 return findings.errors.push(error.expecting("the names of the columns in the first line"));
             }
+            long_field = row.cell(last).contains('\n').then(|| row.place(last));
             read(&mut Cells { table: self, row, errors: findings.errors });
+        }
+        if long_field.is_some() && !self.text.text.trim_end().ends_with('"') {
+            let error = InputError::new(&self.text.shown, long_field, "", "this quote is not closed".to_owned());
+            findings.errors.push(error.expecting("a second quote at the end of the field"));
         }
     }
 

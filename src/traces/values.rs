@@ -97,6 +97,11 @@ pub fn whole_number(text: &str) -> Option<i64> {
 /// Thousandths of a core, or bytes. A quantity of Kubernetes keeps its meaning.
 pub fn amount(text: &str, dimension: Dimension, unit: Option<Unit>) -> Option<i64> {
     let is_cpu = dimension == Dimension::Cpu;
+    // Kubernetes reads `512m` as half a byte, and Docker as 512 MiB. Real thousandths of bytes, as
+    // in a pod's `1288490188800m`, have many digits.
+    if !is_cpu && text.strip_suffix('m').and_then(decimal).is_some_and(|number| number < 1e9) {
+        return None;
+    }
     let takes_unit = unit.is_some() && !text.ends_with(|last: char| last.is_ascii_alphabetic());
     let amount = match parse_quantity(text) {
         Some(quantity) if !takes_unit => {

@@ -31,7 +31,7 @@ impl Whatif {
         if self.seeds.is_none() {
             seeds.count = 1;
         }
-        let jobs = fitting(&cluster, std::thread::available_parallelism().map_or(1, usize::from) as u64)?;
+        let jobs = fitting(&cluster, crate::memory::cores() as u64)?;
         let bar = crate::run_progress::bar(1, "{pos} of at least {len} runs");
         let report = |topic: &TopicResult| {
             if cluster.plan.nodes.len() > FEW_NODES && !self.json {

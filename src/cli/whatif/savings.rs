@@ -46,7 +46,7 @@ impl Whatif {
         if self.seeds.is_none() {
             seeds.count = seeds.count.min(if experiment.plan.nodes.len() <= FEW_NODES { SEEDS } else { 1 });
         }
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let cores = crate::memory::cores();
         let (seeds, jobs) = (Vec::from_iter(seeds.iter()), fitting(&experiment, cores as u64)?);
         let (bar, progress) = (run_progress::bar(1, "trying measures, up to {eta} left"), &*experiment.progress);
         let margin = self.margin.unwrap_or(MARGIN);

@@ -187,7 +187,8 @@ impl Lowering<'_> {
         }
         let skipped = Some(rows.first_arrival()).filter(|first| *first > LATE && scenario.duration.is_none());
         let from = trace.from.map(|from| from.0).or(skipped).unwrap_or_default();
-        let arrivals = rows.at_their_times(from, trace.speed.unwrap_or(1), start..=self.start + self.duration);
+        let end = if scenario.duration.is_some() { self.start + self.duration } else { Time::NEVER };
+        let arrivals = rows.at_their_times(from, trace.speed.unwrap_or(1), start..=end);
         let timeless = rows.work().timeless;
         if arrivals.is_empty() {
             let message = if timeless == rows.rows.len() {

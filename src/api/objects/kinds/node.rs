@@ -205,6 +205,12 @@ impl Resource for Node {
     fn fill_in(&self, json: &mut Value) {
         fill(json, "status", "addresses", Some(json!([{"type": "Hostname", "address": self.meta.name}])));
         fill(json, "status", "nodeInfo", Some(NodeStatus::info(KubernetesVersion::default())));
+        // These are equal for all nodes, so storing them would only cost memory.
+        let Some(info) = json["status"]["nodeInfo"].as_object_mut() else { return };
+        info.entry("containerRuntimeVersion").or_insert("containerd://simulated".into());
+        for field in ["bootID", "kernelVersion", "machineID", "osImage", "systemUUID"] {
+            info.entry(field).or_insert("simulated".into());
+        }
     }
 
     fn size(&self) -> usize {
@@ -215,13 +221,7 @@ impl Resource for Node {
 impl NodeStatus {
     /// What a kubelet of this release reports about itself in `nodeInfo`.
     pub fn info(version: KubernetesVersion) -> Value {
-        let mut info =
-            json!({"architecture": "amd64", "kubeletVersion": version.kubelet(), "operatingSystem": "linux"});
-        info["containerRuntimeVersion"] = "containerd://simulated".into();
-        for field in ["bootID", "kernelVersion", "machineID", "osImage", "systemUUID"] {
-            info[field] = "simulated".into();
-        }
-        info
+        json!({"architecture": "amd64", "kubeletVersion": version.kubelet(), "operatingSystem": "linux"})
     }
 }
 
