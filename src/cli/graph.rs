@@ -53,8 +53,8 @@ pub struct Graph {
 
 #[derive(Args, Clone, Default)]
 pub struct GraphFiles {
-    /// Read calls, entry points and load from a file of `sim graph -o`, or from the JSON result of a
-    /// Prometheus query. Can be repeated.
+    /// Read calls, entry points and load from a file of `sim graph -o`, or from the JSON result of
+    /// a Prometheus query. Can be repeated.
     #[arg(long, value_name = "FILE")]
     graph: Vec<String>,
 }

@@ -63,7 +63,8 @@ pub struct Serve {
     /// `deployment` or `horizontal-pod-autoscaler`. Can be repeated.
     #[arg(long, value_name = "COMPONENT")]
     without: Vec<String>,
-    /// Open a live view in a browser. It shows the cluster, and has buttons for faults and the clock.
+    /// Open a live view in a browser. It shows the cluster, and has buttons for faults and the
+    /// clock.
     #[arg(long)]
     open: bool,
     /// The port on 127.0.0.1. Default: a free one.

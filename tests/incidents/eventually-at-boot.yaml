@@ -1,5 +1,5 @@
 # Nothing happens, but the expectation holds, because a node is not Ready while it boots.
-# summary "eventually: worker-1 is not ready" held only during the boot
+# summary "eventually: worker-1 is not ready" passed only while the cluster was starting
 version: 1
 name: "eventually-at-boot"
 duration: "3m"

@@ -1,6 +1,6 @@
 # Settings of the workloads keep a new image from their pods.
-# summary roll-out of default/paused waits: the Deployment is paused (0 of 3 pods updated)
-# explain deployment/paused: The roll-out waits: the Deployment is paused
+# summary rollout of default/paused waits: the Deployment is paused (0 of 3 pods updated)
+# explain deployment/paused: The rollout waits: the Deployment is paused
 # explain sts/manual: only deleted pods are replaced (0 of 3 pods updated)
 # explain sts/canary: partition 2 keeps the pods with lower ordinals (1 of 3 pods updated)
 # explain ds/agent: only deleted pods are replaced (0 of 3 pods updated)

@@ -1,5 +1,6 @@
 # A kubelet restarts under a pod with a readiness probe.
-# summary failed because of kubelet down on worker-1
+# summary Cause: kubelet down on worker-1
+# summary 61 failed from
 # explain svc/api: because of a fault: kubelet down on worker-1
 # silence no fault or step behind
 version: 1

@@ -1,5 +1,6 @@
 # A kubelet restarts under a pod that has run from the start.
-# summary 124 failed because of kubelet down on worker-1
+# summary Cause: kubelet down on worker-1
+# summary 124 failed from
 # explain api: because of a fault: kubelet down on worker-1
 version: 1
 name: "kubelet-restart-running"

@@ -1,8 +1,8 @@
-# A roll-out to an image that doesn't exist.
+# A rollout to an image that doesn't exist.
 # explain deployment/shop: shop:2 can't be pulled
 # explain deployment/shop: has not finished
 # explain step/1: Ended
-# summary roll-out of default/shop not finished: 1 of 3 pods updated
+# summary rollout of default/shop not finished: 1 of 3 pods updated
 version: 1
 name: missing-image
 duration: 5m

@@ -1,5 +1,5 @@
 # A StatefulSet with the policy Parallel gets a bad image, and then the good one again.
-# explain sts/kv: 2 of 2 wanted pods are available
+# explain sts/kv: 2 of 2 desired pods are available
 # explain sts/kv: because of a step: set the image of StatefulSet default/kv to app:x
 version: 1
 name: parallel-rollback

@@ -1,6 +1,6 @@
 # A paused Deployment is scaled into a quota. Its template is unchanged.
 # summary exceeded quota
-# silence roll-out of
+# silence rollout of
 version: 1
 name: paused-without-rollout
 duration: 3m

@@ -1,5 +1,5 @@
-# Two roll-outs wait for the end of a pod on a lost node.
-# explain ds/agent: The roll-out has not finished
+# Two rollouts wait for the end of a pod on a lost node.
+# explain ds/agent: The rollout has not finished
 # explain ds/agent: still Terminating: its node is lost
 # explain deployment/shop: still Terminating: its node is lost
 version: 1

@@ -194,7 +194,7 @@ fn an_expired_certificate_hits_only_new_connections() {
         let faults = json!([{ "at": "5m", "for": "10s", "certificateExpired": { "service": "web" } }]);
         let more = json!({ "traffic": traffic, "faults": faults });
         let record = simulate(json!({}), json!({}), &[web.clone(), service.clone()], more);
-        summary(&Report::new(&record), false).contains("failed because of expired certificate of web")
+        summary(&Report::new(&record), false).contains("Cause: expired certificate of web")
     };
     assert_eq!([resets(0), resets(10)], [true, false]);
 }

@@ -121,7 +121,8 @@ fn the_recovery_table_says_that_its_figures_are_those_of_the_control_plane() {
     assert_has(&told, "seen by the control plane");
     assert_has(&told, "by clients");
     assert_has(&told, " timed out");
-    assert_has(&told, " failed because of ");
+    assert_has(&told, "Cause: ");
+    assert_has(&told, " failed from ");
 }
 
 /// Pods that end during the drain still get requests until all proxies know. After the power loss,
@@ -223,9 +224,9 @@ fn the_summary_names_each_problem_with_its_reason() {
         "autoscaler default/shop cannot act: ",
         "drain worker-2 failed: cannot delete Pods that declare no controller (use --force to override): default/tool\n",
         "drain worker-2 deleted 1 pod that nothing creates again: default/tool\n",
-        "✓ by 1m40s: the rollout of shop is complete\n",
-        "✓ by 5m: the rollout of shop goes on\n",
-        "✗ at the end: the rollout of shop is complete: 1 of 3 pods updated at 480.000 s\n",
+        "✓ by 1m40s: the roll-out of shop is complete\n",
+        "✓ by 5m: the roll-out of shop goes on\n",
+        "✗ at the end: the roll-out of shop is complete: 1 of 3 pods updated at 480.000 s\n",
     ] {
         assert_has(&told, part);
     }

@@ -113,12 +113,14 @@ fn compare_with_saved_import(one_in: usize) {
 fn vary_assumptions(one_in: usize) {
     let slow =
         ["web", "api", "worker", "db", "cache"].map(|it| format!("--set behaviours.{it}.readyAfter=20s")).join(" ");
+    // PostgreSQL and Redis fail the HTTP probes of these two. A behaviour lets them start.
+    let healthy = "--set behaviours.db.readyAfter=1s --set behaviours.cache.readyAfter=1s";
     check_all(one_in, |case| {
-        if ask_case(case, "")["verdict"] != "noHarmFound" {
+        if ask_case(case, healthy)["verdict"] != "noHarmFound" {
             return None;
         }
         ["--nodes 4 --node-size cpu=16,memory=64Gi", "--nodes 9", &slow].iter().find_map(|other| {
-            let answer = ask_case(case, &format!("--until 10m {other}"));
+            let answer = ask_case(case, &format!("--until 10m {healthy} {other}"));
             (answer["verdict"] != "noHarmFound").then(|| format!("{other}: {:?}", names(&answer)))
         })
     });

@@ -135,3 +135,11 @@ fn the_same_seed_resizes_in_the_same_way() {
     let digest = || simulate(vec![resize("3"), resize("500m")], &[]).finish().digest;
     assert_eq!(digest(), digest());
 }
+
+#[test]
+fn a_resize_that_never_happens_is_named() {
+    let notes =
+        |cpu| runs::simulate_plan(runs::load_source(&scenario(vec![resize(cpu)]), &[]).plan).assumptions.join("; ");
+    assert_eq!(notes("500m"), "");
+    assert_eq!(notes("60"), "the resize of 2 pods, such as db-0, did not happen: it is Infeasible");
+}

@@ -169,6 +169,13 @@ fn requests_that_hang_at_the_end_are_a_doubt_and_no_failure() {
     let report = Report::new(&record);
     assert!(report.answer().verdict == Verdict::Unsure);
     assert!(matches!(report.answer().doubts[..], [Doubt::Unanswered(_, 20..)]));
+
+    // An upper limit passes only if it would pass although all of them fail.
+    let at_most = |share: &str| json!({ "atEnd": true, "failedRequests": { "traffic": 0, "atMost": share } });
+    scenario["expectations"] = json!([at_most("0%"), at_most("50%")]);
+    let verdicts = simulate(&scenario).expectations;
+    assert_eq!([verdicts[0].held, verdicts[1].held], [false, true]);
+    assert!(verdicts[0].seen.contains("more got no response"), "{}", verdicts[0].seen);
 }
 
 #[test]

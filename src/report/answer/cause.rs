@@ -138,11 +138,12 @@ pub fn origin_words(report: &Report, harm: &Harm) -> Option<String> {
 fn of_container(report: &Report, harm: &Harm) -> Option<String> {
     let story = &report.docker()?.record.story;
     let note = harm.measure.note?;
-    let mut causes = story.causes(note);
-    let nearest = &story.notes[causes.next()?];
-    // The last cause is the origin, which is named already.
-    let is_own = nearest.container == story.notes[note].container && causes.next().is_some();
-    is_own.then(|| format!("{} {}", nearest.container, nearest.text))
+    // The nearest cause is often just the exit, and the one before it says why.
+    let is_own = |cause: &usize| story.notes[*cause].container == story.notes[note].container;
+    let means = story.causes(note).take(2).take_while(is_own).last()?;
+    // A cause without a cause is the origin, which is named already.
+    story.causes(means).next()?;
+    Some(format!("{} {}", story.notes[means].container, story.notes[means].text))
 }
 
 /// How its origin has led to it.

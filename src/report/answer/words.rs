@@ -82,9 +82,7 @@ pub fn details(report: &Report, answer: &Answer) -> Vec<String> {
         lines.extend(answer.dips.first().map(|dip| format!("Smaller dip: {}", sentence(report, dip))));
     }
     let doubts = answer.doubts.iter().skip(usize::from(answer.verdict == Verdict::Unsure));
-    let telling = doubts.filter(|doubt| {
-        !matches!(doubt, Doubt::Starting(_) | Doubt::Unnoticed(_) | Doubt::Dormant(_) | Doubt::Unanswered(..))
-    });
+    let telling = doubts.filter(|doubt| !matches!(doubt, Doubt::Starting(_) | Doubt::Unnoticed(_) | Doubt::Dormant(_)));
     let label = |doubt: &Doubt| if matches!(doubt, Doubt::InDump(_)) { "In the dump" } else { "Unsure" };
     for doubt in telling.take(FEW) {
         let sentence = doubt_sentence(report, doubt);

@@ -27,14 +27,14 @@ macro_rules! behaviour {
             /// How long a container runs before it exits by itself. It replaces the command.
             /// Default: as its simulated command says, or never.
             pub exits_after: Option<Distribution>,
-            /// The exit code with which it exits by itself: 0 to 255. Default: as its simulated command
-            /// says, or 0.
+            /// The exit code with which it exits by itself: 0 to 255. Default: as its simulated
+            /// command says, or 0.
             #[schemars(range(min = 0, max = 255))]
             pub exit_code: Option<i32>,
             /// Exits at random times, as programs crash. Default: none.
             pub failures: Option<Failures>,
-            /// How long a container takes to exit after SIGTERM. Default: as its simulated command
-            /// says, or lognormal with a median of 50ms.
+            /// How long a container takes to exit after SIGTERM. Default: as its simulated
+            /// command says, or lognormal with a median of 50ms.
             pub stops_after: Option<Distribution>,
             /// How long a container takes to answer a request. Default: lognormal with a median of
             /// 5ms.

@@ -73,8 +73,8 @@ pub struct Need {
     /// `exitsAfter`, and otherwise "readinessProbe".
     #[serde(rename = "for")]
     pub uses: Vec<NeedUse>,
-    /// For "start" and "running": the process exits if it has had no response for this long. Default:
-    /// it goes on waiting.
+    /// For "start" and "running": the process exits if it has had no response for this long.
+    /// Default: it goes on waiting.
     pub exits_after: Option<Span>,
     /// The exit code: 0 to 255. Default 1.
     #[schemars(range(min = 0, max = 255))]

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::RatePoint;
 
-/// The calls and entry points of an application, beyond those that its objects show. `sim graph` and
-/// `sim import` write it.
+/// The calls and entry points of an application, beyond those that its objects show. `sim graph`
+/// and `sim import` write it.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Graph {

@@ -1,4 +1,5 @@
-//! The part of a scenario file about the network path of a request: DNS, load balancers and Ingress.
+//! The part of a scenario file about the network path of a request: DNS, load balancers and
+//! Ingress.
 
 use schemars::JsonSchema;
 use serde::Deserialize;

@@ -289,8 +289,10 @@ impl Lowering<'_> {
         for pod in &trace.pods {
             let object = pod.object(&trace.templates);
             objects.push((pod.arrives, Arc::new(job.as_ref().map(|job| job_of(&object, job)).unwrap_or(object))));
-            if let Some(lasts) = pod.lasts {
-                let behaviour = Behaviour { exits_after: Some(Distribution::Constant(lasts)), ..Behaviour::default() };
+            // A Job without a behaviour would be assumed to end soon.
+            if pod.lasts.is_some() || job.is_some() {
+                let behaviour =
+                    Behaviour { exits_after: pod.lasts.map(Distribution::Constant), ..Behaviour::default() };
                 replay.behaviours.insert(pod.name.clone(), behaviour);
             }
         }

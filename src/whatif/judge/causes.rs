@@ -241,7 +241,11 @@ pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
         Some(What::StepBegan { step, .. }) => change.steps.contains(step),
         _ => false,
     };
-    let by = run.begun.iter().find(is_root).map_or(touched.by.as_str(), |change| &change.description);
+    let has_lost_pods = run.ended_pods(workload).any(|pod| run.is_on_lost_node(pod));
+    let losses = Vec::from_iter(run.begun.iter().filter(|change| change.loss.is_some()));
+    let only_loss = losses.first().copied().filter(|_| has_lost_pods && losses.len() == 1);
+    let root = run.begun.iter().find(is_root).or(only_loss);
+    let by = root.map_or(touched.by.as_str(), |change| &change.description);
     if let Some(pod) = &touched.preempted_for {
         return Some(Explanation::new(format!("the scheduler preempts {name} to make room for {}", path_name(pod))));
     }
@@ -264,7 +268,7 @@ pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
 
     let is_updated = !state::same_template(old, new);
     let has_shrunk = new.pods() < old.pods() && workload.kind().is_scalable();
-    let is_hit = touched.is_evicted || run.ended_pods(workload).any(|pod| run.is_on_lost_node(pod));
+    let is_hit = touched.is_evicted || has_lost_pods;
     Some(if has_shrunk && (new.pods() == 0 || !is_hit) {
         Explanation::new(format!("{name} is scaled from {} to {}", old.pods(), new.pods()))
     } else if is_updated && state::recreates(new) {

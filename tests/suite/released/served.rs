@@ -37,7 +37,9 @@ fn check_routes(release: Release) {
 fn an_old_journal_repeats_its_requests_and_faults() {
     let output = THIRD.sim(["run", "../runs/served/scenario.json", "--no-output"]);
     assert_eq!(text(&output.stderr), "", "the journal is complete and unchanged");
-    assert!(text(&output.stdout).contains("22.0 s to 82.0 s  power loss of worker-3"), "{}", text(&output.stdout));
+    for line in ["22.0 s  fault 1 began: power loss of worker-3", "82.0 s  fault 1 ended"] {
+        assert!(text(&output.stdout).contains(line), "{}", text(&output.stdout));
+    }
     let listed =
         THIRD.expect(0, &["get", "../runs/served/scenario.json", "deployments", "--at", "100s", "--no-headers"]);
     assert!(listed.starts_with("api") && listed.contains("3/3"), "{listed}");

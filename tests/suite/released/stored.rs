@@ -134,7 +134,7 @@ fn explain_tells_the_story_of_an_old_run() {
 #[test]
 fn old_runs_can_be_compared_with_each_other_and_with_new_ones() {
     let told = FIRST.expect(0, &["compare", "../runs/shop", "../runs/shop-3", "--no-output"]);
-    assert!(told.contains("the outcomes are the same, fact by fact"), "{told}");
+    assert!(told.contains("the outcomes are the same, event by event"), "{told}");
     let told = FIRST.expect(1, &["compare", "../runs/store", path(&SECOND.path("runs/store")), "--no-output"]);
     assert!(told.contains("first difference in second"), "{told}");
     for release in [FIRST, SECOND] {

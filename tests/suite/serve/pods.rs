@@ -132,7 +132,11 @@ fn commands_use_variables_and_mounted_files_but_their_course_no_secret() {
     create(&server, "configmaps", "c", json!({ "data": { "MODE": "bad", "run.sh": "echo $1\nexit 7" } }));
     create(&server, "secrets", "s", json!({ "stringData": { "PASSWORD": "open" } }));
     let cases = [
-        ("env | grep MODE; echo $PASSWORD", "Succeeded", "MODE=bad\nopen\n"),
+        (
+            "env | grep MODE; echo $PASSWORD",
+            "Succeeded",
+            "[simulated] the variables that the image or its base sets are left out\nMODE=bad\nopen\n",
+        ),
         ("test $MODE = good", "Failed", ""),
         ("sh /c/run.sh one", "Failed", "one\n"),
         ("cat /c/other", "Failed", "cat: /c/other: No such file or directory\n"),

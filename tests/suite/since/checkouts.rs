@@ -35,7 +35,7 @@ fn sparse_checkouts_line_ends_and_plain_links_give_the_same_answer() {
 #[test]
 fn a_file_that_leaves_git_is_deleted_although_it_stays_on_the_disk() {
     let repository = fleet(&[]);
-    repository.shell("cp late/notes.yaml web/notes.yaml; git rm -q late/notes.yaml");
+    repository.shell("git mv late/notes.yaml web/notes.yaml");
     repository.write("late/README.md", "empty");
     repository.commit();
     repository.shell(&format!("echo {WEB} >.gitignore; git rm -q --cached {WEB}"));
@@ -45,11 +45,9 @@ fn a_file_that_leaves_git_is_deleted_although_it_stays_on_the_disk() {
 #[test]
 fn a_new_commit_of_a_submodule_without_its_files_is_not_known() {
     let repository = fleet(&[]);
+    std::fs::create_dir(repository.file("web/base")).unwrap();
     let point_to = |digit: &str| {
-        repository.shell(&format!(
-            "mkdir -p web/base; git update-index --add --cacheinfo 160000,{},web/base",
-            digit.repeat(40)
-        ));
+        repository.shell(&format!("git update-index --add --cacheinfo 160000,{},web/base", digit.repeat(40)));
     };
     point_to("1");
     repository.shell("git -c user.name=a -c user.email=a@example.com commit -qm submodule");

@@ -108,6 +108,30 @@ fn a_run_ends_with_its_last_pod_and_fails_if_one_never_runs() {
 }
 
 #[test]
+fn a_pod_without_a_duration_keeps_its_place_in_each_kind_of_run() {
+    for sets in [&["seed=1"][..], &[WHOLE_CLUSTER], &[WHOLE_CLUSTER, "trace.resubmit=true"]] {
+        let run =
+            |cpu| simulate_plan(plan(&format!("name,cpu,arrival,duration\na,3,0,\nb,{cpu},10,\nc,0.1,0,20"), 1, sets));
+        assert!(run(0.5).held(), "{sets:?}");
+        let stuck = run(3.0);
+        assert_eq!(&*stuck.broken_steps().next().unwrap().0.reason, "1 pod never ran to the end, such as b");
+    }
+}
+
+#[test]
+fn a_trace_ends_although_a_lost_node_keeps_a_pod() {
+    let loss = r#"faults=[{"at":"50s","powerLoss":{"nodes":["worker-1"]}}]"#;
+    for mode in ["seed=1", WHOLE_CLUSTER] {
+        let record = simulate_plan(plan(
+            "name,cpu,arrival,duration\na,3,0,100\nb,3,10,100",
+            2,
+            &[mode, loss, "trace.resubmit=true"],
+        ));
+        assert!(record.held(), "{mode}");
+    }
+}
+
+#[test]
 fn plugins_of_a_user_filter_and_score_in_both_kinds_of_run() {
     for mode in ["seed=1", WHOLE_CLUSTER] {
         let extensions = Extensions::default().filter("OnePod", |_, node| node.pods().next().is_none()).score(

@@ -43,6 +43,23 @@ pub fn of(now: Time, observer: &Observer, facts: &[Entry], events: &[EventObject
     }
 }
 
+/// One sentence for each reason why pods have not got the resources of their resize.
+pub fn pending_resizes(observer: &Observer) -> Vec<Name> {
+    let mut pods_by_reason = SortedMap::<String, Vec<Key>>::new();
+    for stored in observer.truth().select(|stored| stored.key.kind() == Kind::Pod).iter() {
+        let Some(pod) = stored.object.as_pod() else { continue };
+        if let Some(pending) = Conditions::get(&pod.status.conditions, Pod::RESIZE_PENDING) {
+            pods_by_reason.entry(pending.reason.to_string()).or_default().push(stored.key.clone());
+        }
+    }
+    let mut sentences = Vec::new();
+    for (reason, pods) in pods_by_reason {
+        let (many, first) = (count(pods.len(), "pod"), pods[0].name());
+        sentences.push(format!("the resize of {many}, such as {first}, did not happen: it is {reason}").into());
+    }
+    sentences
+}
+
 /// The objects that are deleted and have finalizers.
 pub fn held(observer: &Observer) -> Vec<HeldObject> {
     let deleted = observer.truth().select(|stored| stored.object.meta().is_deleting());

@@ -230,14 +230,18 @@ impl Cluster {
         sources.flat_map(|source| source.from.iter().map(|_| source.service.clone())).collect()
     }
 
-    /// The Services whose clients have overdue requests, and the number of these.
-    pub fn overdue_requests(&self, now: Time) -> Vec<(Key, usize)> {
-        let mut found = Vec::new();
+    /// Tells the expectations how many requests are overdue at the end of the run. Returns the
+    /// Services that have some, each with their number.
+    pub fn note_overdue_requests(&mut self, now: Time) -> Vec<(Key, usize)> {
+        let (mut of_clients, mut found) = (Vec::new(), Vec::new());
         for (service, client) in self.traffic_services().iter().zip(&self.clients) {
-            if let Some(overdue @ 1..) = client.as_ref().map(|client| client.overdue_requests(now)) {
+            let overdue = client.as_ref().map_or(0, |client| client.overdue_requests(now));
+            of_clients.push(overdue);
+            if overdue > 0 {
                 found.push((service.clone(), overdue));
             }
         }
+        self.expectations.overdue = of_clients;
         found
     }
 

@@ -45,6 +45,8 @@ pub struct Expectations {
     nodes: Vec<Key>,
     /// The numbers of the clients of each traffic source in the plan.
     clients: Vec<std::ops::Range<u32>>,
+    /// The number of requests of each client that hang when the run ends. Until then, it is empty.
+    pub(super) overdue: Vec<usize>,
     start: Time,
     planned_end: Time,
     boot: Boot,
@@ -78,6 +80,7 @@ impl Expectations {
             lacks: plan.expectations.iter().filter_map(lack).collect(),
             nodes: plan.nodes.iter().map(|node| Key::node(&node.shape.name)).collect(),
             clients,
+            overdue: Vec::new(),
             start: plan.start,
             planned_end: end,
             boot: Boot::new(plan),
@@ -279,16 +282,18 @@ impl Expectations {
             }
             Predicate::FailedRequestsPerMille { traffic, at_least, at_most } => {
                 let clients = self.clients.get(*traffic).cloned().unwrap_or(0..0);
-                let (mut sent, mut failed) = (0, 0);
+                let (mut sent, mut failed, mut hanging) = (0, 0, 0);
                 for client in clients {
                     let (more, lost) = recorder.traffic.get(&client).copied().unwrap_or_default();
                     sent += more;
                     failed += lost;
+                    hanging += self.overdue.get(client as usize).map_or(0, |requests| *requests as u64);
                 }
-                (
-                    (at_least * sent.max(1)..=at_most * sent).contains(&(failed * 1000)),
-                    format!("{failed} of {sent} requests failed"),
-                )
+                // A request that hangs may still fail, so it counts against the upper limit.
+                let holds =
+                    failed * 1000 >= at_least * sent.max(1) && (failed + hanging) * 1000 <= at_most * (sent + hanging);
+                let open = if hanging > 0 { format!(", and {hanging} more got no response") } else { String::new() };
+                (holds, format!("{failed} of {sent} requests failed{open}"))
             }
             Predicate::EtcdLeader { present } => {
                 let seen = recorder.etcd_leader.map_or("no leader".to_owned(), |leader| format!("{leader} leads"));

@@ -236,7 +236,7 @@ impl Run {
     pub(super) fn finish_with(self, now: Time, amend: &dyn Fn(&mut Record)) -> Record {
         let Run { plan, mut engine, adapter, beside, stuck_trace, .. } = self;
         engine.check_stalls();
-        let unanswered = engine.actors.overdue_requests(now);
+        let unanswered = engine.actors.note_overdue_requests(now);
         engine.end_requests();
         let held_at_boot = engine.actors.expectations.held_at_boot();
         let expectations = engine.actors.finish(now, &mut engine.recorder);
@@ -281,6 +281,9 @@ impl Run {
             .assumptions
             .extend(plan.cloud.iter().flat_map(|cloud| engine.recorder.ledger.assumptions(cloud)).cloned());
         record.assumptions.extend(engine.host.assumptions_of_shells());
+        if plan.steps.iter().any(|step| step.action.is_resize()) {
+            record.assumptions.extend(ending::pending_resizes(engine.actors.observer()));
+        }
         record.unfinished.extend(stuck_trace);
         if plan.external_policy.is_some() {
             engine.actors.policy().finish(&mut record);

@@ -1,8 +1,8 @@
 //! Ends a run without a duration when its trace is done, or can't get any further.
 
 use clustersim_base::words::count;
-use clustersim_base::{Duration, Set, Time};
-use clustersim_objects::{Key, Kind};
+use clustersim_base::{Duration, Map, Set, Time};
+use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
 
 use crate::engine::plan::{Plan, When};
@@ -34,8 +34,12 @@ pub fn unfinished(plan: &Plan, pods: usize, first: &str) -> UnfinishedStep {
 
 /// Follows the pods or Jobs of a trace in the facts of a whole cluster.
 pub struct TraceEnd {
-    /// Those that have a duration, and have not ended.
+    /// Those that have not ended. One without a duration is open only until it starts.
     open: Set<Key>,
+    /// Those without a duration.
+    endless: Set<Key>,
+    /// The Job of each pod.
+    owners: Map<Key, Key>,
     seen_facts: usize,
     earliest: Time,
     /// The latest end of a pod, or else the last event of the plan.
@@ -48,11 +52,13 @@ impl TraceEnd {
     pub fn of(plan: &Plan) -> Option<TraceEnd> {
         let (trace, _) = plan.trace.as_ref().zip(plan.expected_length)?;
         let kind = if trace.resubmits { Kind::Job } else { Kind::Pod };
-        let finite = trace.pods.iter().filter(|pod| pod.lasts.is_some());
+        let key = |name: &str| Key::new(kind, "default", name);
         let earliest = last_appointment(plan);
         let repairs = plan.faults.iter().filter_map(|fault| fault.until).filter(|at| *at < plan.start + plan.duration);
         Some(TraceEnd {
-            open: finite.map(|pod| Key::new(kind, "default", &pod.name)).collect(),
+            open: trace.pods.iter().map(|pod| key(&pod.name)).collect(),
+            endless: trace.pods.iter().filter(|pod| pod.lasts.is_none()).map(|pod| key(&pod.name)).collect(),
+            owners: Map::default(),
             seen_facts: 0,
             earliest,
             progress: repairs.fold(earliest, Time::max),
@@ -62,17 +68,32 @@ impl TraceEnd {
 
     pub fn is_reached(&mut self, now: Time, facts: &[Entry]) -> bool {
         for Entry { fact, .. } in &facts[self.seen_facts..] {
-            let is_end = matches!(fact.what, What::Removed { .. } | What::JobFinished { .. })
-                || matches!(fact.what, What::PodPhase { phase, .. } if phase.is_terminal());
-            if is_end
-                && let Subject::Object(key) = &fact.subject
-                && self.open.remove(key)
+            let Subject::Object(key) = &fact.subject else { continue };
+            if let What::Created { owner: Some(job), .. } = &fact.what {
+                self.owners.insert(key.clone(), job.clone());
+            }
+            if let Some(done) = self.done_by(key, &fact.what)
+                && self.open.remove(&done)
             {
                 self.progress = self.progress.max(now);
             }
         }
         self.seen_facts = facts.len();
         now >= if self.open.is_empty() { self.earliest } else { self.progress + self.patience }
+    }
+
+    /// The pod or Job for which the run no longer waits after this fact about `key`.
+    fn done_by(&self, key: &Key, what: &What) -> Option<Key> {
+        let owner = self.owners.get(key).unwrap_or(key);
+        // A Job does not finish while it has an earlier pod on a lost node.
+        let has_succeeded = matches!(what, What::PodPhase { phase: Phase::Succeeded, .. });
+        let runs_on = matches!(what, What::ContainerStarted { .. }) && self.endless.contains(owner);
+        if has_succeeded || runs_on {
+            return Some(owner.clone());
+        }
+        let has_ended = matches!(what, What::Removed { .. } | What::JobFinished { .. })
+            || matches!(what, What::PodPhase { phase, .. } if phase.is_terminal());
+        has_ended.then(|| key.clone())
     }
 
     pub fn unfinished(&self, plan: &Plan) -> Option<UnfinishedStep> {

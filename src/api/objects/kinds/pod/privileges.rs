@@ -25,8 +25,14 @@ impl Privileges {
 
     /// Whether root lacks a capability that containers have by default.
     pub fn lacks(&self, capability: &str) -> bool {
-        let is_it = |name: &String| [capability, "ALL"].contains(&name.to_uppercase().trim_start_matches("CAP_"));
-        self.dropped.iter().any(is_it) && !self.added.iter().any(is_it)
+        let has =
+            |list: &[String], name: &str| list.iter().any(|it| it.to_uppercase().trim_start_matches("CAP_") == name);
+        // The runtime applies `ALL` first, and then the single names.
+        if has(&self.added, "ALL") && has(&self.dropped, capability) {
+            return true;
+        }
+        let mentions = |list: &[String]| has(list, capability) || has(list, "ALL");
+        mentions(&self.dropped) && !mentions(&self.added)
     }
 }
 
@@ -47,5 +53,22 @@ impl PodSpec {
             dropped: strings(capabilities.list("drop")),
             added: strings(capabilities.list("add")),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn single_capabilities_are_applied_after_all() {
+        let lacks = |dropped: &[&str], added: &[&str]| {
+            let [dropped, added] = [dropped, added].map(|names| names.iter().map(ToString::to_string).collect());
+            Privileges { dropped, added, ..Privileges::default() }.lacks("CHOWN")
+        };
+        assert!(!lacks(&[], &[]) && !lacks(&["KILL"], &[]));
+        assert!(lacks(&["ALL"], &["KILL"]) && lacks(&["cap_chown"], &[]));
+        assert!(!lacks(&["ALL"], &["CHOWN"]));
+        assert!(lacks(&["CHOWN"], &["ALL"]));
     }
 }

@@ -50,7 +50,7 @@ impl PodSpec {
         let port = container.port_number(field("port")?)?;
         Some(KubeletRequest {
             port,
-            path: if is_http { text("path").split('?').next().map(str::to_owned) } else { None },
+            path: if is_http { text("path").split(['?', '#']).next().map(str::to_owned) } else { None },
             is_tls: text("scheme") == "HTTPS",
             is_grpc: false,
             is_undeclared: !self.host_network && self.declared_instead(port).is_some(),
