@@ -411,6 +411,7 @@ fn shown(steps: &[Step]) -> String {
 mod tests {
     use std::fs;
 
+    use super::{Node, remove};
     use crate::Loaded;
 
     const SHOP: &str = "\

@@ -173,7 +173,10 @@ pub fn sizes_and_zones(plan: &Plan, nodes: &[&NodePlan]) -> String {
 pub(crate) fn consolidate(plan: &Plan) -> Result<Vec<Action>, InputError> {
     if !plan.is_autoscaled() {
         let error = wrong("the cluster has no NodePools, and no node groups with known limits".to_owned());
-        return Err(error.expecting("a dump with the objects of its autoscaler; sim import --help has the command"));
+        return Err(error.expecting(
+            "a dump with the objects of its autoscaler; sim import --help has the command. Without an autoscaler, \
+             --drain NODE shows whether you can do without a node",
+        ));
     }
     let pools: SortedMap<Key, NodePool> =
         plan.manifests().filter_map(|it| NodePool::of(it).map(|pool| (it.key(), pool))).collect();
