@@ -397,7 +397,6 @@ fn the_terminal_tells_the_story_and_ends_with_the_digest() {
     let record = node_failure();
     let expected = "\
 node-failure  seed 1, 6 nodes, 15 min of virtual time
-  fault  120.0 s to the end  power loss of worker-3
 
 HARM: 2,048 requests to default/web failed during 49 s
   Cause: power loss of worker-3

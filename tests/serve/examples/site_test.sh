@@ -12,7 +12,7 @@ kubectl wait site/blog --for 'jsonpath={.status.create.deployment}=blog' --timeo
 kubectl patch site blog --type merge --patch '{"spec": {"replicas": 3}}'
 kubectl wait deployment/blog --for 'jsonpath={.status.readyReplicas}=3'
 
-# It is whole again seven minutes after the loss of a node.
+# It is fully available again seven minutes after the loss of a node.
 sim ctl lose node/worker-1
 sim ctl advance 7m
 kubectl wait deployment/blog --for 'jsonpath={.status.readyReplicas}=3'
