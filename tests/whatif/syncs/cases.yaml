@@ -405,11 +405,12 @@ kinds:
     expect: [4, no ReferenceGrant in shop]
     twinBefore: [[web/grant.yaml, *grant], [late/gateway.yaml, *gateway]]
   a route loses one of its hostnames:
-    before: [[blog/route.yaml, *route], [blog/route.yaml, '"rules"', '"hostnames": ["a.example", "b.example"], "rules"'], [web/grant.yaml, *grant],
+    before: [[blog/route.yaml, *route], [blog/route.yaml, "rules:", "hostnames: [a.example, b.example], rules:"], [web/grant.yaml, *grant],
       [late/gateway.yaml, *gateway]]
-    change: [[late/gateway.yaml, '"port"', '"hostname": "a.example", "port"']]
+    change: [[late/gateway.yaml, "port:", "hostname: a.example, port:"]]
     expect: [1, no Gateway serves b.example]
-    twin: [[late/gateway.yaml, a.example, "*.example"]]
+    # The space before the colon keeps the change away from this listener.
+    twinBefore: [[late/gateway.yaml, "listeners: [", "listeners: [{ name: any, port : 80, protocol: HTTP, allowedRoutes: { namespaces: { from: All } } }, "]]
   a kind of Kubernetes itself is not left to the program:
     change: [[late/policy.yaml, { apiVersion: policy.networking.k8s.io/v1alpha1, kind: AdminNetworkPolicy, metadata: { name: closed }, spec: {} }]]
     expect: [4, "custom-resource:AdminNetworkPolicy"]

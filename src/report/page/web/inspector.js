@@ -70,7 +70,10 @@ function why() {
   const fact = selectedFact();
   if (!fact) {
     const latest = run.facts.filter((it) => it.at <= state.at).reverse();
-    return [note("Select a pod, a node or a state change to see its causes."), sentences("Latest state changes", latest)];
+    return [
+      note("Select a pod, a node or a state change to see its causes."),
+      sentences("Latest state changes", latest),
+    ];
   }
   const [root, ...links] = run.chain(fact);
   const [nearest, more] = limited(`chain ${fact.fact}`, links.reverse(), 10);
