@@ -19,7 +19,7 @@ fn the_judges_of_built_in_kinds_find_the_faults_of_custom_ones() {
         ("gives-up", "unsure", "can't reach login"),
         ("json-prefix", "unsure", "valid JSON"),
         ("keda-request", "harm", "no-scaling:"),
-        ("one-disk", "unsure", "shared-claim.rollout:"),
+        ("one-disk", "unsure", "shared-claim.roll-out:"),
         ("probe-patience", "unsure", "limit.start-up:"),
         ("reloader", "harm", "own-outage:"),
         ("rollout-budget", "harm", "blocked-drains:"),

@@ -100,7 +100,7 @@ pub fn lucky_attachments(run: &ObservedRun) -> Vec<Finding> {
             let cause = format!(
                 "a new pod on another node can't attach the ReadWriteOnce volume of {claim} while an old one runs"
             );
-            found.push(doubt(Risk::SharedClaim, key, summary, cause).detailed("rollout"));
+            found.push(doubt(Risk::SharedClaim, key, summary, cause).detailed("roll-out"));
         }
     }
     found
