@@ -29,10 +29,10 @@ fn draw(grammar: &str, section: &str, random: &mut Stream) -> String {
 }
 
 /// `None` if the shell says that it does not know.
-fn simulated(script: &str) -> Option<Outcome> {
+fn simulated(image: &str, script: &str) -> Option<Outcome> {
     let mut sandbox = Sandbox::new(1 << 30);
     let interior = Arc::make_mut(&mut sandbox.context.interior);
-    interior.image = well_known("busybox").unwrap().clone();
+    interior.image = well_known(image).unwrap().clone();
     interior.workdir = "/home-of-test".to_owned();
     sandbox.start_command(Time::ZERO, &["sh", "-c", script].map(str::to_owned), Some(Rc::default()), false);
     while sandbox.deadline() < Time::NEVER {
@@ -71,6 +71,23 @@ fn drawn_conditions_do_what_they_do_in_a_real_bash() {
     compare("bash", "/bin/bash");
 }
 
+#[test]
+#[ignore = "busybox: needs SIM_BUSYBOX, and /bin/dash"]
+fn a_real_dash_takes_brackets_for_a_program() {
+    let no_programs = tempfile::tempdir().unwrap();
+    for script in [
+        "[[ a == a ]]",
+        "[[ a == a ]] || exit 3",
+        "if [[ -n a && -n b ]]; then echo yes; else echo no; fi",
+        "set -e; [[ -d / ]]; echo on",
+        "while [[ a ]]; do echo again; done; echo $(eval '[[ a ]]'; echo $?) `[[ a ]] || echo no`",
+    ] {
+        let theirs = real(Path::new("/bin/dash"), no_programs.path(), script);
+        assert_eq!(simulated("debian", script), Some(theirs), "{script}");
+    }
+    assert_eq!(simulated("registry.k8s.io/nginx-slim", "[[ a ]]"), None, "its sh is not known");
+}
+
 /// `shell` is a program of busybox, or an absolute path.
 fn compare(section: &str, shell: &str) {
     let programs = tempfile::tempdir().unwrap();
@@ -79,7 +96,8 @@ fn compare(section: &str, shell: &str) {
     let grammar = std::fs::read_to_string("tests/shell/grammar.txt").unwrap();
     let results = for_seeds(1000, |seed| {
         let script = draw(&grammar, section, &mut Seed(seed).stream("script"));
-        let (ours, theirs) = (simulated(&script)?, real(&programs.path().join(shell), programs.path(), &script));
+        let (ours, theirs) =
+            (simulated("busybox", &script)?, real(&programs.path().join(shell), programs.path(), &script));
         Some((ours != theirs).then(|| format!("seed {seed}:\n{script}\nsimulated {ours:?}\nreal      {theirs:?}\n")))
     });
     let judged = results.iter().flatten().count();

@@ -143,6 +143,38 @@ fn a_what_if_knows_the_ports_and_the_end_of_a_server() {
 }
 
 #[test]
+fn a_script_gets_the_shell_of_its_image() {
+    for (image, shell, code) in [
+        ("debian:12", "sh", 3),
+        ("debian:12", "bash", 0),
+        ("python:3-slim", "/bin/sh", 3),
+        ("python:3-alpine", "sh", 0),
+        ("fedora", "sh", 0),
+    ] {
+        let container = json!({ "name": "main", "image": image, "command": [shell, "-c", "[[ a == a ]] || exit 3"] });
+        let spec = json!({ "restartPolicy": "Never", "containers": [container] });
+        assert_eq!(exit_code(&simulate(json!({ "workload": [pod("web", spec)] })), "web"), Some(code), "{image}");
+    }
+}
+
+#[test]
+fn a_probe_of_a_server_with_its_own_settings_is_a_named_assumption() {
+    for (folder, expected) in
+        [("/etc/nginx/conf.d", true), ("/usr/share/nginx/html", true), ("/etc/nginx/certs", false)]
+    {
+        let container = json!({ "name": "main", "image": "nginx", "readinessProbe": { "httpGet": { "port": 80 } },
+            "volumeMounts": [{ "name": "own", "mountPath": folder }] });
+        let spec = json!({ "containers": [container], "volumes": [{ "name": "own", "configMap": { "name": "own" } }] });
+        let settings = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "own" } });
+        let manifests =
+            json!({ "apiVersion": "v1", "kind": "List", "items": [settings, pod("web", spec)["manifest"]] });
+        let (status, text) = answer(&[("web.json", manifests)], "run web.json");
+        assert_eq!(status, 0, "{text}");
+        assert_eq!(text.contains("the files of the server are not read"), expected, "{folder}: {text}");
+    }
+}
+
+#[test]
 fn two_compose_services_in_one_network_namespace_cannot_share_a_port() {
     for (image, expected) in [("httpd", 1), ("redis", 0)] {
         let services =
@@ -159,9 +191,10 @@ fn two_compose_services_in_one_network_namespace_cannot_share_a_port() {
 fn a_server_ends_at_its_start_where_the_real_one_does() {
     let images = json!([
         { "image": "nginx", "users": [0, 0, 1234], "folders": ["/var/cache/nginx", "/var/run", "/tmp"],
-          "lines": [["nginx", "-g", "daemon off;"], ["nginx", "-g", "daemon off;"], ["nginx"]] },
+          "lines": [["nginx", "-g", "daemon off;"], ["nginx", "-g", "daemon  \"OFF\";"], ["nginx"],
+                    ["nginx", "-qgdaemon off; error_log /dev/shm/rapid.log;"], ["nginx", "-g", "daemon off; pid /tmp/pid;"]] },
         { "image": "redis", "users": [999, 1234], "folders": ["/data"],
-          "lines": [["redis-server"], ["redis-server", "--appendonly", "yes"], ["redis-server", "--daemonize", "yes"]] },
+          "lines": [["redis-server"], ["redis-server", "--appendonly", "yes"], ["redis-server", "--daemonize", "YES"]] },
         { "image": "postgres", "users": [999], "folders": ["/var/run/postgresql", "/var/lib/postgresql/data"],
           "lines": [["postgres"]] },
     ]);

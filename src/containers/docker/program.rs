@@ -1,7 +1,7 @@
 //! What the first process of a container does.
 
 use clustersim_base::{Duration, Name, Time};
-use clustersim_objects::images::{Contents, Role, only_asks};
+use clustersim_objects::images::only_asks;
 
 use super::launch::{Context, only_reads_input};
 use super::signal::Signal;
@@ -36,12 +36,6 @@ impl Program {
 /// Whether the interpreter knows every command of a command line.
 pub fn is_simulated(words: &[String]) -> bool {
     !Survey::of(words).has_unknown
-}
-
-/// Whether a command line starts a well-known server, which runs until it is stopped.
-pub fn is_known_server(image: &Contents, words: &[String]) -> bool {
-    let is_of_image = matches!(image.role, Role::Server | Role::WebServer) && image.is_software(words);
-    (is_of_image || words.iter().any(|word| word == "http.server")) && !is_query(words)
 }
 
 /// Whether a command line only lets a server print or check something, such as its settings.
@@ -311,23 +305,5 @@ impl BehaviourRun {
         }
         let used = std::mem::take(&mut self.behaviour.memory);
         (used > memory).then_some(RunEnd { code: Signal::KILL.exit_code(), out_of_memory: true })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn only_the_serving_command_of_an_image_is_a_known_server() {
-        for (image, line, expected) in [
-            ("redis", "redis-server --appendonly yes", true),
-            ("python", "python -m http.server", true),
-            ("redis", "redis-cli ping", false),
-            ("nginx", "nginx -T", false),
-            ("caddy", "caddy version", false),
-        ] {
-            let words = Vec::from_iter(line.split(' ').map(str::to_owned));
-            let image = clustersim_objects::images::well_known(image).unwrap();
-            assert_eq!(super::is_known_server(image, &words), expected, "{line}");
-        }
     }
 }

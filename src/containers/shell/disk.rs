@@ -1,7 +1,7 @@
 //! The files of a container as one process sees them: paths, folders, permissions and programs.
 
 use clustersim_base::SortedSet;
-use clustersim_objects::images::{File, Files, STAND_IN};
+use clustersim_objects::images::{File, Files, STAND_IN, ShellKind};
 use clustersim_objects::pod::surroundings::UNKNOWN;
 
 use super::expand::LONGEST;
@@ -32,9 +32,10 @@ pub(super) type Outcome<T = ()> = Result<T, &'static str>;
 pub enum Program {
     Shell,
     Tool,
-    /// A file for the shell, with the options in its first line.
+    /// A file for the shell, with the name of the shell and the options in its first line.
     Script {
         text: String,
+        shell: String,
         options: Vec<String>,
     },
     /// A script whose first line names an interpreter that does not exist.
@@ -336,6 +337,10 @@ impl Disk<'_> {
             self.resolve(word);
             return if self.is_complete(&paths[0]) { Program::Lacking(Lack::Missing) } else { Program::Unknown };
         }
+        // Only dash looks for this program, and no package of Debian has it.
+        if word == "[[" && self.inside.interior.image.sh == ShellKind::Dash {
+            return Program::Lacking(Lack::NotInPath);
+        }
         let is_of_image = |path: &String| self.mount(path).is_none() && PATH.contains(&parent(path));
         if self.inside.software.borrow().is_none() && self.lacks(name) && paths.iter().all(is_of_image) {
             Program::Lacking(if is_path { Lack::Missing } else { Lack::NotInPath })
@@ -368,9 +373,11 @@ impl Disk<'_> {
             name if name.ends_with('\r') && !self.inside.interior.image.has_unknown_steps || self.lacks(name) => {
                 Program::WithoutInterpreter
             }
-            name if is_shell(name) => {
-                Program::Script { text: text.to_owned(), options: words.map(str::to_owned).collect() }
-            }
+            name if is_shell(name) => Program::Script {
+                text: text.to_owned(),
+                shell: name.to_owned(),
+                options: words.map(str::to_owned).collect(),
+            },
             _ => Program::Unknown,
         }
     }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use clustersim_base::{SortedMap, SortedSet};
-use clustersim_objects::images::Files;
+use clustersim_objects::images::{Files, ShellKind};
 use clustersim_objects::pod::surroundings::UNKNOWN;
 
 use super::arithmetic::sum;
@@ -47,6 +47,7 @@ pub struct Variables {
     pub background: Option<u32>,
     /// `$0`, `$1`, ...
     pub arguments: Vec<String>,
+    pub shell: ShellKind,
     /// `set -e`, `set -u`, `set -a` and `set -o pipefail`.
     pub is_strict: bool,
     pub refuses_unset: bool,

@@ -6,6 +6,8 @@ mod words;
 
 use std::rc::Rc;
 
+use clustersim_objects::images::ShellKind;
+
 pub use self::conditions::{Condition, Relation, Test};
 
 /// A command with its parts.
@@ -93,10 +95,15 @@ pub enum Operator {
 
 /// Reads a script. The error says what the interpreter doesn't know.
 pub fn parse(text: &str) -> Result<Node, String> {
+    parse_as(ShellKind::Unknown, text)
+}
+
+/// Reads a script as this shell does. For dash, `[[` is the name of a program.
+pub fn parse_as(shell: ShellKind, text: &str) -> Result<Node, String> {
     if text.len() > LONGEST_SCRIPT {
         return Err("the script is too long to simulate".to_owned());
     }
-    Reader::new(text).script()
+    Reader { shell, ..Reader::new(text) }.script()
 }
 
 /// Whether a script ends within a command, so that a shell would read another line.
@@ -180,6 +187,7 @@ struct Reader {
     at: usize,
     depth: u32,
     links: u32,
+    shell: ShellKind,
 }
 
 const RESERVED: [&str; 11] = ["then", "else", "elif", "fi", "do", "done", "in", "esac", "function", "{", "}"];
@@ -195,7 +203,7 @@ pub(super) fn is_name(text: &str) -> bool {
 
 impl Reader {
     fn new(text: &str) -> Reader {
-        Reader { letters: text.chars().collect(), at: 0, depth: 0, links: 0 }
+        Reader { letters: text.chars().collect(), at: 0, depth: 0, links: 0, shell: ShellKind::Unknown }
     }
 
     fn script(&mut self) -> Result<Node, String> {
@@ -354,7 +362,7 @@ impl Reader {
                 self.expect("}")?;
                 Ok(body)
             }
-            "[[" => {
+            "[[" if self.shell != ShellKind::Dash => {
                 self.at += length;
                 Ok(Node::Condition(self.after_brackets()?))
             }

@@ -87,6 +87,7 @@ impl Lowering<'_> {
             listens: ports.clone().unwrap_or(server.listens),
             writes: Vec::new(),
             foreground: Vec::new(),
+            directives: Vec::new(),
             needs_file: None,
             least_mebibytes: 0,
             ..server

@@ -3,8 +3,9 @@
 
 use std::collections::VecDeque;
 
-use clustersim_containers::docker::program::{is_known_server, software_name};
+use clustersim_containers::docker::program::software_name;
 use clustersim_containers::docker::signal::Signal;
+use clustersim_containers::shell::server::is_known_server;
 
 use super::{Abort, Session, Target};
 use crate::http::channels::Channel;

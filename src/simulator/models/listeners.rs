@@ -33,6 +33,17 @@ pub fn after_hook(script: &Script, mut listener: Listener) -> Listener {
     listener
 }
 
+/// Whether a probe of a well-known server succeeds only because its settings or its files are not
+/// known.
+pub fn assumes_a_probe(script: &Script) -> bool {
+    let commands = &script.commands;
+    let is_server = script.listener.is_main
+        || commands.image.server.is_some() && main_words(commands).is_some_and(|it| commands.image.is_software(&it));
+    let mut requests = commands.probe_requests.iter().flatten();
+    let is_assumed = |dial: Dial| script.listener.assumes(dial) && server::accept(&[&script.listener], dial).is_ok();
+    is_server && requests.any(|request| is_assumed(Dial::of_kubelet(request)))
+}
+
 fn scripts(spec: &PodSpec, instance: Instance) -> Vec<Script> {
     let read = |container| spec.commands(container, instance).map(|it| Script::read(&it)).unwrap_or_default();
     spec.lasting_containers().map(read).collect()

@@ -52,6 +52,18 @@ pub enum Role {
     WebServer,
 }
 
+/// A shell, such as the one that an image has under the name `sh`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum ShellKind {
+    #[default]
+    Unknown,
+    /// The `sh` of Debian and Ubuntu. It has no `[[ ... ]]`.
+    Dash,
+    Busybox,
+    Bash,
+}
+
 /// The default knows nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
@@ -74,6 +86,7 @@ pub struct Contents {
     /// All programs in its `PATH`, if they are known. `busybox` stands for all applets.
     pub programs: Vec<String>,
     pub lacks: Vec<String>,
+    pub sh: ShellKind,
     /// The folder whose files its software serves.
     pub web_root: Option<String>,
     pub server: Option<Server>,
@@ -143,6 +156,15 @@ impl Contents {
     pub fn lacks(&self, program: &str) -> bool {
         let is_it = |name: &String| name == program || name == "busybox" && is_applet(program);
         self.lacks.iter().any(|name| name == program) || !self.programs.is_empty() && !self.programs.iter().any(is_it)
+    }
+
+    /// The shell that a program such as `/bin/sh` or `bash` is.
+    pub fn shell(&self, program: &str) -> ShellKind {
+        match program.rsplit('/').next() {
+            Some("bash") => ShellKind::Bash,
+            Some("ash") => ShellKind::Busybox,
+            Some(_) | None => self.sh,
+        }
     }
 
     pub fn user_name(&self) -> Option<&str> {

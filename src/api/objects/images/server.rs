@@ -19,6 +19,8 @@ pub struct Server {
     pub may_listen: Vec<u16>,
     /// It sets `SO_REUSEPORT`.
     pub shares_ports: bool,
+    /// Set if it reads its options with getopt: the letters of those that have no value.
+    pub flags: Option<String>,
     /// The options and environment variables that set the main port, and its address.
     pub port_options: Vec<String>,
     pub address_options: Vec<String>,
@@ -27,15 +29,18 @@ pub struct Server {
     pub settings: Vec<String>,
     /// The `listen` directives below `/etc/nginx` are read.
     pub is_nginx: bool,
+    /// The directives in the main file of its image, as far as the command line could repeat them.
+    pub directives: Vec<String>,
     /// Its main port has another protocol, but gives a request of HTTP a polite response.
     pub answers_http: bool,
     /// The folder of its applications, which is empty in the image.
     pub empty_root: Option<String>,
     /// The status for a folder without `index.html`.
     pub folder_status: Option<u16>,
-    /// It goes into the background unless its command line has one of these strings.
+    /// It goes into the background unless its command line has one of these phrases. A phrase has
+    /// whole words, and `*` stands for any beginning of one.
     pub foreground: Vec<String>,
-    /// It goes into the background if its command line has one of these strings.
+    /// It goes into the background if its command line has one of these phrases.
     pub background: Vec<String>,
     /// A file of settings that the image lacks.
     pub needs_file: Option<String>,
@@ -78,7 +83,7 @@ pub struct Written {
     pub is_of_entrypoint: bool,
     /// The options, directives and environment variables that choose another path.
     pub moved_by: Vec<String>,
-    /// A string of the command line, without which the server does not write it.
+    /// A phrase of the command line, without which the server does not write it.
     pub only_with: String,
 }
 
@@ -188,6 +193,7 @@ pub enum StartFailure {
     Background,
     NoData { folder: String },
     OldMount { folder: String, instead: String },
+    Repeated { directive: String },
 }
 
 impl StartFailure {
@@ -212,6 +218,9 @@ impl StartFailure {
                 "keep the entrypoint of the image, and give it only arguments".to_owned()
             }
             StartFailure::OldMount { instead, .. } => format!("mount the volume at {instead}, and migrate its data"),
+            StartFailure::Repeated { directive } => {
+                format!("keep {directive} either in nginx.conf or in the option -g of the command")
+            }
             StartFailure::NoSettings { path } => format!("provide {path}"),
             StartFailure::Memory { .. } => "raise the memory limit".to_owned(),
             StartFailure::Background => "keep the server in the foreground".to_owned(),
@@ -228,6 +237,9 @@ impl fmt::Display for StartFailure {
             StartFailure::Denied { folder } => write!(f, "can't write to {folder}: Permission denied"),
             StartFailure::NotOwner { folder } => write!(f, "does not own {folder}: Operation not permitted"),
             StartFailure::Capability { name } => write!(f, "lacks the capability {name}: Operation not permitted"),
+            StartFailure::Repeated { directive } => {
+                write!(f, "refuses its settings: \"{directive}\" directive is duplicate")
+            }
             StartFailure::AsRoot => f.write_str("refuses to run as root"),
             StartFailure::NoData { folder } => write!(f, "finds no initialised data in {folder}"),
             StartFailure::OldMount { folder, .. } => {

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 use clustersim_base::{Map, SortedMap};
 use serde::Deserialize;
 
-use super::{Contents, MovedData, Server};
+use super::{Contents, MovedData, Server, ShellKind};
 use crate::image_reference::{is_official, repository};
 
 #[derive(Deserialize)]
@@ -60,12 +60,13 @@ impl Row {
             contents.server = Some(Server { least_mebibytes, empty_root, moved_data, ..server.clone() });
         }
         let size = self.megabytes * 1_000_000;
-        let variant =
-            |lacks: &[String], size| Arc::new(Contents { lacks: lacks.to_vec(), size: Some(size), ..contents.clone() });
+        let variant = |lacks: &[String], size, sh| {
+            Arc::new(Contents { lacks: lacks.to_vec(), size: Some(size), sh, ..contents.clone() })
+        };
         Variants {
-            usual: variant(&contents.lacks, size),
-            alpine: variant(&self.alpine_lacks, size / SMALLER),
-            slim: variant(&[&self.slim_lacks[..], &contents.lacks].concat(), size / SMALLER),
+            usual: variant(&contents.lacks, size, contents.sh),
+            alpine: variant(&self.alpine_lacks, size / SMALLER, ShellKind::Busybox),
+            slim: variant(&[&self.slim_lacks[..], &contents.lacks].concat(), size / SMALLER, contents.sh),
         }
     }
 }

@@ -5,9 +5,10 @@ use clustersim_base::{Duration, Time};
 
 use super::streams::{Attachable, Reader};
 use crate::docker::engine::Engine;
-use crate::docker::program::{Behaviour, Program, is_known_server, is_query, software_name};
+use crate::docker::program::{Behaviour, Program, is_query, software_name};
 use crate::shell::disk::base_name;
 use crate::shell::sandbox::{NOT_SIMULATED, Stream};
+use crate::shell::server::is_known_server;
 
 impl Engine {
     /// Takes note of a client that attaches before the start, as `docker run` does without `-d`.

@@ -232,9 +232,11 @@ impl Engine {
             _ if self.is_described(&spec.name) => Arc::default(),
             Some(image) => Arc::new(contents::of_image(image, self.shelf.base_of(image), &self.shelf.texts)),
             None if let Some(known) = self.shelf.known(&spec.image) => known.clone(),
-            None if self.images.contains_key(&spec.image) => {
-                Arc::new(Contents { programs: vec!["busybox".to_owned()], ..Contents::default() })
-            }
+            None if self.images.contains_key(&spec.image) => Arc::new(Contents {
+                programs: vec!["busybox".to_owned()],
+                sh: clustersim_objects::images::ShellKind::Busybox,
+                ..Contents::default()
+            }),
             None => Arc::default(),
         }
     }

@@ -8,7 +8,7 @@ use super::{After, Shell, Trap, Turn, Waits};
 use crate::docker::signal::Signal;
 use crate::shell::code::compile;
 use crate::shell::expand::Trouble;
-use crate::shell::syntax::parse;
+use crate::shell::syntax::parse_as;
 
 impl Shell {
     /// `None` if the command is another one.
@@ -140,7 +140,7 @@ impl Shell {
         self.included = script.len() as u64 * GROWTH;
         self.variables.inside.meter.copy(self.included)?;
         self.variables.inside.rely_on(script);
-        self.enter(&compile(&parse(script).map_err(Trouble::NotSimulated)?), self.caller())?;
+        self.enter(&compile(&parse_as(self.variables.shell, script).map_err(Trouble::NotSimulated)?), self.caller())?;
         self.descriptors = command.descriptors.clone();
         Ok(())
     }
@@ -230,7 +230,7 @@ impl Shell {
                 "-" => _ = self.traps.remove(&number),
                 "" => _ = self.traps.insert(number, Trap::Ignore),
                 script => {
-                    let steps = compile(&parse(script)?);
+                    let steps = compile(&parse_as(self.variables.shell, script)?);
                     self.traps.insert(number, Trap::Run { script: script.into(), steps });
                 }
             }

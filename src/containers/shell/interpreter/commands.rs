@@ -1,7 +1,7 @@
 //! Simple commands: finds the function, shell or tool of their first word, and starts it.
 
 use clustersim_base::{Duration, Time};
-use clustersim_objects::images::Files;
+use clustersim_objects::images::{Files, ShellKind};
 use clustersim_objects::pod::surroundings::UNKNOWN;
 
 use super::redirections::{Descriptors, Sink};
@@ -13,7 +13,7 @@ use crate::shell::code::Purpose;
 use crate::shell::disk::{DENIED, Program, base_name};
 use crate::shell::expand::{Trouble, Variables};
 use crate::shell::interior::Software;
-use crate::shell::syntax::{Node, Simple, call, parse};
+use crate::shell::syntax::{Node, Simple, call, parse_as};
 use crate::shell::tools::processes::{ProcessRow, ProcessTable, ps};
 use crate::shell::tools::{Call, Effect, PS, REPORTERS, TOOL, seconds};
 
@@ -134,19 +134,22 @@ impl Shell {
                 Ok(effect) => effect,
                 Err(wait) => return Ok(Some(wait)),
             },
-            Program::Script { text, options } => {
-                return self.start_shell(command, &options, Some(&text), command.words, files);
+            Program::Script { text, shell, options } => {
+                return self.start_shell(command, &shell, &options, Some(&text), command.words, files);
             }
-            Program::Shell if is_plain_shell(command.words) => return self.start_shell(command, &[], None, &[], files),
+            Program::Shell if is_plain_shell(command.words) => {
+                return self.start_shell(command, path, &[], None, &[], files);
+            }
             Program::Shell if let Some(call) = call(command.words) => {
                 let options = &arguments[..arguments.len() - call.arguments.len() - 1];
-                return self.start_shell(command, options, Some(call.script), call.arguments, files);
+                return self.start_shell(command, path, options, Some(call.script), call.arguments, files);
             }
             Program::Shell if let Some(place) = arguments.iter().position(|word| !word.starts_with('-')) => {
                 let disk = self.variables.disk(files);
                 match disk.read(&disk.resolve(&arguments[place])).map(str::to_owned) {
                     Ok(text) => {
-                        return self.start_shell(command, &arguments[..place], Some(&text), &arguments[place..], files);
+                        let (options, arguments) = arguments.split_at(place);
+                        return self.start_shell(command, path, options, Some(&text), arguments, files);
                     }
                     Err(why) => fails(2, format!("{path}: can't open '{}': {why}\n", arguments[place])),
                 }
@@ -173,8 +176,8 @@ impl Shell {
             Some(shell) if command.replaces => shell.command.clone_from(&own.command),
             Some(_) | None => rows.push(own.clone()),
         }
-        // The well-known images without bash are based on busybox.
-        let is_busybox = self.variables.inside.interior.image.lacks("bash");
+        let image = &self.variables.inside.interior.image;
+        let is_busybox = image.sh == ShellKind::Busybox || image.lacks("bash");
         let Some(output) = ps(&command.words[1..], &rows, &own, is_busybox) else {
             return self.refuse(command, "these arguments are", files);
         };
@@ -218,21 +221,24 @@ impl Shell {
     fn start_shell(
         &mut self,
         command: &Command,
+        program: &str,
         options: &[String],
         script: Option<&str>,
         arguments: &[String],
         files: &mut Files,
     ) -> Done {
+        let kind = self.variables.inside.interior.image.shell(program);
         let node = match script {
             Some(script) if script.contains('\0') || command.timeout < Duration::MAX => {
                 let effect = self.refuse(command, "this script is", files);
                 return Ok(self.apply(command, effect, true, files));
             }
-            Some(script) => parse(script).map_err(Trouble::NotSimulated)?,
+            Some(script) => parse_as(kind, script).map_err(Trouble::NotSimulated)?,
             None => Node::Sequence(Vec::new()),
         };
         let mut shell = Shell::new(&node, self.inherited(command));
         shell.variables.arguments = if arguments.is_empty() { &command.words[..1] } else { arguments }.to_vec();
+        shell.variables.shell = kind;
         shell.descriptors = command.descriptors.clone();
         shell.prompt = script.is_none().then(Prompt::default);
         shell.set_options(options)?;

@@ -1,6 +1,6 @@
 //! Evaluates the tests of `[[ ... ]]` as bash does.
 
-use clustersim_objects::images::Files;
+use clustersim_objects::images::{Files, ShellKind};
 use regex_lite::{Regex, escape};
 
 use super::Shell;
@@ -14,6 +14,9 @@ const MOST_COMPARISONS: usize = 1 << 24;
 
 impl Shell {
     pub(super) fn holds(&mut self, test: &Test, files: &mut Files) -> Result<bool, Trouble> {
+        if self.variables.shell == ShellKind::Unknown {
+            self.variables.inside.leave_gap("the sh of this image is assumed to have [[ ... ]], which dash lacks");
+        }
         let subject = self.variables.text(&test.subject)?;
         self.take_substituted_status(&test.subject);
         let pieces = self.variables.pieces(&test.other)?;

@@ -6,7 +6,7 @@ use crate::docker::signal::Signal;
 use crate::shell::code::compile;
 use crate::shell::disk::absolute;
 use crate::shell::expand::Trouble;
-use crate::shell::syntax::{is_unfinished, parse};
+use crate::shell::syntax::{is_unfinished, parse_as};
 
 /// The longest command of several lines, in bytes.
 const LONGEST_COMMAND: usize = 16 << 10;
@@ -59,7 +59,7 @@ impl Shell {
         if prompt.command.is_empty() {
             self.prompt = None;
         } else if line.is_empty() || prompt.command.len() >= LONGEST_COMMAND || !is_unfinished(&prompt.command) {
-            let node = parse(&std::mem::take(&mut prompt.command));
+            let node = parse_as(self.variables.shell, &std::mem::take(&mut prompt.command));
             self.prompt.take_if(|prompt| node.is_err() && !prompt.has_terminal);
             self.frames.push(Frame::new(compile(&node.map_err(Trouble::NotSimulated)?), After::Nothing));
         }

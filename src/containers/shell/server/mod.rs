@@ -6,6 +6,7 @@
 //! with its own name.
 
 mod nginx;
+mod options;
 mod settings;
 mod site;
 mod start;
@@ -18,6 +19,7 @@ use clustersim_objects::images::{Contents, Files, Rejection, Role, StartFailure}
 use clustersim_objects::pod::KubeletRequest;
 
 use self::settings::Settings;
+pub use self::settings::is_known_server;
 use self::site::Site;
 pub use self::site::default_page;
 use super::disk::Disk;
@@ -40,6 +42,8 @@ pub struct Listener {
     shares_ports: bool,
     speech: Speech,
     site: Option<Site>,
+    /// The image serves static files, but its settings may respond to any path.
+    has_unread_paths: bool,
     /// A well-known server decides when the container ends.
     pub is_main: bool,
     /// The time that the commands before the server take.
@@ -133,6 +137,7 @@ impl Listener {
                 None => Speech::Unknown,
             },
             site: settings.root.as_deref().map(|root| Site::new(root, server, is_main)),
+            has_unread_paths: settings.root.is_none() && context.interior.image.web_root.is_some(),
             is_main,
             starts_after: software.starts_after,
             failure: start::failure(&disk, &settings, software, has_entrypoint),
@@ -184,6 +189,18 @@ impl Listener {
     /// Whether its answers need no assumption about its ports.
     pub fn is_complete(&self) -> bool {
         self.is_complete
+    }
+
+    /// Whether it takes this connection or request only because its port or its file is not known.
+    pub fn assumes(&self, dial: Dial) -> bool {
+        if self.socket(dial.port).is_none() {
+            return !self.is_complete;
+        }
+        match (&self.site, dial.path) {
+            (Some(site), Some(path)) => self.is_main_port(dial.port) && site.assumes(path),
+            (None, Some(_)) => self.has_unread_paths,
+            (_, None) => false,
+        }
     }
 
     pub fn has_sockets(&self) -> bool {

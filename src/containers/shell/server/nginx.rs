@@ -13,12 +13,17 @@ const DEFAULT_SITE: &str = "/etc/nginx/conf.d/default.conf";
 const NEUTRAL: &str = "access_log charset daemon default_type error_log events gzip http include keepalive_timeout \
                        log_format pid root sendfile server server_name worker_connections worker_processes";
 
+/// The directives that nginx refuses if the option `-g` and the main file both have them.
+const SINGLE: [&str; 4] = ["daemon", "pid", "user", "worker_processes"];
+
 /// The words of a directive, or of the head of a block. There is at least one.
 type Directive = Vec<String>;
 
 /// Applies the configuration to the defaults in `settings`. `None` if its main file is not known.
-pub(super) fn read(disk: &Disk, settings: &mut Settings) -> Option<()> {
+/// `given` is the value of the option `-g`.
+pub(super) fn read(disk: &Disk, given: &str, settings: &mut Settings) -> Option<()> {
     let mut all = Vec::new();
+    let mut of_main_file = settings.server.directives.clone();
     let mut includes = vec![format!("{SITES}/*.conf")];
     if is_changed(disk, MAIN) {
         all = directives(disk, MAIN)?;
@@ -27,25 +32,28 @@ pub(super) fn read(disk: &Disk, settings: &mut Settings) -> Option<()> {
             disk.mount(MAIN)?;
             settings.server.needs_file = Some(MAIN.to_owned());
         }
+        of_main_file = all.iter().map(|directive| directive[0].clone()).collect();
         includes = values(&all, "include").into_iter().map(|path| absolute("/etc/nginx", path)).collect();
         includes.retain(|path| !path.ends_with("/mime.types"));
     }
+    let mut given = split(given).into_iter().map(|mut directive| directive.remove(0));
+    settings.repeated = given.find(|name| SINGLE.contains(&name.as_str()) && of_main_file.contains(name));
     let has_sites = !includes.is_empty();
     if includes.iter().any(|path| *path != format!("{SITES}/*.conf")) {
-        return None;
+        return settings.repeated.is_some().then_some(());
     }
     let sites = if has_sites { sites(disk) } else { Some(Vec::new()) };
     all.extend(sites.iter().flatten().cloned());
     for directive in &all {
         let is_default = directive[0] == "pid" && directive.iter().any(|word| word.ends_with("/run/nginx.pid"));
         if !is_default {
-            settings.text += &format!(" {}", directive.join(" "));
+            settings.terms.add(&directive.join(" "));
         }
     }
     let has_default_site = has_sites && !is_changed(disk, DEFAULT_SITE);
     if sites.is_none() {
         // The unknown files may move the temporary folders.
-        settings.text += " client_body_temp_path";
+        settings.terms.add("client_body_temp_path");
         settings.sockets = None;
         settings.root = None;
     } else if !has_default_site {
@@ -72,18 +80,20 @@ fn sites(disk: &Disk) -> Option<Vec<Directive>> {
     values(&all, "include").is_empty().then_some(all)
 }
 
-/// Quotes are ignored, so a string may give further directives. `None` if the file is not known.
+/// `None` if the file is not known.
 fn directives(disk: &Disk, path: &str) -> Option<Vec<Directive>> {
     let Some(file) = disk.file(path) else { return (disk.mount(path) == Some(true)).then(Vec::new) };
-    if is_unknown(&file.text) {
-        return None;
-    }
-    let code = Vec::from_iter(file.text.lines().filter_map(|line| line.split('#').next())).join(" ");
+    (!is_unknown(&file.text)).then(|| split(&file.text))
+}
+
+/// Quotes are ignored, so a string may give further directives.
+fn split(text: &str) -> Vec<Directive> {
+    let code = Vec::from_iter(text.lines().filter_map(|line| line.split('#').next())).join(" ");
     let mut all = Vec::new();
     for directive in code.split([';', '{', '}']).filter(|directive| !directive.trim().is_empty()) {
         all.push(directive.split_whitespace().map(|word| word.trim_matches(['"', '\'']).to_owned()).collect());
     }
-    Some(all)
+    all
 }
 
 /// The first argument of each directive with this name. It may be empty.

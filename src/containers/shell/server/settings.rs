@@ -1,7 +1,8 @@
 //! Reads the command line, the environment variables and the mounts of a well-known server.
 
-use clustersim_objects::images::Server;
+use clustersim_objects::images::{Contents, Role, Server};
 
+use super::options::{Terms, after, separated};
 use super::{Socket, nginx};
 use crate::docker::program::is_query;
 use crate::shell::disk::{Disk, absolute, base_name, files_below, is_within};
@@ -10,6 +11,7 @@ use crate::shell::interior::{Software, is_unknown};
 /// A configuration is assumed to lower the least memory of a server by at most this factor.
 const MOST_SAVING: u64 = 4;
 
+#[derive(Default)]
 pub(super) struct Settings {
     pub server: Server,
     /// `None` if they are not known.
@@ -17,7 +19,40 @@ pub(super) struct Settings {
     /// Set if it only serves the files of this folder.
     pub root: Option<String>,
     /// Its command line, the names of its variables, and the directives that change a default.
-    pub text: String,
+    pub terms: Terms,
+    /// A directive that its command line and its configuration both have, but only one may.
+    pub repeated: Option<String>,
+}
+
+/// The kinds of servers that a command line is known to start, with their arguments.
+enum Known<'w> {
+    Python(&'w [&'w str]),
+    Busybox(&'w [&'w str]),
+    OfImage,
+    /// The software of an image of which only the role is known.
+    WithoutSettings,
+}
+
+fn recognise<'w>(image: &Contents, line: &[String], words: &'w [&'w str]) -> Option<Known<'w>> {
+    if is_query(line) {
+        return None;
+    }
+    let (program, arguments) = words.split_first().unwrap_or((&"", &[]));
+    let is_software = image.is_software(line);
+    match (base_name(program), arguments) {
+        (_, ["-m", "http.server", rest @ ..] | ["-u", "-m", "http.server", rest @ ..]) => Some(Known::Python(rest)),
+        _ if is_software && image.server.is_some() => Some(Known::OfImage),
+        ("httpd", rest) if image.programs.iter().any(|it| it == "busybox") || rest.contains(&"-p") => {
+            Some(Known::Busybox(rest))
+        }
+        _ if is_software && matches!(image.role, Role::Server | Role::WebServer) => Some(Known::WithoutSettings),
+        _ => None,
+    }
+}
+
+/// Whether a command line starts a well-known server, which runs until it is stopped.
+pub fn is_known_server(image: &Contents, line: &[String]) -> bool {
+    recognise(image, line, &Vec::from_iter(line.iter().map(String::as_str))).is_some()
 }
 
 impl Socket {
@@ -35,12 +70,13 @@ fn is_loopback(addresses: &str) -> bool {
 
 /// The last value of an option, in the forms `-p 80`, `-p80`, `--port=80` and `--port 80`, or else
 /// that of an environment variable. It reaches up to the next option.
-pub(super) fn value(software: &Software, names: &[String]) -> Option<String> {
-    for (position, word) in software.words.iter().enumerate().skip(1).rev() {
+pub(super) fn value(software: &Software, server: &Server, names: &[String]) -> Option<String> {
+    let words = separated(&software.words, server);
+    for (position, word) in words.iter().enumerate().skip(1).rev() {
         for name in names {
-            let Some(rest) = word.strip_prefix(name) else { continue };
+            let Some(rest) = after(word, name) else { continue };
             if rest.is_empty() {
-                let values = software.words[position + 1..].iter().take_while(|next| !next.starts_with('-'));
+                let values = words[position + 1..].iter().take_while(|next| !next.starts_with('-'));
                 return Some(Vec::from_iter(values.map(String::as_str)).join(" "));
             } else if rest.starts_with(['=', ' ']) || name.len() == 2 {
                 return Some(rest.trim_start_matches(['=', ' ']).to_owned());
@@ -62,23 +98,19 @@ impl Settings {
     pub fn read(disk: &Disk, software: &Software, has_entrypoint: bool) -> Option<Settings> {
         let words = Vec::from_iter(software.words.iter().map(String::as_str));
         let image = &disk.inside.interior.image;
-        if software.follows_gap || is_query(&software.words) || words.iter().any(|word| is_unknown(word)) {
+        if software.follows_gap || words.is_empty() || words.iter().any(|word| is_unknown(word)) {
             return None;
         }
-        match (base_name(words.first()?), &words[1..]) {
-            (_, ["-m", "http.server", rest @ ..] | ["-u", "-m", "http.server", rest @ ..]) => of_python(disk, rest),
-            _ if image.server.is_some() && image.is_software(&software.words) => {
-                of_image(disk, software, has_entrypoint)
-            }
-            ("httpd", rest) if image.programs.iter().any(|it| it == "busybox") || rest.contains(&"-p") => {
-                of_busybox(disk, rest)
-            }
-            _ => None,
+        match recognise(image, &software.words, &words)? {
+            Known::Python(arguments) => of_python(disk, arguments),
+            Known::Busybox(arguments) => of_busybox(disk, arguments),
+            Known::OfImage => of_image(disk, software, has_entrypoint),
+            Known::WithoutSettings => None,
         }
     }
 
     fn of_files(server: Server, socket: Socket, root: String) -> Settings {
-        Settings { server, sockets: Some(vec![socket]), root: Some(root), text: String::new() }
+        Settings { server, sockets: Some(vec![socket]), root: Some(root), ..Settings::default() }
     }
 }
 
@@ -119,9 +151,9 @@ fn of_busybox(disk: &Disk, arguments: &[&str]) -> Option<Settings> {
 fn of_image(disk: &Disk, software: &Software, has_entrypoint: bool) -> Option<Settings> {
     let image = &disk.inside.interior.image;
     let server = image.server.clone()?;
-    let arguments =
-        if image.software.is_none() && software.words == image.command { &[] } else { &software.words[1..] };
-    let is_option = |setting: &String| arguments.iter().any(|word| word.starts_with(setting));
+    let words = separated(&software.words, &server);
+    let arguments = if image.software.is_none() && software.words == image.command { &[] } else { &words[1..] };
+    let is_option = |setting: &String| arguments.iter().any(|word| after(word, setting).is_some());
     // An operand is a subcommand or a file of settings.
     if arguments.first().is_some_and(|word| !word.starts_with('-')) || server.settings.iter().any(is_option) {
         return None;
@@ -129,16 +161,22 @@ fn of_image(disk: &Disk, software: &Software, has_entrypoint: bool) -> Option<Se
     let is_given = |it: &String| it.starts_with('/') && is_changed(disk, it) || software.variables.contains_key(it);
     if server.settings.iter().any(is_given) {
         let server = Server { least_mebibytes: server.least_mebibytes / MOST_SAVING, ..Server::default() };
-        return Some(Settings { server, sockets: None, root: None, text: String::new() });
+        return Some(Settings { server, ..Settings::default() });
     }
     let variables = server.variables().filter(|name| software.variables.contains_key(*name));
-    let text = Vec::from_iter(software.words.iter().chain(variables).map(String::as_str)).join(" ");
+    let mut terms = Terms::default();
+    for word in words.iter().chain(variables) {
+        terms.add(word);
+    }
     let root = image.web_root.clone().or(server.empty_root.clone());
-    let mut settings = Settings { sockets: sockets(&server, software, has_entrypoint), root, server, text };
+    let mut settings =
+        Settings { sockets: sockets(&server, software, has_entrypoint), root, server, terms, repeated: None };
     if settings.server.is_nginx {
-        nginx::read(disk, &mut settings)?;
+        let given = words.iter().skip_while(|word| *word != "-g").nth(1);
+        nginx::read(disk, given.map_or("", String::as_str), &mut settings)?;
     }
     if image.has_unknown_steps {
+        settings.repeated = None;
         settings.server = Server { folder_status: settings.server.folder_status, ..Server::default() };
         settings.sockets = None;
     }
@@ -148,10 +186,10 @@ fn of_image(disk: &Disk, software: &Software, has_entrypoint: bool) -> Option<Se
 fn sockets(server: &Server, software: &Software, has_entrypoint: bool) -> Option<Vec<Socket>> {
     let mut all = Vec::from_iter(server.listens.iter().map(|port| Socket { port: *port, is_loopback: false }));
     let main = all.first_mut()?;
-    if let Some(port) = value(software, &server.port_options) {
+    if let Some(port) = value(software, server, &server.port_options) {
         *main = Socket::parse(&port)?;
     }
-    main.is_loopback |= match value(software, &server.address_options) {
+    main.is_loopback |= match value(software, server, &server.address_options) {
         Some(addresses) => is_loopback(&addresses),
         None => !has_entrypoint && server.public_option.as_ref().is_some_and(|it| !software.words.contains(it)),
     };

@@ -85,6 +85,12 @@ impl Site {
         }
     }
 
+    /// Whether a request succeeds only because its file may exist.
+    pub fn assumes(&self, asked: &str) -> bool {
+        let Ok(path) = self.find(asked) else { return false };
+        !self.files.contains_key(&path) && (self.folder_status.is_none() || !self.is_known(&path))
+    }
+
     fn is_known(&self, path: &str) -> bool {
         let place = self.places.iter().rfind(|(place, _)| is_within(path, place));
         place.is_some_and(|(place, is_known)| *is_known && (place != "/" || !is_of_system(path)))

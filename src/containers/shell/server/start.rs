@@ -49,9 +49,12 @@ pub(super) fn failure(
     software: &Software,
     has_entrypoint: bool,
 ) -> Option<StartFailure> {
-    let Settings { server, text, .. } = settings;
+    let Settings { server, terms, repeated, .. } = settings;
     let interior = &disk.inside.interior;
-    let has = |string: &String| text.contains(string);
+    let has = |phrase: &String| terms.has(phrase);
+    if let Some(directive) = repeated {
+        return Some(StartFailure::Repeated { directive: directive.clone() });
+    }
     if let Some(path) = &server.needs_file {
         return Some(StartFailure::NoSettings { path: path.clone() });
     }
@@ -71,7 +74,7 @@ pub(super) fn failure(
         let of_entrypoint = if has_entrypoint { &server.entrypoint_capabilities[..] } else { &[] };
         if let Some(name) = server.capabilities.iter().chain(of_entrypoint).find(|it| interior.privileges.lacks(it)) {
             return Some(StartFailure::Capability { name: name.clone() });
-        } else if server.refuses_root && !has_entrypoint && value(software, &server.user_options).is_none() {
+        } else if server.refuses_root && !has_entrypoint && value(software, server, &server.user_options).is_none() {
             return Some(StartFailure::AsRoot);
         }
     }

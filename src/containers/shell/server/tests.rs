@@ -90,6 +90,9 @@ fn options_move_a_port_and_other_programs_may_open_any() {
         ("redis", "cp /usr/a /etc/b; redis-server", [true, true]),
         ("postgres", "export PGPORT=7000; postgres", [false, true]),
         ("postgres", "postgres -c port=7000", [false, true]),
+        ("postgres", "postgres -Fcport=7000", [false, true]),
+        ("redis", "redis-server --PORT 7000", [false, true]),
+        ("memcached", "memcached -vp 7000", [false, true]),
         ("python", "python3 -m http.server --bind=localhost 7000", [false, false]),
         ("busybox", "httpd -fp 7000", [false, true]),
     ] {
@@ -105,6 +108,10 @@ fn a_server_ends_its_container_only_as_the_last_command() {
     for (image, script, expected) in [
         ("nginx", "echo a && nginx", Some(StartFailure::Background)),
         ("nginx", "nginx -g 'daemon off;'", None),
+        ("nginx", "nginx -g 'daemon  \"off\";'", None),
+        ("redis", "redis-server --daemonize YES", Some(StartFailure::Background)),
+        ("memcached", "memcached -vd", Some(StartFailure::Background)),
+        ("memcached", "memcached -uadmin", None),
         ("nginx", "nginx && sleep 99", None),
         ("nginx", "nginx -t", None),
         ("nginx", "echo 'daemon off;' >>/etc/nginx/nginx.conf; nginx", None),
@@ -147,5 +154,53 @@ fn each_server_of_the_table_starts_within_its_idle_memory() {
         let own = listener(name, "", &[]);
         assert!(own.is_main && server.listens.iter().all(|port| image.ports.contains(port)), "{name}");
         assert_eq!(own.start_failure(&[], image.memory).is_some(), server.needs_file.is_some(), "{name}");
+    }
+}
+
+#[test]
+fn only_the_serving_command_of_an_image_is_a_known_server() {
+    for (image, line, expected) in [
+        ("redis", "redis-server --appendonly yes", true),
+        ("python", "python -m http.server", true),
+        ("redis", "redis-cli ping", false),
+        ("nginx", "nginx -T", false),
+        ("caddy", "caddy version", false),
+    ] {
+        let words = Vec::from_iter(line.split(' ').map(str::to_owned));
+        let image = well_known(image).unwrap();
+        assert_eq!(is_known_server(image, &words), expected, "{line}");
+    }
+}
+
+#[test]
+fn nginx_refuses_a_directive_that_both_its_option_and_its_file_have() {
+    let main = "/etc/nginx/nginx.conf";
+    for (script, file, expected) in [
+        ("", Some("daemon off; events {}"), Some("daemon")),
+        ("", Some("daemon off; include /etc/nginx/sites/*;"), Some("daemon")),
+        ("", Some("pid /tmp/pid; events {}"), None),
+        ("nginx", Some("daemon off; events {}"), None),
+        ("nginx -g 'pid /tmp/pid; daemon off;'", None, Some("pid")),
+        ("nginx -g 'pid /tmp/pid; daemon off;'", Some("events {}"), None),
+    ] {
+        let failure = listener("nginx", script, file.map(|text| (main, text)).as_slice()).start_failure(&[], None);
+        assert_eq!(failure, expected.map(|name| StartFailure::Repeated { directive: name.to_owned() }), "{script}");
+    }
+}
+
+#[test]
+fn a_probe_is_assumed_if_its_port_or_its_file_is_not_known() {
+    let site = "/etc/nginx/conf.d/default.conf";
+    for (paths, port, path, expected) in [
+        (&[][..], 80, Some("/"), false),
+        (&[], 80, Some("/healthz"), false),
+        (&[], 81, None, false),
+        (&[("/etc/nginx/conf.d", "?")], 81, None, true),
+        (&[(ROOT, "?")], 80, None, false),
+        (&[(ROOT, "?")], 80, Some("/"), true),
+        (&[(site, "server { listen 80; location /a { return 200; } }")], 80, Some("/b"), true),
+    ] {
+        let dial = Dial { port: Some(port), path, ..Dial::default() };
+        assert_eq!(listener("nginx", "", paths).assumes(dial), expected, "{paths:?} {port} {path:?}");
     }
 }

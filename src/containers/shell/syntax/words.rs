@@ -59,7 +59,8 @@ impl Reader {
             return Ok(vec![Part::Text(text)]);
         }
         // The blanks give each `$(...)` of the document its place in the whole script.
-        let mut inner = Reader { at: start, depth: self.depth, ..Reader::new(&(" ".repeat(start) + &text)) };
+        let mut inner =
+            Reader { at: start, depth: self.depth, shell: self.shell, ..Reader::new(&(" ".repeat(start) + &text)) };
         let mut word = Word::new();
         while inner.peek().is_some() {
             if inner.take("\\\"") {
@@ -81,7 +82,7 @@ impl Reader {
             self.at += 1;
         }
         self.close('`')?;
-        let script = Reader { depth: self.depth, ..Reader::new(&text) }.script()?;
+        let script = Reader { depth: self.depth, shell: self.shell, ..Reader::new(&text) }.script()?;
         Ok(Part::Output { script: Rc::new(script), place, quoted })
     }
 

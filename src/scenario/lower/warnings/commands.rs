@@ -22,6 +22,8 @@ const UNKNOWN_HOOK: &str =
 const NO_SERVER: &str = "the probes of {} over the network fail, because the command opens no port; a behaviour with \
                          serviceTime lets it stand in for a server";
 const UNDECLARED: &str = "the probes of {} are assumed to fail, because the pod does not declare their port";
+const UNREAD: &str = "the probes of {} over the network are assumed to succeed, because the settings or the files of the \
+                      server are not read";
 const ARGUMENTS: &str = "the entrypoints of the images of {} are assumed to run their arguments";
 const CUT: &str = "the loops of {} are too long to follow: they are assumed to run on, and to change nothing more";
 
@@ -47,7 +49,8 @@ impl Lowering<'_> {
                 checked.remove(&stable_hash(spec));
             }
             for (container, duty) in duties(spec) {
-                if container.is_default_server() && self.believes(behaviour, container) {
+                let probes_mounts = container.rest.get("volumeMounts").is_some() && probes(container).next().is_some();
+                if container.is_default_server() && !probes_mounts && self.believes(behaviour, container) {
                     continue;
                 }
                 let has_command = ["command", "args"].iter().any(|field| container.rest.get(field).is_some());
@@ -91,6 +94,7 @@ impl Lowering<'_> {
                             && !is_server
                             && commands.probe_requests.iter().flatten().any(|port| port.is_undeclared),
                     ),
+                    (UNREAD, self.believes(behaviour, container) && listeners::assumes_a_probe(script)),
                     (CUT, script.unknown_after.is_some_and(|age| age < self.duration)),
                 ];
                 for (text, _) in assumptions.into_iter().filter(|(_, applies)| *applies) {
