@@ -158,6 +158,15 @@ fn a_script_gets_the_shell_of_its_image() {
 }
 
 #[test]
+fn a_run_names_the_variable_without_which_an_image_does_not_start() {
+    for (variable, expected) in [("POSTGRES_USER", true), ("POSTGRES_PASSWORD", false)] {
+        let container = json!({ "name": "a", "image": "postgres:17", "env": [{ "name": variable, "value": "a" }] });
+        let (_, text) = answer(&[("db.json", deployment("db", container))], "run db.json");
+        assert_eq!(text.contains("needs one of the variables POSTGRES_PASSWORD"), expected, "{text}");
+    }
+}
+
+#[test]
 fn a_probe_of_a_server_with_its_own_settings_is_a_named_assumption() {
     for (folder, expected) in
         [("/etc/nginx/conf.d", true), ("/usr/share/nginx/html", true), ("/etc/nginx/certs", false)]
@@ -192,7 +201,7 @@ fn a_server_ends_at_its_start_where_the_real_one_does() {
     let images = json!([
         { "image": "nginx", "users": [0, 0, 1234], "folders": ["/var/cache/nginx", "/var/run", "/tmp"],
           "lines": [["nginx", "-g", "daemon off;"], ["nginx", "-g", "daemon  \"OFF\";"], ["nginx"],
-                    ["nginx", "-qgdaemon off; error_log /dev/shm/rapid.log;"], ["nginx", "-g", "daemon off; pid /tmp/pid;"]] },
+                    ["nginx", "-qgdaemon off; error_log /dev/shm/rapid.log;"], ["nginx", "-g", "daemon off; pid /dev/shm/pid;"]] },
         { "image": "redis", "users": [999, 1234], "folders": ["/data"],
           "lines": [["redis-server"], ["redis-server", "--appendonly", "yes"], ["redis-server", "--daemonize", "YES"]] },
         { "image": "postgres", "users": [999], "folders": ["/var/run/postgresql", "/var/lib/postgresql/data"],
@@ -204,8 +213,6 @@ fn a_server_ends_at_its_start_where_the_real_one_does() {
         let [user, line] = ["users", "lines"].map(|field| draw(random, &image[field]));
         let folders = Vec::from_iter(image.list("folders").iter().filter(|_| random.chance(0.5)).map(|it| it.text("")));
         let [is_read_only, drops_all, is_taken] = [0.5, 0.3, 0.2].map(|chance| random.chance(chance));
-        // Redis goes into the background before it notices.
-        let is_taken = is_taken && line[1] != "--daemonize";
         let port = clustersim_objects::images::well_known(image.text("image")).unwrap().ports[0].to_string();
         let name = |folder: &str| folder.replace('/', "");
         let server = json!({

@@ -22,7 +22,7 @@ use clustersim_containers::shell::rehearsal::{as_started, probe_source};
 use clustersim_containers::shell::server::{Listener, default_page};
 use clustersim_containers::shell::survey::{Survey, is_no_program};
 pub use clustersim_objects::images::Files;
-use clustersim_objects::images::{File, Role};
+use clustersim_objects::images::{File, Role, STAND_IN};
 use clustersim_objects::kinds::pod::HookAction;
 use clustersim_objects::kinds::pod::TerminationMessage;
 use clustersim_objects::pod::environment::Instance;
@@ -427,10 +427,20 @@ impl Script {
         firsts.map(|(at, _)| *at).max().unwrap_or_default().max(self.listener.starts_after)
     }
 
+    /// Whether the image refuses to start, since none of the variables that it requires is set.
+    pub fn lacks_a_variable(&self) -> bool {
+        let is_stand_in = self.main.as_ref().is_some_and(|main| main.words.first().is_some_and(|it| it == STAND_IN));
+        is_stand_in && self.end.is_some_and(|end| end.code != 0)
+    }
+
     /// Why a container with this script and this duty cannot do its work, in words.
     pub fn flaw(&self, duty: Duty) -> Option<String> {
         if let Some(HookScript::Command(HookCommand { success: false, .. })) = self.post_start {
             return Some("fails its postStart hook".to_owned());
+        }
+        if self.lacks_a_variable() {
+            let names = self.commands.image.requires.join(", ");
+            return Some(format!("exits at once, because its image needs one of the variables {names}"));
         }
         // A startup probe only has to succeed once.
         let fails = |kind: usize| match &self.probes[kind][..] {

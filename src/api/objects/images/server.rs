@@ -42,6 +42,8 @@ pub struct Server {
     pub foreground: Vec<String>,
     /// It goes into the background if its command line has one of these phrases.
     pub background: Vec<String>,
+    /// It does so before it opens its ports, so its exit code does not tell that one is in use.
+    pub detaches_first: bool,
     /// A file of settings that the image lacks.
     pub needs_file: Option<String>,
     pub writes: Vec<Written>,

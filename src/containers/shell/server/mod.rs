@@ -49,6 +49,7 @@ pub struct Listener {
     /// The time that the commands before the server take.
     pub starts_after: Duration,
     failure: Option<StartFailure>,
+    detaches_first: bool,
     least_mebibytes: u64,
 }
 
@@ -141,6 +142,7 @@ impl Listener {
             is_main,
             starts_after: software.starts_after,
             failure: start::failure(&disk, &settings, software, has_entrypoint),
+            detaches_first: server.detaches_first,
             least_mebibytes: server.least_mebibytes,
         };
         if let Some(site) = &mut listener.site {
@@ -229,7 +231,11 @@ impl Listener {
         let is_taken =
             |port| others.iter().any(|other| other.has_port(port) && !(self.shares_ports && other.shares_ports));
         let taken = self.sockets.first().filter(|socket| is_taken(socket.port));
-        self.failure.clone().or(taken.map(|socket| StartFailure::PortInUse { port: socket.port }))
+        let in_use = taken.map(|socket| StartFailure::PortInUse { port: socket.port });
+        if self.failure == Some(StartFailure::Background) && !self.detaches_first {
+            return in_use.or(Some(StartFailure::Background));
+        }
+        self.failure.clone().or(in_use)
     }
 
     fn socket(&self, port: Option<u16>) -> Option<&Socket> {

@@ -63,8 +63,8 @@ mod tests {
     #[test]
     fn only_whole_words_count() {
         for (line, phrase, expected) in [
-            ("-g error_log /tmp/rapid.log;", "pid", false),
-            ("-g daemon off;pid /tmp/a;", "pid", true),
+            ("-g error_log /run/rapid.log;", "pid", false),
+            ("-g daemon off;pid /run/a;", "pid", true),
             ("daemon  \"off\";", "daemon off", true),
             ("daemon on; gzip off;", "daemon off", false),
             ("--Daemonize YES", "--daemonize yes", true),

@@ -124,6 +124,14 @@ fn a_server_ends_its_container_only_as_the_last_command() {
 }
 
 #[test]
+fn nginx_opens_its_port_before_it_goes_into_the_background_and_redis_after() {
+    let rival = listener("redis", "redis-server --port 80", &[]);
+    let failure = |image, script| listener(image, script, &[]).start_failure(&[&rival], None);
+    assert_eq!(failure("nginx", "nginx"), Some(StartFailure::PortInUse { port: 80 }));
+    assert_eq!(failure("redis", "redis-server --port 80 --daemonize yes"), Some(StartFailure::Background));
+}
+
+#[test]
 fn a_database_depends_on_its_entrypoint() {
     let data = [("/var/lib/mysql", "?")];
     let no_data = Some(StartFailure::NoData { folder: "/var/lib/mysql".to_owned() });
@@ -178,10 +186,10 @@ fn nginx_refuses_a_directive_that_both_its_option_and_its_file_have() {
     for (script, file, expected) in [
         ("", Some("daemon off; events {}"), Some("daemon")),
         ("", Some("daemon off; include /etc/nginx/sites/*;"), Some("daemon")),
-        ("", Some("pid /tmp/pid; events {}"), None),
+        ("", Some("pid /dev/shm/pid; events {}"), None),
         ("nginx", Some("daemon off; events {}"), None),
-        ("nginx -g 'pid /tmp/pid; daemon off;'", None, Some("pid")),
-        ("nginx -g 'pid /tmp/pid; daemon off;'", Some("events {}"), None),
+        ("nginx -g 'pid /dev/shm/pid; daemon off;'", None, Some("pid")),
+        ("nginx -g 'pid /dev/shm/pid; daemon off;'", Some("events {}"), None),
     ] {
         let failure = listener("nginx", script, file.map(|text| (main, text)).as_slice()).start_failure(&[], None);
         assert_eq!(failure, expected.map(|name| StartFailure::Repeated { directive: name.to_owned() }), "{script}");
