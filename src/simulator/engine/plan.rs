@@ -55,7 +55,7 @@ use crate::models::distribution::Distribution;
 pub use crate::models::images::ImageCatalog as Images;
 pub use crate::models::network::{Network, Unreliable};
 pub use crate::models::server::Serving;
-pub use crate::models::workload::{Behaviour, Failures};
+pub use crate::models::workload::{Behaviour, Failures, behaviour_of};
 
 /// Everything that defines a run.
 #[derive(Clone, Debug)]

@@ -71,6 +71,11 @@ pub struct Behaviour {
     pub containers: BTreeMap<Name, Behaviour>,
 }
 
+/// The behaviour of a workload. One with its namespace comes before one with only its name.
+pub fn behaviour_of<'b>(all: &'b BTreeMap<Name, Behaviour>, namespace: &str, name: &str) -> Option<&'b Behaviour> {
+    all.get(format!("{namespace}/{name}").as_str()).or_else(|| all.get(name))
+}
+
 impl Behaviour {
     /// Whether it says how the container answers requests. A plain command then only stands in for
     /// a server.

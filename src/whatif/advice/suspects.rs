@@ -21,8 +21,8 @@ use clustersim_protocol::wire::{Address, Hindrance};
 use clustersim_scenario::units::format_duration;
 use clustersim_scheduler::Unfit;
 use clustersim_simulator::engine::obstacle::{Obstacle, missing_class};
-use clustersim_simulator::engine::plan::Behaviour;
 use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
+use clustersim_simulator::engine::plan::{Behaviour, behaviour_of};
 use clustersim_simulator::engine::plan::{FaultKind, Impact, Plan};
 use clustersim_simulator::engine::record::{Entry, Record};
 use serde_json::Value;
@@ -207,9 +207,7 @@ impl Suspects {
 
     /// The most that a container uses of a resource, in thousandths, if the input says so.
     pub(super) fn peak_usage(&self, site: &Site, container: &str, resource: &str) -> Option<i64> {
-        let named = |name: &str| self.behaviours.get(name);
-        let usage =
-            &named(&format!("{}/{}", site.namespace, site.name)).or(named(&site.name))?.of_container(container).usage;
+        let usage = &behaviour_of(&self.behaviours, &site.namespace, &site.name)?.of_container(container).usage;
         let peak = |level: &Option<Level>| match level.as_ref()? {
             Level::Constant(amount) => Some(*amount),
             Level::Curve(points) => points.iter().map(|(_, amount)| *amount).max(),

@@ -7,10 +7,9 @@ use clustersim_base::{Name, SortedMap};
 use clustersim_manifest::Concern;
 use clustersim_objects::autoscaler::{Metric, MetricKind, ResourceMetric};
 use clustersim_objects::{Container, HorizontalPodAutoscaler, Key, Kind, Quantity, Resource};
-use clustersim_simulator::engine::plan::{self, NamedSource};
+use clustersim_simulator::engine::plan::{self, NamedSource, behaviour_of};
 
 use crate::file;
-use crate::lower::references::of_one;
 use crate::lower::{Lowering, at};
 
 impl Lowering<'_> {
@@ -112,7 +111,7 @@ impl Lowering<'_> {
         let kind = Kind::find(&target.api_version, &target.kind)?;
         let key = Key::new(kind, &autoscaler.meta.namespace, &target.name);
         let workload = self.objects.get(&key)?;
-        let behaviour = behaviours.get(&of_one(&key)).or_else(|| behaviours.get(&target.name));
+        let behaviour = behaviour_of(behaviours, key.namespace(), key.name());
         let is_stated = |container: &Name| {
             let behaviour = behaviour.map(|behaviour| behaviour.containers.get(container).unwrap_or(behaviour));
             behaviour.is_some_and(|behaviour| match metric.name.as_str() {

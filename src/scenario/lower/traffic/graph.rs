@@ -8,7 +8,7 @@ use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_manifest::{Concern, Errors, InputError, Node, Path, Syntax};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::container::ProbeKind;
-use clustersim_simulator::engine::plan::{self, Behaviour, NeedUse, Needed};
+use clustersim_simulator::engine::plan::{self, Behaviour, NeedUse, Needed, behaviour_of};
 use serde_json::{Value, json};
 
 use crate::file::{self, During};
@@ -242,7 +242,7 @@ fn declared(behaviour: &Behaviour) -> impl Iterator<Item = (&Name, Call)> {
 fn calls_of_behaviours(application: &Application, behaviours: &BTreeMap<Name, Behaviour>) -> crate::graph::Calls {
     let mut calls = crate::graph::Calls::new();
     for caller in application.callers() {
-        let behaviour = behaviours.get(&of_one(caller)).or_else(|| behaviours.get(caller.name()));
+        let behaviour = behaviour_of(behaviours, caller.namespace(), caller.name());
         for (name, found) in behaviour.into_iter().flat_map(declared) {
             let host = Host { name: name.trim_end_matches('.').to_owned(), port: None, sign: Sign::Form };
             let Some(service) = application.resolve(caller.namespace(), &host) else { continue };

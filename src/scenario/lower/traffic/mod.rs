@@ -10,10 +10,9 @@ use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::service::selects;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::plan::{
-    self, Behaviour, Expectation, Predicate, Retries, ServiceLevel, Users, quantile_name,
+    self, Behaviour, Expectation, Predicate, Retries, ServiceLevel, Users, behaviour_of, quantile_name,
 };
 
-use super::references::of_one;
 use super::warnings::dangling::PodOwners;
 use super::{Lowering, at, short};
 use crate::file;
@@ -217,7 +216,7 @@ impl Lowering<'_> {
         let selector = &found.spec.selector;
         let is_selected = |object: &&Object| object.pod_labels().is_some_and(|labels| selects(selector, labels));
         let selected = owners.candidates(service.namespace(), selector).filter(is_selected);
-        let behaviour = |key: &Key| behaviours.get(&of_one(key)).or_else(|| behaviours.get(key.name())).cloned();
+        let behaviour = |key: &Key| behaviour_of(behaviours, key.namespace(), key.name()).cloned();
         selected.map(|object| behaviour(&object.key()).unwrap_or_default()).collect()
     }
 }

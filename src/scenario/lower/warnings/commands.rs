@@ -7,12 +7,11 @@ use clustersim_base::{Map, Name, SortedMap, SortedSet, stable_hash};
 use clustersim_manifest::Concern;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::{Container, Reference};
-use clustersim_simulator::engine::plan::Behaviour;
+use clustersim_simulator::engine::plan::{Behaviour, behaviour_of};
 use clustersim_simulator::models::listeners;
 use clustersim_simulator::models::script::{Duty, Script, duties};
 
 use crate::lower::Lowering;
-use crate::lower::references::of_one;
 
 const UNKNOWN: &str = "the commands of {} are not simulated: containers are assumed to run until they are stopped, \
                        and init containers to succeed";
@@ -39,7 +38,7 @@ impl Lowering<'_> {
         let mut checked = SortedSet::new();
         for (key, object) in self.written_objects() {
             let Some(spec) = object.pod_spec() else { continue };
-            let behaviour = behaviours.get(&of_one(key)).or_else(|| behaviours.get(key.name()));
+            let behaviour = behaviour_of(behaviours, key.namespace(), key.name());
             if spec.lasting_containers().all(|container| self.believes(behaviour, container))
                 && checked.insert(stable_hash(spec))
                 && let Some((container, why)) = listeners::flaw(spec, Instance::AllOf(object))
@@ -100,7 +99,8 @@ impl Lowering<'_> {
                 for (text, _) in assumptions.into_iter().filter(|(_, applies)| *applies) {
                     assumed.entry(text).or_default().insert(Reference::to(key).to_string());
                 }
-                let flaw = script.flaw(duty).filter(|_| has_command || script.main.is_none());
+                let flaw =
+                    script.flaw(duty).filter(|_| has_command || script.main.is_none() || script.lacks_a_variable());
                 // The flaw may come from the invented values of the example.
                 let flaw =
                     flaw.and_then(|_| Script::read(&spec.commands(container, Instance::AllOf(object))?).flaw(duty));

@@ -228,10 +228,9 @@ impl Plan {
         let is_selected = |object: &&Object| {
             found.zip(object.pod_labels()).is_some_and(|(found, labels)| selects(&found.spec.selector, labels))
         };
-        let behaviour = near().filter(is_selected).find_map(|object| {
-            let name = &object.meta().name;
-            self.behaviours.get(format!("{}/{name}", service.namespace()).as_str()).or(self.behaviours.get(name))
-        });
+        let behaviour = near()
+            .filter(is_selected)
+            .find_map(|object| super::behaviour_of(&self.behaviours, service.namespace(), &object.meta().name));
         let containers = behaviour.into_iter().flat_map(|it| [it].into_iter().chain(it.containers.values()));
         let calls = containers.filter_map(|it| it.calls.as_deref()).next().unwrap_or_default();
         let to_service = |call: &Arc<Call>| {

@@ -4,7 +4,7 @@
 use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, PodSpec};
-use clustersim_simulator::engine::plan::Plan;
+use clustersim_simulator::engine::plan::{Plan, behaviour_of};
 use clustersim_simulator::models::script::duties;
 use serde_json::{Value, json};
 
@@ -79,9 +79,7 @@ impl PodCopy {
     }
 
     fn add_containers(&mut self, plan: &Plan, key: &Key, spec: &PodSpec, refusals: &mut Refusals) {
-        let named = |name: &str| plan.behaviours.get(name);
-        let behaviour =
-            named(&format!("{}/{}", key.namespace(), key.name())).or(named(key.name())).cloned().unwrap_or_default();
+        let behaviour = behaviour_of(&plan.behaviours, key.namespace(), key.name()).cloned().unwrap_or_default();
         let served = served_ports(plan, spec);
         let mut free = (FIRST_PROBE_PORT..=u16::MAX).filter(|port| !served.contains(port));
         let mut slowest = Duration::ZERO;
