@@ -2,7 +2,8 @@
 //!
 //! A correct controller then has another history than in the reference: one ReplicaSet fewer, a
 //! lower revision, or no backup of an object that it never saw. So a difference counts only if the
-//! reference is the same before and after the gap, or if it concerns a copy of a custom spec.
+//! reference is the same before and after the gap, if it concerns a copy of a custom spec, or if a
+//! new custom object gets no status.
 
 use super::difference::Difference;
 use super::random::Place;
@@ -41,7 +42,11 @@ impl<'r> Gap<'r> {
             Difference::Number { object, names, .. } => {
                 self.group_before(object).is_none_or(|group| names.len() > group.most) && !lacks_sibling(object, all)
             }
-            Difference::Field { object, path, .. } => self.is_determined(object, &self.reference.masked(path)),
+            Difference::Field { object, path, is_custom, found, .. } => {
+                let path = self.reference.masked(path);
+                let is_neglected = *is_custom && found.is_empty() && self.is_status_of_new_object(object, &path);
+                is_neglected || self.is_determined(object, &path)
+            }
             Difference::Unequal { field, other } => {
                 self.before.is_some_and(|stage| shares(stage, field, other) || shares(stage, other, field))
             }
@@ -65,6 +70,13 @@ impl<'r> Gap<'r> {
         let is_as_before = self.group_before(object).is_some_and(|group| group.fields.get(path) == expected);
         let is_content = path.starts_with("spec.") || path.starts_with("data.");
         is_as_before || (is_content && expected.is_some_and(|value| self.is_in_custom_spec(value)))
+    }
+
+    /// Whether an object that is created in the gap has this field of its status in each stage.
+    fn is_status_of_new_object(&self, object: &str, path: &str) -> bool {
+        let is_set = |group: &ExpectedGroup| matches!(group.fields.get(path), Some(Field::Exactly(_) | Field::Exists));
+        let mut groups = self.during.iter().filter_map(|stage| stage.groups.get(object));
+        path.starts_with("status.") && self.group_before(object).is_none() && groups.all(is_set)
     }
 
     fn is_in_custom_spec(&self, value: &Field) -> bool {
@@ -120,6 +132,8 @@ mod tests {
             (["a", "", "a"], "", "sites/a is missing"),
             (["a:status:1", "a:status:2", "a:status:1"], "a:status:2", "status.x of sites/a stays 2, not 1"),
             (["b:data:1", "", "a:spec:2 b:data:2"], "a:spec:2 b:data:1", "data.x of sites/b stays 1, not 2"),
+            (["", "a:status:1", "a:status:1"], "a", "status.x of sites/a stays unset, not 1"),
+            (["", "a:status:1", "a:status:2"], "a:status:1", ""),
             (["", "a backup", "backup"], "", ""),
             (["a:status:1", "a:status:2", "a:status:3"], "a:status:2", ""),
             (["v1", "v2", "v3"], "v2", ""),

@@ -48,6 +48,8 @@ pub struct Report {
     pub(super) unreached: SortedMap<usize, Vec<Fault>>,
     /// Each `--only` and `--skip`, with the number of faults that it has left out.
     pub(super) left_out: Vec<(String, usize)>,
+    /// The values of `--only` that match no fault.
+    pub(super) unmatched: Vec<String>,
     /// False while the search runs, and if it has ended early.
     pub(super) is_complete: bool,
     pub(super) stopped_by: Option<Stop>,
@@ -69,6 +71,8 @@ pub(super) struct Tried {
     /// Whether each fault has met its request.
     pub has_fired: bool,
     pub has_passed: bool,
+    /// The controller has missed a state, so the run has ended early.
+    pub has_gap: bool,
 }
 
 pub(super) struct Finding {
@@ -115,7 +119,8 @@ fn written(faults: &[Fault]) -> Value {
 impl Tried {
     pub fn of(faults: &[Fault], run: &Finished) -> Tried {
         let has_fired = run.outcome.fired.len() == faults.len();
-        Tried { faults: faults.to_vec(), has_fired, has_passed: run.outcome.differences.is_empty() }
+        let has_gap = run.outcome.gap_from.is_some();
+        Tried { faults: faults.to_vec(), has_fired, has_gap, has_passed: run.outcome.differences.is_empty() }
     }
 }
 
@@ -208,6 +213,7 @@ impl Report {
             tried: SortedMap::new(),
             unreached: SortedMap::new(),
             left_out: Vec::new(),
+            unmatched: Vec::new(),
             is_complete: false,
             stopped_by: None,
             findings: Vec::new(),
@@ -234,7 +240,11 @@ impl Report {
     pub fn verdict(&self) -> Verdict {
         if self.findings.iter().any(Finding::is_bug) {
             Verdict::Bugs
-        } else if !self.is_complete || !self.findings.is_empty() || 2 * self.unfired() >= self.tried.len() {
+        } else if !self.is_complete
+            || !self.findings.is_empty()
+            || !self.unmatched.is_empty()
+            || 2 * self.unfired() >= self.tried.len()
+        {
             Verdict::Unsure
         } else {
             Verdict::NoBugFound
@@ -251,6 +261,9 @@ impl Report {
             Verdict::Unsure if self.tried.is_empty() && !self.left_out.is_empty() => {
                 let flags = some_of(self.left_out.iter().map(|(flag, _)| printable(flag).to_string()));
                 format!("unsure after {runs}: no fault is left with {flags}")
+            }
+            Verdict::Unsure if !self.unmatched.is_empty() => {
+                format!("unsure after {runs}: no fault matches --only {}", printable(&self.unmatched.join(",")))
             }
             Verdict::Unsure => format!("unsure after {runs}: too few faults met their request"),
             Verdict::NoBugFound => format!("no bug found in {runs}"),
@@ -301,6 +314,9 @@ impl Report {
                 "what differs between undisturbed runs does not matter, if equal values stay equal: {}",
                 some_of(self.varying.iter().cloned())
             ));
+        }
+        if self.tried.values().any(|tried| tried.has_gap) {
+            all.push("after the controller has missed steps, later steps and expectations need no check".to_owned());
         }
         for (flag, faults) in &self.left_out {
             all.push(format!("what {flag} leaves out does not matter: {}", count(*faults, "fault")));
@@ -476,7 +492,7 @@ mod tests {
         let fault = Fault::new(Default::default(), serde_json::from_value(json!({ "meets": "downtime" })).unwrap());
         let mut report = Report::new("test", Duration::ZERO, Duration::ZERO);
         report.unreached = [1, 1, 2].map(|size| vec![fault.clone(); size]).into_iter().enumerate().collect();
-        report.add_tried(0, Tried { faults: vec![fault], has_fired: true, has_passed: true });
+        report.add_tried(0, Tried { faults: vec![fault], has_fired: true, has_passed: true, has_gap: false });
         report.stopped_by = Some(Stop::TimeLimit);
         let text = report.text(Path::new("out"), &str::to_owned);
         assert!(text.starts_with("unsure after 0 runs; the time limit ended the search\n"), "{text}");

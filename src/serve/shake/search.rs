@@ -121,6 +121,8 @@ fn attempt(script: &Script, pool: &Pool, results: &Results) -> Result<Option<Dur
 fn selected(mut faults: Vec<Fault>, settings: &Settings, report: &mut Report) -> Vec<Fault> {
     if !settings.only.is_empty() {
         let before = faults.len();
+        let unmatched = settings.only.iter().filter(|only| !faults.iter().any(|fault| only.covers(&fault.client)));
+        report.unmatched = unmatched.map(|only| only.written.clone()).collect();
         faults.retain(|fault| settings.only.iter().any(|only| only.covers(&fault.client)));
         let written = Vec::from_iter(settings.only.iter().map(|only| only.written.as_str()));
         report.left_out.push((format!("--only {}", written.join(",")), before - faults.len()));
