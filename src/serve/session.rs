@@ -139,6 +139,9 @@ impl<R: Simulation> Session<R> {
     /// Adds a fault in the syntax of a scenario, whose times count from now. Returns the numbers of
     /// the faults that it becomes.
     pub fn inject(&mut self, written: Value) -> Result<Range<usize>, Failure> {
+        if written["client"]["meets"] == "downtime" {
+            return Err(Failure::new(422, "Invalid", "only sim shake keeps a client down; use \"kill\"".to_owned()));
+        }
         let entry = Entry::Fault { workloads: self.run.named_in(&written), written };
         let faults = clustersim_scenario::served::faults(&self.scenario, self.elapsed(), &entry)
             .map_err(|errors| Vec::from_iter(errors.iter().map(ToString::to_string)).join("\n"))

@@ -79,6 +79,15 @@ pub(super) fn of_images(session: &mut Session, object: &Object, is_dry_run: bool
     warnings
 }
 
+/// A warning if a client creates a Node for which no simulated machine exists.
+pub(super) fn of_node(run: &Run, object: &Object) -> Option<String> {
+    let name = &object.as_node()?.meta.name;
+    let has_machine = run.nodes().any(|node| node.shape.name == *name);
+    let warning =
+        "no simulated kubelet runs this Node, so its pods never start. `sim ctl add-nodes` adds nodes that work";
+    (!has_machine).then(|| warning.to_owned())
+}
+
 /// A warning if a PersistentVolumeClaim names a StorageClass that this cluster lacks. The user's
 /// own cluster may have it.
 pub(super) fn of_claim(run: &Run, object: &Object) -> Option<String> {

@@ -232,6 +232,7 @@ impl Call<'_> {
             if done.effect == Effect::Created {
                 warnings.extend(self.api.link.inspect(|run| gaps::of_commands(run, object)));
                 warnings.extend(self.api.link.inspect(|run| gaps::of_claim(run, object)));
+                warnings.extend(self.api.link.inspect(|run| gaps::of_node(run, object)));
             }
         }
         warn(&mut response, &warnings);

@@ -14,7 +14,9 @@ use clustersim_report::page::Page;
 use clustersim_scenario::journal::Entry;
 use clustersim_simulator::docker::HostsRun;
 use clustersim_simulator::engine::Options;
-use clustersim_simulator::engine::plan::{OutsideInput, Plan};
+use clustersim_simulator::engine::plan::{
+    ContainerCrash, Containers, Fault, NewBehaviour, OutsideInput, Plan, Unready,
+};
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim::Run;
 use clustersim_simulator::host::sim::world::{FaultOf, joint_digest};
@@ -173,7 +175,22 @@ impl Simulation for Run {
     }
 
     fn check_targets(&self, faults: &OutsideInput) -> Result<(), String> {
-        self.hosts().map_or(Ok(()), |hosts| hosts.check_targets(faults))
+        let OutsideInput::Faults(plans) = faults else {
+            return self.hosts().map_or(Ok(()), |hosts| hosts.check_targets(faults));
+        };
+        for plan in plans {
+            let (Fault::ContainerCrash(ContainerCrash { on, .. })
+            | Fault::NewBehaviour(NewBehaviour { on, .. })
+            | Fault::Unready(Unready { on })) = &plan.fault
+            else {
+                continue;
+            };
+            let pod = self.engine.actors.observer().get(&Key::new(Kind::Pod, &on.namespace, &on.workload));
+            if let Some(refusal) = pod.and_then(|pod| Containers::refusal_of(&pod.object)) {
+                return Err(refusal);
+            }
+        }
+        Ok(())
     }
 
     fn hosts(&self) -> Option<&HostsRun> {

@@ -473,3 +473,19 @@ fn a_termination_message_comes_from_its_file_or_from_the_log() {
         }
     }
 }
+
+#[test]
+fn a_fault_that_would_do_nothing_is_refused() {
+    let server = Server::start(&["tests/whatif/plain.yaml", "--paused"]);
+    server.ctl(&["advance", "2m"]);
+    let pods = server.get("/api/v1/pods");
+    let meta = &pods["items"][0]["metadata"];
+    let pod = format!("pod/{}/{}", meta["namespace"].as_str().unwrap(), meta["name"].as_str().unwrap());
+    for (arguments, words) in [
+        (&["behave", &pod, "{ cpu: { constant: 2 } }"][..], "name its workload"),
+        (&["inject", "{ client: { meets: downtime } }"], "only sim shake"),
+    ] {
+        let output = server.try_ctl(arguments);
+        assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains(words), "{output:?}");
+    }
+}

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Name};
-use clustersim_objects::{Key, Reference, image_reference};
+use clustersim_manifest::Concern;
+use clustersim_objects::{Key, Kind, Reference, image_reference};
 use clustersim_simulator::engine::plan::{self, Containers, Registry};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -55,6 +56,10 @@ fn workload(
     let live = scenario.workloads_of_clients.take_if(is_new);
     let key = scenario.workload_key(name, namespace, &at(path, "workload"), &workloads_and_pods());
     scenario.workloads_of_clients = scenario.workloads_of_clients.take().or(live);
+    let pod = key.as_ref().filter(|key| key.kind() == Kind::Pod).and_then(|key| scenario.objects.get(key));
+    if let Some(warning) = pod.and_then(|pod| Containers::refusal_of(pod)) {
+        scenario.warn(Concern::Mistake, &at(path, "workload"), warning);
+    }
     let on = |key: &Key| Containers { namespace: key.namespace().into(), workload: key.name().into(), count: None };
     key.inspect(|key| scenario.warn_of_namesakes(key, &at(path, "workload"))).map(|key| (key.clone(), on(&key)))
 }

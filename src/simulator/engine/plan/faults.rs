@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, Order, Time};
-use clustersim_objects::Key;
+use clustersim_objects::{Key, Object};
 use clustersim_protocol::wire::container::{PodIdentity, names};
 use clustersim_protocol::wire::{Address, MachineId, NodeId};
 use serde::{Deserialize, Serialize};
@@ -635,6 +635,13 @@ pub struct Containers {
 }
 
 impl Containers {
+    /// Why a fault that names this pod would do nothing. The pods of a controller are known only by
+    /// their workload.
+    pub fn refusal_of(pod: &Object) -> Option<String> {
+        let (name, owner) = (&pod.meta().name, pod.meta().controller()?);
+        Some(format!("a fault can't name the pod {name}, which belongs to a {}; name its workload", owner.kind))
+    }
+
     /// Whether a pod belongs to the workload.
     pub fn has(&self, pod: &PodIdentity) -> bool {
         pod.namespace == self.namespace && names(&pod.workload).any(|name| *self.workload == *name)
