@@ -9,7 +9,7 @@ use clustersim_objects::{Key, Kind, Stored};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::api::{ApiError, Body, DeleteOptions, Part, Patch, Reason, Verb};
 use clustersim_protocol::wire::submission::{Change, Effect};
-use clustersim_protocol::wire::user::ControllerAccount;
+use clustersim_protocol::wire::user::{ControllerAccount, UserInfo};
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::record::audit::{Audit, Exchange};
 use serde_json::{Value, json};
@@ -23,6 +23,8 @@ const INITIAL: &str = "clustersim/existed-at-start";
 struct Line {
     client: Address,
     account: Option<ControllerAccount>,
+    /// Set for a client of a served run.
+    sender: Option<UserInfo>,
     verb: &'static str,
     key: Key,
     subresource: Option<&'static str>,
@@ -73,6 +75,7 @@ impl Line {
         Line {
             client,
             account: None,
+            sender: None,
             verb,
             key,
             subresource: None,
@@ -111,7 +114,9 @@ impl Line {
             }
             Body::Done | Body::List { .. } | Body::Watch(_) | Body::Submitted(_) => done,
         };
-        Line { client, account, verb, key, subresource, request, code, response, received, answered }
+        let sender =
+            if let Verb::Submit(submission) = &exchange.request { Some(submission.user.clone()) } else { None };
+        Line { client, account, sender, verb, key, subresource, request, code, response, received, answered }
     }
 
     fn event(self, nodes: &[Name]) -> Value {
@@ -144,6 +149,9 @@ impl Line {
             "requestReceivedTimestamp": self.received.with_decimals(6),
             "stageTimestamp": self.answered.with_decimals(6),
         });
+        if let Some(sender) = &self.sender {
+            event["user"] = json!({ "username": sender.username, "groups": sender.groups });
+        }
         if self.code >= 400 {
             for field in ["status", "reason", "message"] {
                 event["responseStatus"][field] = self.response[field].clone();

@@ -153,3 +153,26 @@ fn a_token_secret_is_filled_with_a_token_that_is_not_saved_and_not_valid_elsewhe
     assert!(!fs::read_to_string(stopped.file("journal.jsonl")).unwrap().contains(&token[token.len() - 40..]));
     stopped.assert_replays();
 }
+
+#[test]
+fn the_audit_log_of_a_replay_names_the_account_of_each_write() {
+    let server = Server::start(&["--paused"]);
+    let mut writer = account(&server, "writer");
+    bind(&server, "writer", "ClusterRole", "edit");
+    let (headers, body) = ([("Content-Type", "application/json")], br#"{"metadata": {"name": "written"}}"#);
+    assert_eq!(writer.request("POST", &format!("{CORE}/configmaps"), &headers, body).unwrap().code, 201);
+    let stopped = server.stop();
+    crate::program::sim(stopped.file(""), &["run", "scenario.json", "--no-output", "--audit-log", "audit.jsonl"]);
+    let log = fs::read_to_string(stopped.file("audit.jsonl")).unwrap();
+    let mut events = log.lines().map(|line| line.parse::<Value>().unwrap());
+    let event = events.find(|event| event["objectRef"]["name"] == "written").unwrap();
+    assert_eq!(event["user"]["username"], "system:serviceaccount:default:writer");
+}
+
+#[test]
+fn a_client_can_decode_and_patch_a_secret_of_a_dump() {
+    let server = Server::start(&["tests/dumps/credentials.yaml", "--paused"]);
+    let path = "/api/v1/namespaces/shop/secrets/s";
+    assert_eq!(BASE64_STANDARD.decode(server.get(path)["data"]["a"].as_str().unwrap()).unwrap(), b"<redacted>");
+    server.send(&format!("PATCH {path}"), &json!({ "metadata": { "labels": { "a": "b" } } }));
+}

@@ -74,6 +74,7 @@ impl SubmittedWrite {
     ) -> Result<Outcome, ApiError> {
         let mut shown = view::whole(&self.resource, &current.object, current.revision);
         self.resource.custom.iter().for_each(|custom| custom.view(&mut shown));
+        view::encode_redacted_values(self.resource.kind, &mut shown);
         let converted = (shown["apiVersion"] != *self.resource.api_version)
             .then(|| view::in_version(&self.resource, shown.clone()));
         let live = converted.as_ref().unwrap_or(&shown);

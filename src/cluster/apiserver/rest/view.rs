@@ -1,6 +1,7 @@
 //! Objects as REST clients see them.
 
 use clustersim_base::Revision;
+use clustersim_objects::imported::REDACTED;
 use clustersim_objects::intake::paths::{fill, part, put, take};
 use clustersim_objects::intake::{complete, normalize};
 use clustersim_objects::meta::CORRECTIONS;
@@ -16,7 +17,22 @@ use crate::Resource;
 pub fn view(resource: &Resource, stored: &Stored) -> Value {
     let mut document = in_version(resource, whole(resource, &stored.object, stored.revision));
     add_node_address(resource.kind, &mut document);
+    encode_redacted_values(resource.kind, &mut document);
     document
+}
+
+/// An import replaces the values of a Secret by a text that is no base64. Clients could not decode
+/// the object.
+pub(super) fn encode_redacted_values(kind: Kind, document: &mut Value) {
+    const SECRET: Kind = Kind::of_data("Secret");
+    const ENCODED: &str = "PHJlZGFjdGVkPg==";
+    if kind != SECRET {
+        return;
+    }
+    let values = document.get_mut("data").and_then(Value::as_object_mut).into_iter().flat_map(|data| data.values_mut());
+    for value in values.filter(|value| **value == REDACTED) {
+        *value = ENCODED.into();
+    }
 }
 
 /// Simulated kubelets report no address, so it is added to a node that has reported, and to a pod
