@@ -76,6 +76,8 @@ pub struct Files<'a> {
     pub changed: SortedSet<PathBuf>,
     /// The files and folders of the applications that fail to render only on the old side.
     pub repaired: RefCell<SortedSet<PathBuf>>,
+    /// The namespaces and names of the releases that have read the clock.
+    pub timed: RefCell<SortedSet<(String, String)>>,
     read: RefCell<SortedMap<(Side, String), Rc<File>>>,
 }
 
@@ -96,7 +98,8 @@ impl<'a> Files<'a> {
             old.iter().chain(new.difference(old)).filter(|file| file.ends_with(".sourceignore")).cloned(),
         );
         ignore_files.order_by_key(|file| file.components().count());
-        Files { copies, listed, ignore_files, changed, repaired: RefCell::default(), read: RefCell::default() }
+        let (repaired, timed, read) = Default::default();
+        Files { copies, listed, ignore_files, changed, repaired, timed, read }
     }
 
     pub fn note_repair(&self, paths: &SortedSet<PathBuf>) {

@@ -16,7 +16,7 @@ use super::copies::Side;
 use super::files::{CHART, has_ending};
 use super::reach::Reach;
 use super::render::{OR_RENDER, Problem, Renderer, output};
-use super::{Failure, wrong};
+use super::{Failure, clock, wrong};
 
 #[derive(Clone, PartialEq, Debug)]
 pub enum Chart {
@@ -183,6 +183,11 @@ impl Renderer<'_> {
         for (number, values) in release.values.iter().enumerate() {
             helm.arg(self.argument(number, values)?);
         }
+        if self.reads_clock(&chart, release) {
+            self.wait_for_another_second(release);
+            assumptions
+                .push(format!("the timestamps of the release {} change only if they have seconds", release.name));
+        }
         helm.arg("--").arg(&release.name).arg(chart);
         let printed = self.printed("helm template", path, output(&mut helm, &self.hint(path))?)?;
         let source = |name: &str| match &release.chart {
@@ -190,6 +195,23 @@ impl Renderer<'_> {
             Chart::Remote { .. } => path.to_owned(),
         };
         Ok(Input { assumptions, ..self.parse(path, &printed, &source)? })
+    }
+
+    /// Values count, too, since a chart may pass them to `tpl`.
+    fn reads_clock(&self, chart: &Path, release: &Release) -> bool {
+        let is_read = |values: &Values| match values {
+            Values::File(file) => clock::is_read_below(&self.full(file)),
+            Values::Text(text) | Values::Set(text) | Values::SetString(text) => clock::is_read_in(text),
+        };
+        clock::is_read_below(chart) || release.values.iter().any(is_read)
+    }
+
+    /// Gives each rendering of a release another timestamp, as each real upgrade has.
+    fn wait_for_another_second(&self, release: &Release) {
+        let is_first = self.checkout.files.timed.borrow_mut().insert((release.namespace.clone(), release.name.clone()));
+        if !is_first {
+            clustersim_processes::threads::pause(std::time::Duration::from_secs(1));
+        }
     }
 
     fn argument(&self, number: usize, values: &Values) -> Result<String, Failure> {

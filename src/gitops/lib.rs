@@ -7,6 +7,7 @@
 //! follows the objects of Flux and Argo CD.
 
 mod addresses;
+mod clock;
 mod copies;
 mod draft;
 mod files;
@@ -31,6 +32,7 @@ use clustersim_scenario::custom_kinds::CustomKinds;
 use clustersim_scenario::manifest_files::is_prose;
 use clustersim_whatif::change::input::Input;
 use clustersim_whatif::change::inputs;
+use clustersim_whatif::change::sync::HELM_HOOK;
 use copies::{Copies, Rewind, Side};
 use files::Files;
 use render::{Problem, Renderer};
@@ -137,10 +139,13 @@ impl RenderOptions {
         let mut clusters = if !is_stated && pointers::are_in_folder(&files) {
             pointers::follow(renderers, request, None)?
         } else {
-            let sides = render_path(renderers, request)?;
+            let mut sides = render_path(renderers, request)?;
             if sides.iter().flat_map(|it| &it.documents).any(pointers::is_pointer) {
                 pointers::follow(renderers, request, Some(sides))?
             } else {
+                if self.render.is_none() && Side::BOTH.iter().all(|side| files.of(*side).is_chart(&copies.path)) {
+                    let_helm_prune(&mut sides);
+                }
                 vec![Rendered { name: request.path.to_owned(), sides }]
             }
         };
@@ -156,6 +161,23 @@ impl RenderOptions {
             }
         }
         Ok((clusters, files.repaired.take()))
+    }
+}
+
+/// An upgrade deletes each object that leaves the release. Hooks and the folder `crds` are no part
+/// of a release.
+fn let_helm_prune([old, new]: &mut [Input; 2]) {
+    let mut names = Vec::new();
+    for document in &mut old.documents {
+        let is_of_release = !document.is_from_crds && document.annotation(HELM_HOOK).is_empty();
+        if is_of_release && new.documents.iter().all(|it| it.id() != document.id()) {
+            document.prunes = Some(true);
+            names.push(document.title());
+        }
+    }
+    if !names.is_empty() {
+        let names = some_of(names.into_iter());
+        old.assumptions.push(format!("helm upgrade deploys the chart, which no longer has {names}"));
     }
 }
 
@@ -189,7 +211,7 @@ fn render_path(
         Err(Problem::Failed(failure)) => return Err(failure),
         Err(problem @ Problem::Unavailable(_)) => return Ok([Input::default(), skipped(today, problem)]),
     };
-    let old = match earlier.input() {
+    let mut old = match earlier.input() {
         Ok(input) => input,
         Err(Problem::Failed(failure)) if new.documents.is_empty() || matches!(failure, Failure::Lacking(_)) => {
             return Err(failure);
@@ -209,7 +231,7 @@ fn render_path(
     if let Some(again) = today.again(&new, &old)
         && let Some(old_again) = earlier.again(&old, &again)
     {
-        random::keep_random_values(&mut new, [&again, &old, &old_again]);
+        random::keep_random_values([&mut old, &mut new], [&old_again, &again]);
     }
     Ok([old, new])
 }

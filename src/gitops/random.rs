@@ -10,23 +10,43 @@ use clustersim_whatif::change::input::Input;
 use clustersim_whatif::change::inputs::first_difference;
 
 /// Charts make passwords and certificates at random, and mostly keep those that the cluster has.
-/// The others are a second rendering of the new side, and two of the old one.
-pub fn keep_random_values(new: &mut Input, others: [&Input; 3]) {
+/// `repeated` has a second rendering of each side.
+pub fn keep_random_values([old, new]: [&mut Input; 2], repeated: [&Input; 2]) {
+    let [old_again, again] = repeated;
     let mut names = Vec::new();
     for document in &mut new.documents {
-        let same = others.map(|input| input.documents.iter().find(|it| it.id() == document.id()));
+        let same = [again, &*old, old_again].map(|input| input.documents.iter().find(|it| it.id() == document.id()));
         if let [Some(again), Some(old), Some(old_again)] = same
             && keep(&mut document.node, [&again.node, &old.node, &old_again.node])
         {
             names.push(document.title());
         }
     }
+    fix_restart_marks(old, old_again, "earlier");
+    fix_restart_marks(new, again, "anew");
     let names = Some(some_of(names.into_iter())).filter(|names| !names.is_empty());
     new.assumptions.extend(names.map(|names| format!("values that differ in each rendering don't change: {names}")));
 }
 
+/// Gives the random annotations and labels of pod templates a fixed text. They still start a
+/// rollout, and the names of the pods are the same in each run of `sim`.
+fn fix_restart_marks(input: &mut Input, again: &Input, text: &str) {
+    for document in &mut input.documents {
+        let Some(other) = again.documents.iter().find(|it| it.id() == document.id()) else { continue };
+        for field in ["spec.template.metadata.annotations", "spec.template.metadata.labels"] {
+            let marks = [&*document, other].map(|it| it.node.at(field).map(Node::to_json).unwrap_or_default());
+            for (key, value) in marks[0].as_object().into_iter().flatten() {
+                let is_plain = !key.contains(['"', '\\']) && !key.is_empty() && value.is_string();
+                if is_plain && marks[1][key] != *value {
+                    document.set(&format!("{field}[\"{key}\"]"), text);
+                }
+            }
+        }
+    }
+}
+
 /// Copies the old values that are random on both sides. Those in a pod template stay: they are
-/// there to start a roll-out.
+/// there to start a rollout.
 fn keep(new: &mut Node, others @ [again, old, old_again]: [&Node; 3]) -> bool {
     let children: Vec<(Step, &mut Node)> = match &mut new.value {
         Value::Map(entries) => entries.iter_mut().map(|it| (Step::Key(it.key.clone()), &mut it.node)).collect(),

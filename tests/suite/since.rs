@@ -395,6 +395,31 @@ fn charts_are_rendered_with_the_values_and_dependencies_of_each_side() {
 
 #[test]
 #[ignore = "renderers: needs SIM_RENDERERS"]
+fn a_timestamp_in_a_pod_template_always_restarts_the_pods() {
+    let repository = Repository::new(&["helm"]);
+    let stamped = "      annotations: { deployed: {{ now | unixEpoch | quote }} }\n    spec:\n      dnsPolciy";
+    repository.edit("charts/shop/templates/api.yaml", "    spec:\n      dnsPolciy", stamped);
+    repository
+        .write("charts/shop/templates/note.yaml", "{ apiVersion: v1, kind: ConfigMap, metadata: { name: note } }");
+    repository.commit();
+    repository.edit("charts/shop/templates/note.yaml", "name: note", "name: note, labels: { a: b }");
+    let ask =
+        || repository.expect(&["--since=HEAD", "charts/shop"], 0, &["pods replaced", "timestamps of the release"]);
+    assert_eq!(ask(), ask());
+}
+
+#[test]
+#[ignore = "renderers: needs SIM_RENDERERS"]
+fn helm_deletes_what_leaves_a_chart() {
+    let repository = Repository::new(&["helm"]);
+    repository.edit("charts/shop/templates/login.yaml", "metadata: { name: login }", "metadata: { name: other }");
+    repository.edit("charts/shop/templates/api.yaml", "api:{{ .Values.tag }}", "api:9");
+    repository.expect(&["--since=HEAD", "charts/shop"], 4, &["no longer has secret/login", "which is deleted"]);
+    repository.expect(&["--since=HEAD", "charts/shop", "--no-prune"], 0, &["nothing prunes"]);
+}
+
+#[test]
+#[ignore = "renderers: needs SIM_RENDERERS"]
 fn a_helmfile_needs_the_command_of_the_guide() {
     let repository = Repository::new(&["helm", "helmfile"]);
     let release = "{ name: prod, namespace: shop, chart: charts/shop, values: [charts/prod.yaml] }";

@@ -219,7 +219,7 @@ impl<'t> Pair<'t> {
                 && let Some(again) = builder.render_anew(Side::New, unit).ok().filter(|again| !is_same(&new, again))
                 && let Ok(old_again) = builder.render_anew(Side::Old, earlier)
             {
-                keep_random_values(&mut new, [&again, &old, &old_again]);
+                keep_random_values([&mut old, &mut new], [&old_again, &again]);
             }
         }
         // The simulation has machines of its own.
