@@ -222,6 +222,20 @@ mod tests {
     }
 
     #[test]
+    fn an_expectation_that_always_held_is_worse_if_it_fails_in_a_few_seeds() {
+        for (before, after, is_worse) in [(0, 5, true), (0, 1, false), (2, 7, false), (5, 0, false)] {
+            let [was, is] = [(1, before), (2, after)].map(|(seed, failures)| {
+                let mut side = samples(seed, NOISE[0]);
+                side.add_expectation(0, "ready", &Vec::from_iter((0..SEEDS).map(|seed| Some(seed >= failures))));
+                side
+            });
+            let all = shifts(&was, &is, 1, &|series| series.metric.tolerance());
+            let shift = all.iter().find(|shift| shift.source.is_some()).unwrap();
+            assert_eq!(shift.judgement == Judgement::Worse, is_worse, "{before} {after}");
+        }
+    }
+
+    #[test]
     fn a_certain_difference_is_judged_by_its_direction_and_its_tolerance() {
         let cases: [(Shape, Judgement); 6] = [
             (|_| seconds(100), Judgement::Same),

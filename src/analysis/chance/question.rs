@@ -130,6 +130,12 @@ impl<'p> Question<'p> {
         self.interval(tail).map(|(low, high)| low.max(-high)).filter(|size| *size > 0.0)
     }
 
+    /// Whether an expectation that held in every seed now fails in some. The user has stated it, so
+    /// it is tested alone, and not as one of many figures.
+    fn breaks_an_expectation(&self) -> bool {
+        self.pair.is.metric == EXPECTATION && self.was.iter().all(|failed| *failed == 0.0)
+    }
+
     fn judgement(&self, difference: f64, tail: f64) -> Judgement {
         let matters = |tail: f64| self.certain_size(tail).is_some_and(|size| self.exceeds_tolerance(size));
         let direction = self.statistic.direction(self.pair.is.metric, difference > 0.0);
@@ -138,6 +144,8 @@ impl<'p> Question<'p> {
             Judgement::Same
         } else if matters(tail) {
             direction
+        } else if self.breaks_an_expectation() && matters(SUSPICION) {
+            Judgement::Worse
         } else if is_much_worse && matters(SUSPICION) {
             Judgement::Suspect
         } else if self.certain_size(tail).is_some() {

@@ -13,7 +13,13 @@ use clustersim_simulator::engine::record::Record;
 /// Empty if the order is no matter of chance: the scheduler places the pods, or the order decides
 /// which of them find no room.
 pub(super) fn of(plan: &Plan, record: &Record) -> Vec<String> {
-    if plan.initial != Initial::Running || !all_have_room(record) {
+    let order = written(plan);
+    if order.is_empty() || all_have_room(record) { order } else { Vec::new() }
+}
+
+/// Empty if the scheduler places the pods.
+pub(super) fn written(plan: &Plan) -> Vec<String> {
+    if plan.initial != Initial::Running {
         return Vec::new();
     }
     plan.workload.iter().filter(|it| it.pod_spec().is_some()).map(|it| it.key().to_string()).collect()

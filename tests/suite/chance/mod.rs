@@ -86,7 +86,10 @@ fn the_order_of_running_workloads_counts_only_if_it_decides_who_has_room() {
         };
         write(["a", "b", "c"]);
         case.expect(0, &["--bless", "--seeds", "1..11"]);
+        case.write("old.json", &case.read("order.json"));
         write(["b", "c", "a"]);
+        let compared = json(case.folder.path(), &["compare", "old.json", "order.json", "--seeds", "1..11"]);
+        assert_eq!(compared["equal"], expected == 0, "{compared}");
         assert_eq!(case.expect(expected, &[]).contains("baseline's order"), expected == 0);
         case.expect(1, &["--set", "faults[0].for=2m"]);
     }

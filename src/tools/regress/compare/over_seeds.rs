@@ -2,14 +2,18 @@
 
 use std::path::Path;
 
+use clustersim_base::Duration;
 use clustersim_base::text::printable;
+use clustersim_base::words::span;
 use clustersim_canvas::Canvas;
 use clustersim_manifest::InputError;
 use clustersim_report::ReportError;
 use clustersim_scenario::Source;
+use clustersim_simulator::engine::plan::Plan;
 use serde_json::{Value, json};
 
 use crate::differences::{self, Differences, samples};
+use crate::regress::start_order;
 use crate::sweep::plan::{Seeds, run_command};
 use crate::sweep::slide::{self, LaneGroup, WantedFigure};
 use crate::sweep::{self, Outcome};
@@ -18,6 +22,17 @@ pub struct SeedComparison {
     seeds: Seeds,
     outcomes: [Vec<Outcome>; 2],
     differences: Differences,
+    /// The second scenario has run with its workloads in the order of the first.
+    is_reordered: bool,
+    durations: [Duration; 2],
+}
+
+/// The order of the first scenario's workloads, if only chance makes the second have another.
+fn order_to_restore(plans: [Plan; 2]) -> Option<Vec<String>> {
+    let [was, is] = plans.each_ref().map(start_order::written);
+    let counts_as_chance =
+        |plan: Plan| sweep::simulate(plan.clone()).is_ok_and(|record| !start_order::of(&plan, &record).is_empty());
+    (start_order::differs(&was, &is) && plans.into_iter().all(counts_as_chance)).then_some(was)
 }
 
 impl SeedComparison {
@@ -31,12 +46,17 @@ impl SeedComparison {
         watch: &(dyn Fn() + Sync),
     ) -> Result<SeedComparison, Vec<InputError>> {
         let threads = clustersim_whatif::threads(jobs);
-        let simulate = |source, sets: &[String]| {
-            threads.install(|| sweep::with_seeds(source, sets, &Vec::from_iter(seeds.iter()), &|_| {}, watch))
+        let all_seeds = Vec::from_iter(seeds.iter());
+        let simulate = |source, sets: &[String], order: &[String]| {
+            let restore = |plan: &mut Plan| start_order::restore(plan, order);
+            threads.install(|| sweep::with_seeds(source, sets, &all_seeds, &restore, watch))
         };
-        let outcomes = [simulate(a, &sets[0])?, simulate(b, &sets[1])?];
+        let plans = [clustersim_scenario::load(a, &sets[0])?.plan, clustersim_scenario::load(b, &sets[1])?.plan];
+        let durations = plans.each_ref().map(|plan| plan.duration);
+        let order = order_to_restore(plans);
+        let outcomes = [simulate(a, &sets[0], &[])?, simulate(b, &sets[1], order.as_deref().unwrap_or_default())?];
         let differences = Differences::new(labels, [&samples(&outcomes[0]), &samples(&outcomes[1])], 1);
-        Ok(SeedComparison { seeds, outcomes, differences })
+        Ok(SeedComparison { seeds, outcomes, differences, is_reordered: order.is_some(), durations })
     }
 
     /// Whether all runs have ended, and no metric differs.
@@ -57,6 +77,14 @@ impl SeedComparison {
 
     pub fn text(&self) -> String {
         let mut text = differences::text::section(&self.differences);
+        if self.is_reordered {
+            text += "compared in the first order of workloads: in the second, pods start on other nodes\n";
+        }
+        if self.durations[0] != self.durations[1] {
+            let [first, second] = self.durations.map(span);
+            text +=
+                &format!("the runs last {first} and {second}, so their sums and averages may differ for that reason\n");
+        }
         for violation in self.violations() {
             text += &format!("✗ this run ended early, so its figures are wrong: {}\n", printable(&violation));
         }
