@@ -227,3 +227,18 @@ fn a_step_that_fails_makes_the_run_fail_unless_it_may() {
         assert!(text.contains("docker compose exec db false failed: exit code 1") && text.ends_with(status), "{text}");
     }
 }
+
+#[test]
+fn traffic_and_faults_take_the_name_of_a_service_for_its_container() {
+    let folder = tempfile::tempdir().unwrap();
+    let [by_service, by_container] = ["web", "shop-web-1"].map(|name| {
+        let scenario = json!({ "version": 1, "name": "crash", "duration": "1m",
+            "docker": { "compose": { "name": "shop", "services": { "web": { "image": "a" } } } },
+            "traffic": [{ "service": name, "rate": "5/s", "start": "15s" }],
+            "faults": [{ "at": "30s", "containerCrash": { "workload": name } }] });
+        std::fs::write(folder.path().join("crash.json"), scenario.to_string()).unwrap();
+        answer(folder.path().to_str().unwrap(), "run crash.json --no-output")
+    });
+    assert_eq!(by_service, by_container);
+    assert!(by_service.contains("shop-web-1 crashes"), "{by_service}");
+}

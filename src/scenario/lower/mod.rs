@@ -106,6 +106,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         is_served: scenario.served.is_some(),
         workloads_of_clients: None,
         docker_hosts: None,
+        compose_containers: Default::default(),
         hosts_beside: None,
         has_dump: scenario.imported.is_some(),
         types: None,
@@ -212,6 +213,8 @@ pub struct Lowering<'a> {
     workloads_of_clients: Option<Vec<Key>>,
     /// The names of the hosts, if the scenario has Docker hosts.
     docker_hosts: Option<Vec<Name>>,
+    /// The container of each Compose service that has only one, by the name of the service.
+    compose_containers: SortedMap<String, Name>,
     /// The names of the Docker hosts, if there is a cluster too.
     hosts_beside: Option<Vec<Name>>,
     /// Whether the cluster is imported. Its scripts then use neither network nor volumes.

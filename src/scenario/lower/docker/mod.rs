@@ -11,7 +11,7 @@ use std::sync::Arc;
 use clustersim_base::random::Seed;
 use clustersim_base::text::per_mille_range;
 use clustersim_base::{Duration, Name, Order, SortedSet, Time};
-use clustersim_containers::compose::run;
+use clustersim_containers::compose::{Project, run};
 use clustersim_containers::docker::client::command::Verb;
 use clustersim_containers::docker::host::{Act, HostPlan, Machine, describe};
 use clustersim_containers::docker::hosts::on_host;
@@ -31,6 +31,18 @@ use hosts::{Typed, split_host};
 
 /// The most entries of each list of a scenario. The time of a run grows with their square.
 const MAX_ENTRIES: usize = 5000;
+
+/// The name that a command gives to a container.
+fn name_given_by(act: &Act) -> Option<&str> {
+    let Act::Command(command) = act else { return None };
+    if let Verb::Create(spec) | Verb::Run { spec, .. } = &command.verb {
+        Some(&spec.name)
+    } else if let Verb::Rename { to, .. } = &command.verb {
+        Some(to)
+    } else {
+        None
+    }
+}
 
 impl Lowering<'_> {
     pub fn docker(&mut self, scenario: &Scenario, written: &DockerHost) -> Plan {
@@ -70,6 +82,7 @@ impl Lowering<'_> {
             acts[0].extend(project.settings.steps.iter().cloned());
             words.extend(project.settings.steps.iter().map(|(at, act)| (*at, describe(act))));
             commands.extend(compose::commands(project, &hosts[0]));
+            self.name_compose_containers(project, acts.iter().flatten().filter_map(|(_, act)| name_given_by(act)));
         }
         let lowered = |(index, fault): (usize, &file::Fault)| {
             if is_alone || self.is_fault_of_hosts(fault) {
@@ -138,20 +151,28 @@ impl Lowering<'_> {
         }
     }
 
+    /// Lets faults and traffic use the name of a service, unless a container is given that name.
+    fn name_compose_containers<'n>(&mut self, project: &Project, given: impl Iterator<Item = &'n str>) {
+        let mut taken = SortedSet::from_iter(given.map(str::to_owned));
+        taken.extend(project.services.iter().flat_map(|service| project.containers(service)));
+        for service in project.services.iter().filter(|service| !taken.contains(&service.name)) {
+            if let [only] = &project.containers(service)[..] {
+                self.compose_containers.insert(service.name.clone(), Name::new(only));
+            }
+        }
+    }
+
+    fn container_named(&self, name: &str) -> Name {
+        self.compose_containers.get(name).cloned().unwrap_or_else(|| Name::new(name))
+    }
+
     /// Warns of faults, traffic and behaviours for containers that nothing creates.
     fn unknown_containers(&mut self, scenario: &Scenario, written: &DockerHost, hosts: &[HostPlan]) {
         let mut known: SortedSet<Name> = SortedSet::new();
         for host in hosts {
             let specs = host.services.iter().flat_map(|service| &service.containers);
             known.extend(specs.map(|spec| on_host(&host.name, &spec.name)));
-            for (_, act) in &host.acts {
-                let Act::Command(command) = act else { continue };
-                if let Verb::Create(spec) | Verb::Run { spec, .. } = &command.verb {
-                    known.insert(on_host(&host.name, &spec.name));
-                } else if let Verb::Rename { to, .. } = &command.verb {
-                    known.insert(on_host(&host.name, to));
-                }
-            }
+            known.extend(host.acts.iter().filter_map(|(_, act)| Some(on_host(&host.name, name_given_by(act)?))));
         }
         let crashes = scenario.faults.iter().enumerate().filter_map(|(index, fault)| {
             Some((&fault.container_crash.as_ref()?.workload, format!("faults[{index}].containerCrash.workload")))
@@ -165,7 +186,8 @@ impl Lowering<'_> {
         };
         // A behaviour applies on all hosts.
         let described = described.filter(|(name, _)| !hosts.iter().any(|host| exists(&on_host(&host.name, name))));
-        for (name, path) in crashes.chain(traffic).filter(|(name, _)| !exists(name)).chain(described) {
+        let unknown = Vec::from_iter(crashes.chain(traffic).filter(|(name, _)| !exists(&self.container_named(name))));
+        for (name, path) in unknown.into_iter().chain(described) {
             let service = hosts[0].services.iter().find(|service| service.name.as_str() == *name);
             let hint = match service.and_then(|service| service.containers.first()) {
                 Some(spec) => format!(" (did you mean {}?)", spec.name),
@@ -311,8 +333,9 @@ impl Lowering<'_> {
                 ..HostFault::new("the machine restarts".to_owned(), begins, Some(takes))
             });
         } else if let Some(change) = &fault.behaviour {
-            let container =
-                Name::new(split_host(beside::container_name(&change.workload), hosts).map_or("", |(_, name)| name));
+            let container = self.container_named(
+                split_host(beside::container_name(&change.workload), hosts).map_or("", |(_, name)| name),
+            );
             let conduct =
                 Some(Box::new(self.conduct_of_fault(&change.becomes, &at(&at(path, "behaviour"), "becomes"))));
             let begin = Act::Behave { container: container.clone(), conduct };
@@ -324,8 +347,9 @@ impl Lowering<'_> {
             });
         } else if let Some(crash) = &fault.container_crash {
             let code = crash.exit_code.unwrap_or(if crash.oom_killed { Signal::KILL.exit_code() } else { 1 });
-            let container =
-                Name::new(split_host(beside::container_name(&crash.workload), hosts).map_or("", |(_, name)| name));
+            let container = self.container_named(
+                split_host(beside::container_name(&crash.workload), hosts).map_or("", |(_, name)| name),
+            );
             let how = if crash.oom_killed { "is killed for lack of memory" } else { "crashes" };
             let fault = HostFault::new(format!("{container} {how}"), begins, None);
             let begin = vec![Act::Crash { container, code, out_of_memory: crash.oom_killed }];
@@ -399,7 +423,7 @@ impl Lowering<'_> {
             }
             let relative = |at: Time| Time::ZERO + at.since(self.start);
             requests.push(Requests {
-                container: Name::new(&traffic.service),
+                container: self.container_named(&traffic.service),
                 rate_milli: rate.0,
                 start: relative(start),
                 end: relative(end),
