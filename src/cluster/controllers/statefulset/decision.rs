@@ -53,7 +53,7 @@ pub fn decide(set: &StatefulSet, roster: &Roster, revisions: &Revisions, version
         *current = current.saturating_sub(outdated.len() as u64);
         decision.deletions.extend(outdated.into_iter().filter_map(|ordinal| Some(roster.pod(ordinal)?.name.clone())));
     }
-    complete(set, &mut decision.status);
+    complete(set, &mut decision.status, version);
     decision
 }
 
@@ -119,9 +119,9 @@ fn status(set: &StatefulSet, roster: &Roster, revisions: &Revisions) -> Stateful
 }
 
 /// When all pods are updated and ready, the new revision becomes the current one
-/// (`completeRollingUpdate`).
-fn complete(set: &StatefulSet, status: &mut StatefulSetStatus) {
-    if set.spec.update_strategy.kind == SetStrategyKind::RollingUpdate
+/// (`completeUpdate`). Before 1.37, it does not with the strategy OnDelete (k/k PR 136833).
+fn complete(set: &StatefulSet, status: &mut StatefulSetStatus, version: KubernetesVersion) {
+    if (set.spec.update_strategy.kind == SetStrategyKind::RollingUpdate || version >= KubernetesVersion::V1_37)
         && [status.replicas, status.updated_replicas, status.ready_replicas] == [set.replicas(); 3]
     {
         status.current_replicas = status.updated_replicas;

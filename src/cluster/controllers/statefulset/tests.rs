@@ -217,6 +217,17 @@ fn a_new_template_frees_a_stuck_parallel_update_in_each_release() {
     }
 }
 
+#[test]
+fn an_update_by_deletion_completes_only_from_1_37_on() {
+    for (version, expected) in [(KubernetesVersion::V1_36, false), (KubernetesVersion::V1_37, true)] {
+        let mut model = Model { version, ..Model::new(set(&json!({"updateStrategy": {"type": "OnDelete"}}))) };
+        set_image(&mut model.set, "web:new");
+        model.pods.clear();
+        model.settle();
+        assert_eq!(model.set.status.current_revision == model.set.status.update_revision, expected, "{version:?}");
+    }
+}
+
 fn check_max_unavailable_steps(case: &Value) -> Result<(), String> {
     let mut model = updating(case);
     model.version = KubernetesVersion::V1_37;
