@@ -14,6 +14,7 @@
     neither: { spec: { data: null, target: null } }
     of its own: { spec: { target: { deletionPolicy: Delete, creationPolicy: Merge } } }
     never refreshes: { spec: { refreshInterval: "0", target: null } }
+    no longer fetches: { spec: { data: null, dataFrom: [{ extract: { key: r } }] } }
 - kind: Certificate.cert-manager.io
   spec: { secretName: b, dnsNames: [a.example], issuerRef: { name: c } }
   mistakes:
@@ -34,6 +35,7 @@
     weight: { spec: { rules: [{ backendRefs: [{ name: web, port: 80, weight: 0 }] }] } }
     no Service: { spec: { rules: [{ backendRefs: [{ name: web, kind: Deployment }] }] } }
     leaves: { spec: { parentRefs: [{ name: g, sectionName: http }] } }
+    leaves a Gateway: { spec: { parentRefs: [{ name: g, namespace: other }] } }
 - kind: Gateway.gateway.networking.k8s.io
   spec: { listeners: [&http { name: http, port: 80, protocol: HTTP }] }
   mistakes:
@@ -44,6 +46,11 @@
   spec: { routes: [{ match: Host(`a`), middlewares: [{ name: b }] }] }
   mistakes:
     other requests: { spec: { routes: [{ match: Host(`b`) }] } }
+    unbalanced: { spec: { routes: [{ match: "Host(`a`) || Host(`b`", middlewares: [{ name: b }] }] } }
+- kind: Middleware.traefik.io
+  spec: { compress: {} }
+  mistakes:
+    several types: { spec: { basicAuth: { secret: u } } }
 - kind: VirtualService.networking.istio.io
   spec: { gateways: [mesh, a/b, c] }
   mistakes:

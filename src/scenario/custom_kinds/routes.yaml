@@ -38,7 +38,10 @@ rows:
       - if: >-
           x.spec.?parentRefs.orValue([]).exists(old, !object.spec.?parentRefs.orValue([]).exists(it, it.name == old.name
           && it.?kind.orValue('Gateway') == old.?kind.orValue('Gateway') && it.?sectionName.orValue('') in ['',
-          old.?sectionName.orValue(it.?sectionName.orValue(''))]))
+          old.?sectionName.orValue(it.?sectionName.orValue(''))]
+          && it.?namespace.orValue(object.metadata.?namespace.orValue(''))
+          == old.?namespace.orValue(object.metadata.?namespace.orValue(''))
+          && (!has(it.port) || !has(old.port) || it.port == old.port)))
         give: it leaves a Gateway or a listener, which its clients may still use
     reads: [spec.hostnames, spec.rules.matches.path, spec.rules.backendRefs, spec.parentRefs]
     unknown: [spec.rules.backendRefs.filters]
@@ -112,6 +115,10 @@ rows:
           x.spec.?routes.orValue([]).exists(old, !object.spec.?routes.orValue([]).exists(it, it.match == old.match
           || it.match.startsWith(old.match + ' ||')))
         give: one of its routes has gone or matches other requests
+      - if: >-
+          object.spec.?routes.orValue([]).exists(it, it.match.split('(').size() != it.match.split(')').size()
+          || it.match.split('`').size() % 2 == 0)
+        give: a rule has unbalanced parentheses or backticks
     passes: [spec.routes.middlewares, spec.routes.services.name, spec.routes.services.passHostHeader,
       spec.routes.services.scheme]
     reads: [spec.routes.kind, spec.routes.match, spec.routes.services.namespace, spec.routes.services.port]
@@ -137,6 +144,9 @@ rows:
 
   - kinds: [Middleware.traefik.io, Middleware.traefik.containo.us]
     source: [traefik/traefik/pkg/provider/kubernetes/crd/traefikio/v1alpha1/middleware.go]
+    doubts:
+      - if: object.spec.size() > 1
+        give: it has several types, and Traefik refuses that
     reads: [spec.basicAuth.secret, spec.digestAuth.secret]
     ignores: [spec.basicAuth.realm]
     passes: [spec.addPrefix, spec.buffering, spec.compress, spec.forwardAuth.authRequestHeaders,

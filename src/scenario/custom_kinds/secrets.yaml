@@ -35,6 +35,7 @@ rows:
       external-secrets/external-secrets/docs/guides/templating.md,
       external-secrets/external-secrets/docs/guides/ownership-deletion-policy.md]
     passes: [spec.dataFrom]
+    unknown: [spec.data.sourceRef, spec.data.remoteRef.version, spec.data.remoteRef.decodingStrategy]
     refers: [{ kind: "${object.spec.?secretStoreRef.?kind.orValue('SecretStore')}", name: "${object.spec.?secretStoreRef.?name}" }]
     needs:
       - if: object.spec.?target.?creationPolicy.orValue('') == 'Merge'
@@ -59,6 +60,11 @@ rows:
           && string(object.spec.?refreshInterval.orValue('')).matches('^0[smh]?$')) && (object.spec.?data != x.spec.?data
           || object.spec.?target.?template != x.spec.?target.?template)
         give: it never refreshes its Secret, so the change does not arrive
+      - if: >-
+          (has(object.spec.dataFrom) || object.spec.?target.?template.?mergePolicy.orValue('') == 'Merge'
+          || object.spec.?target.?creationPolicy.orValue('') == 'Merge')
+          && x.spec.?data.orValue([]).exists(old, !object.spec.?data.orValue([]).exists(it, it.secretKey == old.secretKey))
+        give: it no longer fetches a key, which pods may still need
       # `range` and `with` give the dot another meaning.
       - each: >-
           object.spec.?target.?template.?data.orValue({}).map(key, string(object.spec.target.template.data[key]))
