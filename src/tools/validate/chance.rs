@@ -42,6 +42,11 @@ pub fn revise(row: &mut MilestoneResults, counts: (usize, usize), noise: Duratio
         if row.milestone.unit == MilestoneUnit::Time && Duration::from_micros(longer) < noise {
             row.comparison.verdict = Ruling::NotMeasurable;
         }
+        // A real run that lacks the event speaks against a prediction that always has it.
+        let is_missed = row.predicted.len() == counts.0 && row.measured.len() < counts.1;
+        if is_missed && row.milestone.rank == MilestoneRank::Question && row.comparison.verdict != Ruling::Refuted {
+            row.comparison.verdict = Ruling::Inconclusive;
+        }
     } else if row.comparison.verdict == Ruling::Inconclusive && is_reached_by_chance(row, counts) {
         row.comparison.verdict = Ruling::WithinChance;
     }
@@ -130,6 +135,21 @@ mod tests {
         assert_eq!(verdict(&[2; 9], &[300; 5]), Ruling::Refuted);
         assert_eq!(verdict(&[300; 9], &[2; 5]), Ruling::Refuted);
         assert_eq!(verdict(&[2; 9], &[]), Ruling::Refuted);
+    }
+
+    #[test]
+    fn a_question_without_an_end_in_one_real_run_is_not_confirmed() {
+        assert_eq!(verdict(&[900; 9], &[900; 5]), Ruling::Confirmed);
+        assert_eq!(verdict(&[900; 9], &[900; 4]), Ruling::Inconclusive);
+    }
+
+    #[test]
+    fn equal_counts_alone_confirm_no_scenario() {
+        for (unit, expected) in [(MilestoneUnit::Time, true), (MilestoneUnit::Count, false)] {
+            let mut row = judged(MilestoneRank::Detail, &[900; 9], &[900; 5]);
+            row.milestone.unit = unit;
+            assert_eq!(Validation { rows: vec![row], ..Validation::default() }.confirmed(), expected);
+        }
     }
 
     #[test]

@@ -150,7 +150,14 @@ impl Validation {
     /// Confirmed details don't make up for a question that is not measurable.
     pub fn confirmed(&self) -> bool {
         let answers = Vec::from_iter(self.questions().map(|row| row.comparison.verdict));
-        !self.has_failed() && (answers.is_empty() || answers.contains(&Ruling::Confirmed))
+        if !answers.is_empty() {
+            return !self.has_failed() && answers.contains(&Ruling::Confirmed);
+        }
+        // On this host, "no request failed" alone says nothing about the simulation.
+        let is_timed = |row: &MilestoneResults| {
+            row.milestone.unit == MilestoneUnit::Time && row.comparison.verdict == Ruling::Confirmed
+        };
+        !self.has_failed() && (self.cluster.is_some() || self.rows.iter().any(is_timed))
     }
 }
 
