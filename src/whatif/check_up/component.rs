@@ -14,6 +14,8 @@ pub(super) fn text(patches: &[Patch]) -> String {
     let mut targets = String::new();
     for Patch { file, is_new, target, .. } in patches {
         if *is_new {
+            resources +=
+                "# A namePrefix or nameSuffix renames this object. If apply.sh has created it, delete that copy.\n";
             resources += &format!("- {file}\n");
         } else {
             if target["name"].as_str().is_some_and(|name| name.contains('|')) {

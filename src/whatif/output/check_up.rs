@@ -195,10 +195,12 @@ impl CheckUp {
         all.into_iter().map(|(deployer, names)| format!("{deployer} ({})", some_of(names.into_iter()))).collect()
     }
 
-    fn notes(&self) -> [(&'static str, Vec<String>); 12] {
+    fn notes(&self) -> [(&'static str, Vec<String>); 13] {
+        let accepted = self.now.answers().flat_map(|(_, answer)| &answer.accepted).map(|it| it.name.clone());
         let untried = Topic::ALL.into_iter().filter(|topic| self.now.topic(*topic).is_none());
         let untried = untried.map(|topic| format!("{} (there is no {})", topic.title(), topic.each().noun()));
         [
+            ("Accepted, and so shown as ok", SortedSet::from_iter(accepted).into_iter().collect()),
             ("Skipped", self.skipped.clone()),
             ("Not tried", untried.collect()),
             ("Patches last only if they go into", self.deployers()),

@@ -330,16 +330,22 @@ fn describe(all: &[Arc<Object>], groups: Vec<Group>, room: Room, assumptions: &m
         let near = spec.affinity.iter().flat_map(|it| &it.pod_affinity).flat_map(|it| &it.required);
         topologies.extend(near.map(|term| term.topology_key.clone()));
     }
+    topologies.retain(|key| ![ZONE, HOSTNAME, REGION, RACK].contains(&key.as_str()));
     let first = if groups.iter().any(Group::is_default_host) { "pool0" } else { "worker" };
     let labels = own_labels(&groups);
     if !labels.is_empty() {
         assumptions.push(format!("nodes have the labels that the manifests select: {}", some_of(labels.into_iter())));
     }
+    let invented = topologies.iter().filter(|key| groups.iter().any(|group| !group.labels.contains_key(*key)));
+    let invented = some_of(invented.map(ToString::to_string));
+    if !invented.is_empty() {
+        assumptions.push(format!("all nodes have one value of the topology key {invented}, so it spreads no pods"));
+    }
     let group = |(number, Group { mut labels, .. }): (usize, Group)| {
         let zones: Vec<String> =
             labels.remove(ZONE).map_or_else(|| (0..zones).map(zone).collect(), |it| vec![it.to_string()]);
         let region = labels.remove(REGION);
-        for key in topologies.iter().filter(|key| ![ZONE, HOSTNAME, REGION, RACK].contains(&key.as_str())) {
+        for key in &topologies {
             labels.entry(key.clone()).or_insert_with(|| "any".into());
         }
         let name = if number == 0 { first.to_owned() } else { format!("pool{number}") };
