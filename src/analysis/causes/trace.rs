@@ -182,6 +182,13 @@ impl<'r> Tracer<'r> {
         position_of(&self.record.facts[..self.links.len()], id)
     }
 
+    /// The recorded cause, if that is only another metric of the same decision of an autoscaler.
+    fn of_same_decision(&self, at: usize, recorded: Link) -> Link {
+        let (own, other) = (&self.record.facts[at], &self.record.facts[recorded?]);
+        let is_same = other.at == own.at && other.fact.subject == own.fact.subject;
+        recorded.filter(|_| is_same && matches!(other.fact.what, What::Autoscaled { .. }))
+    }
+
     /// The tables of a run before 0.4.0 keep their figures, so only its stories get other causes.
     fn keep_recorded_origins(&mut self) {
         for (at, entry) in self.record.facts.iter().enumerate() {
@@ -353,6 +360,9 @@ impl<'r> Tracer<'r> {
             (What::LoadChanged { .. }, _) => self.services.entry(key).or_default().load = Some(at),
             (What::Autoscaled { replicas, wanted, .. }, _) if replicas != wanted => {
                 return self.of_size(at, key, wanted > replicas, recorded);
+            }
+            (What::Autoscaled { .. }, _) if let Some(earlier) = self.of_same_decision(at, recorded) => {
+                return self.links[earlier].0.map(|cause| cause as usize);
             }
             (&What::Replicas { wanted, current, ready, available, .. }, _) => {
                 let workload = self.workloads.entry(key).or_default();

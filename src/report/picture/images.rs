@@ -120,7 +120,8 @@ fn draw_pulls(report: &Report, canvas: &mut Canvas, panel: &Panel, pulls: &[(&Im
             .right()
             .draw();
         let [took, began] = [times[4].since(times[0]), times[0].since(report.model.start)].map(tenths);
-        let words = format!("{took} s for {}, from {began} s", shorten(&pull.image, 36));
+        let over = if pull.ended.is_none_or(|at| at > report.model.end) { "over " } else { "" };
+        let words = format!("{over}{took} s for {}, from {began} s", shorten(&pull.image, 36));
         canvas.text(panel.right + 12.0, middle, &words).size(13.0).draw();
     }
 }

@@ -62,7 +62,11 @@ pub fn draw_waits(report: &Report) -> Canvas {
         end: Time::ZERO,
     };
     let more = if pods.queues.len() >= curves.len() { "; waits.csv also has the smaller queues" } else { "" };
-    panel.caption(&mut canvas, &format!("Share of the pods of the whole run that waited at most this long{more}"));
+    let rest = match pods.waits.0.len().saturating_sub(pods.bound) {
+        0 => more.to_owned(),
+        waiting => format!("; {} got no node, and count until the end", count(waiting, "pod")),
+    };
+    panel.caption(&mut canvas, &format!("Share of the pods of the whole run that waited at most this long{rest}"));
     panel.ground(&mut canvas);
     panel.value_axis(&mut canvas, 100.0, |share| format!("{share:.0} %"));
     let longest = pods.waits.percentile(100).max(Duration::from_secs(1));

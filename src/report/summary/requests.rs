@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use clustersim_analysis::causes::evidence::Evidence;
 use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::words::{count, grouped, tenths};
 use clustersim_base::{Duration, Order, Time};
@@ -55,12 +56,15 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
         }
         lines.push(Line { at: None, text, grave: false });
         let mut causes: Vec<(String, Failures)> = Vec::new();
+        let mut origins = Vec::new();
         for row in losses.iter() {
             let Some(failed) = row.requests.filter(|failed| failed.service == service) else { continue };
             if let Some(harm) = report.corrected(HarmKind::FailedRequests, &name, row.origin) {
                 causes.push((crate::answer::because(report, harm), failed));
+                origins.push(harm.origin);
                 continue;
             }
+            origins.push(row.origin);
             let reasons = failures::reasons(model, row.origin, failed).into_iter();
             causes.extend(reasons.map(|(why, failed)| (origin(model, row.origin, why, &failed), failed)));
         }
@@ -68,7 +72,7 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
         causes.order_by_key(|(_, failed)| Reverse(failed.requests));
         let more = causes.len().saturating_sub(MOST_CAUSES);
         causes.truncate(MOST_CAUSES);
-        let is_told = matches!(&causes[..], [(why, _)] if is_cause_of_verdict(report, &name, why));
+        let is_told = causes.len() == 1 && origins.iter().all(|origin| is_cause_of_verdict(report, &name, *origin));
         let texts = causes.iter().map(|(why, failed)| match is_told {
             true => format!("{} failed {}", grouped(failed.requests), when(model, failed)),
             false => because(model, why, failed),
@@ -127,13 +131,16 @@ fn origin(model: &Model, origin: Origin, why: String, failed: &Failures) -> Stri
     }
 }
 
-/// Whether the verdict is about the requests to this Service, and its cause has these words.
-fn is_cause_of_verdict(report: &Report, service: &str, why: &str) -> bool {
+/// Whether the verdict is about the requests to this Service, and is certain of this origin.
+fn is_cause_of_verdict(report: &Report, service: &str, origin: Origin) -> bool {
     let answer = report.answer();
-    let Some(harm) = answer.harms.first() else { return false };
-    let Some(cause) = crate::answer::cause(report, answer, harm) else { return false };
-    let is_same = why.strip_prefix("because of ").is_some_and(|words| cause.starts_with(words));
-    answer.verdict <= Verdict::Harm && harm.kind == HarmKind::FailedRequests && harm.subject == service && is_same
+    let Some(harm) = answer.harms.first().filter(|_| answer.verdict <= Verdict::Harm) else { return false };
+    let is_named = match origin {
+        Origin::Fault(_) | Origin::Step(_) | Origin::Autoscaler => true,
+        Origin::Start | Origin::Unknown | Origin::Client(_) | Origin::Load(_) | Origin::Behaviour => false,
+    };
+    let is_certain = harm.origin == origin && harm.evidence != Evidence::Probable;
+    harm.kind == HarmKind::FailedRequests && harm.subject == service && is_named && is_certain
 }
 
 /// `88 failed because of power loss of worker-3, from 121 s to 162 s, up to 9 in one second`.
