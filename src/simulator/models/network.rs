@@ -450,6 +450,13 @@ mod tests {
         assert_eq!(second.since(first), RETRANSMISSION_MAX);
     }
 
+    #[test]
+    fn a_round_trip_has_the_latency_and_the_retransmissions_of_both_directions() {
+        let millis = |latency, loss| round_trip_delay(Duration::from_millis(latency), loss).as_millis();
+        assert_eq!([millis(0, 0.0), millis(50, 0.0), millis(50, 0.5)], [0, 100, 500]);
+        assert_eq!(millis(0, 1.0), millis(0, 0.99));
+    }
+
     fn place() -> Place {
         Place { region: Name::new("r"), zone: Name::new("a"), rack: Name::new("a-1") }
     }

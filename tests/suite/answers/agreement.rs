@@ -28,7 +28,7 @@ pub fn assert_agree(what_if: &Value, summary: &Value, about: &str) {
         let failed = finding["summary"].as_str().unwrap().split(' ').next().unwrap().parse::<f64>();
         finding["class"] == "dip" || (finding["class"] == "failedRequests" && failed.is_ok_and(|it| it <= CHANCE))
     };
-    let is_chance = harms.iter().all(is_stray) && findings.iter().all(is_few);
+    let is_chance = harms.len() + findings.len() > 0 && harms.iter().all(is_stray) && findings.iter().all(is_few);
     // A what-if also doubts that the scenario has all calls of the real cluster.
     let is_doubt = what_if["verdict"] == "unsure" && harms.is_empty();
     assert!(what_if["verdict"] == run["verdict"] || is_chance || is_doubt, "{about}:\n{}\n{run}", what_if["findings"]);

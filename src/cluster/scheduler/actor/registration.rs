@@ -42,3 +42,35 @@ impl Registration {
         self.until
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// The end of the hold after each node has reported at its second. Three are expected.
+    fn holds(reports: &[(u64, &str, &str)]) -> Option<Time> {
+        let mut registration = Registration::of(3);
+        for (second, name, ready) in reports {
+            let status = json!({ "conditions": [{ "type": "Ready", "status": ready }] });
+            let node = serde_json::from_value(json!({ "metadata": { "name": name }, "status": status })).unwrap();
+            registration.node_changed(Time::from_secs(*second), &node);
+        }
+        registration.holds_until()
+    }
+
+    #[test]
+    fn the_hold_ends_with_the_last_node_or_after_a_pause() {
+        for (reports, expected) in [
+            (&[(1, "a", "False")][..], None),
+            (&[(1, "a", "True")], Some(6)),
+            (&[(1, "a", "True"), (2, "a", "True")], Some(6)),
+            (&[(1, "a", "True"), (4, "b", "True")], Some(9)),
+            (&[(1, "a", "True"), (2, "b", "True"), (3, "c", "True")], Some(3)),
+            (&[(1, "a", "True"), (7, "b", "True")], None),
+        ] {
+            assert_eq!(holds(reports), expected.map(Time::from_secs), "{reports:?}");
+        }
+    }
+}

@@ -89,3 +89,42 @@ impl Backlog {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use clustersim_objects::Object;
+    use serde_json::json;
+
+    use super::*;
+    use crate::Snapshot;
+
+    #[test]
+    fn the_first_pods_of_the_lines_come_by_priority_and_age_if_they_fit() {
+        let status = json!({ "allocatable": { "cpu": "2" }, "conditions": [{ "type": "Ready", "status": "True" }] });
+        let object = |value| Arc::new(Object::from_json(value).unwrap());
+        let node = object(json!({ "kind": "Node", "metadata": { "name": "n" }, "status": status }));
+        let mut snapshot = Snapshot::from_objects(&[node], &[], &[]);
+        let mut backlog = Backlog::default();
+        for (pod, (line, cpu, priority)) in
+            [(0, 3, 9), (1, 1, 0), (2, 2, 0), (1, 1, 0), (3, 1, 5)].into_iter().enumerate()
+        {
+            let container =
+                json!({ "name": "c", "image": "a", "resources": { "requests": { "cpu": cpu.to_string() } } });
+            let spec = json!({ "priority": priority, "containers": [container] });
+            let info = snapshot.pod_info(&object(json!({ "kind": "Pod", "metadata": { "name": "p" }, "spec": spec })));
+            backlog.push(line, pod, &info.shape, &Name::new("no room"));
+        }
+        let node = snapshot.nodes().info(snapshot.nodes().order()[0]);
+        let (first, _) = backlog.next_fitting(None, node).unwrap();
+        assert_eq!(backlog.next_fitting(Some(first), node).map(|(_, pod)| pod), Some(1));
+        let mut order = Vec::new();
+        while let Some((rank, pod)) = backlog.next_fitting(None, node) {
+            backlog.remove(rank);
+            order.push(pod);
+        }
+        assert_eq!(order, [4, 1, 2, 3]);
+        assert!(backlog.obstacle(0).is_some() && backlog.obstacle(1).is_none());
+    }
+}

@@ -85,3 +85,31 @@ fn misfits(claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Vec<Stri
     }
     found
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn each_difference_between_a_volume_and_a_claim_is_named() {
+        let wanted = json!({ "accessModes": ["ReadWriteOnce"], "storageClassName": "fast",
+            "resources": { "requests": { "storage": "5Gi" } } });
+        let claim = json!({ "metadata": { "name": "data", "namespace": "shop" }, "spec": wanted });
+        let claim = serde_json::from_value(claim).unwrap();
+        for (field, value, expected) in [
+            ("capacity", json!({ "storage": "9Gi" }), ""),
+            ("capacity", json!({ "storage": "1Gi" }), "has 1Gi instead of 5Gi"),
+            ("storageClassName", json!("slow"), "has the storageClassName \"slow\" instead of \"fast\""),
+            ("accessModes", json!(["ReadOnlyMany"]), "lacks the access mode ReadWriteOnce"),
+            ("volumeMode", json!("Block"), "has another volumeMode"),
+            ("claimRef", json!({ "namespace": "shop", "name": "logs" }), "belongs to the claim shop/logs"),
+        ] {
+            let mut spec = json!({ "accessModes": ["ReadWriteOnce"], "storageClassName": "fast", "capacity": { "storage": "5Gi" } });
+            spec[field] = value;
+            let volume = serde_json::from_value(json!({ "metadata": { "name": "disk" }, "spec": spec })).unwrap();
+            assert_eq!(misfits(&claim, &volume).join("; "), expected);
+        }
+    }
+}

@@ -97,3 +97,28 @@ pub fn validate(spec: &ResourceQuotaSpec, found: &mut Vec<Violation>) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_claim_counts_for_its_current_and_its_desired_class() {
+        for (operator, values, desired, current, expected) in [
+            ("In", &["gold"][..], "gold", "", true),
+            ("In", &["gold"], "silver", "gold", true),
+            ("In", &["gold"], "silver", "", false),
+            ("NotIn", &["gold"], "", "", true),
+            ("Exists", &[], "", "", false),
+            ("DoesNotExist", &[], "", "gold", false),
+        ] {
+            let scope = json!({ "scopeName": ATTRIBUTES_CLASS, "operator": operator, "values": values });
+            let claim = json!({ "metadata": { "name": "data" }, "spec": { "volumeAttributesClassName": desired },
+                "status": { "currentVolumeAttributesClassName": current } });
+            let (claim, scope) = (serde_json::from_value(claim).unwrap(), serde_json::from_value(scope).unwrap());
+            assert_eq!(matches_claim(&claim, &scope), expected, "{operator} {desired} {current}");
+        }
+    }
+}
