@@ -35,7 +35,7 @@ spec:
       securityContext: { fsGroup: 65532 }
       containers:
         - name: sim
-          image: registry.example.com/clustersim:0.5.0
+          image: registry.example.com/clustersim:0.6.0
           args: [sweep, node-failure, --seeds=0..10000, "--shard=$(INDEX)/8", --jobs=2, --out=/results]
           env:
             - name: INDEX
