@@ -404,7 +404,7 @@ fn a_timestamp_in_a_pod_template_always_restarts_the_pods() {
     repository.commit();
     repository.edit("charts/shop/templates/note.yaml", "name: note", "name: note, labels: { a: b }");
     let ask =
-        || repository.expect(&["--since=HEAD", "charts/shop"], 0, &["pods replaced", "timestamps of the release"]);
+        || repository.expect(&["--since=HEAD", "charts/shop"], 0, &["1 pod replaced", "timestamps of the release"]);
     assert_eq!(ask(), ask());
 }
 

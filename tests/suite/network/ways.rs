@@ -109,7 +109,7 @@ fn a_policy_sees_the_port_of_the_pod() {
 #[test]
 fn a_new_policy_is_blamed_on_its_step_and_has_the_same_effect_each_time() {
     let step = format!("steps: [{{ at: 20s, apply: [{}] }}]", policy("cart", "ingress: []"));
-    let record = fails(&step, &[], &["because of the step", "NetworkPolicy default/guard"]);
+    let record = fails(&step, &[], &["Cause: the step", "NetworkPolicy default/guard"]);
     assert_eq!([failed(&record, 0..19), failed(&record, 21..70)], [0, 100]);
     assert_eq!(record.digest, run(&step, &[]).digest);
 }
@@ -187,7 +187,7 @@ fn the_cache_of_a_node_hides_an_outage_of_dns_but_can_fail_itself() {
     fails(&with("unready: { workload: cache }"), &[], &["node-local-dns does not serve"]);
     // Only a cache that has the address of the DNS Service, too, hands its queries back.
     let rolled = format!("{cache}\nsteps: [{{ at: 15s, restart: {{ workload: cache }} }}]");
-    fails(&rolled, &[], &["node-local-dns does not serve", "because of the step"]);
+    fails(&rolled, &[], &["node-local-dns does not serve", "Cause: the step"]);
     works(&rolled.replace("'cache:1'", "'cache:1', args: [-localip, '169.254.20.10,10.96.0.10']"), &[]);
 }
 
@@ -240,11 +240,7 @@ fn requests_follow_the_routes_of_the_moment() {
             &["no Ingress or HTTPRoute has a backend for shop.example.com/cart/1"],
         );
         assert_eq!([failed(&record, 0..19), failed(&record, 21..70)], [0, 100]);
-        fails(
-            &later("/cart", "kart"),
-            &sets,
-            &["the Service default/kart, which does not exist", "because of the step"],
-        );
+        fails(&later("/cart", "kart"), &sets, &["the Service default/kart, which does not exist", "Cause: the step"]);
     }
 }
 
