@@ -3,6 +3,7 @@
 use clustersim_base::Duration;
 use clustersim_base::text::printable;
 use clustersim_base::words::{count, listed, span};
+use clustersim_report::kubectl::table::align;
 use clustersim_report::page::{Table, TableRow};
 
 use super::check_up::with_cause;
@@ -103,17 +104,12 @@ impl Round {
         if shown.is_empty() {
             return Vec::new();
         }
-        let mut rows = vec![self.titles()];
-        rows.extend(shown.iter().map(|row| row.words().iter().map(|it| printable(it).into_owned()).collect()));
-        let mut lines = vec![String::new(); rows.len()];
-        for column in 0..rows[0].len() {
-            let width = rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-            for (line, row) in lines.iter_mut().zip(&rows) {
-                *line += &format!("  {:width$}", row[column]);
-            }
-        }
+        let mut rows = vec![self.titles().join("\t")];
+        rows.extend(shown.iter().map(|row| Vec::from_iter(row.words().iter().map(|it| printable(it))).join("\t")));
+        let mut lines =
+            Vec::from_iter(align(&rows.join("\n"), 0, 2).lines().map(|line| format!("  {}", line.trim_end())));
         lines.extend(others.map(|others| format!("  {others} (--verbose shows all)")));
-        lines.iter().map(|line| line.trim_end().to_owned()).collect()
+        lines
     }
 
     pub(super) fn markdown_table(&self, most: usize) -> Option<String> {
