@@ -36,6 +36,11 @@
     no Service: { spec: { rules: [{ backendRefs: [{ name: web, kind: Deployment }] }] } }
     leaves: { spec: { parentRefs: [{ name: g, sectionName: http }] } }
     leaves a Gateway: { spec: { parentRefs: [{ name: g, namespace: other }] } }
+- kind: HTTPRoute.gateway.networking.k8s.io
+  spec: { parentRefs: [{ name: g }] }
+  mistakes:
+    leaves: { spec: { parentRefs: [{ name: g, sectionName: https }] } }
+    a listener: { spec: { parentRefs: [{ name: g, port: 443 }] } }
 - kind: Gateway.gateway.networking.k8s.io
   spec: { listeners: [&http { name: http, port: 80, protocol: HTTP }] }
   mistakes:

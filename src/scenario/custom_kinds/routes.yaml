@@ -37,11 +37,11 @@ rows:
         give: a backend is no Service, and is not followed
       - if: >-
           x.spec.?parentRefs.orValue([]).exists(old, !object.spec.?parentRefs.orValue([]).exists(it, it.name == old.name
-          && it.?kind.orValue('Gateway') == old.?kind.orValue('Gateway') && it.?sectionName.orValue('') in ['',
-          old.?sectionName.orValue(it.?sectionName.orValue(''))]
+          && it.?kind.orValue('Gateway') == old.?kind.orValue('Gateway')
+          && it.?sectionName.orValue('') in ['', old.?sectionName.orValue('')]
           && it.?namespace.orValue(object.metadata.?namespace.orValue(''))
           == old.?namespace.orValue(object.metadata.?namespace.orValue(''))
-          && (!has(it.port) || !has(old.port) || it.port == old.port)))
+          && (!has(it.port) || it.port == old.?port.orValue(0))))
         give: it leaves a Gateway or a listener, which its clients may still use
     reads: [spec.hostnames, spec.rules.matches.path, spec.rules.backendRefs, spec.parentRefs]
     unknown: [spec.rules.backendRefs.filters]
