@@ -246,7 +246,7 @@ def tokens() -> None:
     review("a review of nonsense", "nonsense")
     review("a review for the audience", foreign, audiences=["other", "vault"])
     review("a review for the server", foreign)
-    spec = {"serviceAccountName": "robot", "nodeSelector": {"a": "b"}, "containers": [{"name": "a", "image": "a:1"}]}
+    spec = {"serviceAccountName": "robot", "nodeSelector": {"a": "b"}, "containers": [{"name": "a", "image": "nginx"}]}
     ask(
         "a pod's volume",
         f"POST {CORE}/pods",

@@ -222,7 +222,7 @@ def mutations() -> None:
     with registered("mutating", hook("change", add("/a/b", 1), failurePolicy="Ignore")):
         show("a wrong patch", send(f"POST {MAPS}", named("c"))[0])
     with registered(
-        "mutating", hook("inject", add("/spec/containers/-", {"name": "proxy", "image": "proxy:1"}), "pods")
+        "mutating", hook("inject", add("/spec/containers/-", {"name": "proxy", "image": "redis:7"}), "pods")
     ):
         spec = {"nodeSelector": {"a": "b"}, "containers": [{"name": "a", "image": "a:1"}]}
         parts = "spec.containers.*.name spec.containers.*.imagePullPolicy spec.containers.*.volumeMounts.*.name"
