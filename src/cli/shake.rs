@@ -254,7 +254,11 @@ impl Shake {
 
 /// A controller must not find a real cluster, such as the one in whose pod a CI job runs.
 fn worker() -> std::io::Result<Command> {
-    let mut command = Command::new(std::env::current_exe()?);
+    let program = std::env::current_exe()?;
+    if !program.exists() {
+        return Err(std::io::Error::other("the program sim was removed or replaced during the search"));
+    }
+    let mut command = Command::new(program);
     command.arg("trial");
     for variable in clustersim_gitops::OVERRIDES {
         command.env_remove(variable);
