@@ -8,7 +8,7 @@ use std::process::Output;
 use tempfile::TempDir;
 
 use crate::program::{complaints, sim, status};
-use crate::runs::for_each;
+use crate::runs::{for_each, sample};
 
 const MINE: &[u8] = b"mine\n";
 const RUN: &str = "run recreate.yaml --until 5s --no-plots --out out";
@@ -86,7 +86,7 @@ fn all_names() -> BTreeSet<String> {
 /// The test acts like a user: it moves the files that an error names, until the command works.
 #[test]
 fn foreign_files_under_all_our_names_are_refused_before_the_run_or_left_alone() {
-    for_each(&WRITERS, |(preparation, line)| {
+    for_each(&sample(&WRITERS, 3), |(preparation, line)| {
         let [clean, crowded] = [(); 2].map(|()| workplace());
         for folder in [&clean, &crowded].into_iter().filter(|_| !preparation.is_empty()) {
             assert_works(folder, preparation);

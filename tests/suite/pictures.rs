@@ -7,7 +7,7 @@ use clustersim_report::page::{Interest, Look, Page};
 use serde_json::json;
 
 use crate::program::sim;
-use crate::runs::{for_each, sample, shipped};
+use crate::runs::{effort, for_each, sample, shipped};
 
 const FAILED: &str = "#d55e00";
 const UNNOTICED: &str = "#8c3a0a";
@@ -31,7 +31,7 @@ fn rectangles(svg: &str, colour: &str) -> Vec<[f64; 4]> {
 
 #[test]
 fn failed_nodes_take_their_true_share_of_the_map() {
-    for (nodes, every) in [(61, 30), (200, 20), (700, 700), (700, 3)] {
+    for (nodes, every) in [(61, 30), (200, 20), (700, 700), (700, 3)].into_iter().take(effort(2, 4)) {
         let failed = Vec::from_iter((1..=nodes).step_by(every).map(|node| format!("worker-{node}")));
         let sets = [
             format!("--set=cluster.nodes[0].count={nodes}"),

@@ -8,7 +8,7 @@ use clustersim_manifest::Syntax;
 use serde_json::{Value, json};
 
 use crate::program::{complaints, printed, status};
-use crate::runs::{for_each, sample};
+use crate::runs::{effort, for_each, sample};
 use crate::whatif::{ask, list, sim_line};
 
 const CLUSTER: &str = "pulls/argo.json --complete";
@@ -85,12 +85,12 @@ fn check_all(one_in: usize, check: impl Fn(&Value) -> Option<String> + Sync) {
 
 #[test]
 fn a_dump_and_its_saved_import_give_the_same_verdict() {
-    compare_with_saved_import(17);
+    compare_with_saved_import(effort(68, 17));
 }
 
 #[test]
 fn no_harm_holds_with_other_numbers_of_nodes_and_start_up_times() {
-    vary_assumptions(13);
+    vary_assumptions(effort(39, 13));
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn the_given_pull_requests_get_their_findings() {
         ("monitor", "unsure", "custom-resource:ServiceMonitor/shop/api", ""),
         ("new-app", "noHarmFound", "", "nothing depends on it yet"),
     ];
-    for_each(&cases, |(case, verdict, name, fact)| {
+    for_each(&sample(&cases, 3), |(case, verdict, name, fact)| {
         let answer = ask(&format!("{CLUSTER} {}", given(case)), &[]);
         assert_eq!((answer["verdict"].as_str().unwrap(), *names(&answer).first().unwrap_or(&"")), (*verdict, *name));
         assert!(answer.to_string().contains(fact), "{answer:#}");

@@ -9,7 +9,7 @@ use std::process::{Command, Output};
 use serde_json::{Value, json};
 
 use crate::program::{SIM, complaints, printed, status};
-use crate::runs::for_each;
+use crate::runs::{for_each, sample};
 
 /// Gives `x` a value of 16 MiB.
 const LARGE: &str = "x=a; for i in $(seq 24); do x=$x$x; done";
@@ -53,7 +53,7 @@ fn a_script_beyond_the_limits_of_the_simulator_becomes_a_named_assumption() {
         ("i=0; while true; do y=$x$i; i=$((i+1)); done", 1),
         ("a=$x; b=$x; c=$x; d=$x; e=$x; sleep 100", 30),
     ];
-    for_each(&scripts, |(script, pods)| {
+    for_each(&sample(&scripts, 4), |(script, pods)| {
         let summary = summary(&format!("{LARGE}; {script}"), json!({}), *pods);
         assert!(summary.contains("more memory"), "{script}: {summary}");
     });

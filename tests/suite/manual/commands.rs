@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::{code_blocks, pages};
+use crate::runs::sample;
 
 /// Whether the commands of a code block run in a test.
 #[derive(Clone, Copy, PartialEq)]
@@ -132,9 +133,12 @@ fn try_page(text: &str, wanted: Pace) -> (usize, Vec<String>) {
     (ran, failures)
 }
 
-fn check_pages(is_selected: impl Fn(&Path) -> bool, pace: Pace) {
+/// Unless the tests are thorough, only every `one_in`-th of the selected pages is tried.
+fn check_pages(is_selected: impl Fn(&Path) -> bool, pace: Pace, one_in: usize) {
     let (mut ran, mut report) = (0, String::new());
-    for (path, text) in pages().iter().filter(|(path, _)| is_selected(path)) {
+    let pages = pages();
+    let selected = Vec::from_iter(pages.iter().filter(|(path, _)| is_selected(path)));
+    for (path, text) in sample(&selected, one_in) {
         let (count, failures) = try_page(text, pace);
         ran += count;
         report.extend(failures.iter().map(|failure| format!("\n{}: {failure}\n", path.display())));
@@ -145,29 +149,29 @@ fn check_pages(is_selected: impl Fn(&Path) -> bool, pace: Pace) {
 
 #[test]
 fn the_tutorial_works() {
-    check_pages(|path| path.starts_with("docs/start"), Pace::Quick);
+    check_pages(|path| path.starts_with("docs/start"), Pace::Quick, 1);
 }
 
 #[test]
 fn the_guides_work() {
-    check_pages(|path| path.starts_with("docs/guides"), Pace::Quick);
+    check_pages(|path| path.starts_with("docs/guides"), Pace::Quick, 2);
 }
 
 #[test]
 fn the_other_pages_work() {
-    check_pages(|path| !path.starts_with("docs/start") && !path.starts_with("docs/guides"), Pace::Quick);
+    check_pages(|path| !path.starts_with("docs/start") && !path.starts_with("docs/guides"), Pace::Quick, 5);
 }
 
 #[test]
 #[ignore = "manual: takes many seconds"]
 fn slow_commands_print_what_the_pages_show() {
-    check_pages(|_| true, Pace::Slow);
+    check_pages(|_| true, Pace::Slow, 1);
 }
 
 #[test]
 #[ignore = "policies: needs python3"]
 fn the_commands_with_policies_work() {
-    check_pages(|_| true, Pace::Policies);
+    check_pages(|_| true, Pace::Policies, 1);
 }
 
 #[test]
