@@ -13,7 +13,7 @@ use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Duration, Time};
 use clustersim_objects::disruption::UnhealthyPodEvictionPolicy;
 use clustersim_objects::validation::Flaw;
-use clustersim_objects::{Condition, Key, Object, Phase, Pod, PodDisruptionBudget, Stored};
+use clustersim_objects::{Condition, Key, Object, Phase, PodDisruptionBudget, Stored};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{DeleteOptions, Reason};
 
@@ -41,28 +41,21 @@ pub(super) enum Stage {
     Delete,
 }
 
-/// Whether a budget has to allow the eviction.
-#[derive(Debug, PartialEq)]
-pub(super) enum Permission {
-    /// No budget has to allow it: the pod is evicted at once.
-    Free,
-    /// This budget has to allow the eviction and count the pod.
-    Ask(Key),
-}
-
-/// Finds the budget that has to allow the pod's eviction. `budgets` may contain budgets of other
-/// namespaces.
-pub(super) fn permission<'a>(
-    pod: &Pod,
-    budgets: impl Iterator<Item = &'a PodDisruptionBudget>,
-) -> Result<Permission, ApiError> {
+/// Finds the budget that has to allow the pod's eviction and count it. Without one, the pod is
+/// evicted at once. `budgets` may contain budgets of other namespaces.
+pub(super) fn budget_to_ask<'a>(
+    pod: &Stored,
+    budgets: impl Iterator<Item = &'a Stored>,
+) -> Result<Option<&'a Stored>, ApiError> {
+    let pod = pod.object.as_pod().expect("only pods are evicted");
     // These pods serve no traffic or are being deleted already.
     if pod.status.phase.is_terminal() || pod.status.phase == Phase::Pending || pod.meta.is_deleting() {
-        return Ok(Permission::Free);
+        return Ok(None);
     }
-    let mut matching =
-        budgets.filter(|budget| budget.meta.namespace == pod.meta.namespace && budget.selects(&pod.meta.labels));
-    let Some(budget) = matching.next() else { return Ok(Permission::Free) };
+    let mut matching = budgets
+        .filter_map(|stored| Some((stored, stored.object.as_pod_disruption_budget()?)))
+        .filter(|(_, budget)| budget.meta.namespace == pod.meta.namespace && budget.selects(&pod.meta.labels));
+    let Some((stored, budget)) = matching.next() else { return Ok(None) };
     if matching.next().is_some() {
         return Err(ApiError::new(Reason::InternalError, PodDisruptionBudget::SEVERAL));
     }
@@ -71,14 +64,10 @@ pub(super) fn permission<'a>(
         let enough = status.current_healthy >= status.desired_healthy && status.desired_healthy > 0;
         let always = budget.spec.unhealthy_pod_eviction_policy == Some(UnhealthyPodEvictionPolicy::AlwaysAllow);
         if enough || always {
-            return Ok(Permission::Free);
+            return Ok(None);
         }
     }
-    Ok(Permission::Ask(Key::new(
-        clustersim_objects::Kind::PodDisruptionBudget,
-        &budget.meta.namespace,
-        &budget.meta.name,
-    )))
+    Ok(Some(stored))
 }
 
 /// The budget after it has allowed the pod's eviction, or the error 429 if it doesn't allow it
@@ -129,7 +118,7 @@ pub(super) fn deleted(now: Time, pod: &Key, options: &DeleteOptions, current: &S
 #[cfg(test)]
 mod tests {
     use clustersim_base::{Cause, Revision};
-    use clustersim_objects::{LabelSelector, Labels, Meta, Shared};
+    use clustersim_objects::{LabelSelector, Labels, Meta, Pod, Shared};
 
     use super::*;
 
@@ -151,37 +140,44 @@ mod tests {
         pod
     }
 
-    fn ask(name: &str) -> Permission {
-        Permission::Ask(Key::new(clustersim_objects::Kind::PodDisruptionBudget, "default", name))
+    fn stored(object: impl Into<Object>) -> Stored {
+        Stored::new(Revision(3), Cause::NONE, Arc::new(object.into()))
+    }
+
+    /// Whether one of the budgets has to allow the eviction.
+    fn asks(pod: Pod, budgets: &[PodDisruptionBudget]) -> Result<bool, ApiError> {
+        let budgets = Vec::from_iter(budgets.iter().cloned().map(stored));
+        Ok(budget_to_ask(&stored(pod), budgets.iter())?.is_some())
     }
 
     #[test]
     fn a_ready_pod_asks_its_one_budget() {
-        assert_eq!(permission(&pod(true), [].iter()), Ok(Permission::Free));
-        assert_eq!(permission(&pod(true), [budget("a", 1)].iter()), Ok(ask("a")));
-        let two = permission(&pod(true), [budget("a", 1), budget("b", 1)].iter()).unwrap_err();
+        assert_eq!(asks(pod(true), &[]), Ok(false));
+        assert_eq!(asks(pod(true), &[budget("a", 1)]), Ok(true));
+        let two = asks(pod(true), &[budget("a", 1), budget("b", 1)]).unwrap_err();
         assert_eq!(two.reason.code(), 500);
         let mut pending = pod(true);
         pending.status.phase = Phase::Pending;
-        assert_eq!(permission(&pending, [budget("a", 0)].iter()), Ok(Permission::Free));
+        assert_eq!(asks(pending, &[budget("a", 0)]), Ok(false));
     }
 
     #[test]
     fn a_pod_that_is_not_ready_goes_if_enough_others_are_or_if_it_always_may() {
-        assert_eq!(permission(&pod(false), [budget("a", 0)].iter()), Ok(Permission::Free));
+        assert_eq!(asks(pod(false), &[budget("a", 0)]), Ok(false));
         let mut short = budget("a", 0);
         short.status.current_healthy = 1;
-        assert_eq!(permission(&pod(false), [short.clone()].iter()), Ok(ask("a")));
+        assert_eq!(asks(pod(false), &[short.clone()]), Ok(true));
         short.spec.unhealthy_pod_eviction_policy = Some(UnhealthyPodEvictionPolicy::AlwaysAllow);
-        assert_eq!(permission(&pod(false), [short.clone()].iter()), Ok(Permission::Free));
-        assert_eq!(permission(&pod(true), [short].iter()), Ok(ask("a")));
+        assert_eq!(asks(pod(false), &[short.clone()]), Ok(false));
+        assert_eq!(asks(pod(true), &[short]), Ok(true));
     }
 
     #[test]
     fn a_budget_counts_down_and_then_says_429() {
         let now = Time::from_secs(9);
-        let stored = |budget: PodDisruptionBudget| Stored::new(Revision(3), Cause::NONE, Arc::new(budget.into()));
-        let counted = |pod, budget| counted(now, &Key::pod("default", pod), &stored(budget), Planted::default());
+        let counted = |pod, budget: PodDisruptionBudget| {
+            counted(now, &Key::pod("default", pod), &stored(budget), Planted::default())
+        };
         let Ok(Outcome::Put(after)) = counted("web-1", budget("a", 1)) else {
             panic!("the budget allows one disruption")
         };

@@ -149,6 +149,8 @@ pub enum Token {
     Reference(u64),
     /// The live version of an object that is being written.
     Live(u64),
+    /// The disruption budgets in the namespace of a pod that is being evicted.
+    Budgets(u64),
     Txn(u64),
     /// The new usage of a quota: the first write that it counts, and the number of the quota.
     Quota {
@@ -535,6 +537,7 @@ impl ApiServer {
                     Token::Namespace(number) => self.namespace_answered(now, number, result, out),
                     Token::Reference(number) => self.reference_answered(now, number, result, out),
                     Token::Live(number) => self.live_answered(now, number, result, out),
+                    Token::Budgets(number) => self.budgets_answered(now, number, result, out),
                     Token::Txn(number) => self.txn_answered(now, number, result, out),
                     Token::Quota { write, nth } => self.quota_answered(now, write, nth, result, out),
                     Token::CompactionTurn => self.compaction_answered(now, result, out),

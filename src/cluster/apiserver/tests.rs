@@ -1,5 +1,6 @@
 //! Tests of an API server with a scripted etcd: from a client's request to the answer.
 
+mod evictions;
 mod watches;
 
 use std::sync::Arc;

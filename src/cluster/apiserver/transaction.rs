@@ -19,7 +19,7 @@ use clustersim_protocol::wire::{ApiError, Outbox};
 use super::admission::{self, Specs};
 use super::allocation;
 use super::custom::held_for_cleanup;
-use super::eviction::{self, Permission, Stage};
+use super::eviction::{self, Stage};
 use super::limit_ranger;
 use super::rest::{SubmittedWrite, managed};
 use super::server::{Asker, Token, etcd_error};
@@ -71,7 +71,8 @@ pub(super) struct Write {
     pub reviewed: Reviewed,
     /// The standard that the namespace of a new pod enforces.
     standard: Option<Standard>,
-    /// The objects that admission has read from etcd, because the cache lacks them.
+    /// The objects that admission has read from etcd, because the cache lacks them, or the pod of an
+    /// eviction that waits for its budgets.
     read: Vec<Stored>,
     /// Only for the write of a REST client.
     pub submitted: Option<Box<SubmittedWrite>>,
@@ -88,6 +89,12 @@ impl Write {
 
     pub fn is_dry_run(&self) -> bool {
         self.submitted.as_ref().is_some_and(|pending| pending.is_dry_run)
+    }
+
+    /// A real server judges an eviction by the pod and the budgets in etcd, which a client may have
+    /// written a moment ago. Simulated clients write neither, so the cache is enough for them.
+    fn evicts_by_live_objects(&self) -> bool {
+        matches!(self.verb, Verb::Evict { .. }) && self.is_submitted()
     }
 
     /// A real server deletes a pod without a grace period in two writes, and watchers see both.
@@ -544,34 +551,55 @@ impl ApiServer {
         Ok(outcome)
     }
 
-    /// Starts an eviction. If a budget has to allow it, the first write updates the budget.
-    fn begin_eviction(&mut self, now: Time, number: u64, current: Stored, is_live: bool, out: &mut Outbox) {
-        if let Err(error) = self.enforce(number, None, Some(&current), out) {
+    /// Starts an eviction by looking for the budgets of the pod's namespace.
+    fn begin_eviction(&mut self, now: Time, number: u64, pod: Stored, is_live: bool, out: &mut Outbox) {
+        let wants_live = self.writes[&number].evicts_by_live_objects();
+        if wants_live && !is_live {
+            return self.read_live(now, number, out);
+        }
+        if let Err(error) = self.enforce(number, None, Some(&pod), out) {
             return self.refuse(number, error, out);
         }
-        let pod = current.object.as_pod().expect("only pods are evicted");
-        let budgets = self
-            .cache(Kind::PodDisruptionBudget)
-            .objects()
-            .filter_map(|stored| stored.object.as_pod_disruption_budget());
-        let permission = eviction::permission(pod, budgets);
-        let write = self.writes.get_mut(&number).expect("the write is in progress");
+        if wants_live {
+            let budgets = Key::new(Kind::PodDisruptionBudget, pod.key.namespace(), "");
+            let range = Range::of(KeyRange::Prefix(budgets.path().clone()));
+            self.writes.get_mut(&number).expect("the write is in progress").read = vec![pod];
+            return self.send(now, number, Operation::Range(range.into()), Token::Budgets(number), out);
+        }
+        let permission = eviction::budget_to_ask(&pod, self.cache(Kind::PodDisruptionBudget).objects());
         match permission {
             Err(error) if is_live => self.refuse(number, error, out),
             Err(_) => self.read_live(now, number, out),
-            Ok(Permission::Free) => {
-                write.stage = Stage::Mark;
-                self.mutate(now, number, current, is_live, out);
-            }
-            Ok(Permission::Ask(budget)) => {
-                write.stage = Stage::Budget;
-                write.key = budget.clone();
-                match self.cached(&budget).cloned() {
-                    Some(budget) => self.mutate(now, number, budget, false, out),
-                    None => self.read_live(now, number, out),
-                }
-            }
+            Ok(None) => self.evict_from(now, number, Stage::Mark, pod, is_live, out),
+            Ok(Some(budget)) => self.evict_from(now, number, Stage::Budget, budget.clone(), false, out),
         }
+    }
+
+    pub(super) fn budgets_answered(
+        &mut self,
+        now: Time,
+        number: u64,
+        result: Result<Response, EtcdError>,
+        out: &mut Outbox,
+    ) {
+        let Some(write) = self.writes.get_mut(&number) else { return };
+        let pod = write.read.pop().expect("an eviction reads its pod before the budgets");
+        let budgets = match live_objects(result) {
+            Ok(budgets) => budgets,
+            Err(error) => return self.refuse(number, write_error(error), out),
+        };
+        match eviction::budget_to_ask(&pod, budgets.iter()) {
+            Err(error) => self.refuse(number, error, out),
+            Ok(None) => self.evict_from(now, number, Stage::Mark, pod, true, out),
+            Ok(Some(budget)) => self.evict_from(now, number, Stage::Budget, budget.clone(), true, out),
+        }
+    }
+
+    /// Makes the first write of an eviction, which is to the budget or to the pod.
+    fn evict_from(&mut self, now: Time, number: u64, stage: Stage, first: Stored, is_live: bool, out: &mut Outbox) {
+        let write = self.writes.get_mut(&number).expect("the write is in progress");
+        (write.stage, write.key) = (stage, first.key.clone());
+        self.mutate(now, number, first, is_live, out);
     }
 
     /// Continues an eviction with its next write. `written` is the object as the last write left
@@ -702,8 +730,14 @@ fn namespace_of(key: &Key) -> Key {
 
 /// The object in the answer to a read of a single key.
 fn live(result: Result<Response, EtcdError>) -> Result<Option<Stored>, EtcdError> {
+    Ok(live_objects(result)?.pop())
+}
+
+fn live_objects(result: Result<Response, EtcdError>) -> Result<Vec<Stored>, EtcdError> {
     match result {
-        Ok(Response { result: Ok(Answer::Range(range)), .. }) => Ok(range.kvs.first().and_then(watch_cache::stored)),
+        Ok(Response { result: Ok(Answer::Range(range)), .. }) => {
+            Ok(range.kvs.iter().filter_map(watch_cache::stored).collect())
+        }
         Ok(other) => unreachable!("etcd answered a range request with {other:?}"),
         Err(error) => Err(error),
     }
