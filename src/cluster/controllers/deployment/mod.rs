@@ -74,6 +74,8 @@ pub enum RolloutWait {
     Pausing(DeploymentView),
     /// Writes whose answers update the view. The sync then continues with this stage.
     Then(DeploymentView, DeploymentStage),
+    /// The ReplicaSets that are scaled down. Then others are scaled up to these sizes.
+    MakingRoom(DeploymentView, scaling::Sizes),
     /// The creation of the new ReplicaSet. If the name is already taken, the existing ReplicaSet is
     /// read next.
     Created(DeploymentView),
@@ -115,6 +117,20 @@ impl DeploymentView {
             let direction = if old < new { "up" } else { "down" };
             let message = format!("Scaled {direction} replica set {} from {old} to {new}", answer.key.name());
             out.event(ObjectEvent::normal(&self.deployment, "ScalingReplicaSet", message));
+        }
+    }
+
+    /// Takes over the objects in the answers to writes.
+    fn update_all(&mut self, answers: &Answers, out: &mut Requests<Key>) {
+        for stored in (0..answers.results.len()).filter_map(|number| answers.object(number)) {
+            self.report_scaling(stored, out);
+            self.update(stored);
+        }
+    }
+
+    fn send_sizes(&self, sizes: &[(usize, u64)], out: &mut Requests<Key>) {
+        for write in sizes.iter().filter_map(|&(at, replicas)| self.resize(at, replicas)) {
+            out.send(write);
         }
     }
 
@@ -199,12 +215,11 @@ impl DeploymentController {
                         () if out.planted.has(Bug::SurgeRoundedDown) => scaling::rolling(&scaling::rounded_down(&view)),
                         () => scaling::rolling(&view),
                     };
-                    for (at, replicas) in sizes {
-                        if let Some(write) = view.resize(at, replicas) {
-                            out.send(write);
-                        }
-                    }
-                    if out.sent() > 0 {
+                    let (first, later) = scaling::in_turns(&view, sizes);
+                    view.send_sizes(&first, out);
+                    if !later.is_empty() {
+                        return SyncResult::Await(RolloutWait::MakingRoom(view, later));
+                    } else if out.sent() > 0 {
                         return SyncResult::Await(RolloutWait::Then(view, DeploymentStage::Status));
                     }
                     if (!without_rollout && status::is_complete(deployment, &deployment.status))
@@ -365,13 +380,15 @@ impl Controller for DeploymentController {
                 view.deployment.object = written.object.clone();
                 self.advance(now, DeploymentStage::New, view, cache, out)
             }
-            RolloutWait::Then(_, _) if !answers.all_ok() => SyncResult::Retry,
+            RolloutWait::Then(..) | RolloutWait::MakingRoom(..) if !answers.all_ok() => SyncResult::Retry,
             RolloutWait::Then(mut view, stage) => {
-                for stored in (0..answers.results.len()).filter_map(|number| answers.object(number)) {
-                    view.report_scaling(stored, out);
-                    view.update(stored);
-                }
+                view.update_all(answers, out);
                 self.advance(now, stage, view, cache, out)
+            }
+            RolloutWait::MakingRoom(mut view, sizes) => {
+                view.update_all(answers, out);
+                view.send_sizes(&sizes, out);
+                SyncResult::Await(RolloutWait::Then(view, DeploymentStage::Status))
             }
             RolloutWait::Created(mut view) => match answers.object(0) {
                 Some(created) => {

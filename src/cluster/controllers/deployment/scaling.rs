@@ -11,6 +11,9 @@ use super::super::ownership::annotation_number;
 use super::DeploymentView;
 use super::revision::{age, find_new};
 
+/// New sizes of ReplicaSets, each with the position of its ReplicaSet in the view.
+pub(super) type Sizes = Vec<(usize, u64)>;
+
 pub(super) const DESIRED_REPLICAS: &str = "deployment.kubernetes.io/desired-replicas";
 pub(super) const MAX_REPLICAS: &str = "deployment.kubernetes.io/max-replicas";
 
@@ -84,7 +87,7 @@ fn new_size(view: &DeploymentView, current: u64) -> u64 {
 
 /// One step of a rolling update: scales the new ReplicaSet up. If that is not possible, scales the
 /// old ones down.
-pub(super) fn rolling(view: &DeploymentView) -> Vec<(usize, u64)> {
+pub(super) fn rolling(view: &DeploymentView) -> Sizes {
     let Some(new) = find_new(view) else { return Vec::new() };
     let current = spec_replicas(set(view, new));
     let size = new_size(view, current);
@@ -92,7 +95,7 @@ pub(super) fn rolling(view: &DeploymentView) -> Vec<(usize, u64)> {
 }
 
 /// The bug [`Bug::SurgeIgnored`](clustersim_base::planted::Bug::SurgeIgnored).
-pub(super) fn without_limit(view: &DeploymentView) -> Vec<(usize, u64)> {
+pub(super) fn without_limit(view: &DeploymentView) -> Sizes {
     let desired = wanted(view.deployment());
     let small = find_new(view).filter(|new| spec_replicas(set(view, *new)) < desired);
     small.map_or_else(|| rolling(view), |new| vec![(new, desired)])
@@ -118,12 +121,12 @@ pub(super) fn rounded_down(view: &DeploymentView) -> DeploymentView {
 /// its last scale-down. Those extra pods are already being deleted, so counting them again would
 /// leave too few pods. Nothing is scaled down in that case. Upstream does the same by accident:
 /// `cleanupUnhealthyReplicas` fails with "invalid request to scale down", and the error is dropped.
-fn shrink_old(view: &DeploymentView, new: usize) -> Vec<(usize, u64)> {
+fn shrink_old(view: &DeploymentView, new: usize) -> Sizes {
     let deployment = view.deployment();
     let mut old: Vec<usize> =
         (0..view.sets.len()).filter(|at| *at != new && spec_replicas(set(view, *at)) > 0).collect();
     old.order_by_key(|at| age(&set(view, *at).meta));
-    let mut sizes: Vec<(usize, u64)> = old.iter().map(|at| (*at, spec_replicas(set(view, *at)))).collect();
+    let mut sizes: Sizes = old.iter().map(|at| (*at, spec_replicas(set(view, *at)))).collect();
     let newest = set(view, new);
     let total = sizes.iter().map(|(_, size)| size).sum::<u64>() + spec_replicas(newest);
     let min_available = wanted(deployment) - max_unavailable(deployment);
@@ -156,10 +159,10 @@ fn shrink_old(view: &DeploymentView, new: usize) -> Vec<(usize, u64)> {
 }
 
 /// Scales all old ReplicaSets to 0. Scales the new one to full size when no old pod is left.
-pub(super) fn recreate(view: &DeploymentView, cache: &Cache) -> Vec<(usize, u64)> {
+pub(super) fn recreate(view: &DeploymentView, cache: &Cache) -> Sizes {
     let new = find_new(view);
     let old = (0..view.sets.len()).filter(|at| Some(*at) != new && spec_replicas(set(view, *at)) > 0);
-    let down: Vec<(usize, u64)> = old.map(|at| (at, 0)).collect();
+    let down: Sizes = old.map(|at| (at, 0)).collect();
     if !down.is_empty() || old_pods_remain(view, cache) {
         return down;
     }
@@ -179,7 +182,7 @@ pub(super) fn old_pods_remain(view: &DeploymentView, cache: &Cache) -> bool {
 
 /// Scales to the Deployment's `replicas` without a rollout. If several ReplicaSets have pods, they
 /// are scaled proportionally (`scale`).
-pub(super) fn scale_to_size(view: &DeploymentView) -> Vec<(usize, u64)> {
+pub(super) fn scale_to_size(view: &DeploymentView) -> Sizes {
     let deployment = view.deployment();
     let desired = wanted(deployment);
     let new = find_new(view);
@@ -213,7 +216,7 @@ fn is_saturated(new: &ReplicaSet, desired: u64) -> bool {
 
 /// Scales each active ReplicaSet by its share, largest first. The first one gets the rounding
 /// difference.
-fn proportional(view: &DeploymentView, mut active: Vec<usize>) -> Vec<(usize, u64)> {
+fn proportional(view: &DeploymentView, mut active: Vec<usize>) -> Sizes {
     let deployment = view.deployment();
     let desired = wanted(deployment) as i64;
     let most = desired + fenceposts(deployment).0 as i64;
@@ -249,6 +252,18 @@ fn proportional(view: &DeploymentView, mut active: Vec<usize>) -> Vec<(usize, u6
         *first = (*first + change - done).max(0);
     }
     sizes.into_iter().map(|(at, size)| (at, size.max(0) as u64)).collect()
+}
+
+/// Splits new sizes into those that are written first, and those that must wait for them. If one
+/// ReplicaSet shrinks while another grows, the growth waits, since the other write can fail.
+/// Upstream writes one size after the other.
+pub(super) fn in_turns(view: &DeploymentView, sizes: Sizes) -> (Sizes, Sizes) {
+    let current = |at: usize| spec_replicas(set(view, at));
+    if sizes.iter().any(|&(at, size)| size < current(at)) {
+        sizes.into_iter().partition(|&(at, size)| size <= current(at))
+    } else {
+        (sizes, Vec::new())
+    }
 }
 
 /// Divides two non-negative numbers and rounds half up.

@@ -198,6 +198,21 @@ fn scaling_during_a_rollout_is_proportional() {
 }
 
 #[test]
+fn a_replica_set_grows_only_after_the_one_that_makes_room_has_shrunk() {
+    let mut world = world(deployment(10));
+    roll_out(&mut world);
+    world.now += Duration::from_secs(1);
+    edit(&mut world, |deployment| deployment.spec.template = template("missing"));
+    let (view, ..) = DeploymentController::new(1).view(world.cache.get(&web()).unwrap(), &world.cache);
+    let position = |size| sizes(&world).iter().position(|it| *it == size).unwrap();
+    let (old, new) = (position(8), position(5));
+    assert_eq!(scaling::in_turns(&view, vec![(new, 7), (old, 6)]), (vec![(old, 6)], vec![(new, 7)]));
+    for together in [vec![(old, 9), (new, 6)], vec![(old, 7), (new, 5)]] {
+        assert_eq!(scaling::in_turns(&view, together.clone()), (together, Vec::new()));
+    }
+}
+
+#[test]
 fn recreate_waits_for_the_last_old_pod() {
     let mut recreated = deployment(3);
     recreated.spec.strategy.kind = StrategyKind::Recreate;
