@@ -9,12 +9,14 @@
 //! | a pod is deleted | a request, or a change of its workload, namespace or node (`deletions`) |
 //! | a container ends by itself | the template that brought the trouble, or else nothing |
 //! | a node or a leader is silent | a webhook that refuses Leases, a fault on the way |
-//! | an autoscaler sets a size | the load, a loss of pods, a size that a client has set |
+//! | an autoscaler sets a size | the load, a loss of pods, a size that a client has set (`sizes`) |
+//! | a workload is scaled | the decision of its autoscaler |
 //!
 //! The recorded cause stays if it leads to the same origin. Facts are named by their positions.
 
 mod deletions;
 mod requests;
+mod sizes;
 mod waits;
 mod way;
 
@@ -55,6 +57,9 @@ struct Pod<'r> {
     /// The fact with which it, or the pod that had its name before, last stopped serving.
     lost: Link,
     deleted: Link,
+    /// The deletion of the pod that had its name before, if the containers of that one still ran.
+    /// Their exits are reported under this name.
+    overlaps: Link,
     /// The latest exit, failed probe or eviction since it last became ready.
     trouble: Link,
     /// The latest exit since it first became ready.
@@ -105,6 +110,8 @@ struct Node {
     started: Link,
     /// Its taints that evict pods, the latest one last.
     evicts: Vec<usize>,
+    /// Its `NoSchedule` taints that a DaemonSet need not tolerate, the latest one last.
+    bars_daemons: Vec<usize>,
     /// Its latest removal from the API.
     removed: Link,
     /// It has not registered again since then.
@@ -132,6 +139,8 @@ struct Tracer<'r> {
     namespaces: Map<&'r str, usize>,
     /// The latest size that each autoscaler has set.
     autoscalers: Map<&'r Key, usize>,
+    /// By workload: the decision of its autoscaler that has not been written yet, and the size.
+    decided_sizes: Map<Key, (usize, u64)>,
     /// The latest report about each webhook, with the namespaces whose Leases it blocks.
     webhooks: SortedMap<&'r Name, (usize, &'r [Name])>,
     /// The beginnings of the faults.
@@ -158,6 +167,7 @@ pub(super) fn all(record: &Record) -> Vec<(Option<u32>, u32)> {
         waits: waits::Waits::default(),
         namespaces: Map::default(),
         autoscalers: Map::default(),
+        decided_sizes: Map::default(),
         webhooks: SortedMap::new(),
         faults: Vec::new(),
         takeover: None,
@@ -180,13 +190,6 @@ impl<'r> Tracer<'r> {
     /// The position of an earlier fact.
     fn position(&self, id: FactId) -> Link {
         position_of(&self.record.facts[..self.links.len()], id)
-    }
-
-    /// The recorded cause, if that is only another metric of the same decision of an autoscaler.
-    fn of_same_decision(&self, at: usize, recorded: Link) -> Link {
-        let (own, other) = (&self.record.facts[at], &self.record.facts[recorded?]);
-        let is_same = other.at == own.at && other.fact.subject == own.fact.subject;
-        recorded.filter(|_| is_same && matches!(other.fact.what, What::Autoscaled { .. }))
     }
 
     /// The tables of a run before 0.4.0 keep their figures, so only its stories get other causes.
@@ -309,7 +312,7 @@ impl<'r> Tracer<'r> {
         let node = self.nodes.entry(key.name()).or_default();
         let (was_ready, lost, started) = (node.is_ready, node.lost, node.started);
         match &entry.fact.what {
-            What::Created { .. } => (node.evicts, node.is_gone) = (Vec::new(), false),
+            What::Created { .. } => (node.evicts, node.bars_daemons, node.is_gone) = (Vec::new(), Vec::new(), false),
             What::Removed { .. } => (node.removed, node.is_gone) = (Some(at), true),
             What::NodeReady { status, .. } => {
                 node.is_ready = *status == "True";
@@ -321,6 +324,7 @@ impl<'r> Tracer<'r> {
             }
             What::Tainted { taint, .. } => {
                 node.evicts.extend(taint.ends_with(":NoExecute").then_some(at));
+                node.bars_daemons.extend(sizes::bars_daemons(taint).then_some(at));
                 if ["node.kubernetes.io/unreachable:", "node.kubernetes.io/not-ready:"]
                     .iter()
                     .any(|it| taint.starts_with(it))
@@ -331,6 +335,7 @@ impl<'r> Tracer<'r> {
             What::Untainted { taint, .. } => {
                 let is_it = |it: &usize| matches!(&self.record.facts[*it].fact.what, What::Tainted { taint: old, .. } if old == taint);
                 node.evicts.retain(|it| !is_it(it));
+                node.bars_daemons.retain(|it| !is_it(it));
             }
             _ => {}
         }
@@ -358,35 +363,16 @@ impl<'r> Tracer<'r> {
                 workload.former_template = workload.template.replace(at);
             }
             (What::LoadChanged { .. }, _) => self.services.entry(key).or_default().load = Some(at),
+            (_, Some(Detail::Change(Change::ScaledTo(size)))) => return self.of_scale(key, *size, recorded),
             (What::Autoscaled { replicas, wanted, .. }, _) if replicas != wanted => {
+                self.note_decision(at, key, *wanted);
                 return self.of_size(at, key, wanted > replicas, recorded);
             }
             (What::Autoscaled { .. }, _) if let Some(earlier) = self.of_same_decision(at, recorded) => {
                 return self.links[earlier].0.map(|cause| cause as usize);
             }
             (&What::Replicas { wanted, current, ready, available, .. }, _) => {
-                let workload = self.workloads.entry(key).or_default();
-                let (before, lost) =
-                    (std::mem::replace(&mut workload.counts, (wanted, ready, available)), workload.lost);
-                let (resized, gone) = (workload.resized, workload.gone);
-                workload.resized = if wanted != before.0 { Some(at) } else { workload.resized };
-                workload.shrunk =
-                    if wanted < before.0 { Some(at) } else { workload.shrunk.filter(|_| current > wanted) };
-                if wanted == 0 && before.0 > 0 {
-                    self.stays_without_pods(at, key, &|workload| workload.counts.0);
-                } else if available < before.2 && ready >= before.1 && wanted == before.0 {
-                    // With minReadySeconds, the count follows the status, which follows the pod.
-                    return self.settle(recorded, &[lost]);
-                }
-                if gone.is_some() && available < before.2 && self.source(recorded) == Source::Unknown {
-                    // A workload that is deleted with `orphan` releases its pods.
-                    return gone;
-                }
-                let has_shrunk = key.kind().has_pod_per_node() && wanted < before.0 && available < before.2;
-                if has_shrunk && self.source(recorded) == Source::Unknown {
-                    // The status may also have counted a pod that was lost earlier.
-                    return self.removal_below(key, resized).or(lost.filter(|_| ready >= before.1)).or(recorded);
-                }
+                return self.of_counts(at, key, (wanted, ready, available), current, recorded);
             }
             (What::Created { .. }, _) if key.kind().is_workload() => {
                 let workload = self.workloads.entry(key).or_default();
@@ -416,40 +402,6 @@ impl<'r> Tracer<'r> {
             _ => {}
         }
         recorded
-    }
-
-    /// The latest removal after `since` of a node on which a pod of this DaemonSet still serves.
-    /// Such a pod no longer counts, long before it is deleted.
-    fn removal_below(&self, key: &Key, since: Link) -> Link {
-        let pods = self.pods.iter().filter(|pod| pod.serves && pod.owner == Some(key));
-        let removals = pods.filter_map(|pod| self.nodes.get(pod.node)?.removed.filter(|it| *it > pod.created));
-        removals.max().filter(|it| Some(*it) > since)
-    }
-
-    /// Why an autoscaler sets another size. Without a cause, its metrics changed by themselves.
-    fn of_size(&mut self, at: usize, key: &'r Key, grows: bool, recorded: Link) -> Link {
-        let last = self.autoscalers.insert(key, at);
-        let target =
-            self.object(key).and_then(Object::as_horizontal_pod_autoscaler).map(|it| &it.spec.scale_target_ref);
-        let target =
-            target.and_then(|it| Some(Key::new(Kind::find(&it.api_version, &it.kind)?, key.namespace(), &it.name)));
-        let workload = target.as_ref().and_then(|target| self.workloads.get(target));
-        let lost = workload
-            .filter(|it| grows && it.counts.1 < it.counts.0)
-            .and_then(|it| it.lost)
-            .filter(|it| Some(*it) > last);
-        // The recorded cause may be a write to any object that the controller saw last.
-        let is_own = |it: &usize| match &self.entry(*it).fact.subject {
-            Subject::Object(written) => written == key || Some(written) == target.as_ref(),
-            _ => true,
-        };
-        let requests = [recorded.filter(is_own), workload.and_then(|it| it.resized)]
-            .into_iter()
-            .filter(|it| self.is_requested(*it, last));
-        let behaviour = target
-            .as_ref()
-            .and_then(|target| self.fault(faults::of_usage(self.record, self.entry(at).at, target.name())));
-        requests.chain([lost, behaviour, target.and_then(|target| self.load_of(&target))]).max().flatten()
     }
 
     fn of_pod(&mut self, at: usize, key: &'r Key, entry: &'r Entry, recorded: Link) -> Link {
@@ -521,7 +473,9 @@ impl<'r> Tracer<'r> {
         }
         let workload = owner.and_then(|owner| self.workloads.get(owner));
         let (template, lost) = (workload.map_or(Some(at), |it| it.template), earlier.and_then(|it| self.pods[it].lost));
-        self.pods.push(Pod { owner, created: at, template, lost, ..Pod::default() });
+        let still_runs = |pod: &&Pod| !pod.starts.is_empty() && pod.trouble < pod.deleted;
+        let overlaps = earlier.map(|it| &self.pods[it]).filter(still_runs).and_then(|it| it.deleted);
+        self.pods.push(Pod { owner, created: at, template, lost, overlaps, ..Pod::default() });
         // A new leader knows only the last write to each object.
         let is_stale = recorded < self.takeover || self.source(recorded) == Source::Unknown;
         let reasons = workload.filter(|_| is_stale && owner.is_some_and(|owner| !owner.kind().is_finite()));
@@ -607,7 +561,8 @@ impl<'r> Tracer<'r> {
             None => pod.ready.is_some() && recorded <= pod.ready,
         };
         if !is_own {
-            return recorded;
+            let overlaps = pod.overlaps.filter(|_| is_exit && self.source(recorded) == Source::Unknown);
+            return overlaps.or(recorded);
         }
         let since = self.entry(start.unwrap_or(pod.created)).at.max(entry.at - Duration::from_secs(120));
         let slows = Some(Impact::DelaysProbes);

@@ -93,6 +93,8 @@ pub mod taints {
     pub const PID_PRESSURE: &str = "node.kubernetes.io/pid-pressure";
     pub const NETWORK_UNAVAILABLE: &str = "node.kubernetes.io/network-unavailable";
     pub const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
+    /// The `NoSchedule` taints that the pods of every DaemonSet tolerate.
+    pub const TOLERATED_BY_DAEMONS: [&str; 4] = [DISK_PRESSURE, MEMORY_PRESSURE, PID_PRESSURE, UNSCHEDULABLE];
 }
 
 /// Well-known labels.

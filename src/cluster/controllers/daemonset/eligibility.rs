@@ -27,14 +27,9 @@ pub enum Eligibility {
 /// The tolerations of a DaemonSet's pods: those of its template and the automatic ones. With them,
 /// the pods stay on nodes that are lost, under pressure or cordoned.
 pub fn tolerations(spec: &PodSpec) -> Vec<Toleration> {
-    let mut automatic = vec![
-        (taints::NOT_READY, TaintEffect::NoExecute),
-        (taints::UNREACHABLE, TaintEffect::NoExecute),
-        (taints::DISK_PRESSURE, TaintEffect::NoSchedule),
-        (taints::MEMORY_PRESSURE, TaintEffect::NoSchedule),
-        (taints::PID_PRESSURE, TaintEffect::NoSchedule),
-        (taints::UNSCHEDULABLE, TaintEffect::NoSchedule),
-    ];
+    let mut automatic =
+        vec![(taints::NOT_READY, TaintEffect::NoExecute), (taints::UNREACHABLE, TaintEffect::NoExecute)];
+    automatic.extend(taints::TOLERATED_BY_DAEMONS.map(|key| (key, TaintEffect::NoSchedule)));
     if spec.host_network {
         automatic.push((taints::NETWORK_UNAVAILABLE, TaintEffect::NoSchedule));
     }
