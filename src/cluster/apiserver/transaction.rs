@@ -71,8 +71,8 @@ pub(super) struct Write {
     pub reviewed: Reviewed,
     /// The standard that the namespace of a new pod enforces.
     standard: Option<Standard>,
-    /// The objects that admission has read from etcd, because the cache lacks them, or the pod of an
-    /// eviction that waits for its budgets.
+    /// The objects that admission has read from etcd, because the cache lacks them, or the pod of
+    /// an eviction that waits for its budgets.
     read: Vec<Stored>,
     /// Only for the write of a REST client.
     pub submitted: Option<Box<SubmittedWrite>>,
