@@ -92,7 +92,7 @@ impl Write {
     }
 
     /// A real server judges an eviction by the pod and the budgets in etcd, which a client may have
-    /// written a moment ago. Simulated clients write neither, so the cache is enough for them.
+    /// written a moment ago. A simulated drain cordons and lists first, so the cache will do.
     fn evicts_by_live_objects(&self) -> bool {
         matches!(self.verb, Verb::Evict { .. }) && self.is_submitted()
     }
