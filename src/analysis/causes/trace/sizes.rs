@@ -1,7 +1,7 @@
 //! Follows the size and the counts of a workload to its autoscaler, its pods or its nodes.
 
+use clustersim_objects::Key;
 use clustersim_objects::node::taints;
-use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 
 use super::{Link, Tracer, faults};
@@ -67,8 +67,7 @@ impl<'r> Tracer<'r> {
 
     /// The workload that an autoscaler scales.
     fn target_of(&self, autoscaler: &Key) -> Option<Key> {
-        let target = &self.object(autoscaler)?.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
-        Some(Key::new(Kind::find(&target.api_version, &target.kind)?, autoscaler.namespace(), &target.name))
+        self.object(autoscaler)?.as_horizontal_pod_autoscaler()?.target()
     }
 
     pub(super) fn note_decision(&mut self, at: usize, autoscaler: &Key, size: u64) {
