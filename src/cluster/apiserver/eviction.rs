@@ -144,32 +144,36 @@ mod tests {
         Stored::new(Revision(3), Cause::NONE, Arc::new(object.into()))
     }
 
-    /// Whether one of the budgets has to allow the eviction.
-    fn asks(pod: Pod, budgets: &[PodDisruptionBudget]) -> Result<bool, ApiError> {
+    fn ask(name: &str) -> Option<Key> {
+        Some(Key::new(clustersim_objects::Kind::PodDisruptionBudget, "default", name))
+    }
+
+    /// The key of the budget that has to allow the eviction.
+    fn asks(pod: Pod, budgets: &[PodDisruptionBudget]) -> Result<Option<Key>, ApiError> {
         let budgets = Vec::from_iter(budgets.iter().cloned().map(stored));
-        Ok(budget_to_ask(&stored(pod), budgets.iter())?.is_some())
+        Ok(budget_to_ask(&stored(pod), budgets.iter())?.map(|budget| budget.key.clone()))
     }
 
     #[test]
     fn a_ready_pod_asks_its_one_budget() {
-        assert_eq!(asks(pod(true), &[]), Ok(false));
-        assert_eq!(asks(pod(true), &[budget("a", 1)]), Ok(true));
+        assert_eq!(asks(pod(true), &[]), Ok(None));
+        assert_eq!(asks(pod(true), &[budget("a", 1)]), Ok(ask("a")));
         let two = asks(pod(true), &[budget("a", 1), budget("b", 1)]).unwrap_err();
         assert_eq!(two.reason.code(), 500);
         let mut pending = pod(true);
         pending.status.phase = Phase::Pending;
-        assert_eq!(asks(pending, &[budget("a", 0)]), Ok(false));
+        assert_eq!(asks(pending, &[budget("a", 0)]), Ok(None));
     }
 
     #[test]
     fn a_pod_that_is_not_ready_goes_if_enough_others_are_or_if_it_always_may() {
-        assert_eq!(asks(pod(false), &[budget("a", 0)]), Ok(false));
+        assert_eq!(asks(pod(false), &[budget("a", 0)]), Ok(None));
         let mut short = budget("a", 0);
         short.status.current_healthy = 1;
-        assert_eq!(asks(pod(false), &[short.clone()]), Ok(true));
+        assert_eq!(asks(pod(false), &[short.clone()]), Ok(ask("a")));
         short.spec.unhealthy_pod_eviction_policy = Some(UnhealthyPodEvictionPolicy::AlwaysAllow);
-        assert_eq!(asks(pod(false), &[short.clone()]), Ok(false));
-        assert_eq!(asks(pod(true), &[short]), Ok(true));
+        assert_eq!(asks(pod(false), &[short.clone()]), Ok(None));
+        assert_eq!(asks(pod(true), &[short]), Ok(ask("a")));
     }
 
     #[test]
