@@ -202,7 +202,11 @@ impl NodeLifecycleController {
         for (number, mut eviction) in evictions.into_iter().enumerate() {
             match eviction.change.answered(answers.get(number)) {
                 TaintStep::Send => going_on.push(eviction),
-                TaintStep::Done => {}
+                TaintStep::Done => {
+                    if let Some(zone) = self.zones.get_mut(&eviction.zone) {
+                        zone.leave_queue(&eviction.node);
+                    }
+                }
                 TaintStep::Failed => {
                     if let Some(zone) = self.zones.get_mut(&eviction.zone) {
                         zone.put_back(eviction.node, now, eviction.because);

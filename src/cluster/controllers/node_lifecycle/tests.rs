@@ -174,6 +174,25 @@ fn a_lost_zone_gets_one_no_execute_taint_per_10_s() {
 }
 
 #[test]
+fn a_node_that_is_queued_again_during_the_write_of_its_taint_takes_no_second_turn() {
+    let (first, second) = (Name::new("a1"), Name::new("a2"));
+    let mut zone = Zone::new(&Config::default());
+    let now = Time::ZERO + Duration::from_secs(60);
+    zone.add(&first, now, Cause::NONE);
+    assert_eq!(zone.take_due(now).unwrap().0, first);
+
+    // A pass lists both nodes without a taint, and then the write is answered.
+    for node in [&first, &second] {
+        zone.remove(node);
+        zone.add(node, now, Cause::NONE);
+    }
+    zone.leave_queue(&first);
+
+    assert!(!zone.add(&first, now, Cause::NONE), "the next pass does not queue it");
+    assert_eq!(zone.take_due(now + Duration::from_secs(10)).unwrap().0, second);
+}
+
+#[test]
 fn when_every_zone_is_down_no_pod_is_evicted() {
     let mut world = world();
     let all = ["a1", "a2", "b1", "b2"];
