@@ -500,6 +500,10 @@ impl PodWorker {
         if self.stage == Stage::Terminated {
             return;
         }
+        if self.stage == Stage::Sync {
+            let inits = &self.containers[..self.pod().spec.init_containers.len()];
+            self.was_initializing = inits.last().is_some_and(|last| last.observed != Observed::Exited);
+        }
         let until = env.now + grace;
         self.grace_until = if self.stage == Stage::Terminating { self.grace_until.min(until) } else { until };
         self.stage = Stage::Terminating;

@@ -310,7 +310,8 @@ impl PodWorker {
     }
 
     /// Whether a waiting container of a terminated pod was due to start. It then counts as failed
-    /// (`status_manager.go`, TerminatePod).
+    /// (`status_manager.go`, TerminatePod). Upstream asks the status in the API, which does not yet
+    /// show that an init container has answered SIGTERM with the code 0.
     fn was_due(&self, index: u16) -> bool {
         let has_run = |record: &ContainerRecord| record.exit.is_some() || record.last.is_some();
         let (inits, apps) = self.containers.split_at(self.pod().spec.init_containers.len());
@@ -318,8 +319,8 @@ impl PodWorker {
             return index == 0 || inits[usize::from(index)..].iter().any(has_run);
         }
         let Some(last) = inits.last() else { return true };
-        apps.iter().any(has_run)
-            || (self.is_regular_init(inits.len() as u16 - 1) && last.exit.is_some_and(|exit| exit.code == 0))
+        let has_completed = last.exit.is_some_and(|exit| exit.code == 0) && !self.was_initializing;
+        apps.iter().any(has_run) || (self.is_regular_init(inits.len() as u16 - 1) && has_completed)
     }
 
     /// The fields `state` and `lastState` of a container status.

@@ -33,6 +33,8 @@ pub(super) struct PodWorker {
     /// The fact that caused the worker's next actions.
     pub cause: Cause,
     pub stage: Stage,
+    /// The termination began before a relist had seen the last init container exit.
+    pub was_initializing: bool,
     /// Why the kubelet itself failed the pod: it was rejected, or its deadline was exceeded.
     pub failure: Option<Arc<PodFailure>>,
     /// `status.startTime`, or the creation of this worker if the Pod has none.
@@ -349,6 +351,7 @@ impl PodWorker {
             admitted: false,
             cause: stored.because(),
             stage: Stage::Sync,
+            was_initializing: false,
             failure: None,
             started_at,
             active_until: active_until(pod, started_at),
