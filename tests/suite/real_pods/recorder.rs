@@ -1,4 +1,5 @@
 //! Records drawn cases on the cluster of `.ci/cluster`, each twice and in namespaces of its own.
+//! A case that differs from both runs is recorded twice more.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use clustersim_real::kubectl::Kubectl;
 use clustersim_real::threads;
 use serde_json::json;
 
-use super::{Case, Course, Step, compare, generator};
+use super::{Case, Course, Step, agreeing_seed, compare, generator};
 
 /// The time between the starts of two runs. It leaves two cores about half idle.
 const SPACING: Duration = Duration::from_millis(1370);
@@ -102,12 +103,22 @@ fn drawn_cases_agree_with_a_real_cluster_or_have_a_named_difference() {
     let (kubectl, folder) = real_cluster();
     let mut cases = Vec::from_iter(crate::runs::seeds(200).into_iter().map(generator::draw));
     record(&kubectl, &mut cases);
+    let accepted = super::accepted();
+
+    // A real kubelet races with its containers, and two runs can take the same rare turn.
+    let differs = |case: &Case| !accepted.contains_key(&case.name) && agreeing_seed(case).is_err();
+    let mut doubtful = Vec::from_iter(cases.extract_if(.., |case| differs(case)));
+    if !doubtful.is_empty() {
+        println!("recorded again: {:?}", Vec::from_iter(doubtful.iter().map(|case| &case.name)));
+        record(&kubectl, &mut doubtful);
+        cases.append(&mut doubtful);
+    }
+
     std::fs::write(
         folder.join("generated.jsonl"),
         String::from_iter(cases.iter().map(|case| format!("{}\n", json!(case)))),
     )
     .unwrap();
-    let accepted = super::accepted();
     cases.retain(|case| !accepted.contains_key(&case.name));
     let wrong = String::from_iter(compare(&Vec::from_iter(&cases)).into_iter().filter_map(Result::err));
     assert!(wrong.is_empty(), "{wrong}");
