@@ -221,7 +221,8 @@ fn the_nodes_of_a_lost_zone_are_tainted_one_every_ten_seconds() {
         outages.iter().partition(|(leader_changes, ..)| *leader_changes == 0);
     let first =
         |outages: &[&(usize, Duration, Vec<Duration>)]| outages.iter().map(|(_, first, _)| *first).collect::<Vec<_>>();
-    assert_within("the first NoExecute taint under one manager", &first(&undisturbed), 40_000, 57_000);
+    // The grace period counts from the last renewal, which may be 10.4 s old.
+    assert_within("the first NoExecute taint under one manager", &first(&undisturbed), 39_600, 57_000);
     assert!(
         disturbed.len() * 2 < outages.len(),
         "the manager lost its lead in {} of {} outages",
