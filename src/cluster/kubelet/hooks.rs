@@ -62,7 +62,7 @@ impl PodWorker {
     /// the grace period.
     pub fn stop(&mut self, index: u16, env: &mut Env) {
         let limit = self.grace_until.max(env.now);
-        self.keep_only_readiness_probe(index);
+        self.keep_only_readiness_probe(index, env.now);
         match (self.record(index).stop, self.sleep_of(index, HookKind::PreStop)) {
             (Stop::No, Some(sleep)) => {
                 if self.needs_container(index, HookKind::PreStop) {

@@ -57,6 +57,7 @@ impl PodWorker {
         // The list stays for the life of the container, so it gets no spare capacity.
         let mut probes = Vec::with_capacity(KINDS.iter().filter_map(|kind| self.probe_spec(index, *kind)).count());
         let mut without_port = Vec::new();
+        let streaks = std::mem::take(&mut self.record(index).streaks);
         for kind in KINDS {
             if let Some(probe) = self.probe_spec(index, kind) {
                 // Probe workers are created with the pod's first sync and tick from there. After a
@@ -64,7 +65,8 @@ impl PodWorker {
                 let period = period(probe);
                 let origin = if adopted { env.stream.instant(env.now, period) } else { self.started_at + MOUNT_WAIT };
                 let (container, _) = self.spec(index);
-                probes.push(ProbeWorker::new(kind, probe, container, origin));
+                let streak = streaks.iter().find(|(of, _)| *of == kind).map(|(_, streak)| *streak);
+                probes.push(ProbeWorker::new(kind, probe, container, origin).continuing(streak.unwrap_or_default()));
                 without_port.extend(probe.unknown_port(container).map(|port| (kind, port.to_owned())));
             }
         }
@@ -153,17 +155,17 @@ impl PodWorker {
     }
 
     /// The readiness of a container may still change while it stops.
-    pub fn keep_only_readiness_probe(&mut self, index: u16) {
-        self.record(index).probes.retain(|probe| probe.kind == ProbeKind::Readiness);
+    pub fn keep_only_readiness_probe(&mut self, index: u16, now: Time) {
+        self.record(index).retain_probes(now, |probe| probe.kind == ProbeKind::Readiness);
     }
 
     /// Ends the probes of a container that has exited. No relist reports that in a terminating pod,
     /// so a readiness probe over the network goes on there, and fails.
     pub fn end_probes(&mut self, index: u16, env: &Env) {
         let is_terminating = self.stage == Stage::Terminating;
-        let probes = &mut self.record(index).probes;
-        probes.retain(|probe| is_terminating && !probe.exec);
-        for probe in probes.iter_mut() {
+        let record = self.record(index);
+        record.retain_probes(env.now, |probe| is_terminating && !probe.exec);
+        for probe in &mut record.probes {
             probe.cancel_promise(env.now);
         }
     }

@@ -15,7 +15,7 @@ use super::admission::PodFailure;
 use super::amendments::Extras;
 use super::backoff::Backoff;
 use super::gates::Gates;
-use super::probes::ProbeWorker;
+use super::probes::{ProbeWorker, Streak};
 use super::static_pods::is_static;
 use super::volumes::PendingVolumes;
 use super::{NodeShape, oom};
@@ -149,6 +149,8 @@ pub(super) struct ContainerRecord {
     pub is_hindered: bool,
     pub stop: Stop,
     pub probes: Vec<ProbeWorker>,
+    /// The streaks of the probes that have ended, for the next attempt.
+    pub streaks: Box<[(ProbeKind, Streak)]>,
 }
 
 /// The container's state as the container runtime last reported it.
@@ -256,6 +258,7 @@ impl ContainerRecord {
             is_hindered: false,
             stop: Stop::No,
             probes: Vec::new(),
+            streaks: Box::default(),
         }
     }
 
@@ -303,6 +306,15 @@ impl ContainerRecord {
 
     pub fn probe(&mut self, kind: ProbeKind) -> Option<&mut ProbeWorker> {
         self.probes.iter_mut().find(|probe| probe.kind == kind)
+    }
+
+    /// Ends the probes that `goes_on` rejects, and keeps their streaks.
+    pub fn retain_probes(&mut self, now: Time, goes_on: impl Fn(&ProbeWorker) -> bool) {
+        let mut streaks = std::mem::take(&mut self.streaks).into_vec();
+        for ended in self.probes.extract_if(.., |probe| !goes_on(probe)) {
+            streaks.push((ended.kind, ended.streak_at(now)));
+        }
+        self.streaks = streaks.into();
     }
 
     /// When this container next needs an action from its worker.

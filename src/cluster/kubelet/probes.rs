@@ -38,14 +38,20 @@ pub(super) struct ProbeWorker {
     /// none.
     pub times_out: Time,
     thresholds: Thresholds,
-    /// The last result, and how many times in a row it occurred.
-    streak: (bool, u64),
+    streak: Streak,
     /// The result after applying the thresholds. Readiness starts as failed; liveness and startup
     /// start undecided.
     pub verdict: Option<bool>,
     /// The next tick. `NEVER` while waiting for the startup probe or for an answer, or if the
     /// worker has finished.
     pub next: Time,
+}
+
+/// The last result of a probe, and how many times in a row it occurred.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct Streak {
+    success: bool,
+    count: u64,
 }
 
 /// How many equal results in a row decide the verdict.
@@ -78,10 +84,25 @@ impl ProbeWorker {
             earliest: Time::NEVER,
             times_out: Time::NEVER,
             thresholds,
-            streak: (false, 0),
+            streak: Streak::default(),
             verdict,
             next: Time::NEVER,
         }
+    }
+
+    /// Counts on from the results of the container's last attempt. Upstream has one worker for all
+    /// attempts, and a new container does not reset its count (`worker.go`, resultRun).
+    pub fn continuing(self, streak: Streak) -> ProbeWorker {
+        ProbeWorker { streak, ..self }
+    }
+
+    /// The streak that the next attempt continues, if this one ends now. Failures that have reached
+    /// their threshold are spent.
+    pub fn streak_at(&self, now: Time) -> Streak {
+        let mut worker = self.clone();
+        worker.cancel_promise(now);
+        let is_spent = !worker.streak.success && worker.streak.count >= self.thresholds.failure;
+        if is_spent { Streak::default() } else { worker.streak }
     }
 
     /// Starts ticking. `earliest` is the container's start plus the probe's initial delay.
@@ -122,10 +143,10 @@ impl ProbeWorker {
         if self.earliest == Time::NEVER || self.next <= tick {
             return;
         }
-        let threshold = if self.streak.0 { self.thresholds.success } else { self.thresholds.failure };
+        let threshold = if self.streak.success { self.thresholds.success } else { self.thresholds.failure };
         // Subtract the skipped ticks that were counted in advance but have not come yet.
-        if self.streak.1 < threshold && self.next != Time::NEVER {
-            self.streak.1 = self.streak.1.saturating_sub(self.next.since(tick).nanos() / self.period.nanos());
+        if self.streak.count < threshold && self.next != Time::NEVER {
+            self.streak.count = self.streak.count.saturating_sub(self.next.since(tick).nanos() / self.period.nanos());
         }
         self.next = tick;
     }
@@ -146,9 +167,10 @@ impl ProbeWorker {
     /// The result can't change before `holds_until`, a promise of the simulated container runtime.
     pub fn answered(&mut self, now: Time, success: bool, holds_until: Time) -> bool {
         let timed_out = std::mem::replace(&mut self.times_out, Time::NEVER) <= now;
-        self.streak = (success, if self.streak.0 == success { self.streak.1 + 1 } else { 1 });
+        let count = if self.streak.success == success { self.streak.count + 1 } else { 1 };
+        self.streak = Streak { success, count };
         let threshold = if success { self.thresholds.success } else { self.thresholds.failure };
-        let decided = self.streak.1 >= threshold;
+        let decided = self.streak.count >= threshold;
         let changed = decided && self.verdict != Some(success);
         if decided {
             self.verdict = Some(success);
@@ -159,10 +181,13 @@ impl ProbeWorker {
         } else {
             after.max(holds_until - self.timeout).next_tick(self.origin, self.period)
         };
-        self.next =
-            if decided { may_change } else { may_change.min(after + self.period * (threshold - self.streak.1 - 1)) };
+        self.next = if decided {
+            may_change
+        } else {
+            may_change.min(after + self.period * (threshold - self.streak.count - 1))
+        };
         if !decided {
-            self.streak.1 += self.next.since(after).nanos() / self.period.nanos();
+            self.streak.count += self.next.since(after).nanos() / self.period.nanos();
         }
         // After a liveness or startup probe has failed, the worker waits for a new container. After
         // a startup probe has succeeded, the worker has finished.
@@ -289,6 +314,26 @@ mod tests {
             worker.answered(Time::from_secs(133), false, Time::ZERO);
             let next = if sent { Time::from_secs(140) } else { Time::from_secs(133) };
             assert_eq!(worker.next, next, "after a timeout the next tick comes at once");
+        }
+    }
+
+    #[test]
+    fn the_failures_of_an_attempt_that_has_exited_count_for_the_next_one() {
+        let new = || ProbeWorker::new(ProbeKind::Liveness, &Probe::default(), &Container::default(), Time::ZERO);
+        // The probe at 0 s fails, and the runtime promises the same for those at 10 s and 20 s.
+        let mut first = new();
+        first.begin(Time::ZERO, Time::ZERO);
+        first.answered(Time::ZERO, false, Time::NEVER);
+
+        for (exit, failure) in [(5, 110), (15, 100)] {
+            let mut second = new().continuing(first.streak_at(Time::from_secs(exit)));
+            second.begin(Time::from_secs(95), Time::ZERO);
+            let mut now = second.next;
+            while !second.answered(now, false, Time::NEVER) {
+                now = second.next;
+            }
+            assert_eq!(now, Time::from_secs(failure), "after an exit at {exit} s");
+            assert_eq!(second.streak_at(now), Streak::default());
         }
     }
 
