@@ -215,7 +215,9 @@ impl PodWorker {
             let (container, record) = (self.spec(index).0, &self.containers[usize::from(index)]);
             let has_other_image = self.last_image(index).is_some_and(|image| *image != container.image);
             let is_due = self.is_outdated(index) || (has_other_image && !self.is_regular_init(index));
-            if is_due && record.state == State::Running && self.operation == Operation::None {
+            // The sync that has started a container does not stop it again.
+            let is_known_to_run = record.state == State::Running && record.observed == Observed::Running;
+            if is_due && is_known_to_run && self.operation == Operation::None {
                 let message = format!("Container {} definition changed, will be restarted", container.name);
                 self.container_event(index, false, "Killing", message, env);
                 self.extras.get_or_insert_default().outdated.insert(index);

@@ -107,6 +107,7 @@ impl PodWorker {
             };
             let state = match state {
                 SummaryState::Waiting if self.stage == Stage::Terminated => SummaryState::Terminated(LOST_EXIT_CODE),
+                SummaryState::Waiting if last.is_none() => SummaryState::Waiting,
                 // The exit of a container that is replaced does not end its pod.
                 _ if self.stage == Stage::Sync && self.is_replaced(index) => SummaryState::Running,
                 state => state,
