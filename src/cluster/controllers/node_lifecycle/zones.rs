@@ -85,8 +85,9 @@ impl Zone {
         self.leave_queue(node);
     }
 
-    /// Takes a node out of the queue, but keeps it as a member (`RemoveFromQueue`). A pass can queue
-    /// a node again while its taint is being written, and it would then use up the next node's turn.
+    /// Takes a node out of the queue, but keeps it as a member (`RemoveFromQueue`). A pass can
+    /// queue a node again while its taint is being written, and it would then use up the next
+    /// node's turn.
     pub fn leave_queue(&mut self, node: &str) {
         if let Some(place) = self.places.remove(node) {
             self.queue.remove(&place);
