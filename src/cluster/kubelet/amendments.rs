@@ -217,14 +217,26 @@ impl PodWorker {
             let is_due = self.is_outdated(index) || (has_other_image && !self.is_regular_init(index));
             // The sync that has started a container does not stop it again.
             let is_known_to_run = record.state == State::Running && record.observed == Observed::Running;
-            if is_due && is_known_to_run && self.operation == Operation::None {
+            let seems_to_run = is_known_to_run || self.has_unseen_exit(index);
+            if is_due && seems_to_run && self.operation == Operation::None {
                 let message = format!("Container {} definition changed, will be restarted", container.name);
                 self.container_event(index, false, "Killing", message, env);
                 self.extras.get_or_insert_default().outdated.insert(index);
                 env.out.because(self.cause);
-                self.kill(index, self.spec_grace(), env);
+                if is_known_to_run {
+                    self.kill(index, self.spec_grace(), env);
+                }
             }
         }
+    }
+
+    /// Whether the container has exited by itself since the last relist. A sync then takes it for
+    /// running, so a new image replaces it without a back-off.
+    fn has_unseen_exit(&self, index: u16) -> bool {
+        let record = &self.containers[usize::from(index)];
+        let was_killed = self.is_outdated(index) || record.failed_probe.is_some();
+        let awaits_relist = record.observed == Observed::Running && self.relist_at != Time::NEVER;
+        record.state == State::Exited && awaits_relist && !was_killed
     }
 
     fn last_image(&self, index: u16) -> Option<&Name> {

@@ -115,11 +115,10 @@ impl PodWorker {
         if self.report_at <= env.now {
             self.report_at = Time::NEVER;
         }
-        if self.stage == Stage::Sync && !blocked && !self.delays_termination() && self.active_until <= env.now {
+        if self.stage == Stage::Sync && !blocked && !self.delays_deadline() && self.active_until <= env.now {
             self.observe(shared, false, env);
-            let message = "Pod was active on the node longer than the specified deadline";
-            env.event(ObjectEvent::normal(&self.stored, "DeadlineExceeded", message));
-            self.failure = Some(Arc::new(PodFailure::new("DeadlineExceeded", message)));
+            self.end_all_probes(env.now);
+            self.fail_for_deadline(env);
             self.terminate(self.spec_grace(), shared, env);
         }
         self.wake_hooks(env);
@@ -153,6 +152,12 @@ impl PodWorker {
                 }
             }
         }
+    }
+
+    fn fail_for_deadline(&mut self, env: &mut Env) {
+        let message = "Pod was active on the node longer than the specified deadline";
+        env.event(ObjectEvent::normal(&self.stored, "DeadlineExceeded", message));
+        self.failure = Some(Arc::new(PodFailure::new("DeadlineExceeded", message)));
     }
 
     fn send_probe(&mut self, index: u16, kind: ProbeKind, env: &mut Env) {
@@ -501,8 +506,7 @@ impl PodWorker {
             return;
         }
         if self.stage == Stage::Sync {
-            let inits = &self.containers[..self.pod().spec.init_containers.len()];
-            self.was_initializing = inits.last().is_some_and(|last| last.observed != Observed::Exited);
+            self.was_initializing = self.awaits_last_init_container();
         }
         let until = env.now + grace;
         self.grace_until = if self.stage == Stage::Terminating { self.grace_until.min(until) } else { until };
@@ -517,6 +521,12 @@ impl PodWorker {
             self.killing(index, None, env);
             self.stop(index, env);
         }
+    }
+
+    fn awaits_last_init_container(&self) -> bool {
+        let Some(index) = self.pod().spec.init_containers.len().checked_sub(1) else { return false };
+        let last = &self.containers[index];
+        if self.is_sidecar(index as u16) { !last.started } else { last.observed != Observed::Exited }
     }
 
     /// Continues termination: stops the sidecars in reverse order after all other containers, then
@@ -544,6 +554,11 @@ impl PodWorker {
                 self.stage = Stage::Terminated;
                 self.relist_at = Time::NEVER;
                 self.schedule_final_relist(shared, env);
+                // The deadline also applies to the status of the last sync, whatever the containers
+                // have done (`kubelet_pods.go`, generateAPIPodStatus).
+                if self.active_until <= self.final_relist_at && self.failure.is_none() && !self.is_api_terminal() {
+                    self.fail_for_deadline(env);
+                }
                 if self.admitted {
                     shared.admitted.release(self.pod());
                 }

@@ -159,6 +159,15 @@ impl PodWorker {
         self.record(index).retain_probes(now, |probe| probe.kind == ProbeKind::Readiness);
     }
 
+    /// Probe workers end when their pod has failed, and a started container without one counts as
+    /// ready (`prober_manager.go`, UpdatePodStatus). The pod itself does not.
+    pub fn end_all_probes(&mut self, now: Time) {
+        for record in &mut self.containers {
+            record.retain_probes(now, |_| false);
+            record.ready |= record.started;
+        }
+    }
+
     /// Ends the probes of a container that has exited. No relist reports that in a terminating pod,
     /// so a readiness probe over the network goes on there, and fails.
     pub fn end_probes(&mut self, index: u16, env: &Env) {

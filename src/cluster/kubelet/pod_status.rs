@@ -320,8 +320,8 @@ impl PodWorker {
             return index == 0 || inits[usize::from(index)..].iter().any(has_run);
         }
         let Some(last) = inits.last() else { return true };
-        let has_completed = last.exit.is_some_and(|exit| exit.code == 0) && !self.was_initializing;
-        apps.iter().any(has_run) || (self.is_regular_init(inits.len() as u16 - 1) && has_completed)
+        let has_not_failed = self.is_sidecar(inits.len() as u16 - 1) || last.exit.is_some_and(|exit| exit.code == 0);
+        apps.iter().any(has_run) || (has_not_failed && !self.was_initializing)
     }
 
     /// The fields `state` and `lastState` of a container status.

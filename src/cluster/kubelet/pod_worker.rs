@@ -33,7 +33,8 @@ pub(super) struct PodWorker {
     /// The fact that caused the worker's next actions.
     pub cause: Cause,
     pub stage: Stage,
-    /// The termination began before a relist had seen the last init container exit.
+    /// The termination began before the last init container was known to have exited, or as a
+    /// sidecar to have started.
     pub was_initializing: bool,
     /// Why the kubelet itself failed the pod: it was rejected, or its deadline was exceeded.
     pub failure: Option<Arc<PodFailure>>,
@@ -470,6 +471,11 @@ impl PodWorker {
         !matches!(self.operation, Operation::None | Operation::Sandbox | Operation::Pull(_))
     }
 
+    /// Whether the sync is busy. Unlike a deletion, the active deadline also waits for a pull.
+    pub fn delays_deadline(&self) -> bool {
+        self.delays_termination() || matches!(self.operation, Operation::Pull(_))
+    }
+
     pub fn is_running(&self, index: u16) -> bool {
         self.containers[usize::from(index)].state == State::Running
     }
@@ -526,7 +532,7 @@ impl PodWorker {
             _ => self.containers.iter().map(ContainerRecord::deadline).min().unwrap_or(Time::NEVER),
         };
         let hook = if let Operation::PostStartSleep(_, until) = self.operation { until } else { Time::NEVER };
-        let active = if self.stage == Stage::Sync && !blocked && !self.delays_termination() {
+        let active = if self.stage == Stage::Sync && !blocked && !self.delays_deadline() {
             self.active_until
         } else {
             Time::NEVER
