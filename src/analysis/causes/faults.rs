@@ -93,13 +93,18 @@ pub(super) fn of_heartbeats(record: &Record, time: RangeInclusive<Time>, node: &
     best(record, time, &|fault, reach| hits_machine(fault, reach, node) || hits_control_plane(record, fault))
 }
 
-/// A fault that held a write which a kubelet `sent` in about this time, and ended before it
-/// `arrived`.
-pub(super) fn of_late_write(record: &Record, sent: RangeInclusive<Time>, arrived: Time, node: &str) -> Option<usize> {
+/// A fault that held a write which was `sent` in about this time, and ended before it `arrived`.
+/// The sender is the kubelet of `node`, or else a controller.
+pub(super) fn of_late_write(
+    record: &Record,
+    sent: RangeInclusive<Time>,
+    arrived: Time,
+    node: Option<&str>,
+) -> Option<usize> {
     best(record, *sent.start()..=*sent.end() + HEARTBEAT, &|fault, reach| {
         fault.variant.has(Impact::HoldsWrites)
             && (arrived - RETRANSMISSION..=arrived).contains(&fault.end(Time::NEVER))
-            && (hits_machine(fault, reach, node) || hits_control_plane(record, fault))
+            && (node.is_some_and(|node| hits_machine(fault, reach, node)) || hits_control_plane(record, fault))
     })
 }
 

@@ -457,7 +457,7 @@ impl<'r> Tracer<'r> {
             return None;
         }
         let outdated = self.entry(pod.ready?).at;
-        self.fault(faults::of_late_write(self.record, sent.at..=outdated, entry.at, pod.node))
+        self.fault(faults::of_late_write(self.record, sent.at..=outdated, entry.at, Some(pod.node)))
     }
 
     fn of_new_pod(

@@ -48,7 +48,8 @@ impl Tracer<'_> {
     /// The change of the template, if the trigger of a deletion is the progress of a pod since
     /// then. A roll-out also replaces the old pods that were created during it.
     fn rollout_behind(&self, workload: &Workload, trigger: Link) -> Link {
-        let change = workload.template.filter(|it| *it > workload.created)?;
+        // A workload that is created again rolls out over what it adopts from the former one.
+        let change = workload.template.filter(|it| *it > workload.created || workload.removed.is_some())?;
         let chain = std::iter::successors(trigger, |it| self.links[*it].0.map(|cause| cause as usize));
         let is_progress = |it: &usize| {
             self.is_readiness(*it)

@@ -9,7 +9,7 @@ use clustersim_protocol::wire::reasons::Setback;
 use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::Entry;
 
-use super::{Link, Tracer, Workload, faults};
+use super::{Link, Pod, Tracer, Workload, faults};
 use crate::model::service_of;
 use crate::origin::Source;
 
@@ -199,17 +199,24 @@ impl<'r> Tracer<'r> {
         };
         let broken = service.broken.or_else(|| recorded.filter(is_broken));
         let cause = broken.or(loss).or(recorded.filter(|_| service.has_answered));
-        // When a slice goes, a proxy still names the last write to it.
+        // When a slice goes, a proxy still names the last write to any slice of the Service.
         let is_removal = |it: &usize| {
             let loss = self.entry(*it);
-            matches!(loss.fact.what, What::Removed { .. })
-                && loss.at <= until
-                && seen.is_some_and(|seen| seen < *it && self.entry(seen).fact.subject == loss.fact.subject)
+            matches!(loss.fact.what, What::Removed { .. }) && loss.at <= until && seen.is_some_and(|seen| seen < *it)
         };
         let is_open = service.has_answered && self.source(cause) == Source::Unknown;
         let removal = if is_open { service.losses.iter().copied().rfind(is_removal) } else { None };
+        let deletion = if is_open && loss.is_none() { self.deletion_before_readiness(key) } else { None };
         self.services.entry(key).or_default().broken = broken;
-        removal.or(cause)
+        removal.or(deletion).or(cause)
+    }
+
+    /// The latest deletion of a pod of this Service that became ready only afterwards. Such a pod
+    /// answers as a terminating endpoint, so its end is no loss of a ready one.
+    fn deletion_before_readiness(&self, service: &Key) -> Link {
+        let is_selected = |pod: &&Pod| pod.owner.is_some_and(|owner| self.selects(service, owner));
+        let late = self.pods.iter().filter(|pod| pod.deleted.is_some() && pod.ready > pod.deleted);
+        late.filter(is_selected).filter_map(|pod| pod.deleted).max()
     }
 
     /// Whether the slice that had this loss has ready endpoints at a later fact.

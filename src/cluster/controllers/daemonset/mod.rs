@@ -20,7 +20,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use clustersim_base::planted::Bug;
-use clustersim_base::{Duration, Map, Name, SortedSet, Time};
+use clustersim_base::{Cause, Duration, Map, Name, SortedSet, Time};
 use clustersim_objects::{ControllerRevision, DaemonSet, Key, Kind, Node, Object, Phase, Stored, Uid};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::ObjectEvent;
@@ -54,6 +54,9 @@ pub struct DaemonSetController {
     is_served: bool,
     /// The DaemonSets whose eligible nodes have changed without a sync.
     outdated_statuses: SortedSet<Key>,
+    /// By DaemonSet and node: the change of labels for which its pod there must go. The sync may
+    /// have been queued for something else, and the record has no fact about labels.
+    deselections: Map<(Key, Name), Cause>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -118,7 +121,14 @@ impl DaemonSetController {
     }
 
     /// Queues the DaemonSets that a new node, or new labels or taints of a node, concern.
-    fn queue_for_node(&mut self, old: Option<&Node>, new: &Node, cache: &Cache, items: &mut Items<Key>) {
+    fn queue_for_node(
+        &mut self,
+        (old, new): (Option<&Node>, &Node),
+        cause: Cause,
+        cache: &Cache,
+        items: &mut Items<Key>,
+    ) {
+        let has_new_labels = old.is_some_and(|old| old.meta.labels != new.meta.labels);
         for (key, stored) in cache.list(Kind::DaemonSet) {
             let set = daemon_set(stored);
             let spec = &set.spec.template.spec;
@@ -126,6 +136,11 @@ impl DaemonSetController {
             let eligibility = |node: &Node| eligibility::eligibility(spec, &tolerations, node);
             let after = eligibility(new);
             let has_changed = old.map_or(Eligibility::Never, eligibility) != after;
+            if after != Eligibility::Never && !self.deselections.is_empty() {
+                self.deselections.remove(&(key.clone(), new.meta.name.clone()));
+            } else if after == Eligibility::Never && has_changed && has_new_labels {
+                self.deselections.insert((key.clone(), new.meta.name.clone()), cause);
+            }
             let is_due = match self.rosters.get(&set.meta.uid) {
                 Some(roster) if self.is_served => needs_sync(set, after, roster.has_pod_on(&new.meta.name)),
                 Some(_) | None => has_changed,
@@ -212,11 +227,21 @@ impl DaemonSetController {
             }
             RequestBatch::Delete(pods) => {
                 for pod in pods {
-                    out.send(Verb::Delete { key: pod.clone(), options: DeleteOptions::default() });
+                    let delete = Verb::Delete { key: pod.clone(), options: DeleteOptions::default() };
+                    match self.deselection_of(key, pod, cache) {
+                        Some(cause) => out.send_because(delete, cause),
+                        None => out.send(delete),
+                    };
                 }
             }
         }
         SyncResult::Await(DaemonWait::Working { stage, step, later: steps, failed })
+    }
+
+    /// The change of labels after which the DaemonSet no longer selects the node of this pod.
+    fn deselection_of(&self, set: &Key, pod: &Key, cache: &Cache) -> Option<Cause> {
+        let node = eligibility::target(cache.get(pod)?.object.as_pod()?)?;
+        self.deselections.get(&(set.clone(), node.clone())).copied()
     }
 
     /// Lowers the expectations by the requests that failed. After a failed creation, no more pods
@@ -283,12 +308,15 @@ impl Controller for DaemonSetController {
                 self.orphans.observe(change);
                 ownership::queue_owners_of_revision(Kind::DaemonSet, change, cache, items);
             }
-            Object::Node(node) if change.new.is_none() => self.rosters.node_changed(&node.meta.name, None),
+            Object::Node(node) if change.new.is_none() => {
+                self.rosters.node_changed(&node.meta.name, None);
+                self.deselections.retain(|(_, name), _| *name != node.meta.name);
+            }
             Object::Node(node) => {
                 let old = change.old.as_ref().and_then(|old| old.object.as_node());
                 if old.is_none_or(|old| old.meta.labels != node.meta.labels || old.spec.taints != node.spec.taints) {
                     self.rosters.node_changed(&node.meta.name, Some(node));
-                    self.queue_for_node(old, node, cache, items);
+                    self.queue_for_node((old, node), change.cause, cache, items);
                 }
             }
             Object::DaemonSet(set) => {
@@ -296,6 +324,11 @@ impl Controller for DaemonSetController {
                     self.rosters.forget(&set.meta.uid);
                     self.expectations.forget(&change.key);
                     self.failures.retain(|(uid, _), _| *uid != set.meta.uid);
+                }
+                // With another template, the DaemonSet may select other nodes.
+                let generation = |stored: &Option<Stored>| stored.as_ref().map(|it| it.object.meta().generation);
+                if generation(&change.old) != generation(&change.new) {
+                    self.deselections.retain(|(key, _), _| *key != change.key);
                 }
                 items.add(change.key.clone());
             }
