@@ -5,6 +5,8 @@ use clustersim_objects::Key;
 use clustersim_protocol::wire::Address;
 use clustersim_simulator::engine::obstacle::Refusal;
 
+use crate::metrics::HarmKind;
+
 /// The effect of one field. `report/deciding.rs` has a sentence for each.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Effect {
@@ -81,13 +83,33 @@ impl Effect {
         }
     }
 
-    /// Whether it explains no missing pod.
-    pub fn only_fails_requests(&self) -> bool {
-        matches!(self, Effect::EndsEarly | Effect::GetsRequestsEarly)
+    /// Whether a harm of this kind can be among its consequences. A setting that only lets pods be
+    /// lost together holds up no rollout.
+    pub fn can_explain(&self, harm: HarmKind) -> bool {
+        let only_fails_requests = matches!(self, Effect::EndsEarly | Effect::GetsRequestsEarly);
+        if only_fails_requests {
+            harm == HarmKind::FailedRequests
+        } else {
+            harm != HarmKind::UnfinishedRollout || !self.is_general()
+        }
     }
 
     /// Whether it would apply to many harms, and so says the least about this one.
     pub(super) fn is_general(&self) -> bool {
         matches!(self, Effect::HasOnePod | Effect::LacksBudget | Effect::SharesNode(_))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_setting_explains_only_the_harms_that_it_can_do() {
+        assert!(Effect::HasOnePod.can_explain(HarmKind::SecondsWithoutPods));
+        assert!(!Effect::HasOnePod.can_explain(HarmKind::UnfinishedRollout));
+        assert!(Effect::WaitsForExit.can_explain(HarmKind::UnfinishedRollout));
+        assert!(Effect::EndsEarly.can_explain(HarmKind::FailedRequests));
+        assert!(!Effect::EndsEarly.can_explain(HarmKind::MissingPodSeconds));
     }
 }

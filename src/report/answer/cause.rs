@@ -39,8 +39,7 @@ fn outage_behind<'a>(model: &Model, answer: &'a Answer, requests: &Harm) -> Opti
 /// before the back-off that follows.
 fn means(report: &Report, answer: &Answer, harm: &Harm) -> Option<String> {
     let is_own = |setting: &&Setting| {
-        setting.concerns().any(|key| Some(key) == harm.measure.object.as_ref())
-            && (harm.kind == HarmKind::FailedRequests || !setting.effect.only_fails_requests())
+        setting.concerns().any(|key| Some(key) == harm.measure.object.as_ref()) && setting.effect.can_explain(harm.kind)
     };
     let own = || answer.settings.iter().filter(is_own).filter(|setting| fits(&report.model, setting, harm.origin));
     let words = |setting: &Setting| deciding::sentence(report.model.record, setting);
