@@ -30,6 +30,11 @@ pub enum Excuse {
     MissingMirrorPod,
     /// A DaemonSet with `maxSurge` has created failed pods in a loop. Its status counts the oldest.
     SurgeOnNodeWithPressure,
+    /// A DaemonSet has left a pod behind that is meant for a node which is gone.
+    OrphanForRemovedNode,
+    /// The only active ReplicaSet of a Deployment has the right size, but notes another one. The
+    /// controller takes that for a scaling, finds nothing to scale, and begins no rollout.
+    OutdatedDesiredReplicas,
     /// A change of labels is no fact of a run. A manager that takes over can't name it as a cause.
     LabelsChangedWithoutLeader,
 }
@@ -50,6 +55,10 @@ impl Excuse {
             Some(Excuse::SliceDeletedDuringWrite)
         } else if object["kind"] == "DaemonSet" && has_surged_in_a_loop(object, objects) {
             Some(Excuse::SurgeOnNodeWithPressure)
+        } else if object["kind"] == "Pod" && is_orphan_for_removed_node(object, objects) {
+            Some(Excuse::OrphanForRemovedNode)
+        } else if object["kind"] == "Deployment" && has_outdated_desired_replicas(object, objects) {
+            Some(Excuse::OutdatedDesiredReplicas)
         } else {
             None
         }
@@ -101,6 +110,21 @@ fn has_surged_in_a_loop(set: &Value, objects: &Objects) -> bool {
     let evicted = objects.all("Pod").filter(|pod| text(pod, "/status/reason") == "Evicted");
     set["spec"]["updateStrategy"]["rollingUpdate"]["maxSurge"] != 0
         && evicted.filter(|pod| objects.owner(pod) == Some(set)).count() > 20
+}
+
+fn is_orphan_for_removed_node(pod: &Value, objects: &Objects) -> bool {
+    let required = &pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    let node = text(required, "/nodeSelectorTerms/0/matchFields/0/values/0");
+    let waits_for_node = !node.is_empty() && text(pod, "/spec/nodeName").is_empty();
+    waits_for_node && objects.owner(pod).is_none() && objects.find("Node", "", node).is_none()
+}
+
+fn has_outdated_desired_replicas(deployment: &Value, objects: &Objects) -> bool {
+    let is_active = |set: &&Value| objects.owner(set) == Some(deployment) && set["spec"]["replicas"] != 0;
+    let [set] = Vec::from_iter(objects.all("ReplicaSet").filter(is_active))[..] else { return false };
+    let wanted = &deployment["spec"]["replicas"];
+    let noted = text(set, "/metadata/annotations/deployment.kubernetes.io~1desired-replicas").parse::<u64>();
+    set["spec"]["replicas"] == *wanted && noted.is_ok_and(|noted| *wanted != noted)
 }
 
 fn lacks_room(pod: &Value) -> bool {
