@@ -39,6 +39,9 @@ use crate::origin::Source;
 /// Within this time after its start, a container without a readiness probe is reported as ready.
 const RELIST: Duration = Duration::from_secs(2);
 
+/// Within this time after a starvation, a kubelet reports that it has missed its relists.
+const AFTER_STARVATION: Duration = Duration::from_secs(15);
+
 /// The position of a fact, if there is one.
 type Link = Option<usize>;
 
@@ -108,10 +111,14 @@ struct Node {
     lost: Link,
     /// The latest restart of its kubelet.
     started: Link,
+    /// The end of its latest starvation.
+    relieved: Link,
     /// Its taints that evict pods, the latest one last.
     evicts: Vec<usize>,
     /// Its `NoSchedule` taints that a DaemonSet need not tolerate, the latest one last.
     bars_daemons: Vec<usize>,
+    /// The last of these that was removed, and when.
+    barred_daemons: Option<(usize, Time)>,
     /// Its latest removal from the API.
     removed: Link,
     /// It has not registered again since then.
@@ -311,15 +318,17 @@ impl<'r> Tracer<'r> {
     fn of_node(&mut self, at: usize, key: &'r Key, entry: &Entry, recorded: Link) -> Link {
         let node = self.nodes.entry(key.name()).or_default();
         let (was_ready, lost, started) = (node.is_ready, node.lost, node.started);
+        let relieved = node.relieved.filter(|it| entry.at <= self.record.facts[*it].at + AFTER_STARVATION);
         match &entry.fact.what {
             What::Created { .. } => (node.evicts, node.bars_daemons, node.is_gone) = (Vec::new(), Vec::new(), false),
             What::Removed { .. } => (node.removed, node.is_gone) = (Some(at), true),
+            What::Relieved => node.relieved = Some(at),
             What::NodeReady { status, .. } => {
                 node.is_ready = *status == "True";
                 node.lost = if was_ready || *status == "Unknown" { Some(at) } else { lost };
                 if was_ready && *status == "False" && self.source(recorded) == Source::Unknown {
                     let fault = faults::of_machines(self.record, entry.at..=entry.at, None, &[key.name()]);
-                    return self.fault(fault).max(started).or(recorded);
+                    return self.fault(fault).max(started).max(relieved).or(recorded);
                 }
             }
             What::Tainted { taint, .. } => {
@@ -335,6 +344,8 @@ impl<'r> Tracer<'r> {
             What::Untainted { taint, .. } => {
                 let is_it = |it: &usize| matches!(&self.record.facts[*it].fact.what, What::Tainted { taint: old, .. } if old == taint);
                 node.evicts.retain(|it| !is_it(it));
+                let lifted = node.bars_daemons.iter().copied().rfind(is_it);
+                node.barred_daemons = lifted.map(|taint| (taint, entry.at)).or(node.barred_daemons);
                 node.bars_daemons.retain(|it| !is_it(it));
             }
             _ => {}

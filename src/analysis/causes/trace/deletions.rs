@@ -61,6 +61,8 @@ impl Tracer<'_> {
             _ => false,
         };
         let progress = chain.skip_while(is_scaling).take(2).find(is_progress)?;
-        (progress > change && Some(progress) > self.takeover).then_some(change)
+        // With minReadySeconds, a pod that was ready before the change can let the roll-out go on.
+        let is_after_change = progress > change || trigger.is_some_and(|it| it > change && is_scaling(&it));
+        (is_after_change && Some(progress) > self.takeover).then_some(change)
     }
 }

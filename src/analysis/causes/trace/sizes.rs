@@ -1,11 +1,15 @@
 //! Follows the size and the counts of a workload to its autoscaler, its pods or its nodes.
 
+use clustersim_base::Duration;
 use clustersim_objects::Key;
 use clustersim_objects::node::taints;
 use clustersim_protocol::wire::fact::{Subject, What};
 
-use super::{Link, Tracer, faults};
+use super::{Link, Node, Tracer, faults};
 use crate::origin::Source;
+
+/// A controller writes a status within this time after it has counted.
+const STATUS_DELAY: Duration = Duration::from_secs(1);
 
 /// Whether a taint, such as `key=value:NoSchedule`, keeps new pods of a plain DaemonSet off a node.
 pub(super) fn bars_daemons(taint: &str) -> bool {
@@ -48,7 +52,7 @@ impl<'r> Tracer<'r> {
         }
         // The status may also have counted a pod that was lost earlier.
         let earlier = lost.filter(|_| wanted < before.0 && ready >= before.1);
-        self.removal_below(key, resized).or(self.taint_below(key, resized)).or(earlier).or(outdated).or(cause)
+        self.removal_below(key, resized).or(self.taint_below(at, key, resized)).or(earlier).or(outdated).or(cause)
     }
 
     /// The fault that has held up a controller since the `trigger` of its sync. When it goes on, it
@@ -67,10 +71,15 @@ impl<'r> Tracer<'r> {
     }
 
     /// The latest `NoSchedule` taint after `since` of a node on which a pod of this DaemonSet
-    /// serves. Such a pod stops counting at the next sync, which the taint doesn't start.
-    fn taint_below(&self, key: &Key, since: Link) -> Link {
+    /// serves. Such a pod stops counting at the next sync, which the taint doesn't start. The taint
+    /// may just have gone when the status arrives.
+    fn taint_below(&self, at: usize, key: &Key, since: Link) -> Link {
+        let taint_of = |node: &Node| {
+            let just_gone = node.barred_daemons.filter(|(_, end)| self.entry(at).at <= *end + STATUS_DELAY);
+            node.bars_daemons.last().copied().or(just_gone.map(|(taint, _)| taint))
+        };
         let pods = self.pods.iter().filter(|pod| pod.serves && pod.owner == Some(key));
-        let taints = pods.filter_map(|pod| self.nodes.get(pod.node)?.bars_daemons.last().copied());
+        let taints = pods.filter_map(|pod| taint_of(self.nodes.get(pod.node)?));
         taints.max().filter(|it| Some(*it) > since)
     }
 
