@@ -15,6 +15,7 @@ use clustersim_protocol::wire::{Hindrance, InvolvedObject, ObjectEvent};
 
 use super::Env;
 use super::images::{Ensure, PullRequest};
+use super::pod_probes::is_timeout;
 use super::pod_worker::{PodWorker, Sandbox, Stop, Waiting};
 
 /// The conditions of a node, with the reasons of their events: if the condition doesn't hold, and
@@ -201,7 +202,7 @@ impl PodWorker {
             return self.container_event(index, true, "Unhealthy", message, env);
         }
         // The simulated containers give no output. A server that isn't healthy answers with 503.
-        let output = if matches!(hindrance, Some(Hindrance::ProbeTimedOut { .. } | Hindrance::SlowAnswer { .. })) {
+        let output = if is_timeout(hindrance) {
             self.timed_out(index, probe)
         } else if let (
             Some(Hindrance::NoListener { port } | Hindrance::UndeclaredPort { port }),

@@ -117,13 +117,19 @@ impl PodWorker {
 
     pub fn probed(&mut self, id: &ContainerId, kind: ProbeKind, result: Probed, shared: &mut Shared, env: &mut Env) {
         let Probed { success, holds_until, hindrance } = result;
-        if (!success || hindrance == Some(Hindrance::ProbeCannotStart)) && self.probed_container(id, kind).is_some() {
+        let has_timed_out = is_timeout(hindrance.as_ref());
+        // A worker that is stopped while it waits still reports that probe.
+        let is_reported = self.probed_container(id, kind).is_some() || (has_timed_out && self.current(id).is_some());
+        if (!success || hindrance == Some(Hindrance::ProbeCannotStart)) && is_reported {
             self.unhealthy(id.index, kind, hindrance.as_ref(), env);
         }
         let Some(record) = self.probed_container(id, kind) else { return };
         let holds_until = if env.runtime.is_unresponsive() { Time::ZERO } else { holds_until };
-        let Some(changed) = record.probe(kind).map(|probe| probe.answered(env.now, success, holds_until)) else {
-            return;
+        let Some(probe) = record.probe(kind) else { return };
+        let changed = if has_timed_out {
+            probe.waited_in_vain(env.now, holds_until)
+        } else {
+            probe.answered(env.now, success, holds_until)
         };
         // Readiness starts as failed, so a slow start-up changes no verdict.
         let delays_readiness = kind == ProbeKind::Readiness && !record.ready;
@@ -228,6 +234,11 @@ impl PodWorker {
             (ProbeKind::Liveness, true) => {}
         }
     }
+}
+
+/// Whether a probe has failed because its answer did not come in time.
+pub(super) fn is_timeout(hindrance: Option<&Hindrance>) -> bool {
+    matches!(hindrance, Some(Hindrance::ProbeTimedOut { .. } | Hindrance::SlowAnswer { .. }))
 }
 
 const fn probe_name(kind: ProbeKind) -> &'static str {

@@ -162,6 +162,16 @@ impl ProbeWorker {
         self.next.min(self.times_out)
     }
 
+    /// Handles a probe that has waited for its whole timeout, like [`ProbeWorker::answered`]. If a
+    /// tick has passed meanwhile, the next probe follows at once.
+    pub fn waited_in_vain(&mut self, now: Time, holds_until: Time) -> bool {
+        if self.timeout < self.period {
+            return self.answered(now, false, holds_until);
+        }
+        self.times_out = now;
+        self.answered(now, false, Time::ZERO)
+    }
+
     /// Handles the result of a probe. Returns true if the verdict has changed.
     ///
     /// The result can't change before `holds_until`, a promise of the simulated container runtime.
@@ -334,6 +344,20 @@ mod tests {
             }
             assert_eq!(now, Time::from_secs(failure), "after an exit at {exit} s");
             assert_eq!(second.streak_at(now), Streak::default());
+        }
+    }
+
+    #[test]
+    fn slow_answers_fail_a_probe_at_the_pace_of_its_period_or_of_a_longer_timeout() {
+        for (period, timeout, failure) in [(10, 1, 21), (1, 1, 3), (2, 5, 15)] {
+            let probe = Probe { period_seconds: Some(period), timeout_seconds: Some(timeout), ..Probe::default() };
+            let mut worker = ProbeWorker::new(ProbeKind::Liveness, &probe, &Container::default(), Time::ZERO);
+            worker.begin(Time::ZERO, Time::ZERO);
+            let mut now = worker.next + worker.timeout;
+            while !worker.waited_in_vain(now, Time::NEVER) {
+                now = worker.next + worker.timeout;
+            }
+            assert_eq!(now, Time::from_secs(failure), "period {period} s, timeout {timeout} s");
         }
     }
 

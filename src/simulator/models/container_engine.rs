@@ -179,6 +179,8 @@ enum Pending {
     Remove(Requester, ContainerId),
     StopSandbox(Requester, Uid),
     Probe(Requester, Box<Probe>),
+    /// The failure of a probe whose answer does not come in time.
+    ProbeTimeout(Requester, Box<ContainerEvent>),
     End(ContainerId),
     /// Answers a stop of a container that is not running.
     NotRunning(Requester, ContainerId),
@@ -517,7 +519,9 @@ impl ContainerEngine {
     ) {
         match pending {
             Pending::List(requester) => answers.push(requester.answer(self.list())),
-            Pending::Reply(requester, event) => answers.push(requester.answer(*event)),
+            Pending::Reply(requester, event) | Pending::ProbeTimeout(requester, event) => {
+                answers.push(requester.answer(*event))
+            }
             Pending::RunSandbox(requester, pod, identity) => {
                 let present = self.sandboxes.get(&pod).map(|sandbox| sandbox.ip);
                 let result = match (present, self.full) {
@@ -577,9 +581,7 @@ impl ContainerEngine {
                 }
                 answers.push(requester.answer(ContainerEvent::SandboxStopped { pod }));
             }
-            Pending::Probe(requester, probe) => {
-                answers.push(requester.answer(self.answer_probe(now, *probe, workloads)))
-            }
+            Pending::Probe(requester, probe) => answers.extend(self.end_probe(now, requester, *probe, workloads)),
             Pending::Resize(requester, container, to) => {
                 let success = self.resize(now, &container, &to, workloads);
                 answers.push(requester.answer(ContainerEvent::Resized { container, success }));

@@ -164,6 +164,7 @@ impl Pending {
             Pending::List(_)
             | Pending::Reply(..)
             | Pending::Probe(..)
+            | Pending::ProbeTimeout(..)
             | Pending::Usage(_)
             | Pending::Alarm(_)
             | Pending::Resize(..)
@@ -178,7 +179,12 @@ impl Pending {
     fn is_done_by_daemon(&self) -> bool {
         !matches!(
             self,
-            Pending::Probe(..) | Pending::Usage(_) | Pending::Alarm(_) | Pending::ProbesChanged(..) | Pending::End(_)
+            Pending::Probe(..)
+                | Pending::ProbeTimeout(..)
+                | Pending::Usage(_)
+                | Pending::Alarm(_)
+                | Pending::ProbesChanged(..)
+                | Pending::End(_)
         )
     }
 }

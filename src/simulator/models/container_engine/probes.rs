@@ -7,7 +7,7 @@ use clustersim_protocol::wire::calls::FailedCall;
 use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, ProbeKind};
 use clustersim_protocol::wire::usage::Level;
 
-use super::{Answering, ContainerEngine, Pending, Requester};
+use super::{Answer, Answering, ContainerEngine, Pending, Requester};
 use crate::models::server::Turn;
 use crate::models::start_ups::{StartUp, throttled};
 use crate::models::workload::{Behaviour, Life, Workloads};
@@ -29,11 +29,22 @@ pub struct Probe {
     pub needs: Option<Result<(), Box<FailedCall>>>,
     /// Set if a shell of the host has run its command.
     pub result: Option<bool>,
+    /// When the container runtime has accepted it.
+    pub began: Time,
 }
 
 impl Probe {
     pub fn new(container: ContainerId, kind: ProbeKind, timeout: Duration, turn: Option<Turn>) -> Probe {
-        Probe { container, kind, timeout, is_request: turn.is_some(), turn, needs: None, result: None }
+        Probe {
+            container,
+            kind,
+            timeout,
+            is_request: turn.is_some(),
+            turn,
+            needs: None,
+            result: None,
+            began: Time::ZERO,
+        }
     }
 }
 
@@ -72,6 +83,7 @@ impl ContainerEngine {
         let takes = self.times.probe.sample(&mut self.stream);
         let waits = if let Some(Turn::After { wait, .. }) = probe.turn { wait } else { Duration::ZERO };
         let takes = (self.stretch(takes) + waits).min(probe.timeout);
+        probe.began = now;
         self.push(now, now + takes, Pending::Probe(Requester { incarnation: asked, cause }, Box::new(probe)));
     }
 
@@ -114,8 +126,27 @@ impl ContainerEngine {
         }
     }
 
-    pub(super) fn answer_probe(&self, now: Time, probe: Probe, workloads: &Workloads) -> ContainerEvent {
-        let Probe { container, kind, timeout, is_request, turn, needs, result } = probe;
+    /// The result of a probe. `None` if the program is too slow, so that the kubelet waits for the
+    /// rest of the timeout.
+    pub(super) fn end_probe(
+        &mut self,
+        now: Time,
+        requester: Requester,
+        probe: Probe,
+        workloads: &Workloads,
+    ) -> Option<Answer> {
+        let times_out = probe.began + probe.timeout;
+        let event = self.answer_probe(now, probe, workloads);
+        let is_slow = matches!(event, ContainerEvent::Probed { hindrance: Some(Hindrance::SlowAnswer { .. }), .. });
+        if is_slow && now < times_out {
+            self.push(now, times_out, Pending::ProbeTimeout(requester, Box::new(event)));
+            return None;
+        }
+        Some(requester.answer(event))
+    }
+
+    fn answer_probe(&self, now: Time, probe: Probe, workloads: &Workloads) -> ContainerEvent {
+        let Probe { container, kind, timeout, is_request, turn, needs, result, began: _ } = probe;
         let (mut success, mut holds_until, mut hindrance) = self.health(now, &container, kind, result);
         let is_unready = || self.sandboxes.get(&container.pod).is_some_and(|it| workloads.is_unready(&it.identity));
         if kind == ProbeKind::Readiness && !workloads.unready.is_empty() && is_unready() {
