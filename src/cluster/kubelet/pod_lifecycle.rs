@@ -23,7 +23,7 @@ use super::gates::Gates;
 use super::images::Ensure;
 use super::pod_manager::Shared;
 use super::pod_probes::Probed;
-use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, Stop, Waiting, active_until, pod_of};
+use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, Stop, Waiting, pod_of};
 use super::{Env, Token, pod_key};
 
 /// Minimum time between SIGTERM and SIGKILL (`kuberuntime_container.go`,
@@ -452,7 +452,7 @@ impl PodWorker {
             return;
         }
         self.amend(stored, shared, env);
-        self.active_until = active_until(self.pod(), self.started_at);
+        self.schedule_deadline(shared, env);
         // While the sync loop is blocked, a deletion waits for `catch_up`, even if the answer to a
         // status patch has already shown it.
         if self.pod().meta.is_deleting() && !env.runtime.sync_loop_blocked(env.now) {

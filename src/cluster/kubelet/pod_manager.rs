@@ -227,6 +227,7 @@ impl PodManager {
     ) {
         let uid = stored.object.meta().uid.clone();
         let mut worker = PodWorker::new(stored, env.now);
+        worker.schedule_deadline(&self.shared, env);
         if sandbox.is_none() && worker.pod().is_active() && worker.pod().status.start_time.is_some() {
             // The pod ran before the machine restarted.
             worker.cause = self.boot_cause.or(worker.cause);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Duration, Name, Revision, Time};
+use clustersim_base::{Cause, Name, Revision, Time};
 use clustersim_objects::imported::UNHEALTHY;
 use clustersim_objects::pod::Commands;
 use clustersim_objects::pod::environment::Instance;
@@ -40,7 +40,7 @@ pub(super) struct PodWorker {
     pub failure: Option<Arc<PodFailure>>,
     /// `status.startTime`, or the creation of this worker if the Pod has none.
     pub started_at: Time,
-    /// When `spec.activeDeadlineSeconds` is exceeded. `NEVER` if it is not set.
+    /// When `spec.activeDeadlineSeconds` takes effect. `NEVER` if it is not set.
     pub active_until: Time,
     pub sandbox: Sandbox,
     /// Volumes that are not yet available on this node. `None` if there are none.
@@ -367,7 +367,7 @@ impl PodWorker {
             was_initializing: false,
             failure: None,
             started_at,
-            active_until: active_until(pod, started_at),
+            active_until: Time::NEVER,
             sandbox: Sandbox::None,
             pending_volumes: PendingVolumes::for_pod(pod).map(Box::new),
             containers,
@@ -570,11 +570,6 @@ impl PodWorker {
         let workload = manifest.map_or_else(|| identity.pod.clone(), Name::new);
         PodIdentity { workload, ..identity }
     }
-}
-
-/// When a pod that started at this time exceeds its active deadline.
-pub(super) fn active_until(pod: &Pod, started_at: Time) -> Time {
-    pod.spec.active_deadline_seconds.map_or(Time::NEVER, |seconds| started_at + Duration::from_secs(seconds))
 }
 
 pub(super) fn pod_of(object: &Object) -> &Pod {

@@ -26,6 +26,14 @@ impl PodWorker {
         self.relist_at = self.relist_at.min(env.now.next_tick(shared.relist_origin, env.config.pleg_relist_period));
     }
 
+    /// One sync finds that the active deadline has passed. The next one kills the pod, and waits
+    /// for a relist.
+    pub fn schedule_deadline(&mut self, shared: &Shared, env: &Env) {
+        let due = self.pod().spec.active_deadline_seconds.map(|seconds| self.started_at + Duration::from_secs(seconds));
+        self.active_until =
+            due.filter(|due| *due < Time::NEVER).map_or(Time::NEVER, |due| shared.relist_after(due, env.config));
+    }
+
     /// Begins a sync if a relist has news or a retry is due. A busy worker queues it.
     pub fn begin_due_sync(&mut self, shared: &Shared, env: &mut Env) {
         let has_news = self.relist_at <= env.now;
