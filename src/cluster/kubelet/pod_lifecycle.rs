@@ -464,7 +464,14 @@ impl PodWorker {
     fn handle_deletion(&mut self, shared: &mut Shared, env: &mut Env) {
         match self.stage {
             Stage::Sync if self.delays_termination() => {}
-            Stage::Sync => self.terminate_as_deleted(shared, env),
+            Stage::Sync => {
+                // The sync that terminates a pod knows the containers that the last one has started
+                // (`pod_workers.go`, GetNewerThan).
+                if self.has_started && self.operation == Operation::None {
+                    self.observe(shared, false, env);
+                }
+                self.terminate_as_deleted(shared, env);
+            }
             Stage::Terminating => {
                 let grace = self.deletion_grace();
                 if env.now + grace < self.grace_until {
