@@ -471,6 +471,12 @@ impl<'r> Tracer<'r> {
         self.fault(faults::of_late_write(self.record, sent.at..=outdated, entry.at, Some(pod.node)))
     }
 
+    /// The fault that has held up a controller between the `trigger` of its sync and the `write`.
+    fn of_late_sync(&self, write: usize, trigger: Link) -> Link {
+        let triggered = self.entry(trigger?).at;
+        self.fault(faults::of_late_write(self.record, triggered..=triggered, self.entry(write).at, None))
+    }
+
     fn of_new_pod(
         &mut self,
         at: usize,

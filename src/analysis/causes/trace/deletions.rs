@@ -1,4 +1,5 @@
-//! Follows the deletion of a pod to a request, or to a change of its workload, namespace or node.
+//! Follows the deletion of a pod to a request, to a change of its workload, namespace or node, or
+//! to a second pod of its DaemonSet.
 
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -9,6 +10,12 @@ use crate::origin::Source;
 
 impl Tracer<'_> {
     pub(super) fn of_deletion(&self, key: &Key, pod: &Pod, recorded: Link) -> Link {
+        let cause = self.change_behind(key, pod, recorded);
+        if self.source(cause) == Source::Unknown { self.of_late_duplicate(pod).or(cause) } else { cause }
+    }
+
+    /// The request or the change that has deleted a pod.
+    fn change_behind(&self, key: &Key, pod: &Pod, recorded: Link) -> Link {
         let workload = pod.owner.and_then(|owner| self.workloads.get(owner));
         let of_workload = workload.map_or([None; 3], |it| {
             // The size of a DaemonSet only follows its nodes, so by itself it explains nothing.
@@ -33,6 +40,21 @@ impl Tracer<'_> {
             return rollout.or(self.removal_of_controller(key, pod)).or(recorded);
         }
         self.settle(recorded, &candidates)
+    }
+
+    /// The fault that has held up the creation of a pod of a DaemonSet, until another one was
+    /// created for the same node. The controller deletes one of the two.
+    fn of_late_duplicate(&self, pod: &Pod) -> Link {
+        let owner = pod.owner.filter(|owner| owner.kind().has_pod_per_node() && !pod.node.is_empty())?;
+        let is_beside = |other: &&Pod| other.owner == Some(owner) && other.node == pod.node && other.deleted.is_none();
+        let on_node: Vec<&Pod> = self.pods.iter().filter(is_beside).collect();
+        for duplicate in on_node.iter().skip(1).rev() {
+            let trigger = self.entry(duplicate.created).cause.and_then(|id| self.position(id));
+            if let Some(fault) = self.of_late_sync(duplicate.created, trigger) {
+                return Some(fault);
+            }
+        }
+        None
     }
 
     /// The removal of the object that created a pod. A new garbage collector has not seen it.

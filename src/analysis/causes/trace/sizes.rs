@@ -46,20 +46,14 @@ impl<'r> Tracer<'r> {
             // A workload that is deleted with `orphan` releases its pods.
             return gone;
         }
-        let outdated = if follows_pod { self.of_outdated_counts(at, recorded) } else { None };
+        // A sync that was held up writes the counts of its time over newer ones.
+        let outdated = if follows_pod { self.of_late_sync(at, recorded) } else { None };
         if !key.kind().has_pod_per_node() {
             return outdated.or(cause);
         }
         // The status may also have counted a pod that was lost earlier.
         let earlier = lost.filter(|_| wanted < before.0 && ready >= before.1);
         self.removal_below(key, resized).or(self.taint_below(at, key, resized)).or(earlier).or(outdated).or(cause)
-    }
-
-    /// The fault that has held up a controller since the `trigger` of its sync. When it goes on, it
-    /// writes the counts of that time over newer ones.
-    fn of_outdated_counts(&self, at: usize, trigger: Link) -> Link {
-        let triggered = self.entry(trigger?).at;
-        self.fault(faults::of_late_write(self.record, triggered..=triggered, self.entry(at).at, None))
     }
 
     /// The latest removal after `since` of a node on which a pod of this DaemonSet still serves.
