@@ -3,7 +3,8 @@
 //! available.
 //!
 //! The Deployment controller may see old versions of the other ReplicaSets. They therefore count
-//! with the value that is best for the controller among those of the last [`VISIBLE`].
+//! with the value that is best for the controller among those of the last [`VISIBLE`]. One that was
+//! created in that time doesn't count until it is in the controller's cache.
 
 use std::collections::VecDeque;
 
@@ -62,6 +63,11 @@ impl<T: Copy + PartialEq> Recent<T> {
         while self.0.get(1).is_some_and(|(since, _)| *since + VISIBLE < now) {
             self.0.pop_front();
         }
+    }
+
+    /// Whether even the first value is recent.
+    fn is_new(&self, now: Time) -> bool {
+        self.0.front().is_some_and(|(since, _)| now <= *since + VISIBLE)
     }
 
     fn values(&self, now: Time) -> impl Iterator<Item = T> {
@@ -125,7 +131,8 @@ impl Rollouts {
     }
 
     fn too_many(&self, sent: &Sent, deployment: &Deployment, set: &ReplicaSet, to: u64) -> Option<Breach> {
-        let others: u64 = self.others(sent, deployment, set, |sizes| sizes.map(|size| size.wanted).min());
+        let known = self.others(sent, deployment, set).filter(|other| !self.is_unseen(sent, other));
+        let others: u64 = known.filter_map(|other| self.recent_sizes(sent.now, other).map(|it| it.wanted).min()).sum();
         let most = self.recent_limits(sent.now, deployment).map(|limits| limits.most).max()?;
         (to + others > most).then(|| {
             breach!(
@@ -146,8 +153,8 @@ impl Rollouts {
         if deployment.spec.paused || !is_steady || desired != Some(limits.wanted) {
             return None;
         }
-        let others =
-            self.others(sent, deployment, old, |sizes| sizes.map(|size| size.available.min(size.wanted)).max());
+        let most_available = |other| self.recent_sizes(sent.now, other).map(|it| it.available.min(it.wanted)).max();
+        let others: u64 = self.others(sent, deployment, old).filter_map(most_available).sum();
         let available = old.status.available_replicas;
         let (before, after) = (others + available.min(size(old).wanted), others + available.min(to));
         (after < limits.least && before >= limits.least).then(|| {
@@ -162,24 +169,28 @@ impl Rollouts {
         })
     }
 
-    /// The sum over the Deployment's other ReplicaSets. `best` chooses one of the recent sizes.
-    fn others(
-        &self,
-        sent: &Sent,
+    /// The Deployment's ReplicaSets, without `set`.
+    fn others<'a>(
+        &'a self,
+        sent: &'a Sent,
         deployment: &Deployment,
-        set: &ReplicaSet,
-        best: impl Fn(&mut dyn Iterator<Item = Size>) -> Option<u64>,
-    ) -> u64 {
-        let sets = self.sets.as_ref().and_then(|sets| sets.get(&deployment.meta.uid)).into_iter().flatten();
-        let others = sets
-            .filter_map(|key| sent.truth.get(key)?.object.as_replica_set())
-            .filter(|other| other.meta.uid != set.meta.uid);
-        others
-            .filter_map(|other| match self.sizes.get(&other.meta.uid) {
-                Some(recent) => best(&mut recent.values(sent.now)),
-                None => best(&mut std::iter::once(size(other))),
-            })
-            .sum()
+        set: &'a ReplicaSet,
+    ) -> impl Iterator<Item = &'a ReplicaSet> + use<'a> {
+        let keys = self.sets.as_ref().and_then(|sets| sets.get(&deployment.meta.uid)).into_iter().flatten();
+        keys.filter_map(|key| sent.truth.get(key)?.object.as_replica_set())
+            .filter(|other| other.meta.uid != set.meta.uid)
+    }
+
+    /// Whether a new ReplicaSet has not reached the controller's cache. Unlike those of pods, the
+    /// controller of Deployments does not wait to see what it has created.
+    fn is_unseen(&self, sent: &Sent, set: &ReplicaSet) -> bool {
+        let is_new = self.sizes.get(&set.meta.uid).is_some_and(|recent| recent.is_new(sent.now));
+        is_new && sent.cache.is_some_and(|cache| cache.get(&key_of(set)).is_none())
+    }
+
+    fn recent_sizes(&self, now: Time, set: &ReplicaSet) -> impl Iterator<Item = Size> {
+        let recent = self.sizes.get(&set.meta.uid).map(|recent| recent.values(now));
+        recent.into_iter().flatten().chain([size(set)])
     }
 
     fn recent_limits(&self, now: Time, deployment: &Deployment) -> impl Iterator<Item = Limits> {
@@ -200,13 +211,17 @@ fn all_sets(truth: &ObjectsByKey) -> Map<Uid, SortedSet<Key>> {
 
 fn index(sets: &mut Map<Uid, SortedSet<Key>>, set: &ReplicaSet, present: bool) {
     let Some(owner) = set.meta.controller() else { return };
-    let key = Key::new(Kind::ReplicaSet, &set.meta.namespace, &set.meta.name);
+    let key = key_of(set);
     let keys = sets.entry(owner.uid.clone()).or_default();
     if present {
         keys.insert(key);
     } else {
         keys.remove(&key);
     }
+}
+
+fn key_of(set: &ReplicaSet) -> Key {
+    Key::new(Kind::ReplicaSet, &set.meta.namespace, &set.meta.name)
 }
 
 fn size(set: &ReplicaSet) -> Size {

@@ -14,7 +14,7 @@ use crate::engine::checks::Breach;
 const MANAGER: Address = Address::Manager(Replica(1));
 const CONN: Conn = Conn(7);
 
-/// A store and a manager without a cache.
+/// A store and a manager, which has no cache by default.
 #[derive(Default)]
 struct World {
     checks: Controllers,
@@ -23,6 +23,7 @@ struct World {
     revision: u64,
     requests: u64,
     has_stood_down: bool,
+    cache: Option<Cache>,
 }
 
 impl World {
@@ -52,7 +53,7 @@ impl World {
             conn: CONN,
             request: &request,
             has_stood_down: self.has_stood_down,
-            cache: None,
+            cache: self.cache.as_ref(),
             truth: &self.truth,
         };
         let mut violations = Vec::new();
@@ -178,6 +179,21 @@ fn a_rolling_update_keeps_its_limits() {
     web.spec.strategy.rolling_update.as_mut().unwrap().max_surge = Some(IntOrPercent::String("50%".into()));
     world.put(web);
     assert_eq!(world.update(set("web-2", 2, 0)), [""; 0]);
+}
+
+#[test]
+fn a_new_replica_set_may_be_missing_from_the_cache_for_a_while() {
+    let mut world = World { now: Time::from_secs(1000), ..World::default() };
+    let mut web = Deployment { meta: meta("web", None), ..Deployment::default() };
+    web.spec.replicas = Some(4);
+    world.put(web);
+    world.put(set("web-1", 0, 0));
+    world.put(set("web-2", 4, 0));
+    assert_eq!(world.update(set("web-1", 4, 0)).len(), 1, "nothing shows that the manager has not seen it");
+    world.cache = Some(Cache::default());
+    assert_eq!(world.update(set("web-1", 4, 0)), [""; 0]);
+    world.now += VISIBLE + VISIBLE;
+    assert_eq!(world.update(set("web-1", 4, 0)).len(), 1, "every cache must have it by now");
 }
 
 #[test]
