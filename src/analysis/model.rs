@@ -425,9 +425,8 @@ impl<'r> Model<'r> {
         for target in &fault.targets {
             if let Some(&node) = self.node_index.get(target.as_str()) {
                 hit.push(node);
-            } else if let Some(node) = target.strip_prefix("kubelet-").and_then(|number| number.parse().ok()) {
-                // Kubelets have the numbers of their nodes in the plan.
-                hit.extend(Some(node).filter(|&node: &usize| node < self.nodes.len()));
+            } else if let Some(node) = node_of_kubelet(target) {
+                hit.extend(Some(node).filter(|&node| node < self.nodes.len()));
             } else {
                 hit.extend((0..self.nodes.len()).filter(|&node| self.nodes[node].zone == target.as_str()));
             }
@@ -624,6 +623,11 @@ impl<'r> Pod<'r> {
             labels: None,
         }
     }
+}
+
+/// The number of a node in the plan, if the target of a fault is its kubelet, such as `kubelet-0`.
+pub(crate) fn node_of_kubelet(target: &str) -> Option<usize> {
+    target.strip_prefix("kubelet-")?.parse().ok()
 }
 
 /// The position of a fact among some successive ones. Mostly their ids have no gaps.

@@ -8,6 +8,8 @@ use clustersim_protocol::wire::Address;
 use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::{Delay, FaultInfo, FaultKind, Record};
 
+use crate::model::node_of_kubelet;
+
 /// A node's last heartbeat before a fault is at most this much older.
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
@@ -83,6 +85,17 @@ fn hits_machine(fault: &FaultInfo, reach: Reach, machine: &str) -> bool {
     matches!(reach, Reach::Slows | Reach::Stops) && fault.targets.iter().any(|target| **target == *machine)
 }
 
+/// Whether a fault hits the machine of a node, or only the process of its kubelet.
+fn hits_kubelet(record: &Record, fault: &FaultInfo, reach: Reach, node: &str) -> bool {
+    let mut nodes = fault.targets.iter().filter_map(|target| record.scenario.nodes.get(node_of_kubelet(target)?));
+    hits_machine(fault, reach, node) || nodes.any(|hit| *hit.name == *node)
+}
+
+/// A fault of a node's kubelet, or of its machine.
+pub(super) fn of_kubelet(record: &Record, time: RangeInclusive<Time>, node: &str) -> Option<usize> {
+    best(record, time, &|fault, reach| hits_kubelet(record, fault, reach, node))
+}
+
 /// A fault of etcd, an API server or a controller manager.
 pub fn of_control_plane(record: &Record, time: RangeInclusive<Time>) -> Option<usize> {
     best(record, time, &|fault, _| hits_control_plane(record, fault))
@@ -90,7 +103,7 @@ pub fn of_control_plane(record: &Record, time: RangeInclusive<Time>) -> Option<u
 
 /// A fault between a node's kubelet and the controller that waits for its heartbeats.
 pub(super) fn of_heartbeats(record: &Record, time: RangeInclusive<Time>, node: &str) -> Option<usize> {
-    best(record, time, &|fault, reach| hits_machine(fault, reach, node) || hits_control_plane(record, fault))
+    best(record, time, &|fault, reach| hits_kubelet(record, fault, reach, node) || hits_control_plane(record, fault))
 }
 
 /// A fault that held a write which was `sent` in about this time, and ended before it `arrived`.
@@ -104,7 +117,7 @@ pub(super) fn of_late_write(
     best(record, *sent.start()..=*sent.end() + HEARTBEAT, &|fault, reach| {
         fault.variant.has(Impact::HoldsWrites)
             && (arrived - RETRANSMISSION..=arrived).contains(&fault.end(Time::NEVER))
-            && (node.is_some_and(|node| hits_machine(fault, reach, node)) || hits_control_plane(record, fault))
+            && (node.is_some_and(|node| hits_kubelet(record, fault, reach, node)) || hits_control_plane(record, fault))
     })
 }
 

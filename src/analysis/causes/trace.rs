@@ -8,13 +8,15 @@
 //! | a pod is no longer ready | its container, its node, a restart of its kubelet, a late write |
 //! | a pod is deleted | a request, or a change of its workload, namespace or node (`deletions`) |
 //! | a container ends by itself | the template that brought the trouble, or else nothing |
-//! | a node or a leader is silent | a webhook that refuses Leases, a fault on the way |
+//! | a kubelet reports that its node is not ready | a fault of it or its machine, a restart, a starvation, a spot interruption (`nodes`) |
+//! | a node or a leader is silent | a webhook that refuses Leases, a fault on the way (`nodes`) |
 //! | an autoscaler sets a size | the load, a loss of pods, a size that a client has set (`sizes`) |
 //! | a workload is scaled | the decision of its autoscaler |
 //!
 //! The recorded cause stays if it leads to the same origin. Facts are named by their positions.
 
 mod deletions;
+mod nodes;
 mod requests;
 mod sizes;
 mod waits;
@@ -38,9 +40,6 @@ use crate::origin::Source;
 
 /// Within this time after its start, a container without a readiness probe is reported as ready.
 const RELIST: Duration = Duration::from_secs(2);
-
-/// Within this time after a starvation, a kubelet reports that it has missed its relists.
-const AFTER_STARVATION: Duration = Duration::from_secs(15);
 
 /// The position of a fact, if there is one.
 type Link = Option<usize>;
@@ -113,6 +112,8 @@ struct Node {
     started: Link,
     /// The end of its latest starvation.
     relieved: Link,
+    /// The notice that the cloud takes its machine back.
+    interrupted: Link,
     /// Its taints that evict pods, the latest one last.
     evicts: Vec<usize>,
     /// Its `NoSchedule` taints that a DaemonSet need not tolerate, the latest one last.
@@ -298,61 +299,6 @@ impl<'r> Tracer<'r> {
         recorded
     }
 
-    fn of_silence(&self, entry: &Entry, of: &Subject, since: Duration, recorded: Link) -> Link {
-        let is_known = |it: &usize| matches!(self.entry(*it).fact.what, What::Scaling(_) | What::StoppedLeading);
-        if self.is_fault(recorded) || recorded.as_ref().is_some_and(is_known) {
-            return recorded;
-        }
-        let time = entry.at - since..=entry.at;
-        let (namespace, fault) = match of {
-            Subject::Object(node) => ("kube-node-lease", faults::of_heartbeats(self.record, time, node.name())),
-            Subject::Actor(Address::Etcd(_)) => return recorded,
-            Subject::Actor(_) | Subject::Place(_) | Subject::Run => {
-                ("kube-system", faults::of_control_plane(self.record, time))
-            }
-        };
-        let refusal = self.webhooks.values().find(|(_, blocked)| blocked.iter().any(|it| **it == *namespace));
-        refusal.map(|(fact, _)| *fact).or(self.fault(fault)).or(recorded)
-    }
-
-    fn of_node(&mut self, at: usize, key: &'r Key, entry: &Entry, recorded: Link) -> Link {
-        let node = self.nodes.entry(key.name()).or_default();
-        let (was_ready, lost, started) = (node.is_ready, node.lost, node.started);
-        let relieved = node.relieved.filter(|it| entry.at <= self.record.facts[*it].at + AFTER_STARVATION);
-        match &entry.fact.what {
-            What::Created { .. } => (node.evicts, node.bars_daemons, node.is_gone) = (Vec::new(), Vec::new(), false),
-            What::Removed { .. } => (node.removed, node.is_gone) = (Some(at), true),
-            What::Relieved => node.relieved = Some(at),
-            What::NodeReady { status, .. } => {
-                node.is_ready = *status == "True";
-                node.lost = if was_ready || *status == "Unknown" { Some(at) } else { lost };
-                if was_ready && *status == "False" && self.source(recorded) == Source::Unknown {
-                    let fault = faults::of_machines(self.record, entry.at..=entry.at, None, &[key.name()]);
-                    return self.fault(fault).max(started).max(relieved).or(recorded);
-                }
-            }
-            What::Tainted { taint, .. } => {
-                node.evicts.extend(taint.ends_with(":NoExecute").then_some(at));
-                node.bars_daemons.extend(sizes::bars_daemons(taint).then_some(at));
-                if ["node.kubernetes.io/unreachable:", "node.kubernetes.io/not-ready:"]
-                    .iter()
-                    .any(|it| taint.starts_with(it))
-                {
-                    return self.settle(recorded, &[lost]);
-                }
-            }
-            What::Untainted { taint, .. } => {
-                let is_it = |it: &usize| matches!(&self.record.facts[*it].fact.what, What::Tainted { taint: old, .. } if old == taint);
-                node.evicts.retain(|it| !is_it(it));
-                let lifted = node.bars_daemons.iter().copied().rfind(is_it);
-                node.barred_daemons = lifted.map(|taint| (taint, entry.at)).or(node.barred_daemons);
-                node.bars_daemons.retain(|it| !is_it(it));
-            }
-            _ => {}
-        }
-        recorded
-    }
-
     fn of_object(&mut self, at: usize, key: &'r Key, entry: &'r Entry, recorded: Link) -> Link {
         match (&entry.fact.what, entry.fact.detail.as_deref()) {
             (_, Some(Detail::LostEndpoints { service, pods })) => {
@@ -423,7 +369,7 @@ impl<'r> Tracer<'r> {
         let pod = &self.pods[number];
         let cause = match &entry.fact.what {
             What::DeletionMarked { .. } | What::Removed { .. } if pod.deleted.is_none() => {
-                self.of_deletion(key, pod, recorded)
+                self.of_deletion(entry.at, key, pod, recorded)
             }
             What::PodReady { ready: false, .. } => self.of_unready(pod, recorded),
             What::PodReady { .. } if pod.ready.is_some() && recorded <= pod.ready => pod.lost.or(recorded),

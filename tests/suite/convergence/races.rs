@@ -5,6 +5,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use clustersim_analysis::model::Model;
+use clustersim_base::Time;
+use clustersim_simulator::engine::record::Entry;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -87,4 +90,25 @@ fn rare_races_have_causes_and_converge_or_have_their_excuse() {
         }
     });
     assert!(!files.is_empty() && failures.concat().is_empty(), "{}", failures.concat());
+}
+
+#[test]
+fn the_effects_that_come_late_have_the_right_origin() {
+    let (deleted, not_ready) = ("DeletionMarked", "NodeReady");
+    let cases = [
+        ("a-spot-node-shuts-down-below-a-daemonset", not_ready, 164, "interruption of 1 spot node"),
+        ("a-frozen-node-thaws-and-is-not-ready", not_ready, 145, "freeze of worker-2"),
+        ("a-delayed-deletion-hits-a-pod-on-a-tainted-node", not_ready, 129, "pause of kubelet-worker-2"),
+        ("a-delayed-deletion-hits-a-pod-on-a-tainted-node", deleted, 132, "scale ReplicaSet default/rep1 to 4"),
+        ("a-delayed-write-gives-a-node-a-second-pod-of-a-daemonset", deleted, 400, "pause of etcd-3"),
+    ];
+    for_each(&cases, |(name, kind, second, expected)| {
+        let race: Race = serde_json::from_slice(&fs::read(format!("tests/races/{name}.json")).unwrap()).unwrap();
+        let record = simulate(&race.generated).unwrap().record;
+        let is_effect = |entry: &Entry| entry.at >= Time::from_secs(*second) && entry.fact.what.kind() == *kind;
+        let effect = record.facts.iter().position(is_effect).unwrap();
+        let model = Model::new(&record);
+        let origin = model.description(model.origin(effect));
+        assert!(origin.contains(expected), "{name}: {origin}");
+    });
 }

@@ -1,17 +1,35 @@
 //! Follows the deletion of a pod to a request, to a change of its workload, namespace or node, or
 //! to a second pod of its DaemonSet.
 
+use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::StepRole;
 
-use super::{Link, Pod, Tracer, Workload};
+use super::{Link, Pod, Tracer, Workload, faults};
 use crate::origin::Source;
 
+/// The requests that a fault has held take effect within this time after its end.
+const RELEASE: Duration = Duration::from_millis(100);
+
 impl Tracer<'_> {
-    pub(super) fn of_deletion(&self, key: &Key, pod: &Pod, recorded: Link) -> Link {
+    pub(super) fn of_deletion(&self, now: Time, key: &Key, pod: &Pod, recorded: Link) -> Link {
+        if self.source(recorded) != Source::Unknown && self.was_held_up(now, recorded) {
+            return recorded;
+        }
         let cause = self.change_behind(key, pod, recorded);
         if self.source(cause) == Source::Unknown { self.of_late_duplicate(pod).or(cause) } else { cause }
+    }
+
+    /// Whether a request arrives just as the fault ends that has held it since its `trigger`. What
+    /// has changed in between had no part in it.
+    fn was_held_up(&self, now: Time, trigger: Link) -> bool {
+        let Some(sent) = trigger.map(|it| self.entry(it).at) else { return false };
+        let fault = faults::of_late_write(self.record, sent..=sent, now, None);
+        fault.map(|it| &self.record.scenario.faults[it]).is_some_and(|fault| {
+            let end = fault.end(Time::NEVER);
+            (fault.at..end).contains(&sent) && now <= end + RELEASE
+        })
     }
 
     /// The request or the change that has deleted a pod.
