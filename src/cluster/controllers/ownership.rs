@@ -22,7 +22,7 @@ pub fn living_owner(meta: &Meta, kind: Kind, cache: &Cache) -> Option<Key> {
     stored_owner(meta, kind, cache).map(|owner| owner.key.clone())
 }
 
-fn stored_owner<'a>(meta: &Meta, kind: Kind, cache: &'a Cache) -> Option<&'a Stored> {
+pub(crate) fn stored_owner<'a>(meta: &Meta, kind: Kind, cache: &'a Cache) -> Option<&'a Stored> {
     let owner = meta.controller().filter(|owner| owner.kind == *kind.name())?;
     cache.find(kind, &meta.namespace, &owner.name).filter(|stored| stored.object.meta().uid == owner.uid)
 }

@@ -8,12 +8,12 @@
 //! others. A sync does not resume if another object has taken the name of its own.
 
 use clustersim_base::{Duration, Revision, SortedMap, SortedSet, Time};
-use clustersim_objects::{Key, Kind};
+use clustersim_objects::{Key, Kind, Stored};
 use clustersim_protocol::client::{Cache, Change, Reply};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::Verb;
 
-use super::ownership::living_owner;
+use super::ownership::stored_owner;
 use super::{Answers, Controller, Items, Requests, SyncAction, SyncResult, WorkItem};
 
 /// A write that is due, and that its controller will never send.
@@ -27,7 +27,7 @@ pub struct LostWakeUp {
 }
 
 impl LostWakeUp {
-    /// `None` if the API server would refuse the write for good, or if it only trims a history.
+    /// `None` if the API server would refuse the write for good, or if it only tidies a history.
     pub(super) fn new(controller: &'static str, write: &Verb, cache: &Cache) -> Option<LostWakeUp> {
         let (verb, object) = match write {
             Verb::Create { object } => {
@@ -38,10 +38,11 @@ impl LostWakeUp {
                 let name = if meta.name.is_empty() { &meta.generate_name } else { &meta.name };
                 ("create", Key::new(object.kind(), &meta.namespace, name))
             }
+            Verb::Update { object, .. } if is_overtaken_revision(&object.key(), cache) => return None,
             Verb::Update { object, .. } => ("update", object.key()),
             Verb::Patch { key, .. } | Verb::Bind { pod: key, .. } => ("update", key.clone()),
             Verb::Submit(submission) => ("update", submission.key.clone()),
-            Verb::Delete { key, .. } if is_history(key, cache) => return None,
+            Verb::Delete { key, .. } if workload_of_revision(key, cache).is_some() => return None,
             Verb::Delete { key, .. } | Verb::Evict { pod: key, .. } => ("delete", key.clone()),
             Verb::Get { .. }
             | Verb::List { .. }
@@ -53,13 +54,19 @@ impl LostWakeUp {
     }
 }
 
-/// Whether it is a ControllerRevision whose workload exists. One that a delayed write creates wakes
-/// no controller upstream either.
-fn is_history(key: &Key, cache: &Cache) -> bool {
-    let Some(revision) = cache.get(key).filter(|_| key.kind() == Kind::ControllerRevision) else { return false };
-    [Kind::StatefulSet, Kind::DaemonSet]
-        .into_iter()
-        .any(|kind| living_owner(revision.object.meta(), kind, cache).is_some())
+/// The workload of a ControllerRevision, if it exists. A revision that a delayed write creates
+/// wakes no controller upstream either.
+fn workload_of_revision<'c>(key: &Key, cache: &'c Cache) -> Option<&'c Stored> {
+    let revision = cache.get(key).filter(|_| key.kind() == Kind::ControllerRevision)?;
+    [Kind::StatefulSet, Kind::DaemonSet].into_iter().find_map(|kind| stored_owner(revision.object.meta(), kind, cache))
+}
+
+/// Whether it is a ControllerRevision whose workload has got another one since it last changed. The
+/// next sync gives the right one the highest number again.
+fn is_overtaken_revision(key: &Key, cache: &Cache) -> bool {
+    let Some(workload) = workload_of_revision(key, cache) else { return false };
+    let mut history = cache.controlled_by(&workload.object.meta().uid, Kind::ControllerRevision);
+    history.any(|(other, stored)| other != key && stored.revision > workload.revision)
 }
 
 /// The first write of each sync of a new controller. Items that `is_settled` accepts are left out.
