@@ -206,17 +206,18 @@ impl<'r> Tracer<'r> {
         };
         let is_open = service.has_answered && self.source(cause) == Source::Unknown;
         let removal = if is_open { service.losses.iter().copied().rfind(is_removal) } else { None };
-        let deletion = if is_open && loss.is_none() { self.deletion_before_readiness(key) } else { None };
+        let deletion = if is_open && loss.is_none() { self.deletion_of_serving_pod(key) } else { None };
         self.services.entry(key).or_default().broken = broken;
         removal.or(deletion).or(cause)
     }
 
-    /// The latest deletion of a pod of this Service that became ready only afterwards. Such a pod
-    /// answers as a terminating endpoint, so its end is no loss of a ready one.
-    fn deletion_before_readiness(&self, service: &Key) -> Link {
+    /// The latest deletion of a pod of this Service that has been ready. If the EndpointSlices show
+    /// that only after the deletion, the pod answers as a terminating endpoint, and its end is no
+    /// loss of a ready one.
+    fn deletion_of_serving_pod(&self, service: &Key) -> Link {
         let is_selected = |pod: &&Pod| pod.owner.is_some_and(|owner| self.selects(service, owner));
-        let late = self.pods.iter().filter(|pod| pod.deleted.is_some() && pod.ready > pod.deleted);
-        late.filter(is_selected).filter_map(|pod| pod.deleted).max()
+        let serving = self.pods.iter().filter(|pod| pod.deleted.is_some() && pod.ready.is_some());
+        serving.filter(is_selected).filter_map(|pod| pod.deleted).max()
     }
 
     /// Whether the slice that had this loss has ready endpoints at a later fact.

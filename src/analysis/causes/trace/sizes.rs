@@ -53,7 +53,16 @@ impl<'r> Tracer<'r> {
         }
         // The status may also have counted a pod that was lost earlier.
         let earlier = lost.filter(|_| wanted < before.0 && ready >= before.1);
-        self.removal_below(key, resized).or(self.taint_below(at, key, resized)).or(earlier).or(outdated).or(cause)
+        let of_nodes = self.removal_below(key, resized).or(self.taint_below(at, key, resized));
+        of_nodes.or(earlier).or(outdated).or(self.loss_of_ended_pod(key, recorded)).or(cause)
+    }
+
+    /// The loss of the pod of this DaemonSet whose end is the `trigger` of a sync. The status has
+    /// counted it as available until then.
+    fn loss_of_ended_pod(&self, key: &Key, trigger: Link) -> Link {
+        let Subject::Object(subject) = &self.entry(trigger?).fact.subject else { return None };
+        let pod = &self.pods[*self.pod_of_key.get(subject)?];
+        pod.lost.filter(|_| pod.owner == Some(key) && !pod.serves)
     }
 
     /// The latest removal after `since` of a node on which a pod of this DaemonSet still serves.
