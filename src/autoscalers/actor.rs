@@ -52,6 +52,8 @@ pub struct Autoscaler {
     notes: Notes,
     /// The nodes whose machines the cloud has taken. Each is deleted once it is not Ready.
     taken: SortedSet<Name>,
+    /// The names of all machines that are gone. A delayed write can register one again.
+    gone: SortedSet<Name>,
     /// When to check whether each node can lose its start-up taints.
     starting: SortedSet<(Time, Name)>,
 }
@@ -92,6 +94,7 @@ impl Autoscaler {
             drains,
             notes: Notes::default(),
             taken: SortedSet::new(),
+            gone: SortedSet::new(),
             starting: SortedSet::new(),
         }
     }
@@ -196,11 +199,15 @@ impl Autoscaler {
             }
         }
         if let Some(node) = object.as_node() {
+            let name = &node.meta.name;
+            if change.old.is_none() && self.gone.contains(name) && !cloud.instances().contains_key(name) {
+                self.taken.insert(name.clone());
+            }
             if change.new.is_none() {
-                self.edits.node_gone(&node.meta.name);
-                self.taken.remove(&node.meta.name);
-            } else if !node.is_ready() && self.taken.remove(&node.meta.name) {
-                self.edits.delete(now.next_tick(Time::ZERO, NODE_MONITOR_PERIOD), &node.meta.name, change.cause);
+                self.edits.node_gone(name);
+                self.taken.remove(name);
+            } else if !node.is_ready() && self.taken.remove(name) {
+                self.edits.delete(now.next_tick(Time::ZERO, NODE_MONITOR_PERIOD), name, change.cause);
             }
         }
         self.call(now, cloud, out, &|running, cx| {
@@ -269,6 +276,7 @@ impl Autoscaler {
     fn machine_gone(&mut self, now: Time, node: &Name, (owner, why): (&Option<Owner>, Removal), cause: Cause) {
         let is_expected = why != Removal::Interrupted || (owner.is_some() && self.drains.has(node));
         self.drains.cancel(node);
+        self.gone.insert(node.clone());
         if why == Removal::Step || self.edits.deletes(node) {
             return;
         }
