@@ -178,9 +178,12 @@ fn a_client_that_stops_sending_is_disconnected() {
     let mut front = Front::start(Limits { idle: SHORT * 5, transfer: SHORT, ..Limits::default() });
     assert_eq!(front.client.get("/").unwrap().code, 200);
     let half_a_body = send(&front.client, (head(&front.client, "POST /", "Content-Length: 2\r\n") + "x").as_bytes());
-    let half_a_second_head = send(&front.client, (head(&front.client, "GET /", "") + "GET / HT").as_bytes());
     assert!(rest(half_a_body).starts_with("HTTP/1.1 408"));
-    assert!(rest(half_a_second_head).starts_with("HTTP/1.1 200"));
+    // Each round lasts for the idle limit, so the first connection has long been closed after two.
+    for _ in 0..2 {
+        let half_a_second_head = send(&front.client, (head(&front.client, "GET /", "") + "GET / HT").as_bytes());
+        assert!(rest(half_a_second_head).starts_with("HTTP/1.1 200"));
+    }
     // The client notices that the server has closed its idle connection.
     assert_eq!(front.client.get("/").unwrap().code, 200);
 }
