@@ -13,7 +13,7 @@ const BEGINNINGS: [u64; 3] = [11_000, 60_000, 120_000];
 const LONGEST_FAULT: u64 = 420_000;
 /// After how many seconds without steps and faults the cluster is looked at. A controller backs off
 /// for up to 1,000 s, a container for 300 s, and a volume leaves a lost node after 360 s.
-const QUIET_TIMES: [u64; 3] = [100, 480, 1_800];
+pub const QUIET_TIMES: [u64; 3] = [100, 480, 1_800];
 /// The first nodes, one in each zone, are never removed. So every volume keeps a node.
 pub const LASTING_NODES: u64 = 2;
 

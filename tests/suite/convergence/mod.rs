@@ -15,7 +15,7 @@ mod races;
 mod settled;
 mod workloads;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
@@ -29,7 +29,7 @@ use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim::Run;
 use excuses::Excuse;
-use generator::{Dice, Generated};
+use generator::{Dice, Generated, QUIET_TIMES};
 use serde_json::{Value, json};
 use settled::{Complaint, Objects};
 
@@ -44,6 +44,11 @@ const ON_TIMER_ONE_IN: u64 = 3;
 
 /// More objects than this mean that a controller creates them in a loop.
 const MOST_OBJECTS: usize = 2_000;
+
+/// A starved node is a fault that the generator can't end: pods that leak starve one node after
+/// another, each for minutes, until a rollout has replaced them. So the quiet time before the last
+/// look begins again after a starvation, but only so often.
+const MOST_LATE_LOOKS: usize = 3;
 
 /// An odd time, so that the checks meet the periodic loops in every phase.
 const BETWEEN_CHECKS: Duration = Duration::from_millis(4_321);
@@ -116,7 +121,9 @@ fn run(generated: &Generated) -> Result<(Run, Result<BTreeSet<Excuse>, Fault>), 
 fn converge(run: &mut Run, generated: &Generated) -> Result<BTreeSet<Excuse>, Fault> {
     let broken = |breach: String, run: &Run| Fault::Broken(format!("{breach} ({})", run.engine.whereabouts()));
     let mut complaints = Vec::new();
-    for look in generated.looks {
+    let mut looks = VecDeque::from(generated.looks);
+    let mut late_looks = 0;
+    while let Some(look) = looks.pop_front() {
         advance(run, run.plan.start + Duration::from_secs(look)).map_err(|breach| broken(breach, run))?;
         let objects = Objects::of(run.engine.actors.observer());
         if is_crowded(run) {
@@ -127,6 +134,10 @@ fn converge(run: &mut Run, generated: &Generated) -> Result<BTreeSet<Excuse>, Fa
         complaints.extend(last_failure(run, &objects));
         if complaints.is_empty() {
             break;
+        }
+        if looks.is_empty() && late_looks < MOST_LATE_LOOKS {
+            looks.extend(look_after_starvation(run).filter(|later| *later > look));
+            late_looks += 1;
         }
     }
     let objects = Objects::of(run.engine.actors.observer());
@@ -146,6 +157,13 @@ fn converge(run: &mut Run, generated: &Generated) -> Result<BTreeSet<Excuse>, Fa
         check_busy_controllers(run).map_err(|breach| broken(breach, run))?;
     }
     Ok(excuses)
+}
+
+/// The second at which the longest quiet time has passed since a node was last starved.
+fn look_after_starvation(run: &Run) -> Option<u64> {
+    let mut facts = run.engine.recorder.facts().iter();
+    let last = facts.rfind(|entry| matches!(entry.fact.what, What::Starved { .. } | What::Relieved))?;
+    Some(last.at.since(run.plan.start).as_secs() + QUIET_TIMES[2])
 }
 
 /// The search for stalls leaves out a controller whose queue has items. This repeats the search
