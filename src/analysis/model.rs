@@ -76,7 +76,9 @@ pub struct Pod<'r> {
     pub is_ready: bool,
     /// The states that pictures show, each with its beginning.
     pub states: Vec<(Time, PodState)>,
-    /// Indexes of the facts about containers that exited.
+    /// The first start of a container after the init containers.
+    pub app_started: Option<Time>,
+    /// Indexes of the facts about containers that exited, without init containers that completed.
     pub exits: Vec<usize>,
     /// The requests with which it was created. `None` in real runs, and in records up to 0.5.0.
     pub requests: Option<&'r PodRequests>,
@@ -554,6 +556,7 @@ impl<'r> Model<'r> {
                 pod.phase = *phase;
                 if *phase == Phase::Running {
                     pod.started.get_or_insert(at);
+                    pod.app_started.get_or_insert(at);
                 }
             }
             What::PodReady { ready, .. } => {
@@ -567,7 +570,11 @@ impl<'r> Model<'r> {
             }
             What::ContainerStarted { attempt, .. } => {
                 pod.started.get_or_insert(at);
+                pod.app_started.get_or_insert(at);
                 pod.restarts += u32::from(*attempt > 0);
+            }
+            What::ContainerExited { .. } if self.record.facts[index].fact.completes_init_container() => {
+                pod.app_started = None;
             }
             What::ContainerExited { .. } => pod.exits.push(index),
             What::DeletionMarked { .. } => pod.deleted = pod.deleted.or(Some(Deleted { at, fact: index })),
@@ -618,6 +625,7 @@ impl<'r> Pod<'r> {
             phase: Phase::Pending,
             is_ready: false,
             states,
+            app_started: None,
             exits: Vec::new(),
             requests: None,
             labels: None,
@@ -626,8 +634,14 @@ impl<'r> Pod<'r> {
 }
 
 /// The number of a node in the plan, if the target of a fault is its kubelet, such as `kubelet-0`.
-pub(crate) fn node_of_kubelet(target: &str) -> Option<usize> {
+fn node_of_kubelet(target: &str) -> Option<usize> {
     target.strip_prefix("kubelet-")?.parse().ok()
+}
+
+/// Whether the process of a node's kubelet is a target of a fault.
+pub fn targets_kubelet(record: &Record, fault: &FaultInfo, node: &str) -> bool {
+    let mut nodes = fault.targets.iter().filter_map(|target| record.scenario.nodes.get(node_of_kubelet(target)?));
+    nodes.any(|hit| *hit.name == *node)
 }
 
 /// The position of a fact among some successive ones. Mostly their ids have no gaps.

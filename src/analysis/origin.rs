@@ -60,6 +60,7 @@ impl Source {
             | (_, Some(Setback::QueueFull | Setback::TooManyCalls | Setback::TimedOut { is_busy: true, .. })) => {
                 Source::Load
             }
+            _ if fact.completes_init_container() => Source::Unknown,
             (
                 What::ContainerExited { .. }
                 | What::ProbeFailed { .. }

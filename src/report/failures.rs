@@ -71,7 +71,14 @@ pub(crate) fn trouble(model: &Model, failed: &Entry) -> Option<String> {
         (None, Some(Setback::UnknownHost)) => return Some("a host does not exist".to_owned()),
         _ => {}
     }
-    near.find_map(|entry| trouble_of_pod(model, entry))
+    first_trouble(model, near)
+}
+
+/// The first trouble of a pod in a chain of causes. Behind a starvation, the chain tells the past
+/// of the pod that took the memory, which did not harm the others.
+pub(crate) fn first_trouble<'r>(model: &Model, chain: impl Iterator<Item = &'r Entry>) -> Option<String> {
+    let mut own = chain.take_while(|entry| !matches!(entry.fact.what, What::Starved { .. }));
+    own.find_map(|entry| trouble_of_pod(model, entry))
 }
 
 /// The webhook whose refusals have led to a fact.

@@ -7,11 +7,12 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_report::page::{Interest, Page};
 use clustersim_report::{Report, text, unexplained};
 use clustersim_scenario::Source;
+use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
 use serde_json::{Value, json};
 
 use crate::program::{printed, sim};
-use crate::runs::{for_each, load_source, shipped, simulate_plan};
+use crate::runs::{for_each, load_source, shipped, simulate, simulate_plan};
 use crate::serve::Server;
 
 const POD: &str = "workload[0].manifest.spec.template.spec";
@@ -69,6 +70,12 @@ fn set_image(image: &str) -> String {
     step(json!({ "setImage": { "workload": "web", "image": image } }))
 }
 
+/// Gives the pods of `web` an init container that completes after a second.
+fn init_container() -> Vec<String> {
+    let container = json!({ "name": "init", "image": "init:1" });
+    vec![format!("{POD}.initContainers=[{container}]"), "behaviours.web.containers.init.exitsAfter=1s".to_owned()]
+}
+
 /// The descriptions of the origins of the failed requests, and of the lost pods of `web`.
 fn origins(report: &Report) -> SortedSet<String> {
     let model = &report.model;
@@ -111,16 +118,60 @@ fn the_only_harmful_change_is_the_cause_whatever_the_control_plane_suffers() {
         Some(json!({ "at": "85s", "for": "30s", "pause": ["apiserver-1"] })),
         Some(json!({ "at": "85s", "for": "25s", "diskStall": { "components": ["etcd-1"] } })),
     ];
-    let cases = Vec::from_iter(harms.iter().flat_map(|harm| troubles.iter().map(move |trouble| (harm, trouble))));
-    let wrong = for_each(&cases, |((words, sets), trouble)| {
+    let mut cases = Vec::new();
+    for (words, sets) in &harms {
         let number = usize::from(sets[0].starts_with("faults"));
-        let record =
-            run(&[sets.clone(), Vec::from_iter(trouble.iter().map(|it| format!("faults[{number}]={it}")))].concat());
+        for trouble in &troubles {
+            let trouble = Vec::from_iter(trouble.iter().map(|it| format!("faults[{number}]={it}")));
+            cases.push((*words, [sets.clone(), trouble].concat()));
+        }
+        cases.push((*words, [sets.clone(), init_container()].concat()));
+    }
+    let wrong = for_each(&cases, |(words, sets)| {
+        let record = run(sets);
         let found = origins(&Report::new(&record));
         let is_right = found.len() == 1 && found.iter().all(|it| it.contains(words)) && unexplained(&record).is_empty();
-        if is_right { String::new() } else { format!("{words}, {trouble:?}: {found:?}\n") }
+        if is_right { String::new() } else { format!("{words}, {sets:?}: {found:?}\n") }
     });
     assert_eq!(wrong.concat(), "");
+}
+
+#[test]
+fn an_init_container_that_completes_is_no_trouble_of_its_pod() {
+    let (no_probe, missing) =
+        (format!("{CONTAINER}.readinessProbe=null"), "cluster.images.list={\"app:3\": {\"missing\": true}}");
+    let recreate = "workload[0].manifest.spec.strategy={\"type\": \"Recreate\"}".to_owned();
+    let hungry = json!({ "app:3": { "memory": { "leak": { "growth": "100Mi", "per": "10s" } } } });
+    let limit = format!("{CONTAINER}.resources={{\"limits\": {{\"memory\": \"256Mi\"}}}}");
+    let changes = [
+        vec![no_probe, "behaviours.web.readyAfter=5s".to_owned()],
+        vec![recreate, missing.to_owned()],
+        vec![limit, format!("behaviours.web.images={hungry}")],
+    ];
+    let by_behaviour = init_container();
+    let by_command =
+        vec![format!("{POD}.initContainers=[{{\"name\": \"init\", \"image\": \"busybox\", \"command\": [\"true\"]}}]")];
+    for_each(&changes, |change| {
+        for init in [&Vec::new(), &by_behaviour, &by_command] {
+            let only_change = vec!["steps[0].setImage.workload=other".to_owned(), set_image("app:3")];
+            let record = run(&[only_change, change.clone(), init.clone()].concat());
+            let report = Report::new(&record);
+            let expected = "set the image of Deployment default/web to app:3";
+            assert_eq!(Vec::from_iter(origins(&report)), [expected], "{change:?}, {init:?}");
+            let summary = text::summary(&report, false);
+            assert!(!summary.contains("container init"), "{summary}");
+        }
+    });
+}
+
+#[test]
+fn the_past_of_a_pod_that_starves_its_node_is_not_why_its_neighbours_fail() {
+    let sets = ["cluster.starvation.lasts=100s"];
+    let record = simulate("scenarios/starved-node.json", 1, &sets, Options::default());
+    let summary = text::summary(&Report::new(&record), false);
+    let reasons = Vec::from_iter(summary.lines().filter(|line| line.contains(" failed because ")));
+    assert!(summary.contains("OOM kill") && !reasons.is_empty(), "{summary}");
+    assert!(reasons.iter().all(|it| it.contains("because of the memory that default/prometheus")), "{summary}");
 }
 
 #[test]

@@ -27,7 +27,10 @@ fn a_record_with_texts_only_gets_the_same_data_as_a_new_one() {
         // No text has what only the host or the observer knows.
         for entry in &mut record.facts {
             let is_new = |it: &mut Box<Detail>| {
-                matches!(**it, Detail::Setback(_) | Detail::LostEndpoints { .. } | Detail::EndedByProgram)
+                matches!(
+                    **it,
+                    Detail::Setback(_) | Detail::LostEndpoints { .. } | Detail::EndedByProgram | Detail::InitCompleted
+                )
             };
             entry.fact.detail.take_if(is_new);
         }

@@ -8,7 +8,7 @@ use clustersim_protocol::wire::Address;
 use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::{Delay, FaultInfo, FaultKind, Record};
 
-use crate::model::node_of_kubelet;
+use crate::model::targets_kubelet;
 
 /// A node's last heartbeat before a fault is at most this much older.
 const HEARTBEAT: Duration = Duration::from_secs(15);
@@ -87,8 +87,7 @@ fn hits_machine(fault: &FaultInfo, reach: Reach, machine: &str) -> bool {
 
 /// Whether a fault hits the machine of a node, or only the process of its kubelet.
 fn hits_kubelet(record: &Record, fault: &FaultInfo, reach: Reach, node: &str) -> bool {
-    let mut nodes = fault.targets.iter().filter_map(|target| record.scenario.nodes.get(node_of_kubelet(target)?));
-    hits_machine(fault, reach, node) || nodes.any(|hit| *hit.name == *node)
+    hits_machine(fault, reach, node) || targets_kubelet(record, fault, node)
 }
 
 /// A fault of a node's kubelet, or of its machine.

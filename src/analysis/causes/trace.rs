@@ -8,6 +8,7 @@
 //! | a pod is no longer ready | its container, its node, a restart of its kubelet, a late write |
 //! | a pod is deleted | a request, or a change of its workload, namespace or node (`deletions`) |
 //! | a container ends by itself | the template that brought the trouble, or else nothing |
+//! | an init container completes | the need that it has waited for, or else its start |
 //! | a kubelet reports that its node is not ready | a fault of it or its machine, a restart, a starvation, a spot interruption (`nodes`) |
 //! | a node or a leader is silent | a webhook that refuses Leases, a fault on the way (`nodes`) |
 //! | an autoscaler sets a size | the load, a loss of pods, a size that a client has set (`sizes`) |
@@ -377,6 +378,7 @@ impl<'r> Tracer<'r> {
                 self.of_unready(pod, recorded)
             }
             What::ContainerExited { .. } if let Some(need) = self.need_behind(number, entry, recorded) => Some(need),
+            What::ContainerExited { .. } if entry.fact.completes_init_container() => recorded,
             What::ContainerExited { .. } | What::ProbeFailed { .. } => self.of_container(number, entry, recorded),
             What::Hindered { by: Hindrance::ProbeTimedOut { .. } | Hindrance::ProbeRefused, .. } => {
                 self.of_full_queue(pod.owner.unwrap_or(key), pod.created, recorded)
@@ -466,6 +468,7 @@ impl<'r> Tracer<'r> {
                         pod.starts.retain(|(name, _)| *name != container);
                         pod.starts.push((container, at));
                     }
+                    What::ContainerExited { .. } if entry.fact.completes_init_container() => {}
                     What::ContainerExited { .. } => (pod.trouble, pod.exit) = (Some(at), pod.ready.and(Some(at))),
                     What::ProbeFailed { container, probe } => {
                         pod.trouble = Some(at);

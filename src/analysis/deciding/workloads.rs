@@ -154,7 +154,7 @@ impl<'r> Search<'_, 'r> {
         };
         let fields = [first, ("periodSeconds", probe.period_seconds), ("failureThreshold", probe.failure_threshold)];
         let value = fields.into_iter().filter_map(|(name, value)| Some(format!("{name}: {}", value?)));
-        let after = pod.started.filter(|_| pod.exits[0] == exit).map(|started| entry.at.since(started));
+        let after = pod.app_started.filter(|_| pod.exits[0] == exit).map(|started| entry.at.since(started));
         let value = format!("{{{}}}", Vec::from_iter(value).join(", "));
         self.add(key, Some(value), Effect::Restarts { is_startup, container, after }, entry.at, &[key]);
         Some(())

@@ -13,6 +13,7 @@ use clustersim_objects::{Conditions, Object, Pod, PodStatus, Stored};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Verb};
 use clustersim_protocol::wire::container::{ContainerId, ContainerOp, Exit, ProbeKind, RuntimeError};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::reasons::Detail;
 use clustersim_protocol::wire::{ApiError, Hindrance, ObjectEvent};
 use smallvec::SmallVec;
 
@@ -418,11 +419,16 @@ impl PodWorker {
             self.operation = Operation::None;
         }
         self.end_probes(id.index, env);
-        let spec = self.spec(id.index).0;
+        let (spec, is_init) = self.spec(id.index);
         let limit = || spec.resources.limits.get("memory").map_or_else(Name::default, |limit| limit.to_string().into());
         let out_of_memory = exit.oom_killed.then(limit);
         let what = What::ContainerExited { container: spec.name.clone(), code: exit.code, out_of_memory };
-        self.record_fact(what, env);
+        let mut fact = self.fact(what);
+        let has_succeeded = exit.code == 0 && !exit.oom_killed && self.stage != Stage::Terminating;
+        if is_init && !spec.is_sidecar() && has_succeeded {
+            fact = fact.with(Detail::InitCompleted);
+        }
+        self.cause = env.out.record(fact);
         self.end_hooks(id.index, env);
         self.schedule_relist(shared, env);
     }

@@ -209,8 +209,8 @@ fn of_pods(model: &Model, harm: &Harm, entry: Option<&Entry>) -> Option<String> 
         return Some(of_hold_up(hold_up));
     }
     let near = entry.into_iter().flat_map(|entry| [entry].into_iter().chain(chain(record, entry)).take(NEAR));
-    let obstacle = harm.measure.obstacle.map(|fact| &record.facts[fact]);
-    near.chain(obstacle).find_map(|entry| failures::trouble_of_pod(model, entry)).or_else(|| starvation(model, entry?))
+    let obstacle = || failures::trouble_of_pod(model, &record.facts[harm.measure.obstacle?]);
+    failures::first_trouble(model, near).or_else(obstacle).or_else(|| starvation(model, entry?))
 }
 
 fn of_requests(model: &Model, harm: &Harm, entry: &Entry) -> Option<String> {

@@ -11,7 +11,7 @@ use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 use super::object::{Led, Topic};
 use super::words::{self, impersonal, who};
 use crate::causes::links;
-use crate::model::{Bucket, Model, is_slice, path_name};
+use crate::model::{Bucket, Model, is_slice, path_name, targets_kubelet};
 
 /// Similar facts share a line if less time than this passes between them. The pods of a roll-out
 /// follow each other faster, and the steps of a recovery more slowly.
@@ -196,9 +196,8 @@ pub fn caused_by<'r>(record: &'r Record, begun: &Begun) -> Vec<&'r Entry> {
 
 /// The targets of each fault.
 struct Faults<'r> {
+    record: &'r Record,
     by_number: SortedMap<u32, &'r FaultInfo>,
-    /// For each node, the name of its kubelet in the targets of faults.
-    kubelets: SortedMap<&'r str, String>,
 }
 
 impl<'r> Faults<'r> {
@@ -208,10 +207,7 @@ impl<'r> Faults<'r> {
             What::FaultInjected { fault, .. } => Some(*fault),
             _ => None,
         });
-        let by_number = began.zip(&record.scenario.faults).collect();
-        let kubelets =
-            record.scenario.nodes.iter().enumerate().map(|(number, node)| (&*node.name, format!("kubelet-{number}")));
-        Faults { by_number, kubelets: kubelets.collect() }
+        Faults { record, by_number: began.zip(&record.scenario.faults).collect() }
     }
 
     /// Whether the fact is the beginning or the end of a fault that affects the node.
@@ -219,10 +215,8 @@ impl<'r> Faults<'r> {
         let (What::FaultInjected { fault, .. } | What::FaultEnded { fault, .. }) = &entry.fact.what else {
             return false;
         };
-        let kubelet = self.kubelets.get(&**node);
-        self.by_number.get(fault).is_some_and(|info| {
-            info.targets.iter().any(|target| target == node || kubelet.is_some_and(|name| **name == **target))
-        })
+        let Some(info) = self.by_number.get(fault) else { return false };
+        info.targets.iter().any(|target| target == node) || targets_kubelet(self.record, info, node)
     }
 }
 

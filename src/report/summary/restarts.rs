@@ -123,6 +123,7 @@ fn exit_before<'r>(model: &Model<'r>, start: &Entry) -> Option<(&'r Entry, i32)>
     while let Some(entry) = next.and_then(|id| model.record.fact(id)) {
         next = entry.cause;
         match entry.fact.what {
+            What::ContainerExited { .. } if entry.fact.completes_init_container() => {}
             What::ContainerExited { code, .. } => return Some((entry, code)).filter(|_| !is_from_fault(model, entry)),
             What::FaultInjected { .. } | What::FaultEnded { .. } | What::Created { .. } => return None,
             _ => {}

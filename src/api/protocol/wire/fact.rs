@@ -64,6 +64,11 @@ impl Fact {
         if let Some(Detail::Setback(setback)) = self.detail.as_deref() { Some(setback) } else { None }
     }
 
+    /// Whether this is an exit that the start of a pod needs, and so no trouble.
+    pub fn completes_init_container(&self) -> bool {
+        matches!(self.detail.as_deref(), Some(Detail::InitCompleted))
+    }
+
     pub fn pull_error(&self) -> Option<PullError> {
         if let Some(Detail::Pull(error)) = self.detail.as_deref() { Some(*error) } else { None }
     }

@@ -56,6 +56,8 @@ pub enum Detail {
     },
     /// For the exit of a container that its image or its command has ended.
     EndedByProgram,
+    /// For the exit of an init container that has done its work. Records up to 0.5.0 lack it.
+    InitCompleted,
 }
 
 /// The state that made requests fail. Only the simulated host knows it. `pod` is a UID, and empty

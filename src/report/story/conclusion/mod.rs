@@ -87,15 +87,16 @@ fn is_from_outside(entry: &Entry) -> bool {
 pub fn origin<'r>(record: &'r Record, entry: &'r Entry) -> Option<&'r Entry> {
     let chain = causes(record, entry);
     let is_event = |cause: &&&Entry| {
-        matches!(
-            cause.fact.what,
-            What::ContainerExited { .. }
-                | What::ProbeFailed { .. }
-                | What::Decided { .. }
-                | What::NodeReady { .. }
-                | What::Silent { .. }
-                | What::Autoscaled { .. }
-        )
+        !cause.fact.completes_init_container()
+            && matches!(
+                cause.fact.what,
+                What::ContainerExited { .. }
+                    | What::ProbeFailed { .. }
+                    | What::Decided { .. }
+                    | What::NodeReady { .. }
+                    | What::Silent { .. }
+                    | What::Autoscaled { .. }
+            )
     };
     let root = chain.last().filter(|root| is_from_outside(root));
     // The code of a container that the kubelet has ended says nothing.

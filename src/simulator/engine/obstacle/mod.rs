@@ -179,6 +179,7 @@ impl Obstacle {
                 };
                 Obstacle::Probe { container: container.clone(), probe: probe.clone(), by }
             }
+            What::ContainerExited { .. } if entry.fact.completes_init_container() => return None,
             What::ContainerExited { container, out_of_memory: Some(limit), .. } => {
                 Obstacle::OutOfMemory { container: container.clone(), limit: limit.clone() }
             }

@@ -28,7 +28,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 let stored = self.actors.cluster().and_then(|cluster| cluster.observer().get(pod));
                 match stored.and_then(|stored| self.host.ended_by(from, &stored.object.meta().uid)) {
                     Some(EndedBy::Machine) => out_of_memory.iter_mut().for_each(|limit| *limit = Name::default()),
-                    Some(EndedBy::Program) => fact.detail = Some(Box::new(Detail::EndedByProgram)),
+                    Some(EndedBy::Program) => _ = fact.detail.get_or_insert_with(|| Box::new(Detail::EndedByProgram)),
                     None => {}
                 }
             }
