@@ -35,6 +35,7 @@ pub mod failures;
 pub mod fleet;
 pub mod harms;
 pub mod jobs;
+mod late_pulls;
 pub mod levels;
 pub mod metrics;
 pub mod model;

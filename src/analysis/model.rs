@@ -47,6 +47,7 @@ pub struct Model<'r> {
     pub(crate) blames: std::sync::OnceLock<crate::failures::Blames>,
     pub(crate) levels: std::sync::OnceLock<crate::levels::Levels>,
     pub(crate) measures: std::sync::OnceLock<crate::harms::Measures>,
+    pub(crate) pulls: std::sync::OnceLock<crate::late_pulls::Pulls>,
     /// For each workload, the indexes of its pods.
     pods_by_workload: Vec<Vec<usize>>,
     /// For each workload, the times with fewer available pods than wanted.
@@ -346,6 +347,7 @@ impl<'r> Model<'r> {
             answer: Default::default(),
             levels: Default::default(),
             measures: Default::default(),
+            pulls: Default::default(),
             first_removal: record
                 .rentals
                 .first()

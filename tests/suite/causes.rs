@@ -165,6 +165,19 @@ fn an_init_container_that_completes_is_no_trouble_of_its_pod() {
 }
 
 #[test]
+fn a_slow_pull_delays_a_scale_up_whatever_has_started_before_it() {
+    let first = json!({ "name": "first", "image": "busybox", "command": ["true"] });
+    let sidecar = json!({ "name": "first", "image": "proxy:1", "restartPolicy": "Always" });
+    for_each(&[json!([]), json!([first]), json!([sidecar])], |containers| {
+        let set = format!("{POD}.initContainers={containers}");
+        let record = simulate("scenarios/cold-start-storm.json", 1, &[&set], Options::default());
+        let summary = text::summary(&Report::new(&record), false);
+        let is_named = summary.contains("HARM: default/direct lacked") && summary.contains("a pull of shop/api:1 took");
+        assert!(is_named && !summary.contains("default/mirrored lacked"), "{summary}");
+    });
+}
+
+#[test]
 fn the_past_of_a_pod_that_starves_its_node_is_not_why_its_neighbours_fail() {
     let sets = ["cluster.starvation.lasts=100s"];
     let record = simulate("scenarios/starved-node.json", 1, &sets, Options::default());

@@ -51,7 +51,7 @@ fn start_in_turn(facts: &PodFacts, workload: usize, time: Range<Time>, earliest:
     for pod in model.pods_of(workload).filter(is_new) {
         let Some((started, ready)) = pod.started.zip(pod.ready) else { return false };
         let has_crashed = pod.restarts > 0 && pod.exits.iter().any(|fact| model.record.facts[*fact].at < ready);
-        if has_crashed || started.since(earliest(model, pod)) > SLOW {
+        if has_crashed || started.since(earliest(model, pod)) + model.late_pulls(pod) > SLOW {
             return false;
         }
         idle += pod.created.max(busy_until).since(busy_until);

@@ -69,10 +69,11 @@ pub(super) fn is_overdue(model: &Model, workload: usize, all: &[Shortage], cause
         && longest > REPLACEMENT + start_up(model, workload)
 }
 
-/// The shortest time that a new pod of a workload took from its start until it was ready.
+/// The shortest time that a new pod of a workload took from its start until it was ready, without
+/// pulls.
 fn start_up(model: &Model, workload: usize) -> Duration {
     let new = model.pods_of(workload).filter(|pod| pod.created > model.start);
-    new.filter_map(|pod| Some(pod.ready?.since(pod.started?))).min().unwrap_or_default()
+    new.filter_map(|pod| Some(pod.ready?.since(pod.started? + model.late_pulls(pod)))).min().unwrap_or_default()
 }
 
 /// The number of a workload's pods whose node is not Ready at a time, or is stopped permanently.

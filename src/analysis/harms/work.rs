@@ -25,7 +25,8 @@ impl Measures {
         let pods = Vec::from_iter(model.pods_of(workload).filter(|pod| pod.phase != Phase::Failed));
         let ended = |pod: &Pod| pod.exits.last().map_or(model.end, |exit| model.record.facts[*exit].at);
         let stops = &model.levels().stops;
-        let worked = |pod: &&Pod| Some(stops.running_time(pod, pod.started?, ended(pod)));
+        let worked =
+            |pod: &&Pod| Some(stops.running_time(pod, pod.started?, ended(pod)).saturating_sub(model.late_pulls(pod)));
         let longest = pods.iter().filter_map(worked).max().unwrap_or_default();
         let first_end = pods.iter().map(|pod| ended(pod)).min();
         let at_once = pods.iter().filter(|pod| Some(pod.created) <= first_end).count().max(1);

@@ -179,7 +179,7 @@ impl Suspects {
     }
 
     fn read_pod(&mut self, model: &Model, pod: &Pod) {
-        let waited = pod.started.or(pod.removed).unwrap_or(model.end).since(pod.created);
+        let waited = pod.started.or(pod.removed).unwrap_or(model.end).since(pod.created) + model.late_pulls(pod);
         self.signs.extend((waited > SLOW_START && pod.bound.is_some()).then_some(Sign::SlowStart));
         if let Some(Obstacle::Outlived { runs, .. }) = model.outlived(pod) {
             self.note(Sign::Outlived);
