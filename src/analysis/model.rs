@@ -77,7 +77,7 @@ pub struct Pod<'r> {
     pub is_ready: bool,
     /// The states that pictures show, each with its beginning.
     pub states: Vec<(Time, PodState)>,
-    /// The first start of a container after the init containers.
+    /// When a container started after the init containers, before the first of `exits`.
     pub app_started: Option<Time>,
     /// Indexes of the facts about containers that exited, without init containers that completed.
     pub exits: Vec<usize>,
@@ -576,7 +576,8 @@ impl<'r> Model<'r> {
                 pod.restarts += u32::from(*attempt > 0);
             }
             What::ContainerExited { .. } if self.record.facts[index].fact.completes_init_container() => {
-                pod.app_started = None;
+                // After a reboot, the init containers run again.
+                pod.app_started = pod.app_started.filter(|_| !pod.exits.is_empty());
             }
             What::ContainerExited { .. } => pod.exits.push(index),
             What::DeletionMarked { .. } => pod.deleted = pod.deleted.or(Some(Deleted { at, fact: index })),

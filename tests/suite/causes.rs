@@ -5,7 +5,7 @@ use clustersim_analysis::origin::Origin;
 use clustersim_base::SortedSet;
 use clustersim_protocol::wire::fact::What;
 use clustersim_report::page::{Interest, Page};
-use clustersim_report::{Report, text, unexplained};
+use clustersim_report::{Report, story, text, unexplained};
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
@@ -175,6 +175,19 @@ fn a_slow_pull_delays_a_scale_up_whatever_has_started_before_it() {
         let is_named = summary.contains("HARM: default/direct lacked") && summary.contains("a pull of shop/api:1 took");
         assert!(is_named && !summary.contains("default/mirrored lacked"), "{summary}");
     });
+}
+
+#[test]
+fn a_line_about_several_pods_holds_for_each_of_them() {
+    let record = run(&[init_container(), vec![format!("{CONTAINER}.lifecycle=null")]].concat());
+    let story = story::explain(&record, "deployment/web", "default", None).unwrap().text();
+    let pods_with = |words: &str| -> usize {
+        let more = |line: &str| line.split(" and ").nth(1)?.split(' ').next()?.parse::<usize>().ok();
+        let lines = story.lines().filter(|line| line.contains(words));
+        lines.map(|line| 1 + more(line).unwrap_or(0)).sum()
+    };
+    // Two pods are installed, and two replace them.
+    assert_eq!((pods_with("container init exit with"), pods_with("container main exit with")), (4, 2), "{story}");
 }
 
 #[test]

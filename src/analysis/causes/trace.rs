@@ -8,7 +8,7 @@
 //! | a pod is no longer ready | its container, its node, a restart of its kubelet, a late write |
 //! | a pod is deleted | a request, or a change of its workload, namespace or node (`deletions`) |
 //! | a container ends by itself | the template that brought the trouble, or else nothing |
-//! | an init container completes | the need that it has waited for, or else its start |
+//! | an init container completes | the need that it has waited for, or else the cause of its start |
 //! | a kubelet reports that its node is not ready | a fault of it or its machine, a restart, a starvation, a spot interruption (`nodes`) |
 //! | a node or a leader is silent | a webhook that refuses Leases, a fault on the way (`nodes`) |
 //! | an autoscaler sets a size | the load, a loss of pods, a size that a client has set (`sizes`) |

@@ -285,17 +285,26 @@ fn group(topic: &Topic, entry: &Entry) -> Option<String> {
         }
         // Each nomination displaces other pods.
         What::Nominated { .. } => None,
-        what if topic.is_none() => Some(format!("{} {} {}", what.kind(), subject.kind(), taint(what))),
-        _ if Some(subject) != topic && subject.kind() == Kind::Pod => Some(entry.fact.what.kind().to_owned()),
+        what if topic.is_none() => Some(format!("{} {} {}", what.kind(), subject.kind(), outcome(what))),
+        what if Some(subject) != topic && subject.kind() == Kind::Pod => {
+            Some(format!("{} {}", what.kind(), outcome(what)))
+        }
         _ => None,
     }
 }
 
-/// Different taints don't share a line.
-fn taint(what: &What) -> &str {
+/// What facts of one kind must have in common to share a line. Otherwise a crash could hide behind
+/// the normal end of another container.
+fn outcome(what: &What) -> String {
     match what {
-        What::Tainted { taint, .. } | What::Untainted { taint, .. } => taint,
-        _ => "",
+        What::Tainted { taint, .. } | What::Untainted { taint, .. } => taint.to_string(),
+        What::ContainerExited { container, code, out_of_memory } => {
+            format!("{container} {code} {}", out_of_memory.is_some())
+        }
+        What::PodReady { ready, .. } => ready.to_string(),
+        What::PodPhase { phase, .. } => phase.name().to_owned(),
+        What::NodeReady { status, .. } => status.to_string(),
+        _ => String::new(),
     }
 }
 
@@ -313,15 +322,23 @@ fn line<'r>(record: &Record, topic: &Topic, group: &Group<'r>) -> Line<'r> {
         }
         return Line { at: last.at, text, entry: Some(last), stands_for };
     }
-    let words = words::of_several(record, &first.fact);
     let until =
         if last.at == first.at { String::new() } else { format!(", the last at {} s", tenths(last.at.since(start))) };
     let kind = match &first.fact.subject {
         Subject::Object(key) if key.kind() != Kind::Pod => key.kind().name().to_owned(),
         _ => "pod".to_owned(),
     };
-    let more = plain_count(all.len() - 1, &format!("more {}", if kind == "Node" { "node" } else { &kind }));
-    let text = format!("{} and {more} {words}{until}", who(record, &first.fact.subject));
+    let subjects = SortedSet::from_iter(all.iter().map(|entry| who(record, &entry.fact.subject)));
+    let more = plain_count(subjects.len() - 1, &format!("more {}", if kind == "Node" { "node" } else { &kind }));
+    let (name, words) = (who(record, &first.fact.subject), words::of_several(record, &first.fact));
+    let of_first = words::words(record, &first.fact).happened;
+    let text = if subjects.len() == 1 {
+        format!("{name} {of_first}, and similarly {}{until}", plain_count(all.len() - 1, "more time"))
+    } else if all.iter().all(|entry| words::of_several(record, &entry.fact) == words) {
+        format!("{name} and {more} {words}{until}")
+    } else {
+        format!("{name} {of_first}, and similarly {more}{until}")
+    };
     Line { at: first.at, text, entry: Some(first), stands_for }
 }
 
