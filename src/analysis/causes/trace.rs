@@ -88,6 +88,8 @@ struct Workload {
     /// The latest change of its size, and the same while it has too many pods.
     resized: Link,
     shrunk: Link,
+    /// For a ReplicaSet that wants no pods, the scaling to 0.
+    emptied: Link,
     /// The latest loss of one of its pods.
     lost: Link,
     /// Whether the first trouble of its containers came with a new template.
@@ -321,7 +323,12 @@ impl<'r> Tracer<'r> {
                 workload.former_template = workload.template.replace(at);
             }
             (What::LoadChanged { .. }, _) => self.services.entry(key).or_default().load = Some(at),
-            (_, Some(Detail::Change(Change::ScaledTo(size)))) => return self.of_scale(key, *size, recorded),
+            (_, Some(Detail::Change(Change::ScaledTo(size)))) => {
+                if key.kind() == Kind::ReplicaSet {
+                    self.workloads.entry(key).or_default().emptied = Some(at).filter(|_| *size == 0);
+                }
+                return self.of_scale(key, *size, recorded);
+            }
             (What::Autoscaled { replicas, wanted, .. }, _) if replicas != wanted => {
                 self.note_decision(at, key, *wanted);
                 return self.of_size(at, key, wanted > replicas, recorded);

@@ -55,7 +55,7 @@ impl Tracer<'_> {
         }
         if !is_known && candidates.iter().all(Option::is_none) {
             let rollout = workload.and_then(|it| self.rollout_behind(it, recorded));
-            return rollout.or(self.removal_of_controller(key, pod)).or(recorded);
+            return rollout.or(self.end_of_controller(key, pod)).or(recorded);
         }
         self.settle(recorded, &candidates)
     }
@@ -75,14 +75,17 @@ impl Tracer<'_> {
         None
     }
 
-    /// The removal of the object that created a pod. A new garbage collector has not seen it.
-    fn removal_of_controller(&self, key: &Key, pod: &Pod) -> Link {
+    /// The removal of the object that created a pod, or its scaling to 0. A new controller manager
+    /// has not seen that, and may even create one more pod from an outdated cache.
+    fn end_of_controller(&self, key: &Key, pod: &Pod) -> Link {
         let mut controller = pod.owner?.clone();
         if controller.kind() == Kind::Deployment {
             let (replica_set, _) = key.name().rsplit_once('-')?;
             controller = Key::new(Kind::ReplicaSet, key.namespace(), replica_set);
         }
-        self.workloads.get(&controller)?.removed.filter(|it| *it > pod.created)
+        let controller = self.workloads.get(&controller)?;
+        let emptied = controller.emptied.filter(|it| *it > controller.created);
+        controller.removed.filter(|it| *it > pod.created).or(emptied)
     }
 
     /// The change of the template, if the trigger of a deletion is the progress of a pod since
