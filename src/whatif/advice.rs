@@ -10,13 +10,16 @@
 //! | [`safety`] | the conditions that its rows name |
 //! | [`fix`] | one of its rows, applied to one object |
 //! | [`site`] | the manifests and settings of an input, and changes of them as `--set` |
+//! | `patch` | such changes as text; [`redeployment`] says whether a live object can take them |
 //! | [`search`] | which changes are simulated, within a budget |
 //! | [`trial`] | what any remedy must pass; `question` lets it simulate a what-if |
 
+pub(crate) mod budgets;
 pub mod fix;
 mod foreseen;
 pub(crate) mod patch;
 pub(crate) mod question;
+pub mod redeployment;
 pub mod repairs;
 pub mod safety;
 pub mod search;
@@ -37,6 +40,7 @@ use fix::Fix;
 pub use foreseen::{try_all, try_first};
 use safety::Review;
 use serde_json::json;
+use table::RowName;
 pub use unforeseen::try_table;
 
 use crate::answer::Verdict;
@@ -130,10 +134,18 @@ pub(crate) fn objects_mut(plan: &mut Plan) -> impl Iterator<Item = &mut Arc<Obje
     imported.chain(&mut plan.workload).chain(applied.flatten())
 }
 
+/// The fix for a remedy. That of a budget depends on the number of its pods.
+fn fix_in(plan: &Plan, remedy: &Remedy) -> Option<Fix> {
+    let Remedy::RelaxBudget { budget } = remedy else { return Fix::of(remedy) };
+    let manifests = Vec::from_iter(plan.manifests());
+    let last = manifests.iter().rfind(|object| object.key() == *budget)?;
+    Some(Fix::new(RowName::RelaxBudget, budget, budgets::pods_of(last, &manifests)))
+}
+
 /// Makes the edits of a remedy in the cluster, and in each manifest. Returns whether any object
 /// changes.
 pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
-    let Some(fix) = Fix::of(remedy) else { return false };
+    let Some(fix) = fix_in(plan, remedy) else { return false };
     let mut has_changed = false;
     for object in objects_mut(plan) {
         let of_autoscaler = fix.for_autoscaler(object);
@@ -147,7 +159,7 @@ pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
 
 /// Whether a remedy is not safe for its object, or an API server would refuse the object with it.
 fn is_refused(plan: &mut Plan, remedy: &Remedy) -> bool {
-    let Some(fix) = Fix::of(remedy) else { return false };
+    let Some(fix) = fix_in(plan, remedy) else { return false };
     // An operator writes its autoscaler back.
     let undoes_it = |object: &Object| {
         fix.for_autoscaler(object)
@@ -169,6 +181,9 @@ fn add_budget(trial: &mut Experiment, workload: &Key) -> bool {
         return true;
     }
     let Some(budget) = fix::budget_for(object) else { return false };
+    if trial.plan.manifests().any(|other| budgets::is_in_the_way(other, &budget, object)) {
+        return false;
+    }
     add_to_cluster(trial, budget);
     true
 }

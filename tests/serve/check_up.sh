@@ -17,6 +17,15 @@ specs() { kubectl get deployments,pdb -o jsonpath='{.items[*].spec}'; }
 before=$(specs)
 folders=("$out/fixes" "$out"/questions/*)
 refused sh "$out/fixes/apply.sh"
+refused kubectl apply -f "$out/fixes/poddisruptionbudget.default.web.yaml"
+run diff <(printf %s "$before") <(specs)
+
+# The next deployment of the original works.
+run sh "$out/fixes/apply.sh" --context "$context" --dry-run=server
+run sh "$out/fixes/apply.sh" --context "$context"
+run kubectl apply -f ../whatif/fragile.yaml
+run diff <(printf %s "$before") <(specs)
+
 for folder in "${folders[@]}"; do run sh "$folder/apply.sh" --context "$context"; done
 run sim ctl steady
 run sim whatif --context "$context" --out "$out" --no-plots

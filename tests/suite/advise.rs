@@ -7,11 +7,12 @@ use std::process::Command;
 
 use clustersim_base::text::quoted;
 use clustersim_report::Report;
+use clustersim_scenario::Loaded;
 use clustersim_simulator::engine::record::Record;
 use clustersim_tools::advise::{self, Measures};
 use clustersim_whatif::advice::site::Site;
 use clustersim_whatif::advice::suspects::{Sign, Suspects};
-use clustersim_whatif::advice::table;
+use clustersim_whatif::advice::table::{self, Knob};
 use serde_json::Value;
 
 use crate::program::{SIM, complaints, printed, sim, status};
@@ -185,10 +186,10 @@ fn rows() -> Vec<Value> {
     table[0].to_json().as_array().unwrap().iter().flat_map(rows).collect()
 }
 
-#[test]
-fn every_setting_of_the_table_is_valid_and_leaves_faults_load_and_expectations_alone() {
-    let source = clustersim_scenario::find("tests/advice/every-kind.yaml").unwrap();
-    let loaded = runs::load_source(&source, &[]);
+pub const EVERY_KIND: &str = "tests/advice/every-kind.yaml";
+
+/// All that the table can change in a scenario, as if its run had shown every sign of trouble.
+pub fn all_knobs(loaded: &Loaded) -> (Vec<Site>, Vec<Knob>) {
     let record = simulate_plan(loaded.plan.clone());
     let signs = |it: &Value| serde_json::from_value::<Vec<Sign>>(it["row"]["when"].clone()).unwrap_or_default();
     let signs = Vec::from_iter(rows().iter().flat_map(signs));
@@ -196,6 +197,14 @@ fn every_setting_of_the_table_is_valid_and_leaves_faults_load_and_expectations_a
     let suspects = Suspects::new(&Report::new(&record).model, &loaded.plan, &harmed, &signs);
     let sites = Site::of_scenario(&loaded.resolved);
     let knobs = table::knobs(&sites, &suspects);
+    (sites, knobs)
+}
+
+#[test]
+fn every_setting_of_the_table_is_valid_and_leaves_faults_load_and_expectations_alone() {
+    let source = clustersim_scenario::find(EVERY_KIND).unwrap();
+    let loaded = runs::load_source(&source, &[]);
+    let (sites, knobs) = all_knobs(&loaded);
     assert!(knobs.len() > 200, "{}", knobs.len());
     let kept = |plan: &clustersim_simulator::engine::plan::Plan| {
         let load = Vec::from_iter(plan.traffic.iter().map(|it| (it.rate_milli, it.start, it.end)));

@@ -63,6 +63,7 @@ mod output;
 mod page;
 mod panics;
 mod paper;
+mod patches;
 mod pictures;
 mod plain;
 mod planted;

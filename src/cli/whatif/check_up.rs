@@ -93,18 +93,24 @@ impl Whatif {
         let folder = self.check_up_folder(&check_up.cluster);
         write_results(&folder, check_up, json).map_err(lacking)?;
         let mut places = String::new();
-        if !check_up.patches.is_empty() {
-            let script = quoted(&folder.join(FIXES).join(patches::SCRIPT).to_string_lossy());
-            let context = quoted(self.context.as_deref().unwrap_or("NAME"));
-            places += &format!("patches: read them, then run: sh {script} --context {context}\n");
+        let context = quoted(self.context.as_deref().unwrap_or("NAME"));
+        let path = |subfolder: &str| quoted(&folder.join(subfolder).to_string_lossy());
+        let run =
+            |subfolder: &str| format!("sh {} --context {context}", path(&format!("{subfolder}/{}", patches::SCRIPT)));
+        if patches::has_script(&check_up.patches) {
+            places += &format!("patches: read them, then run: {}\n", run(FIXES));
+        } else if !check_up.patches.is_empty() {
+            places += &format!("patches: copy the fields in {} into your manifests\n", path(FIXES));
         }
         for repair in check_up.repairs.iter().take(3) {
-            let script = quoted(&folder.join(&repair.folder).join(patches::SCRIPT).to_string_lossy());
-            places += &format!("repair: read the patch beside {script}\n");
+            places += &match patches::has_script(&repair.patches) {
+                true => format!("repair: read the patch, then run: {}\n", run(&repair.folder)),
+                false => format!("repair: copy the fields in {} into your manifest\n", path(&repair.folder)),
+            };
         }
         if !check_up.questions.is_empty() || check_up.repairs.len() > 3 {
-            let all = quoted(&folder.join(QUESTIONS).to_string_lossy());
-            places += &format!("questions: each has a folder with its own {} in {all}\n", patches::SCRIPT);
+            places +=
+                &format!("questions: each has a folder; read it, then run: {}\n", run(&format!("{QUESTIONS}/FOLDER")));
         }
         if !self.no_plots {
             let mut written = Ok(());

@@ -44,7 +44,9 @@ pub fn candidates(plan: &Plan, trial: &Trial) -> Vec<Candidate> {
                 names.push(name);
                 first.get_or_insert(remedy);
             }
-            Some(Candidate { remedy: first?, what: format!("{what} {}", names.join(", ")), why, sets })
+            let is_second_pod = matches!(first, Some(Remedy::Scale { n: 2, .. }));
+            let condition = if is_second_pod { "if the program can run twice, " } else { "" };
+            Some(Candidate { remedy: first?, what: format!("{condition}{what} {}", names.join(", ")), why, sets })
         };
     let is_troubled = |object: &Object| object.kind() == Kind::Service && trial.troubled.contains(&object.key());
     let sleeps = [SLEEP, 3 * SLEEP].map(|seconds| {

@@ -5,6 +5,7 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::Value;
 
+use super::budgets;
 use super::safety::Review;
 use super::site::{self, Edit};
 use super::table::{self, RowName};
@@ -18,7 +19,7 @@ pub struct Fix {
     pub to: Setting,
 }
 
-/// The value of `$to` in a row.
+/// The value of `$to` in a row. To relax a budget, it is the number of its pods.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Setting {
     Number(u64),
@@ -77,11 +78,15 @@ impl Fix {
     }
 
     fn all_edits(&self, object: &Object, review: Review) -> Vec<Edit> {
+        if !self.is_about(object) {
+            return Vec::new();
+        }
         let to = match self.to {
+            Setting::Number(pods) if self.row == RowName::RelaxBudget => budgets::allowing_one(object, pods),
             Setting::Number(number) => Value::from(number),
             Setting::Text(text) => Value::from(text),
         };
-        if self.is_about(object) { table::named(self.row, object, &to, review) } else { Vec::new() }
+        table::named(self.row, object, &to, review)
     }
 
     /// The edits of the object itself. Empty if the fix is not about it, or not safe.

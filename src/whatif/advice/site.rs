@@ -165,6 +165,12 @@ impl Edit {
         }
     }
 
+    /// Whether it changes the pod template of a workload.
+    pub(super) fn replaces_pods(&self, sites: &[Site]) -> bool {
+        let template = self.site.and_then(|site| sites[site].template());
+        template.is_some_and(|it| !it.as_str().is_empty() && self.path.as_str().starts_with(it.as_str()))
+    }
+
     /// The value for `--set`.
     pub fn setting(&self, sites: &[Site]) -> String {
         let path = self.site.map_or(Path::new("workload[+].manifest"), |it| sites[it].address.join(self.path.as_str()));
@@ -179,9 +185,10 @@ impl Change {
     /// Its edits of the last version of each manifest, and its new manifests, as YAML.
     pub fn patch(&self, sites: &[Site]) -> String {
         let is_real = |edit: &&Edit| {
-            // A new ConfigMap or Secret only stands for one with the real values.
+            // A new object of these kinds only stands for one with the real values.
             edit.place(sites) == Place::Manifest
-                && !(edit.site.is_none() && ["ConfigMap", "Secret"].iter().any(|kind| edit.value["kind"] == *kind))
+                && !(edit.site.is_none()
+                    && ["ConfigMap", "Secret", "StorageClass"].iter().any(|kind| edit.value["kind"] == *kind))
                 && edit.site.and_then(|site| sites[site].restart(site)).as_ref() != Some(edit)
         };
         let edits = Vec::from_iter(self.edits.iter().filter(is_real).cloned());
@@ -211,11 +218,8 @@ impl Change {
     /// The imported workloads whose pods the change replaces. That alone may move them away from a
     /// fault, in every seed. So the change must do better than a *control*: a mere restart.
     pub fn restarts<'c>(&'c self, sites: &'c [Site]) -> impl Iterator<Item = usize> + 'c {
-        let replaces = |site: &Site, path: &Path| {
-            let template = site.template().filter(|it| site.is_imported && !it.as_str().is_empty());
-            template.is_some_and(|template| path.as_str().starts_with(template.as_str()))
-        };
-        self.edits.iter().filter_map(move |edit| edit.site.filter(|site| replaces(&sites[*site], &edit.path)))
+        let replacing = self.edits.iter().filter(|edit| edit.replaces_pods(sites));
+        replacing.filter_map(|edit| edit.site).filter(|site| sites[*site].is_imported)
     }
 
     /// Both changes at once. `None` if they concern the same field.

@@ -27,6 +27,8 @@ use clustersim_simulator::engine::plan::{FaultKind, Impact, Plan};
 use clustersim_simulator::engine::record::{Entry, Record};
 use serde_json::Value;
 
+use super::budgets;
+use super::fix::budget_for;
 use super::site::{SCENARIO, Site};
 use crate::covers;
 
@@ -47,6 +49,10 @@ pub struct Suspects {
     behaviours: BTreeMap<Name, Behaviour>,
     /// The Services that a failed request has needed.
     callees: SortedSet<Key>,
+    /// For each suspect PodDisruptionBudget of several pods, the value that allows one eviction.
+    budgets: SortedMap<Key, Value>,
+    /// The suspect workloads for which a new PodDisruptionBudget collides with nothing.
+    without_budget: SortedSet<Key>,
 }
 
 impl Suspects {
@@ -120,7 +126,32 @@ impl Suspects {
         let fullest = record.samples.last().and_then(|it| (0..it.nodes.len()).max_by_key(|node| it.nodes[*node].1));
         found.values.extend(fullest.and_then(|it| model.nodes.get(it)).map(|node| ("node", node.name.into())));
         found.add_those_that_act_on_them(&manifests);
+        found.read_budgets(&manifests);
         found
+    }
+
+    fn read_budgets(&mut self, manifests: &[&Object]) {
+        for object in manifests.iter().filter(|it| self.objects.contains_key(&it.key())) {
+            if object.kind() == Kind::PodDisruptionBudget {
+                let pods = budgets::pods_of(object, manifests);
+                if pods > 1 {
+                    self.budgets.insert(object.key(), budgets::allowing_one(object, pods));
+                }
+            } else if object.kind().is_scalable()
+                && let Some(new) = budget_for(object)
+                && !manifests.iter().any(|other| budgets::is_in_the_way(other, &new, object))
+            {
+                self.without_budget.insert(object.key());
+            }
+        }
+    }
+
+    pub(super) fn allowing_one(&self, budget: &Site) -> Option<Value> {
+        self.budgets.iter().find(|(key, _)| budget.is(key)).map(|(_, value)| value.clone())
+    }
+
+    pub(super) fn may_get_budget(&self, workload: &Site) -> bool {
+        self.without_budget.iter().any(|key| workload.is(key))
     }
 
     fn note(&mut self, sign: Sign) {

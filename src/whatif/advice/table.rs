@@ -13,11 +13,11 @@ use clustersim_base::words::at_most;
 use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_manifest::{Path, Step, Syntax, parse_path};
 use clustersim_objects::print::look::plain;
-use clustersim_objects::{Object, Quantity};
+use clustersim_objects::{Kind, Object, Quantity};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use super::safety::{Condition, Review};
+use super::safety::{Condition, Review, is_store_without_claim};
 use super::site::{Change, Edit, SCENARIO, Site, edited, varied};
 use super::suspects::{Sign, Suspects};
 
@@ -48,6 +48,8 @@ struct Row {
     /// What must hold in addition for a patch of a check-up.
     #[serde(rename = "safeUnread")]
     safe_unread: Vec<Condition>,
+    /// What only the user can confirm. The words for the change begin with "if" and this.
+    provided: Option<String>,
     /// The row is tried early if the run shows one of these, or if the list is empty. Otherwise it
     /// is tried last, and only if the input sets a field of `vary`.
     when: Vec<Sign>,
@@ -186,7 +188,11 @@ pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
                     continue;
                 }
                 let values = if row.to.is_empty() { &[Value::Null][..] } else { &row.to[..] };
-                let changes = values.iter().filter_map(|to| row.change(scopes, versions, to)).collect();
+                let mut changes = Vec::from_iter(values.iter().filter_map(|to| row.change(scopes, versions, to)));
+                changes.retain(|change| !adds_in_the_way(change, &sites[versions[0]], sites, suspects));
+                for change in &mut changes {
+                    row.state_provisos(change, &wholes, sites);
+                }
                 let bonus = 2 * i32::from(is_written) + 3 * i32::from(is_changed);
                 let rank = sign + closeness + bonus - 2 * i32::from(row.is.contains(&Trait::LastResort));
                 if sign > 0 { &mut knobs } else { &mut guesses }.push(Knob { changes, rank });
@@ -210,7 +216,33 @@ pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
     knobs
 }
 
+/// Whether a change of `owner` adds an object that would replace another one, or a budget that
+/// would collide with one.
+fn adds_in_the_way(change: &Change, owner: &Site, sites: &[Site], suspects: &Suspects) -> bool {
+    let mut added =
+        change.edits.iter().filter(|edit| edit.site.is_none()).map(|edit| Site::new("", edit.value.clone()));
+    added.any(|new| {
+        let is_budget = new.kind == Kind::PodDisruptionBudget.name();
+        (is_budget && !suspects.may_get_budget(owner)) || sites.iter().any(|old| old.reference() == new.reference())
+    })
+}
+
 impl Row {
+    /// Begins the words for a change with the conditions under which it is safe. `versions` are the
+    /// manifests of the changed object.
+    fn state_provisos(&self, change: &mut Change, versions: &[Object], sites: &[Site]) {
+        let mut provisos = SortedSet::from_iter(self.provided.as_deref());
+        for object in versions {
+            provisos.extend(self.safe.iter().filter_map(|condition| condition.proviso_for(object)));
+            if is_store_without_claim(object) && change.edits.iter().any(|edit| edit.replaces_pods(sites)) {
+                provisos.insert("the data in its pods may be lost");
+            }
+        }
+        if !provisos.is_empty() {
+            change.what = format!("if {}: {}", Vec::from_iter(provisos).join(", and "), change.what);
+        }
+    }
+
     fn is_safe_for(&self, object: &Object, review: Review) -> bool {
         let more = if review == Review::Unread { &self.safe_unread[..] } else { &[] };
         self.safe.iter().chain(more).all(|condition| condition.holds_for(object))
@@ -411,6 +443,7 @@ impl<'s> Scope<'s> {
                 Step::Key(key) | Step::Name(key) => key.into(),
                 Step::Index(_) => return None,
             },
+            "allowingOne" => self.suspects.allowing_one(site)?,
             "object" => site.reference().into(),
             "of" if site.kind == SCENARIO => self.path.as_str().into(),
             "of" => match self.own["name"].as_str().filter(|_| siblings().is_some_and(|it| !it.is_empty())) {

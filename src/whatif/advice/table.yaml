@@ -5,16 +5,16 @@
 
 - of: Deployment StatefulSet ReplicaSet ReplicationController
   rows:
-    - { when: [overload], safe: [mayRunTwice, ownVolumes], vary: { spec.replicas: 1 }, to: [x2, x4] }
-    - { when: [lack, requests, budget, lost, drain], safe: [mayRunTwice, ownVolumes], vary: { spec.replicas: 1 }, to: ["+1", x1.5],
+    - { when: [overload], safe: [mayGrow, ownVolumes], vary: { spec.replicas: 1 }, to: [x2, x4] }
+    - { when: [lack, requests, budget, lost, drain], safe: [mayGrow, ownVolumes], vary: { spec.replicas: 1 }, to: ["+1", x1.5],
         is: [lastResort] }
-    - { name: scale, safe: [mayRunTwice, ownVolumes], vary: { spec.replicas: 1 } }
-    - { when: [webhook], safe: [mayRunTwice, ownVolumes], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
+    - { name: scale, safe: [mayGrow, ownVolumes], vary: { spec.replicas: 1 } }
+    - { when: [webhook], safe: [mayGrow, ownVolumes], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
     - name: twoReplicas
       title: run two replicas on different nodes
       when: [lost, drain]
       say: "{to} replicas of {of} on different nodes, with a PodDisruptionBudget"
-      safe: [mayRunTwice, ownVolumes, rollsOut]
+      safe: [mayGrow, ownVolumes, rollsOut]
       safeUnread: [stateless]
       if: { spec.replicas: [1, null] }
       to: [2]
@@ -26,7 +26,7 @@
       add: &budget { apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: { name: $name, namespace: $namespace },
         spec: { maxUnavailable: 1, selector: $selector } }
     # With Recreate, a new template would be an outage.
-    - { name: twoReplicas, safe: [mayRunTwice, ownVolumes], safeUnread: [stateless], vary: { spec.replicas: 1 } }
+    - { name: twoReplicas, safe: [mayGrow, ownVolumes], safeUnread: [stateless], vary: { spec.replicas: 1 } }
     - name: spread
       title: spread the pods over nodes and zones
       safe: [severalPods, stateless, rollsOut]
@@ -39,7 +39,7 @@
 - of: Deployment
   rows:
     - when: [update]
-      safe: [ownVolumes]
+      safe: [mayRunTwice, ownVolumes]
       vary: { spec.strategy: { type: RollingUpdate } }
       to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } },
         { type: RollingUpdate, rollingUpdate: { maxSurge: 100%, maxUnavailable: 0 } }]
@@ -49,20 +49,23 @@
     - { name: oldPodFirst, title: "let a rollout end one old pod first, to make room", safeUnread: [severalPods],
         with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: $to } } } }
     - { name: surgeFirst, title: start the new pod of a rollout before the old one ends,
-        safe: [ownVolumes], safeUnread: [stateless, rollsOut],
+        safe: [mayRunTwice, ownVolumes], safeUnread: [stateless, rollsOut],
         with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: $to, maxUnavailable: 0 } } } }
-    - { name: rollingUpdate, safe: [ownVolumes],
+    - { name: rollingUpdate, safe: [mayRunTwice, ownVolumes],
         with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: 25% } } } }
     - { when: [rollout], vary: { spec.paused: false }, to: [false] }
 
 - of: StatefulSet
   rows:
-    - { when: [lack, rollout], vary: { spec.podManagementPolicy: OrderedReady }, to: [Parallel, OrderedReady] }
-    - { when: [rollout], vary: { spec.updateStrategy.rollingUpdate.partition: 0 }, to: [0] }
+    - { when: [lack, rollout], vary: { spec.podManagementPolicy: OrderedReady }, to: [Parallel, OrderedReady],
+        provided: its members need no order to start and stop }
+    - { when: [rollout], vary: { spec.updateStrategy.rollingUpdate.partition: 0 }, to: [0],
+        provided: all members may get the new version }
 
 - of: DaemonSet
   rows:
     - when: [update]
+      provided: two of its pods may run on one node
       vary: { spec.updateStrategy: { type: RollingUpdate } }
       to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } }]
     - { name: surgeFirst, safeUnread: [stateless],
@@ -75,7 +78,7 @@
     - { name: oldPodFirst, safeUnread: [severalPods],
         with: { spec.updateStrategy: { type: RollingUpdate, rollingUpdate: { maxUnavailable: $to } } } }
     - { when: [rollout, update], if: { spec.updateStrategy.type: [OnDelete] },
-        vary: { spec.updateStrategy.type: null }, to: [RollingUpdate] }
+        vary: { spec.updateStrategy.type: null }, to: [RollingUpdate], provided: its pods need no step by hand between them }
 
 - of: Deployment StatefulSet DaemonSet
   rows:
@@ -112,9 +115,9 @@
     - { when: [pending], vary: { topologySpreadConstraints.*.maxSkew: null }, to: [x2] }
     - { when: [pending], vary: { affinity.podAntiAffinity: null }, to: [null] }
     - { when: [pending, lost], vary: { affinity.podAffinity: null }, to: [null] }
-    - { when: [pending], vary: { affinity.nodeAffinity: null }, to: [null] }
-    - { when: [pending], vary: { nodeSelector: null }, to: [null] }
-    - { when: [lack], vary: { nodeName: null, schedulerName: null, schedulingGates: null }, to: [null] }
+    - { when: [pending], safe: [noHostPath], vary: { affinity.nodeAffinity: null }, to: [null] }
+    - { when: [pending], safe: [noHostPath], vary: { nodeSelector: null }, to: [null] }
+    - { when: [lack], safe: [noHostPath], vary: { nodeName: null, schedulerName: null, schedulingGates: null }, to: [null] }
     - { when: [pending], vary: { containers.*.ports.*.hostPort: null }, to: [null] }
     - { when: [lack], vary: { readinessGates: null }, to: [null], is: [lastResort] }
     - when: [pending, preempted, evicted]
@@ -129,7 +132,8 @@
     - { when: [dns], if: { hostNetwork: [true] }, vary: { dnsPolicy: ClusterFirst }, to: [ClusterFirstWithHostNet] }
     - { when: [dns], vary: { dnsPolicy: ClusterFirst }, to: [ClusterFirst, Default] }
     - { when: [stop], vary: { terminationGracePeriodSeconds: 30 }, to: [x4, x20] }
-    - { when: [step, rollout, volume], vary: { terminationGracePeriodSeconds: 30 }, to: [30, 5] }
+    - { when: [step, rollout, volume], vary: { terminationGracePeriodSeconds: 30 }, to: [30, 5],
+        provided: the program may be killed before it has stopped }
     - { when: [evicted], vary: { volumes.*.emptyDir.sizeLimit: null }, to: [x4, x16] }
     - { when: [pull], lacks: imagePullSecrets, say: "a pull secret for {of}",
         with: { imagePullSecrets: [{ name: registry-login }] } }
@@ -202,7 +206,8 @@
     - { name: preStopSleep, title: "add a preStop sleep, so that pods serve until their endpoints are removed",
         safe: [onlySleeps], safeUnread: [rollsOut], has: ports.*, with: &sleep { lifecycle.preStop: { sleep: { seconds: $to } } } }
     - { name: preStopSleep, safe: [onlySleeps], safeUnread: [rollsOut], lacks: ^spec.containers.*.ports.*, with: *sleep }
-    - { when: [step, rollout, volume], vary: { lifecycle.preStop: null }, to: [null] }
+    - { when: [step, rollout, volume], vary: { lifecycle.preStop: null }, to: [null],
+        provided: the program can stop without its hook }
     - when: [outlived]
       say: "{of} as a sidecar"
       if: { name: [$outlives] }
@@ -214,7 +219,8 @@
     - { when: [job], has: template, vary: { backoffLimit: 6 }, to: ["+6", "+30"] }
     - { when: [job], vary: { activeDeadlineSeconds: null, template.spec.activeDeadlineSeconds: null }, to: [x4, null] }
     - { when: [cron], has: template, vary: { activeDeadlineSeconds: null }, to: [300, 60] }
-    - { when: [job], has: completions, vary: { parallelism: 1 }, to: [x2, x0.5, x0.1] }
+    - { when: [job], has: completions, vary: { parallelism: 1 }, to: [x0.5, x0.1] }
+    - { when: [job], has: completions, vary: { parallelism: 1 }, to: [x2], provided: more of its pods may run at a time }
     - { when: [job], has: template, vary: { template.spec.restartPolicy: null }, to: [OnFailure, Never] }
     - when: [job]
       say: "a podFailurePolicy that ignores disruptions for {of}"
@@ -224,8 +230,9 @@
 
 - of: CronJob
   rows:
-    - { when: [cron, pending, evicted, refused], vary: { spec.concurrencyPolicy: Allow }, to: [Forbid, Allow, Replace],
-        is: [forOthers] }
+    - { when: [cron, pending, evicted, refused], vary: { spec.concurrencyPolicy: Allow }, to: [Forbid], is: [forOthers] }
+    - { when: [cron, pending, evicted, refused], vary: { spec.concurrencyPolicy: Allow }, to: [Allow, Replace],
+        is: [forOthers], provided: its Jobs may overlap or be cut short }
     - { when: [cron], vary: { spec.startingDeadlineSeconds: null }, to: [x10, null, 300] }
     - { when: [refused], vary: { spec.successfulJobsHistoryLimit: 3, spec.failedJobsHistoryLimit: 1 }, to: [0] }
 
@@ -244,15 +251,17 @@
 
 - of: PodDisruptionBudget
   rows:
-    - { name: relaxBudget, title: let the PodDisruptionBudget allow one eviction, when: [budget],
-        vary: { spec.maxUnavailable: null }, to: [1, 50%], with: { spec.minAvailable: null } }
+    # The patch keeps the field that the budget has.
+    - { name: relaxBudget, title: let the PodDisruptionBudget allow one eviction, when: [budget, drain],
+        has: spec.minAvailable, vary: { spec.minAvailable: null }, to: [$allowingOne] }
+    - { name: relaxBudget, when: [budget, drain], lacks: spec.minAvailable, vary: { spec.maxUnavailable: null },
+        to: [$allowingOne] }
     - { when: [budget], vary: { spec.unhealthyPodEvictionPolicy: IfHealthyBudget }, to: [AlwaysAllow] }
-    - { when: [drain], vary: { spec.maxUnavailable: null }, to: [1], with: { spec.minAvailable: null } }
 
 - of: HorizontalPodAutoscaler
   rows:
     - { name: scale, vary: { spec.minReplicas: 1 } }
-    - { when: [overload, autoscaled], vary: { spec.maxReplicas: null }, to: [x2, x4] }
+    - { when: [overload, autoscaled], safe: [autoscales], vary: { spec.maxReplicas: null }, to: [x2, x4] }
     - { when: [overload, autoscaled, lost, budget], vary: { spec.minReplicas: 1 }, to: [x2, x4, $own.spec.maxReplicas] }
     - when: [overload]
       vary: { spec.targetCPUUtilizationPercentage: null, spec.metrics.*.*.target.averageUtilization: null,
@@ -281,20 +290,24 @@
 - of: ValidatingWebhookConfiguration MutatingWebhookConfiguration
   each: webhooks.*
   rows:
-    - { when: [webhook], vary: { failurePolicy: Fail }, to: [Ignore], is: [together] }
+    - { when: [webhook], vary: { failurePolicy: Fail }, to: [Ignore], is: [together],
+        provided: &unchecked objects may pass without the webhook }
     - { when: [webhook], vary: { timeoutSeconds: 10 }, to: [1, 30], is: [together] }
     - { when: [webhook], vary: { timeoutSeconds: 10 }, to: [1], with: { failurePolicy: Ignore }, is: [together],
-        say: "failurePolicy Ignore and timeoutSeconds 1 for {of}" }
+        say: "failurePolicy Ignore and timeoutSeconds 1 for {of}", provided: *unchecked }
     - when: [webhook]
+      provided: *unchecked
       say: "a namespaceSelector for {of} that leaves out {to}"
       to: [[kube-system, kube-node-lease], [kube-system, kube-node-lease, $own.clientConfig.service.namespace]]
       with: { namespaceSelector.matchExpressions.+: [{ key: kubernetes.io/metadata.name, operator: NotIn, values: $to }] }
-    - { when: [webhook], if: { rules.*.resources: [["*"], ["*/*"]] }, vary: { rules.*.resources: null }, to: [[pods]] }
+    - { when: [webhook], if: { rules.*.resources: [["*"], ["*/*"]] }, vary: { rules.*.resources: null }, to: [[pods]],
+        provided: *unchecked }
 
 - of: Namespace
   rows:
     - { when: [refused], has: "metadata.labels[\"pod-security.kubernetes.io/enforce\"]",
-        vary: { "metadata.labels[\"pod-security.kubernetes.io/enforce\"]": null }, to: [baseline, privileged] }
+        vary: { "metadata.labels[\"pod-security.kubernetes.io/enforce\"]": null }, to: [baseline, privileged],
+        provided: all pods of the namespace may have more privileges }
 
 - of: StorageClass
   rows:
@@ -305,12 +318,13 @@
 
 - of: PersistentVolumeClaim
   rows:
-    - { when: [volume], vary: { spec.accessModes: null }, to: [[ReadWriteMany]], is: [lastResort] }
+    - { when: [volume], vary: { spec.accessModes: null }, to: [[ReadWriteMany]], is: [lastResort],
+        provided: two pods may write to the volume at the same time }
 
 - of: any
   rows:
     - { when: [step, rollout, lack], vary: { metadata.finalizers: null, spec.template.metadata.finalizers: null },
-        to: [null], is: [forOthers] }
+        to: [null], is: [forOthers], provided: no clean-up depends on the finalizer }
 
 - of: NodePool
   rows:
@@ -342,7 +356,7 @@
         with: { zones.+: [second-zone, third-zone] }, is: [lastResort] }
     - { when: [lost], each: cluster.nodes.*, vary: { racks: null }, to: [x3] }
     - when: [lost]
-      say: "the taint out-of-service on {lostNode}, at {lostAt}"
+      say: "power the node off first, then put the taint out-of-service on {lostNode}, at {lostAt}"
       with: { steps.+: [{ at: $lostAt, taint: { node: $lostNode, key: node.kubernetes.io/out-of-service, effect: NoExecute } }] }
     - { when: [starved], each: cluster.nodes.*, vary: { reserved.memory: null }, to: [1Gi, x2] }
     - { when: [starved], each: cluster.nodes.*, vary: { reserved.cpu: null }, to: [500m, x2] }
@@ -385,8 +399,9 @@
     - { when: [step], vary: { steps.*.drainTimeout: null, steps.*.drain.timeout: null, steps.*.etcdTimeout: null,
         steps.*.replaceNodes.drainTimeout: null }, to: [x4] }
     - { when: [step], each: steps.*.drain, has: node, vary: { ignoreDaemonsets: false, deleteEmptydirData: false },
-        to: [true], is: [together] }
-    - { when: [step], each: steps.*.drain steps.*.replaceNodes, vary: { force: false }, to: [true], is: [together] }
+        to: [true], is: [together], provided: the data in emptyDir volumes may be lost }
+    - { when: [step], each: steps.*.drain steps.*.replaceNodes, vary: { force: false }, to: [true], is: [together],
+        provided: pods without a controller may be lost }
     - { when: [drain], each: steps.*.drain, vary: { disableEviction: false }, to: [false], is: [together] }
     - { when: [drain], each: steps.*.drain steps.*.delete, vary: { gracePeriodSeconds: null }, to: [null], is: [together] }
     - { when: [drain], each: steps.*.replaceNodes, vary: { surge: 1 }, to: [1, "+2"] }

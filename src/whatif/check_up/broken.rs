@@ -66,8 +66,8 @@ impl Present {
             all.push(Repair {
                 object: path_name(&key),
                 summary,
+                patches: patches::between(manifests, &with_this, &folder),
                 folder,
-                patches: patches::between(manifests, &with_this),
                 key,
             });
         }

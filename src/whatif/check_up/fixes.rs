@@ -12,10 +12,10 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::custom_kinds::STANDS_FOR;
 
 use super::doubts::{self, Doubt};
-use crate::advice::SLEEP;
 use crate::advice::fix::{Fix, Setting, budget_for};
 use crate::advice::safety::{Review, must_run_alone, servers, sleep_of};
 use crate::advice::table::RowName;
+use crate::advice::{SLEEP, budgets, redeployment};
 use crate::change::experiment::Experiment;
 use crate::change::{made, managed};
 use crate::each::By;
@@ -49,10 +49,7 @@ impl Manifests {
         let objects: SortedMap<Key, Arc<Object>> = wanted.map(|it| (it.key(), Arc::new(it.clone()))).collect();
         let is_assumed = |key: &&Key| plan.imported.iter().flat_map(|it| &it.knowledge.assumed).any(|it| it.is(key));
         let zones: SortedSet<_> = plan.nodes.iter().filter_map(|node| node.shape.labels.get(ZONE)).collect();
-        let is_bystander = |it: &&Object| {
-            let owner = it.meta().controller().and_then(|owner| owner.key(&it.meta().namespace));
-            it.pod_labels().is_some() && !it.kind().has_rollouts() && owner.is_none_or(|it| !it.kind().is_workload())
-        };
+        let is_bystander = |it: &&Object| budgets::is_source_of_pods(it) && !it.kind().has_rollouts();
         Manifests {
             unsettled,
             bystanders: plan.manifests().filter(is_bystander).map(|it| Arc::new(it.clone())).collect(),
@@ -88,8 +85,14 @@ impl Manifests {
                 fixes.push(Fix::new(RowName::SurgeFirst, &deployment, 1));
             }
         }
-        fixes.retain(|fix| self.changed_by(fix).is_some());
+        fixes.retain(|fix| {
+            self.changed_by(fix).is_some_and(|changed| changed.iter().all(|it| self.can_be_patched_to(it)))
+        });
         fixes
+    }
+
+    fn can_be_patched_to(&self, new: &Object) -> bool {
+        self.objects.get(&new.key()).is_none_or(|old| redeployment::hazard(&old.to_json(), &new.to_json()).is_none())
     }
 
     /// Makes a fix, unless an earlier one has made it needless.
@@ -191,7 +194,7 @@ impl Manifests {
         if !is_tight || !can_spare_one || !self.can_count(budget) {
             return None;
         }
-        Fix::new(RowName::RelaxBudget, &budget.key(), 1).edited(budget, Review::Unread)
+        Fix::new(RowName::RelaxBudget, &budget.key(), pods).edited(budget, Review::Unread)
     }
 
     fn with_two_replicas(&self, fix: &Fix, workload: &Object) -> Option<Vec<Object>> {
@@ -238,12 +241,8 @@ impl Manifests {
 
     /// `None` if the workload has a budget, or if a new one would select other pods, too.
     fn new_budget(&self, workload: &Object) -> Option<Object> {
-        let meta = workload.meta();
         let budget = budget_for(workload)?;
-        let is_in_the_way = |other: &Object| match other.kind() == Kind::PodDisruptionBudget {
-            true => other.meta().name == meta.name || state::covers(other, workload),
-            false => other.key() != workload.key() && state::covers(&budget, other),
-        };
+        let is_in_the_way = |other: &Object| budgets::is_in_the_way(other, &budget, workload);
         let is_free = !self.lacks_budgets && self.can_count(&budget) && !self.beside(workload).any(is_in_the_way);
         is_free.then_some(budget)
     }

@@ -160,7 +160,7 @@ impl CheckUp {
     fn new(now: Round, with_fixes: Option<Round>, proposals: &Proposals, manifests: &Manifests) -> CheckUp {
         let first: &Answer = &now.topics[0].answers[0];
         let last = with_fixes.as_ref().unwrap_or(&now);
-        let patches = patches::between(manifests, &proposals.applied());
+        let patches = patches::between(manifests, &proposals.applied(), patches::FIXES);
         let fixes = proposals.rows(last, &patches);
         let mut unmatched = first.unmatched.clone();
         unmatched.retain(|entry| now.answers().all(|(_, answer)| answer.unmatched.contains(entry)));

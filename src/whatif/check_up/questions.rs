@@ -71,13 +71,14 @@ pub(super) fn all(proposals: &Proposals, manifests: &Manifests, round: &Round) -
             fixed.apply(fix);
         }
         let doubts = SortedSet::from_iter(fixes.iter().flat_map(|fix| manifests.doubts_about(fix)));
+        let folder = format!("{QUESTIONS}/{}", patches::file_stem(&subject));
         questions.push(Question {
             object: path_name(&subject),
             against: Sign::of(&manifests.objects[&subject]).filter(|_| doubts.contains(&Doubt::RunTwice)),
             doubts,
             fixes: fixes.iter().map(|fix| fix.row).collect(),
-            folder: format!("{QUESTIONS}/{}", patches::file_stem(&subject)),
-            patches: patches::between(manifests, &fixed),
+            patches: patches::between(manifests, &fixed, &folder),
+            folder,
         });
     }
     questions.retain(|question| !question.patches.is_empty());

@@ -13,6 +13,7 @@ use super::causes::{has_given_up, why_missing, why_terminating};
 use super::harm::missing_anyway;
 use super::inputs::is_refused;
 use super::{Class, Explanation, Finding, budgets};
+use crate::advice::safety::may_grow;
 use crate::change::Change;
 use crate::change::experiment::{PlannedChange, targets};
 use crate::run::{ObservedRun, StepFailure, drains, state};
@@ -104,8 +105,10 @@ fn held_by(run: &ObservedRun, key: &Key, budget: &PodDisruptionBudget, pods: usi
     let why = Explanation::new(format!("{needs}, so its {pods} can't be evicted"));
     let more = status.desired_healthy + 1;
     let helps = budget.spec.min_available.as_ref().and_then(|least| least.of(more, true)).is_some_and(|it| it < more);
+    // A single pod can't be spared, so `members` words the advice for it.
+    let may_scale = |workload: &Key| status.expected_pods == 1 || run.get(workload).is_some_and(may_grow);
     match workloads[..] {
-        [workload] if helps && workload.kind().is_scalable() => {
+        [workload] if helps && workload.kind().is_scalable() && may_scale(workload) => {
             why.instead(Remedy::Scale { workload: workload.clone(), n: more })
         }
         _ => why.instead(Remedy::RelaxBudget { budget: key.clone() }),

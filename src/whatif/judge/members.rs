@@ -11,17 +11,12 @@ use clustersim_simulator::engine::remedy::Remedy;
 
 use super::causes::why_fewer;
 use super::{About, Class, Explanation, FOR_GOOD, Finding, Risk};
-use crate::advice::safety::{CACHES, is_store_without_claim};
+use crate::advice::safety::{CACHES, NEEDS_MAJORITY, VOTING, is_store_without_claim, may_grow};
 use crate::run::{ObservedRun, state};
 
 /// The labels by which a Service selects one member of a StatefulSet.
 const MEMBER_LABELS: [&str; 2] = [POD_NAME_LABEL, POD_INDEX_LABEL];
 
-/// The annotation of a workload with the word of its user, or of its kind's row.
-const NEEDS_MAJORITY: &str = "clustersim.io/needs-majority";
-/// Images whose members stop without a majority, whatever a budget allows.
-const VOTING: [&str; 8] =
-    ["cockroach", "consul", "cp-zookeeper", "etcd", "mariadb-galera", "percona-xtradb-cluster", "rqlite", "zookeeper"];
 /// Images in which only the members with one of these roles vote. Charts name a StatefulSet after
 /// its role.
 const VOTING_BY_ROLE: [&str; 2] = ["elasticsearch", "opensearch"];
@@ -170,10 +165,10 @@ fn qualify_advice(run: &ObservedRun, finding: &mut Finding) {
             |it: &Object| it.meta().annotation(STANDS_FOR).is_some() || it.meta().controller().is_some();
         let advice = if run.get(workload).is_some_and(is_of_operator) {
             "ask for more pods in its custom resource, if its operator offers that"
-        } else if workload.kind().has_stable_identity() {
-            "add members, if the program can replicate its data; a majority needs three"
+        } else if run.get(workload).is_some_and(|it| !may_grow(it)) {
+            "if the program can replicate its data, add members; a majority needs three"
         } else {
-            "run two replicas on different nodes, but only if the program can run twice"
+            "if the program can run twice, run two replicas on different nodes"
         };
         finding.instead = Some(advice.to_owned());
     }

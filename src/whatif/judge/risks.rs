@@ -47,8 +47,9 @@ risks! {
     /// is `outage:Service/shop/api`. Draining the node of a single replica gives
     /// `outage:Deployment/shop/worker`.
     ///
-    /// What to do: Run at least two replicas on different nodes, with a PodDisruptionBudget. Use
-    /// the strategy RollingUpdate, if two versions may run at the same time.
+    /// What to do: If the program can run twice, run at least two replicas on different nodes, with
+    /// a PodDisruptionBudget. If two versions may run at the same time, use the strategy
+    /// RollingUpdate.
     Outage "outage",
 
     /// A rollout causes an outage that every rollout of this workload has. For example, one replica

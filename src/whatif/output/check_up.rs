@@ -14,6 +14,7 @@ use super::text::{some, word};
 use crate::advice::fix::Fix;
 use crate::advice::safety::RUNS_TWICE;
 use crate::answer::{Answer, Verdict};
+use crate::check_up::patches::{self, FIXES, Patch, full_name};
 use crate::check_up::{CaseId, CheckUp, Doubt, FixRow, LeftRow, Question, Sign, Topic, TopicResult};
 use crate::judge::Finding;
 use crate::{NoAnswer, advice};
@@ -61,13 +62,25 @@ pub(super) fn with_cause(finding: &Finding) -> String {
     if finding.cause.is_empty() { finding.summary.clone() } else { format!("{}: {}", finding.summary, finding.cause) }
 }
 
+/// Names each object that some patches change or add. The list is never cut short.
+fn changes<'p>(patches: impl Iterator<Item = &'p Patch>) -> String {
+    let name = |patch: &Patch| format!("{}{}", if patch.is_new { "new " } else { "" }, full_name(&patch.object));
+    format!("changes: {}", Vec::from_iter(patches.map(name)).join(", "))
+}
+
 impl FixRow {
-    fn paragraphs(&self, names: usize) -> Vec<String> {
+    /// `patches` are all safe ones.
+    fn paragraphs(&self, names: usize, patches: &[Patch]) -> Vec<String> {
         vec![
             format!("{}: {}", self.summary, some(&self.objects, names).join(", ")),
+            changes(patches.iter().filter(|patch| self.files.contains(&patch.file))),
             format!("removes {} of {}, such as: {}", self.removed, count(self.found, "finding"), self.gravest.summary),
         ]
     }
+}
+
+fn how_to_apply(folder: &str) -> String {
+    format!("To apply all patches in {folder}, run this in the folder of the results: {}", patches::command(folder))
 }
 
 impl LeftRow {
@@ -166,7 +179,8 @@ impl CheckUp {
         let fixes = Vec::from_iter(question.fixes.iter().filter_map(|fix| fix.title()));
         let mut rows = self.with_questions.iter().flat_map(|round| &round.workloads);
         let result = rows.find(|row| row.name == question.object).map(|row| format!(" ({})", row.sentence()));
-        vec![question.words(), format!("if so: {}{}", fixes.join("; "), result.unwrap_or_default())]
+        let effect = format!("if so: {}{}", fixes.join("; "), result.unwrap_or_default());
+        vec![question.words(), effect, changes(question.patches.iter())]
     }
 
     fn caution(&self) -> Option<String> {
@@ -239,7 +253,9 @@ impl CheckUp {
         let broken = self.broken.iter().map(|finding| titled("  -", &self.paragraphs_of_broken(finding)));
         add(section(BROKEN, broken.collect(), most));
         add(self.now.table_lines(most.max(FEW_WORKLOADS)));
-        let fixes = (1..).zip(&self.fixes).map(|(number, row)| titled(&format!("  {number}."), &row.paragraphs(most)));
+        let fixes = (1..)
+            .zip(&self.fixes)
+            .map(|(number, row)| titled(&format!("  {number}."), &row.paragraphs(most, &self.patches)));
         add(section(SAFE, fixes.collect(), usize::MAX));
         let questions = self.questions.iter().map(|question| titled("  -", &self.paragraphs_of(question)));
         add([section(TO_DECIDE, questions.collect(), most), titled(" ", self.caution().as_slice())].concat());
@@ -263,12 +279,15 @@ impl CheckUp {
 
     /// The report begins and ends with an empty line, so that it can be appended to any file.
     pub fn markdown(&self, command: &str) -> String {
-        let fixes = Vec::from_iter(self.fixes.iter().map(|row| row.paragraphs(MOST_NAMES).join("; ")));
+        let fixes = Vec::from_iter(self.fixes.iter().map(|row| row.paragraphs(MOST_NAMES, &self.patches).join("; ")));
         let left =
             Vec::from_iter(self.left.iter().map(|row| {
                 format!("{}: {}", word(row.verdict), row.paragraphs(MOST_NAMES, &self.questions).join("; "))
             }));
-        let questions = self.questions.iter().map(|question| self.paragraphs_of(question).join(" "));
+        let questions = self.questions.iter().map(|question| {
+            let paragraphs = self.paragraphs_of(question);
+            format!("{} {}", paragraphs[0], paragraphs[1..].join("; "))
+        });
         let lists = [
             (SAFE, fixes),
             (TO_DECIDE, self.caution().into_iter().chain(questions).collect()),
@@ -355,8 +374,12 @@ impl CheckUp {
             let patches = self.patches.iter().filter(|patch| row.files.contains(&patch.file)).take(MOST_NAMES);
             rows.push(TableRow {
                 tone: Tone::Good,
-                cells: vec![vec![format!("fix {number}")], row.paragraphs(MOST_NAMES), vec![row.option.clone()]],
-                details: vec![row.gravest.cause.clone(), format!("{command} {}", row.option)],
+                cells: vec![
+                    vec![format!("fix {number}")],
+                    row.paragraphs(MOST_NAMES, &self.patches),
+                    vec![row.option.clone()],
+                ],
+                details: vec![row.gravest.cause.clone(), format!("{command} {}", row.option), how_to_apply(FIXES)],
                 code: Vec::from_iter(patches.map(|patch| patch.text.as_str())).join("---\n"),
                 ..TableRow::default()
             });
@@ -379,7 +402,7 @@ impl CheckUp {
         let question_row = |question: &Question| TableRow {
             tone: Tone::Warn,
             cells: vec![vec!["decide".to_owned()], self.paragraphs_of(question), Vec::new()],
-            details: self.caution().into_iter().chain([format!("The patches are in {}.", question.folder)]).collect(),
+            details: self.caution().into_iter().chain([how_to_apply(&question.folder)]).collect(),
             code: Vec::from_iter(question.patches.iter().map(|patch| patch.text.as_str())).join("---\n"),
             ..TableRow::default()
         };

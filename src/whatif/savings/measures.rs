@@ -132,7 +132,7 @@ fn release(keeper: &Keeper, plan: &mut Plan) -> Option<(String, Vec<Action>)> {
     let flag = |text: &str| Some((format!("set {text} in the Cluster Autoscaler"), Vec::new()));
     match keeper {
         Keeper::Budget(budget) => advice::edit(plan, &Remedy::RelaxBudget { budget: budget.clone() })
-            .then(|| (format!("give the PodDisruptionBudget {} maxUnavailable: 1", path_name(budget)), Vec::new())),
+            .then(|| (format!("let the PodDisruptionBudget {} allow one eviction", path_name(budget)), Vec::new())),
         Keeper::PodAnnotation => unprotect(plan, &|object| object.kind() != Kind::Node),
         Keeper::NodeAnnotation => unprotect(plan, &|object| object.kind() == Kind::Node),
         Keeper::BarePods => {

@@ -32,11 +32,8 @@ fn patch_within(value: &mut Value, change: &Value) -> bool {
         return is_found;
     }
     if value["kind"] == change["kind"] && value["metadata"]["name"] == change["metadata"]["name"] {
-        let schema = Schema::of_kind(change["apiVersion"].as_str().unwrap(), change["kind"].as_str().unwrap());
-        // Kustomize keeps the version of its target.
-        let version = value["apiVersion"].clone();
+        let schema = Schema::of_kind(value["apiVersion"].as_str().unwrap(), change["kind"].as_str().unwrap());
         patch::strategic(schema.unwrap(), value, change).unwrap();
-        value["apiVersion"] = version;
         return true;
     }
     let parts: Vec<&mut Value> = match value {

@@ -12,7 +12,7 @@ mod mixed;
 mod page;
 mod pods;
 mod policies;
-mod programs;
+pub mod programs;
 mod refusals;
 mod rest;
 mod roles;

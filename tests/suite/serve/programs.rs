@@ -25,7 +25,7 @@ fn ends_with(status: i32, options: &[&str], command: &[&str]) -> String {
         symlink(std::path::absolute(kubectl).unwrap(), home.join("kubectl")).unwrap();
     }
     symlink(SIM, home.join("sim")).unwrap();
-    let folders = ["SIM_DOCKER_PROGRAMS", "SIM_PROGRAMS", "PATH"].into_iter().filter_map(env::var_os);
+    let folders = ["SIM_DOCKER_PROGRAMS", "SIM_PROGRAMS", "SIM_RENDERERS", "PATH"].into_iter().filter_map(env::var_os);
     let folders = folders.flat_map(|folders| env::split_paths(&folders).collect::<Vec<_>>());
     let path = env::join_paths([home.to_owned()].into_iter().chain(folders)).unwrap();
 

@@ -144,7 +144,7 @@ impl fmt::Display for Obstacle {
             Outlived { ended, runs } => write!(f, "container {ended} has ended, but {runs} still runs"),
             Outdated { has, .. } => write!(f, "{OUTDATED} ({has})"),
             Unconfirmed { .. } => f.write_str(
-                "its node is lost, so no kubelet can confirm the end; delete the Node object, or the pod by force",
+                "its node is lost, so no kubelet can confirm the end; power the node off first, then delete the Node object, or the pod by force",
             ),
             Finalizers(names) => write!(f, "it has the {}", Obstacle::finalizer_names(names)),
             Ending => f.write_str("it has finalizers, or its containers have not ended"),

@@ -87,7 +87,7 @@ fn remedy(owner: Option<&Owner>, why: &NoNode) -> Option<Remedy> {
         NoNode::Refused(Refusal::Quota) => "raise the limit of the cloud account first".into(),
         NoNode::Refused(Refusal::NoCapacity) | NoNode::BackedOff => "allow further zones or instance types".into(),
         NoNode::Expendable { cutoff } => format!("give the pods a priority of at least {cutoff}").into(),
-        NoNode::Unhealthy => "delete the Nodes that are not Ready".into(),
+        NoNode::Unhealthy => "power off the machines that are not Ready, then delete their Nodes".into(),
         NoNode::NoOwner => "create a node group or NodePool first".into(),
         NoNode::AutoscalerDown(key) => {
             format!("keep a pod of {} running, with room on another node", path_name(key)).into()
