@@ -96,9 +96,10 @@ impl Check {
 fn check(name: &str, loaded: &Loaded, is_project: bool, text: &mut String) -> Outcome {
     let mut outcome = Outcome::Held;
     let plan = &loaded.plan;
-    let refused = plan.steps.iter().filter(|it| matches!(it.action, Action::Refused(_))).count();
-    if refused > 0 {
-        let message = format!("kubectl refuses {}", count(refused, "object"));
+    let refused = Vec::from_iter(plan.steps.iter().filter(|it| matches!(it.action, Action::Refused(_))));
+    // A scenario with invalid objects can run, and may have been written to show their refusal.
+    if !refused.is_empty() && (clustersim_scenario::plain::names_manifests(name) || has_refused_step(loaded)) {
+        let message = format!("kubectl refuses {}", count(refused.len(), "object"));
         return print_errors(&[InputError::new(name, None, "", message)]);
     }
     // A scenario may have been written to show the denial.
@@ -137,13 +138,26 @@ fn check(name: &str, loaded: &Loaded, is_project: bool, text: &mut String) -> Ou
         Some(_) => "until the last pod has ended".to_owned(),
         None => format!("{} s of virtual time", plan.duration.as_secs()),
     };
+    let result = match refused.is_empty() {
+        true => "ok".to_owned(),
+        false => {
+            let steps = clustersim_base::words::some_of(refused.iter().map(|step| format!("\"{}\"", step.description)));
+            format!("it can run, but is blocked: the API server refuses {steps}")
+        }
+    };
     text.push_str(&format!(
-        "{name}: {}, {contents}, {}, {}, {length}: ok\n",
+        "{name}: {}, {contents}, {}, {}, {length}: {result}\n",
         count(plan.first_nodes().count(), "node"),
         count(plan.faults.len(), "fault"),
         count(plan.expectations.len(), "expectation"),
     ));
     outcome
+}
+
+/// Whether the scenario lists a step with the field `refused`.
+fn has_refused_step(loaded: &Loaded) -> bool {
+    let scenario: serde_json::Value = serde_json::from_str(&loaded.resolved).expect("a resolved scenario is JSON");
+    scenario["steps"].as_array().into_iter().flatten().any(|step| !step["refused"].is_null())
 }
 
 /// Says what Docker hosts would run, or why their Compose project fails by itself. `is_plain`:

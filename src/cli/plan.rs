@@ -279,6 +279,8 @@ impl Plan {
         if let Some(manifests) = manifests {
             assumed.assumptions.extend(manifests.assumptions);
             assumed.gaps.extend(manifests.gaps.into_iter().map(|gap| gap.summary));
+        } else {
+            assumed.gaps.extend(clustersim_tools::unsimulated(&loaded).iter().map(ToString::to_string));
         }
         if self.json {
             let found = json(&found, &loaded, groups, &assumed, seeds);

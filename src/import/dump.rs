@@ -6,6 +6,7 @@ use clustersim_base::{Set, SortedMap, SortedSet};
 use clustersim_manifest::{InputError, Place, Syntax, redact};
 use clustersim_objects::Kind;
 use clustersim_objects::resource::group_of;
+use clustersim_scenario::custom_kinds;
 use clustersim_scenario::graph::prometheus::{self, Measurements};
 use rayon::prelude::*;
 use serde_json::Value;
@@ -41,7 +42,10 @@ pub struct DumpObject {
     pub kept: Option<(Kind, String)>,
     /// Whether the object has no simulated behaviour.
     pub is_not_modelled: bool,
+    /// Whether it is of a custom kind, and has a pod template.
     pub has_pod_template: bool,
+    /// The UIDs of its owners, if it is a pod or has a pod template.
+    pub owners: Vec<String>,
     pub times: times::Stamps,
     pub signs: Signs,
     pub messages: Vec<Message>,
@@ -428,6 +432,12 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
     if value["kind"].is_null() {
         (value["apiVersion"], value["kind"]) = (api_version.as_str().into(), kind_name.as_str().into());
     }
+    let has_pod_template = kind.is_none() && !is_ignored && custom_kinds::has_pod_template(&qualified, &value);
+    let has_pods = has_pod_template || kind.is_some_and(|kind| kind == Kind::Pod || kind.is_workload());
+    let mut owners = Vec::new();
+    if has_pods && let Some(references) = value["metadata"]["ownerReferences"].as_array() {
+        owners.extend(references.iter().filter_map(|reference| reference["uid"].as_str().map(str::to_owned)));
+    }
     let item = DumpObject {
         original: super::calls::original(group, &kind_name, &value, context.keeps_values),
         file: context.file.clone(),
@@ -436,7 +446,8 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
         is_not_modelled: kind.and_then(Kind::number).is_none()
             && !(is_ignored || of_karpenter.is_some() || clue.is_some())
             && !kind.is_some_and(|kind| kind.is_read_by_admission() || kinds::is_of_network(kind)),
-        has_pod_template: value["spec"]["template"]["spec"]["containers"].is_array(),
+        has_pod_template,
+        owners,
         times: times::Stamps::read(kind, &value),
         signs: Signs::find(&qualified, &value),
         messages: if kind.is_some() || kind_name == "Event" { messages::read(&kind_name, &value) } else { Vec::new() },

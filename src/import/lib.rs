@@ -207,6 +207,7 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     .concat();
     let warnings = [summary::unused_files(&dump, options.verbose), state.notes.lines(options.verbose)].concat();
     let unused_files = dump.unused_files();
+    let kinds_without_pods = Vec::from_iter(summary::kinds_without_pods(&dump));
     drop(dump);
     let file = options.name.clone().unwrap_or_else(|| "cluster.yaml".to_owned());
     let settings = write::ScenarioSettings {
@@ -217,6 +218,7 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
         graph,
         cloud: scaling.cloud,
         autoscaling: scaling.autoscaling,
+        kinds_without_pods,
     };
     let text = write::scenario(&state, settings, Syntax::of(&file, b"")).into_bytes();
     let file = options.name.clone().unwrap_or_else(|| format!("{shown} (imported)"));

@@ -32,6 +32,13 @@ pub fn knowledge(dump: &Dump, complete: bool) -> Knowledge {
     knowledge
 }
 
+/// The custom kinds of the objects that have a pod template, but own nothing that has pods.
+pub fn kinds_without_pods(dump: &Dump) -> SortedSet<String> {
+    let owners: SortedSet<&String> = dump.items.values().flat_map(|item| &item.owners).collect();
+    let lacking = dump.items.iter().filter(|(_, item)| item.has_pod_template && !owners.contains(&item.uid));
+    lacking.map(|((kind, ..), _)| kind.clone()).collect()
+}
+
 /// The first line counts the cluster; the others say what is unknown or unhealthy.
 pub fn lines(state: &ImportState, dump: &Dump, clock: Clock, verbose: bool) -> Vec<String> {
     let known = &state.knowledge;

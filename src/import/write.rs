@@ -21,6 +21,7 @@ pub struct ScenarioSettings<'a> {
     pub graph: Graph,
     pub cloud: Map<String, Value>,
     pub autoscaling: Map<String, Value>,
+    pub kinds_without_pods: Vec<String>,
 }
 
 pub fn scenario(state: &ImportState, settings: ScenarioSettings, syntax: Syntax) -> String {
@@ -40,7 +41,11 @@ pub fn scenario(state: &ImportState, settings: ScenarioSettings, syntax: Syntax)
     ];
     let scaling = [("cloud", settings.cloud), ("autoscaling", settings.autoscaling)].into_iter();
     let scaling = scaling.filter(|(_, fields)| !fields.is_empty()).map(|(name, fields)| (name, fields.into()));
-    let tail = [("behaviours", settings.behaviours.into()), ("imported", json!({ "knowledge": state.knowledge }))];
+    let mut imported = json!({ "knowledge": state.knowledge });
+    if !settings.kinds_without_pods.is_empty() {
+        imported["kindsWithoutPods"] = settings.kinds_without_pods.into();
+    }
+    let tail = [("behaviours", settings.behaviours.into()), ("imported", imported)];
     let fields = head.into_iter().chain(scaling).chain(tail);
     if syntax == Syntax::Json {
         let mut root: Value = fields.collect();

@@ -10,6 +10,7 @@ use clustersim_manifest::{Concern, InputError, Node, Stream, Value, Warning};
 
 use super::peek_file;
 pub use crate::file::timeline::Refused;
+use crate::manifests::Strictness;
 
 /// The name of standard input in messages.
 pub const STANDARD_INPUT: &str = "standard input";
@@ -24,9 +25,8 @@ pub struct ManifestFile {
     pub documents: Vec<Node>,
     /// The parts of the file that have no effect.
     pub warnings: Vec<Warning>,
-    /// Whether it is an error if a real API server would refuse an object that can be simulated.
-    /// That holds for the manifests of the command line. Those of a scenario only cause a warning.
-    pub is_strict: bool,
+    /// What happens to an object that a real API server refuses.
+    pub strictness: Strictness,
     /// Whether the live objects are deleted first, so that immutable fields may change.
     pub replaces: bool,
 }
@@ -34,7 +34,14 @@ pub struct ManifestFile {
 impl ManifestFile {
     pub(super) fn parse(name: &str, shown: String, bytes: &[u8]) -> Result<ManifestFile, InputError> {
         let Stream { documents, warnings } = clustersim_manifest::parse_manifests(&shown, bytes)?;
-        Ok(ManifestFile { name: name.to_owned(), shown, documents, warnings, is_strict: false, replaces: false })
+        Ok(ManifestFile {
+            name: name.to_owned(),
+            shown,
+            documents,
+            warnings,
+            strictness: Strictness::LeaveOut,
+            replaces: false,
+        })
     }
 
     /// Removes the objects that kubectl refuses, and adds a warning with the place of each reason.
@@ -104,7 +111,7 @@ pub fn read(named: &str, recursive: bool) -> Result<Vec<ManifestFile>, Vec<Input
     // No path begins with this, so the name hides no file beside a scenario.
     let parse = |shown: &str, bytes: &[u8]| {
         ManifestFile::parse(&format!("\0{shown}"), shown.to_owned(), bytes)
-            .map(|file| ManifestFile { is_strict: true, ..file })
+            .map(|file| ManifestFile { strictness: Strictness::Refuse, ..file })
     };
     let from_disk = |path: &PathBuf| {
         let shown = path.display().to_string();

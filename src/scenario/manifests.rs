@@ -35,12 +35,40 @@ pub struct Manifests {
     /// The path and position of each object's manifest in the file.
     pub places: Vec<(Path, Option<Place>)>,
     pub warnings: Vec<Warning>,
+    pub refusals: Vec<Refusal>,
+}
+
+/// A write that a real API server refuses, and that a run therefore leaves out.
+#[derive(Clone, Debug)]
+pub struct Refusal {
+    /// The kind and name, such as `deployment/web`.
+    pub object: String,
+    /// The path of the first invalid field in the object. A record keeps it, and must not have the
+    /// value, which may be confidential.
+    pub field: String,
+    /// The path of the manifest in its file.
+    pub manifest: Path,
+}
+
+impl Refusal {
+    /// `error` is the path of an error in the manifest or patch at `manifest`.
+    pub fn new(kind: Kind, name: &str, manifest: &Path, error: &str) -> Refusal {
+        let field = error.strip_prefix(manifest.as_str()).unwrap_or(error).trim_start_matches('.');
+        let field = if field.is_empty() { "the manifest" } else { field }.to_owned();
+        Refusal { object: format!("{}/{}", kind.name().to_lowercase(), short(name)), field, manifest: manifest.clone() }
+    }
 }
 
 /// What happens to a manifest that a real API server refuses, although it can be simulated.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strictness {
+    /// It is an error. A forbidden change of a live object is a [`Refusal`].
     Refuse,
+    /// Like `Refuse`, but a forbidden change is only a warning, since a what-if judges it.
+    RefuseInvalid,
+    /// It is a warning and a [`Refusal`], so that its scenario still loads.
+    LeaveOut,
+    /// It is only a warning. For manifests that a real cluster has accepted.
     Warn,
     /// For generated manifests, and for further copies of one that has been checked.
     Ignore,
@@ -226,8 +254,7 @@ impl Reader<'_> {
                     });
                 }
             }
-            self.refuse(kind, wrong, object.is_none() || !has_right_types);
-            self.read.warnings.extend(changes.iter().map(|change| warning(kind, &written.error(change))));
+            self.refuse(kind, written, wrong, &changes, object.is_none() || !has_right_types);
         }
         let Some(object) = object.filter(|_| has_right_types) else { return };
         for (at, field) in object.without_effect() {
@@ -271,12 +298,24 @@ impl Reader<'_> {
         changes
     }
 
-    /// Reports why an API server refuses an object. `is_fatal`: it cannot be simulated either.
-    fn refuse(&mut self, kind: Kind, errors: Vec<InputError>, is_fatal: bool) {
-        match self.destination.strictness {
-            Strictness::Ignore if !is_fatal => {}
-            Strictness::Warn if !is_fatal => self.read.warnings.extend(errors.iter().map(|error| warning(kind, error))),
-            _ => errors.into_iter().for_each(|error| self.errors.push(error)),
+    /// Reports why an API server refuses an object. `changes` are forbidden for its live version.
+    /// `is_fatal`: it cannot be simulated either.
+    fn refuse(&mut self, kind: Kind, written: Written, errors: Vec<InputError>, changes: &[Violation], is_fatal: bool) {
+        let strictness = self.destination.strictness;
+        let mut warned = Vec::new();
+        if is_fatal || matches!(strictness, Strictness::Refuse | Strictness::RefuseInvalid) {
+            errors.into_iter().for_each(|error| self.errors.push(error));
+        } else if strictness != Strictness::Ignore {
+            warned = errors;
+        }
+        warned.extend(changes.iter().map(|change| written.error(change)));
+        self.read.warnings.extend(warned.iter().map(|error| warning(kind, error)));
+        if let Some(first) = warned.first()
+            && matches!(strictness, Strictness::Refuse | Strictness::LeaveOut)
+        {
+            let text = |path| written.node.at(path).and_then(Node::as_str);
+            let name = text("metadata.name").or(text("metadata.generateName")).unwrap_or_default();
+            self.read.refusals.push(Refusal::new(kind, name, written.path, &first.path));
         }
     }
 
@@ -292,23 +331,14 @@ impl Reader<'_> {
             node.get("type").and_then(Node::as_str).is_some_and(|it| it.starts_with("kubernetes.io/docker"));
         let is_of_network =
             ["NetworkPolicy", "Ingress", "HTTPRoute"].contains(&kind.name()) || node.at("data.Corefile").is_some();
-        if !is_pull_secret && !is_of_network && !kind.is_read_by_admission() && self.kinds.is_first(kind) {
-            let name = kind.qualified_name();
-            let has_pods = ["spec.template.spec.containers", "spec.jobTemplate.spec.template.spec.containers"]
-                .iter()
-                .any(|path| node.at(path).is_some());
-            let has_replicas = kind.is_custom() && crate::custom_kinds::may_run_pods(&name, &node.to_json());
-            let (concern, message) = if has_replicas && !has_pods {
-                let message = format!("{name} has no simulated behaviour: its replicas don't exist");
-                (Concern::Workload(name), message)
-            } else if has_pods {
-                let message = format!("{name} has no simulated behaviour: the pods of its template don't exist");
-                (Concern::Workload(name), message)
-            } else {
-                let message = format!("{name} has no simulated behaviour: its objects are only stored");
-                let is_built_in = Kind::built_in().any(|built_in| built_in == kind);
-                (if is_built_in { Concern::StoredKind(name) } else { Concern::CustomKind(name) }, message)
-            };
+        let name = kind.qualified_name();
+        if let Some(message) = crate::custom_kinds::missing_pods(kind, &node.to_json()) {
+            self.kinds.is_first(kind);
+            self.warn(Concern::Workload(name), (node, path), &Path::new("kind"), message);
+        } else if !is_pull_secret && !is_of_network && !kind.is_read_by_admission() && self.kinds.is_first(kind) {
+            let message = format!("{name} has no simulated behaviour: its objects are only stored");
+            let is_built_in = Kind::built_in().any(|built_in| built_in == kind);
+            let concern = if is_built_in { Concern::StoredKind(name) } else { Concern::CustomKind(name) };
             self.warn(concern, (node, path), &Path::new("kind"), message);
         }
         let read = Object::from_json_as(kind, without_nulls(node).to_json()).map(in_namespace).and_then(|object| {
@@ -354,8 +384,7 @@ impl Reader<'_> {
             _ if is_further && !kind.is_custom() && !kind.has_version(api_version) && !is_fatal => {}
             _ => errors.extend(reading.violations.iter().map(|violation| written.error(violation))),
         }
-        self.refuse(kind, errors, is_fatal);
-        self.read.warnings.extend(changes.iter().map(|change| warning(kind, &written.error(change))));
+        self.refuse(kind, written, errors, &changes, is_fatal);
     }
 
     /// The error if a manifest names no version of its kind, as far as those are known.

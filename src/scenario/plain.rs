@@ -159,7 +159,14 @@ impl Plain<'_> {
             warnings.iter_mut().for_each(|error| attribute(shown, &mut error.file, &mut error.place, &mut error.path));
         }
         if let Some(cluster) = cluster {
-            loaded.warnings.extend(cluster.warnings.into_iter().filter(|it| it.path.starts_with("workload")));
+            for warning in cluster.warnings {
+                // These decide the verdict, so they stay even if they are about another file.
+                let lacks_pods = matches!(warning.concern, Concern::Workload(_) | Concern::Undecided(_))
+                    && loaded.warnings.iter().all(|known| known.concern != warning.concern);
+                if lacks_pods || warning.path.starts_with("workload") {
+                    loaded.warnings.push(warning);
+                }
+            }
         }
         loaded.warnings.splice(0..0, of_files);
         let note = |message| Warning {
@@ -318,10 +325,10 @@ fn namespaces_first(mut files: Vec<ManifestFile>) -> Vec<ManifestFile> {
     for file in &mut files {
         for document in file.documents.extract_if(.., |document| is_namespace(document)) {
             let name = format!("\0\0{}", text(&document, "metadata.name"));
-            let (shown, documents, is_strict) = (file.shown.clone(), vec![document], file.is_strict);
+            let (shown, documents, strictness) = (file.shown.clone(), vec![document], file.strictness);
             namespaces.insert(
                 name.clone(),
-                ManifestFile { name, shown, documents, warnings: Vec::new(), is_strict, replaces: false },
+                ManifestFile { name, shown, documents, warnings: Vec::new(), strictness, replaces: false },
             );
         }
     }

@@ -7,7 +7,7 @@ use clustersim_manifest::InputError;
 use clustersim_objects::image_reference::{self, canonical};
 use clustersim_simulator::docker::DockerPlan;
 use clustersim_simulator::engine::plan::PlanKind;
-use clustersim_simulator::engine::plan::{Behaviour, Fault, OutsideInput};
+use clustersim_simulator::engine::plan::{Action, Behaviour, Fault, OutsideInput};
 use serde_json::{Value, json};
 
 use super::journal::{self, Entry};
@@ -42,6 +42,9 @@ pub fn open(loaded: &Loaded, without: &[String], now: Time) -> Result<Loaded, Ve
     let mut off = scenario["served"]["without"].as_array().cloned().unwrap_or_default();
     off.extend(without.iter().map(|name| json!(name)));
     scenario["served"]["without"] = off.into();
+    if plan.steps.iter().any(|step| matches!(step.action, Action::Refused(_))) {
+        scenario["served"]["refusesInvalid"] = true.into();
+    }
     load(&scenario, if without.is_empty() { "scenario" } else { "--without" })
 }
 

@@ -75,6 +75,7 @@ mod real_histories;
 mod real_pods;
 mod reasons;
 mod recorded;
+mod refusals;
 mod registry;
 mod regress;
 mod released;

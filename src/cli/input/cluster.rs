@@ -9,7 +9,7 @@ use clustersim_scenario::custom_kinds::{CustomKinds, name_stand_ins};
 use clustersim_scenario::manifest_files::{self, ManifestFile, Skip, Skipped};
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source, warnings};
-use clustersim_simulator::engine::plan::{Action, Plan};
+use clustersim_simulator::engine::plan::Plan;
 use clustersim_whatif::change::assumed::{self, Assumed, Demands};
 use clustersim_whatif::change::experiment::{Gap, Manifests};
 use clustersim_whatif::change::input::{Input, warning_without_value};
@@ -157,17 +157,12 @@ impl Wanted<'_> {
 
     /// The pods that the manifests may stand for, and the simulation lacks.
     fn gaps(&self, loaded: &Loaded) -> Vec<Gap> {
-        let mut gaps = Vec::new();
-        for step in loaded.plan.steps.iter().filter(|step| matches!(step.action, Action::Refused(_))) {
-            let summary = format!("kubectl refuses to {}", step.description);
-            gaps.push(Gap { name: self.named.to_owned(), summary, instead: None });
-        }
+        let mut gaps = Vec::from_iter(loaded.plan.steps.iter().filter_map(|step| Gap::of_refusal(self.named, step)));
         // Other manifests neither end these pods nor take their room.
         let is_exposed = self.demands.is_none_or(|it| !it.grows || it.applied.is_empty());
         for warning in loaded.warnings.iter().filter(|_| is_exposed) {
             if let Concern::Workload(kind) = &warning.concern {
-                let summary = format!("the pods of the kind {kind} are not simulated");
-                gaps.push(Gap { name: kind.clone(), summary, instead: None });
+                gaps.push(Gap::of_kind(kind));
             } else if let Concern::Undecided(name) = &warning.concern {
                 gaps.push(Gap { name: name.clone(), summary: warning.message.clone(), instead: None });
             }

@@ -6,6 +6,7 @@
 mod fields;
 mod rollouts;
 mod row;
+mod templates;
 
 use std::sync::{Arc, LazyLock};
 
@@ -14,6 +15,7 @@ use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{Concern, InputError, Node, Warning};
 use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
+use clustersim_simulator::engine::plan::Plan;
 use serde_json::Value;
 
 use crate::Loaded;
@@ -21,6 +23,7 @@ use crate::manifest_files::ManifestFile;
 pub use fields::{Mismatch, mismatches};
 pub use rollouts::link_rollouts;
 pub use row::{CustomReference, FieldClass, Named, Row, Sealed};
+pub use templates::has_pod_template;
 
 /// The annotation of a stand-in. It has `KIND.GROUP/NAME` of the custom object.
 pub const STANDS_FOR: &str = "clustersim.io/stands-for";
@@ -74,8 +77,24 @@ pub fn is_namespaced(kind: &str) -> Option<bool> {
     SHIPPED.contains_key(kind).then(|| !row::is_cluster_wide(kind))
 }
 
+/// The warning about an object that is only stored, if a real cluster probably runs pods for it.
+pub(crate) fn missing_pods(kind: Kind, object: &Value) -> Option<String> {
+    // The other built-in kinds, such as PodTemplate, are known to start no pod.
+    if !kind.is_custom() && !kind.is_workload() {
+        return None;
+    }
+    let name = kind.qualified_name();
+    if has_pod_template(&name, object) {
+        Some(format!("{name} has no simulated behaviour: the pods of its template don't exist"))
+    } else if kind.is_custom() && may_run_pods(&name, object) {
+        Some(format!("{name} has no simulated behaviour: its replicas don't exist"))
+    } else {
+        None
+    }
+}
+
 /// Whether the controller of a custom object probably runs pods for it. `kind` is `KIND.GROUP`.
-pub(crate) fn may_run_pods(kind: &str, object: &Value) -> bool {
+fn may_run_pods(kind: &str, object: &Value) -> bool {
     /// Deeper fields are mostly the patterns of policies, or the values of charts.
     const DEPTH: usize = 3;
     SHIPPED.get(kind).map_or_else(|| describes_pods(&object["spec"], DEPTH), |row| row.runs_pods(object))
@@ -174,7 +193,7 @@ impl CustomKinds {
 }
 
 /// Whether a cluster has the object of a stand-in, or the real pods of its custom object.
-pub fn is_in_cluster(plan: &clustersim_simulator::engine::plan::Plan, stand_in: &Node, namespace: &str) -> bool {
+pub fn is_in_cluster(plan: &Plan, stand_in: &Node, namespace: &str) -> bool {
     let json = stand_in.to_json();
     let namespace = json["metadata"]["namespace"].as_str().unwrap_or(namespace);
     let (kind, name) = json["metadata"]["annotations"][STANDS_FOR].text("").split_once('/').unwrap_or_default();
@@ -190,27 +209,51 @@ pub fn is_in_cluster(plan: &clustersim_simulator::engine::plan::Plan, stand_in: 
         })
 }
 
+/// How far the stand-ins in a plan cover the objects of a custom kind.
+pub enum Coverage {
+    /// An object has pods that its row does not describe.
+    LacksPods,
+    /// An object has no stand-in.
+    Incomplete,
+    /// Each object has stand-ins. These are the objects, as `KIND.GROUP/NAME`.
+    Complete(SortedSet<String>),
+}
+
+impl Coverage {
+    /// `kind` is `KIND.GROUP`.
+    pub fn of(plan: &Plan, kinds: &CustomKinds, kind: &str) -> Coverage {
+        let sources: SortedSet<String> =
+            plan.manifests().filter_map(|it| Some(it.meta().annotation(STANDS_FOR)?.to_string())).collect();
+        let objects =
+            Vec::from_iter(plan.manifests().filter(|it| it.kind().is_custom() && it.kind().qualified_name() == kind));
+        let names = SortedSet::from_iter(objects.iter().map(|it| format!("{kind}/{}", it.meta().name)));
+        if kinds.row(kind).is_some_and(|row| objects.iter().any(|object| row.lacks_pods(&object.to_json()))) {
+            Coverage::LacksPods
+        } else if names.is_empty() || names.iter().any(|name| !sources.contains(name)) {
+            Coverage::Incomplete
+        } else {
+            Coverage::Complete(names)
+        }
+    }
+}
+
 /// Replaces the warnings that a kind has no behaviour, if all its objects have stand-ins.
 pub fn name_stand_ins(loaded: &mut Loaded, kinds: &CustomKinds) {
-    let sources: SortedSet<String> =
-        loaded.plan.manifests().filter_map(|it| Some(it.meta().annotation(STANDS_FOR)?.to_string())).collect();
     for warning in std::mem::take(&mut loaded.warnings) {
         let (Concern::Workload(kind) | Concern::CustomKind(kind)) = &warning.concern else {
             loaded.warnings.push(warning);
             continue;
         };
-        let objects = Vec::from_iter(
-            loaded.plan.manifests().filter(|it| it.kind().is_custom() && it.kind().qualified_name() == *kind),
-        );
-        let names = SortedSet::from_iter(objects.iter().map(|it| format!("{kind}/{}", it.meta().name)));
-        if kinds.row(kind).is_some_and(|row| objects.iter().any(|object| row.lacks_pods(&object.to_json()))) {
-            let message = format!("{kind} has pods that its row does not describe");
-            loaded.warnings.push(Warning { concern: Concern::Workload(kind.clone()), message, ..warning });
-        } else if names.is_empty() || names.iter().any(|name| !sources.contains(name)) {
-            loaded.warnings.push(warning);
-        } else {
-            let message = format!("built-in objects stand for {}", some_of(names.into_iter()));
-            loaded.assumptions.push(Warning { concern: Concern::Other, message, ..warning });
+        match Coverage::of(&loaded.plan, kinds, kind) {
+            Coverage::LacksPods => {
+                let message = format!("{kind} has pods that its row does not describe");
+                loaded.warnings.push(Warning { concern: Concern::Workload(kind.clone()), message, ..warning });
+            }
+            Coverage::Incomplete => loaded.warnings.push(warning),
+            Coverage::Complete(names) => {
+                let message = format!("built-in objects stand for {}", some_of(names.into_iter()));
+                loaded.assumptions.push(Warning { concern: Concern::Other, message, ..warning });
+            }
         }
     }
 }

@@ -175,6 +175,10 @@ pub struct Imported {
     /// What the dump shows besides the objects, and what it leaves unknown.
     #[serde(default)]
     pub knowledge: Knowledge,
+    /// The custom kinds, as `KIND.GROUP`, of which the dump has an object with a pod template, but
+    /// no pod or workload of that object. They make the verdict unsure.
+    #[serde(default)]
+    pub kinds_without_pods: Vec<String>,
     /// The objects with their UIDs and statuses, each as JSON text.
     pub objects: Vec<String>,
 }

@@ -22,6 +22,10 @@ pub struct Served {
     /// Written by `sim shake`: the journal says when each step begins. Default false.
     #[serde(default)]
     pub stepwise: bool,
+    /// Whether the recorded run has left out the manifests and patches that a real API server
+    /// refuses. Without it, the replay of a journal applies them. `sim serve` sets it.
+    #[serde(default)]
+    pub refuses_invalid: bool,
     /// Written by the replay of a journal of another version: what the record of that run says
     /// about the outcomes of the writes.
     #[serde(default)]

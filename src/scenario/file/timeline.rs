@@ -57,6 +57,9 @@ pub struct Workload {
     /// With `manifest`: the number of objects to create from it. "{copy}" in its strings is
     /// replaced by 1, 2, ... Default: one object, with its strings unchanged.
     pub copies: Option<u64>,
+    /// Whether a real cluster has accepted these manifests. They are then simulated even if the
+    /// validation of Kubernetes 1.34 refuses them. Default: false.
+    pub already_accepted: bool,
 }
 
 /// Machines, by name, role or place. With several fields, every machine that one of them names.

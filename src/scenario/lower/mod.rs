@@ -17,6 +17,7 @@ mod metric_bounds;
 mod profile;
 mod random_faults;
 mod references;
+mod refusals;
 mod registries;
 mod served;
 mod steps;
@@ -91,6 +92,14 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         references: Vec::new(),
         deleted_names: SortedSet::new(),
         is_replacing: false,
+        refusals: Vec::new(),
+        refused_steps: Vec::new(),
+        refused_objects: Vec::new(),
+        never_created: SortedSet::new(),
+        replays_invalid: scenario
+            .served
+            .as_ref()
+            .is_some_and(|served| !served.refuses_invalid && (served.journal.is_some() || !served.lines.is_empty())),
         rejected_names: SortedSet::new(),
         has_unknown_names: false,
         used_kinds: clustersim_manifest::UsedKinds::default(),
@@ -188,6 +197,16 @@ pub struct Lowering<'a> {
     deleted_names: SortedSet<String>,
     /// Whether the manifests that are being read replace their live objects.
     is_replacing: bool,
+    /// The refused writes that have no step yet.
+    refusals: Vec<crate::manifests::Refusal>,
+    /// The steps that fail for refused objects, besides the steps that the scenario lists.
+    refused_steps: Vec<plan::Step>,
+    /// The refused versions of objects. The scenario may name their parts, such as webhooks.
+    refused_objects: Vec<Arc<Object>>,
+    /// The keys in `objects` whose manifests were all refused so far.
+    never_created: SortedSet<Key>,
+    /// Whether a journal is replayed whose run has stored invalid objects, and may write to them.
+    replays_invalid: bool,
     /// The names in manifests with errors. References to them cause no further errors.
     rejected_names: SortedSet<String>,
     /// Whether a file of manifests can't be read, or the name in a manifest is wrong. Then an
@@ -250,6 +269,9 @@ impl Lowering<'_> {
         }
         let imported = scenario.imported.as_ref().map(|written| self.imported(written, &parts, &mut timings));
         let mut workload = self.workload(scenario);
+        // This includes the static pods.
+        let applied_at = self.start + scenario.workload_at.map_or(Duration::ZERO, |at| at.0.min(self.duration));
+        self.add_refused_step(applied_at, false, true);
         let first = if scenario.steps.is_empty() { SortedMap::new() } else { self.objects.clone() };
         // Lower steps before everything that may refer to the objects that they apply.
         let mut steps = self.steps(&scenario.steps);
@@ -320,6 +342,7 @@ impl Lowering<'_> {
                 );
             }
         }
+        steps.append(&mut self.refused_steps);
         steps.order_by_key(|step| step.at);
         let mut etcd_steps = std::mem::take(&mut self.etcd_steps);
         etcd_steps.order_by_key(|step| step.at);

@@ -92,6 +92,9 @@ impl Lowering<'_> {
         if written.stepwise {
             self.resolve_field("served.stepwise", &true.into());
         }
+        if written.refuses_invalid {
+            self.resolve_field("served.refusesInvalid", &true.into());
+        }
         self.recorded_run(&shown, &lines, written, Some(&path.with_file_name(saved::FILE)))
     }
 

@@ -51,6 +51,7 @@ impl Lowering<'_> {
             } else if let Some((description, action)) = self.action(step, &path) {
                 let may_fail = step.may_fail;
                 steps.push(Step { at: when, description: description.into(), action, may_fail, is_workload: false });
+                self.add_refused_step(when, may_fail, false);
             }
         }
         steps
@@ -99,6 +100,11 @@ impl Lowering<'_> {
                 self.error(&at(path, "apply"), "the list is empty".to_owned(), |error| {
                     error.expecting("at least one manifest")
                 });
+            }
+            if objects.is_empty()
+                && let Some(refused) = self.take_refusals("apply")
+            {
+                return Some(refused);
             }
             let names: Vec<String> = objects.iter().take(4).map(|object| object.key().to_string()).collect();
             let more = if objects.len() > 4 { format!(" and {} more", objects.len() - 4) } else { String::new() };
@@ -159,7 +165,8 @@ impl Lowering<'_> {
         if let Some(patch) = &step.patch {
             let key = self.object_key(&patch.kind, &patch.name, &patch.namespace, &at(path, "patch"))?;
             self.check_patch(&key, &patch.fields.0, &format!("{path}.patch.fields"));
-            return Some((format!("patch {key}"), Action::Patch { key, fields: patch.fields.0.clone() }));
+            let accepted = || (format!("patch {key}"), Action::Patch { key, fields: patch.fields.0.clone() });
+            return Some(self.take_refusals("patch").unwrap_or_else(accepted));
         }
         if let Some(name) = &step.cordon {
             self.node(name, &at(path, "cordon"))?;

@@ -7,7 +7,7 @@ use clustersim_base::SortedSet;
 use clustersim_base::random::Seed;
 use clustersim_clients::operator::apply;
 use clustersim_fields::{Schema, patch};
-use clustersim_manifest::{Entry, Node, Path, Place, Stream, Value, Written};
+use clustersim_manifest::{Concern, Entry, Node, Path, Place, Stream, Value, Warning, Written};
 use clustersim_objects::pod::Reference;
 use clustersim_objects::validation::{self, Violation};
 use clustersim_objects::{Key, Kind, Object, PodSpec};
@@ -15,7 +15,7 @@ use clustersim_objects::{Key, Kind, Object, PodSpec};
 use super::warnings::doubts::containers;
 use super::{Lowering, MAX_PODS, at, short};
 use crate::file::{self, Scenario};
-use crate::manifests::{Destination, Manifests, Strictness};
+use crate::manifests::{Destination, Manifests, Refusal, Strictness};
 
 /// Namespaces that every cluster has.
 pub const GIVEN_NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
@@ -75,8 +75,10 @@ impl Lowering<'_> {
             }
             documents.iter().for_each(|(_, document, _)| self.used_kinds.define(document));
             let given = entry.file.as_ref().and_then(|name| self.files.file(&at(&path, "file"), name));
-            let strictness =
-                if given.is_some_and(|file| file.is_strict) { Strictness::Refuse } else { Strictness::Warn };
+            let strictness = match entry.already_accepted {
+                true => Strictness::Warn,
+                false => given.map_or(Strictness::LeaveOut, |file| file.strictness),
+            };
             self.is_replacing = given.is_some_and(|file| file.replaces);
             for (file, node, inner) in documents {
                 // A step may apply an object again to change it, and several groups of nodes may
@@ -84,8 +86,11 @@ impl Lowering<'_> {
                 // is a mistake.
                 let again = path.starts_with("steps") || path.starts_with("cluster");
                 let errors_before = self.errors.count();
+                let mut is_refused = false;
                 for copy in 1..=entry.copies.unwrap_or(1) {
-                    let strictness = if copy == 1 { strictness } else { Strictness::Ignore };
+                    // A longer number may make a value too long.
+                    let is_checked = is_refused || copy == 10_u64.pow(copy.ilog10());
+                    let strictness = if is_checked { strictness } else { Strictness::Ignore };
                     let read = match entry.copies {
                         None => self.document(&file, &node, &inner, again, strictness),
                         Some(_) => {
@@ -96,9 +101,12 @@ impl Lowering<'_> {
                     // and stop at the first error.
                     if copy == 1 {
                         self.partly_modelled += clustersim_manifest::partly_modelled(&read.warnings);
-                        self.warnings.extend(read.warnings);
                     }
-                    if read.objects.is_empty() {
+                    if copy == 1 || (!is_refused && !read.refusals.is_empty()) {
+                        read.warnings.into_iter().for_each(|warning| self.add_warning(warning));
+                    }
+                    is_refused |= !read.refusals.is_empty();
+                    if read.objects.is_empty() && (!is_refused || self.errors.count() > errors_before) {
                         break;
                     }
                     objects.extend(read.objects);
@@ -108,13 +116,25 @@ impl Lowering<'_> {
                     self.has_unknown_names |= new.any(|error| error.path.ends_with("metadata.name"));
                     self.rejected_names.extend(names_in(&node));
                 }
-                resolved.push(manifest_entry(node, entry.copies));
+                resolved.push(manifest_entry(node, entry.copies, strictness));
             }
         }
         self.resolve_list(path, resolved);
         let mut namespaces = self.assumed_namespaces();
         namespaces.append(&mut objects);
         namespaces
+    }
+
+    /// Adds a warning. A kind without pods gets one, in place of the one that it is only stored.
+    fn add_warning(&mut self, warning: Warning) {
+        if let Concern::Workload(kind) = &warning.concern {
+            if self.warnings.iter().any(|known| known.concern == warning.concern) {
+                return;
+            }
+            let only_stored = Concern::CustomKind(kind.clone());
+            self.warnings.retain(|known| known.concern != only_stored);
+        }
+        self.warnings.push(warning);
     }
 
     /// Reads the objects of one document. Later names can refer to them. `again`: objects that
@@ -138,12 +158,24 @@ impl Lowering<'_> {
             (Destination { strictness, release: self.release, update: &update }, Written { file, node, path: &path });
         let read = crate::manifests::objects_of(&mut kinds, destination, written, &mut errors);
         (self.used_kinds, self.errors) = (kinds, errors);
-        let mut placed = Manifests { warnings: read.warnings, ..Manifests::default() };
+        let leaves_out = self.leave_out(&read.refusals);
+        let mut placed = Manifests { warnings: read.warnings, refusals: read.refusals, ..Manifests::default() };
         super::cloud::node_pools::correct_warnings(&mut placed.warnings);
         // Static pods have other names in the API: see `mirror_pod`.
         let is_static = path_of_document.starts_with("cluster");
         for (object, (path, place)) in read.objects.into_iter().zip(read.places) {
+            let is_refused = leaves_out && placed.refusals.iter().any(|refusal| refusal.manifest == path);
             match self.misplaced(&object, again) {
+                // Later names may refer to a refused object, and a live version stays.
+                None if is_refused => {
+                    self.refused_objects.push(object.clone());
+                    let key = object.key();
+                    if !self.objects.contains_key(&key) {
+                        self.never_created.insert(key.clone());
+                        self.places.insert(key.clone(), (file.to_owned(), place));
+                        self.objects.insert(key, object);
+                    }
+                }
                 None if is_static => placed.objects.push(object),
                 None => {
                     let inner =
@@ -159,6 +191,7 @@ impl Lowering<'_> {
                     }
                     self.note_node_pool(&object, written);
                     self.patched.remove(&key);
+                    self.never_created.remove(&key);
                     self.homeless(&key, file, place, &path);
                     self.places.insert(key.clone(), (file.to_owned(), place));
                     self.refer(&object, file, node, path_of_document, &path);
@@ -169,8 +202,8 @@ impl Lowering<'_> {
                 // error.
                 Some(message) if matches!(*object, Object::Data(_)) => {
                     let (file, path) = (file.to_owned(), path.as_str().to_owned());
-                    placed.warnings.push(clustersim_manifest::Warning {
-                        concern: clustersim_manifest::Concern::Other,
+                    placed.warnings.push(Warning {
+                        concern: Concern::Other,
                         file,
                         place,
                         path,
@@ -190,14 +223,22 @@ impl Lowering<'_> {
     fn live(&self, key: &Key) -> Option<&Arc<Object>> {
         let is_new = self.is_replacing
             || key.name().is_empty()
+            || self.never_created.contains(key)
             || [key.name(), key.namespace()].iter().any(|it| self.deleted_names.contains(*it));
         self.patched.get(key).or(self.objects.get(key)).filter(|_| !is_new)
     }
 
     /// Checks the result of a step's patch, which is at `path`. If the result is no object, the
-    /// step fails during the run.
+    /// step fails during the run. If it is invalid, the old version stays.
     pub fn check_patch(&mut self, key: &Key, fields: &serde_json::Value, path: &str) {
-        let old = self.patched.get(key).or(self.objects.get(key)).cloned();
+        let known = self.patched.get(key).or(self.objects.get(key)).cloned();
+        let is_known = known.is_some();
+        // A kubelet registers its Node during the run, and the valid values don't depend on that.
+        let bare_node = || {
+            let manifest = serde_json::json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": key.name()}});
+            Object::from_json_as(Kind::Node, manifest).ok().map(Arc::new)
+        };
+        let old = if !is_known && key.kind() == Kind::Node { bare_node() } else { known };
         let Some((old, node)) = old.zip(self.root.at(path).cloned()) else { return };
         let schema = Schema::of_kind(key.kind().api_version(), key.kind().name()).unwrap_or(&Schema::Any);
         let mut json = old.to_json();
@@ -205,7 +246,20 @@ impl Lowering<'_> {
             patch::strategic(schema, &mut json, fields).ok().and_then(|()| Object::from_json_as(key.kind(), json).ok());
         let Some(new) = new.map(Arc::new) else { return };
         let written = Written { file: &self.place(path).0, node: &node, path: &Path::new(path) };
-        self.warnings.extend(written.check_patch(&self.used_kinds, &old, &new, &mut self.errors));
+        let warnings = written.check_patch(&self.used_kinds, &old, &new, &mut self.errors);
+        let refusal = warnings.first().map(|first| Refusal::new(key.kind(), key.name(), written.path, &first.path));
+        self.warnings.extend(warnings);
+        if self.leave_out(refusal.as_slice()) || !is_known {
+            return;
+        }
+        if let Object::Data(_) = *new
+            && let Some(message) = crate::custom_kinds::missing_pods(key.kind(), &new.to_json())
+        {
+            let (concern, (file, place)) = (Concern::Workload(key.kind().qualified_name()), self.place(path));
+            let mut found = vec![Warning { concern, file, place, path: path.to_owned(), message }];
+            super::cloud::node_pools::correct_warnings(&mut found);
+            found.into_iter().for_each(|warning| self.add_warning(warning));
+        }
         self.note_node_pool(&new, written);
         self.patched.insert(key.clone(), new);
     }
@@ -245,9 +299,8 @@ impl Lowering<'_> {
             let place = place_in(document, base, &path);
             let key = Key::new(kind, &object.meta().namespace, &name);
             let message = format!("no manifest creates the {kind} \"{}\"", short(&name));
-            let concern = clustersim_manifest::Concern::Other;
-            self.references
-                .push((key, clustersim_manifest::Warning { concern, file: file.to_owned(), place, path, message }));
+            let concern = Concern::Other;
+            self.references.push((key, Warning { concern, file: file.to_owned(), place, path, message }));
         }
     }
 
@@ -269,7 +322,8 @@ impl Lowering<'_> {
     /// The reason why an object cannot be applied at this point; `None` if it can.
     fn misplaced(&self, object: &Object, again: bool) -> Option<String> {
         let key = object.key();
-        let is_twice = !again && !key.name().is_empty() && self.objects.contains_key(&key) && !self.is_imported(&key);
+        let exists = self.objects.contains_key(&key) && !self.never_created.contains(&key);
+        let is_twice = !again && !key.name().is_empty() && exists && !self.is_imported(&key);
         is_twice.then(|| format!("{key} is applied twice"))
     }
 
@@ -312,8 +366,8 @@ impl Lowering<'_> {
         if let Some(clustersim_manifest::InputError { file, place, path, .. }) = first {
             let which = if names.len() == 1 { "namespace" } else { "namespaces" };
             let message = format!("no manifest creates the {which} {}: assumed to exist", names.join(", "));
-            let concern = clustersim_manifest::Concern::Other;
-            self.assumptions.push(clustersim_manifest::Warning { concern, file, place, path, message });
+            let concern = Concern::Other;
+            self.assumptions.push(Warning { concern, file, place, path, message });
         }
         assumed
     }
@@ -389,11 +443,14 @@ fn names_in(document: &Node) -> Vec<String> {
     own.into_iter().chain(items.iter().flat_map(names_in)).collect()
 }
 
-fn manifest_entry(node: Node, copies: Option<u64>) -> Node {
+fn manifest_entry(node: Node, copies: Option<u64>, strictness: Strictness) -> Node {
     let entry = |key: &str, node: Node| Entry { key: key.to_owned(), key_place: None, node };
     let mut entries = vec![entry("manifest", node)];
     if let Some(copies) = copies {
         entries.push(entry("copies", Node { value: Value::Number(copies.into()), place: None }));
+    }
+    if strictness == Strictness::Warn {
+        entries.push(entry("alreadyAccepted", Node { value: Value::Bool(true), place: None }));
     }
     Node { value: Value::Map(entries), place: None }
 }

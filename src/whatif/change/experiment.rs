@@ -6,10 +6,10 @@ use std::sync::{Arc, OnceLock};
 
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_clients::operator::in_template;
-use clustersim_manifest::{InputError, Syntax, Warning};
+use clustersim_manifest::{Concern, InputError, Syntax, Warning};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
-use clustersim_scenario::custom_kinds::CustomKinds;
+use clustersim_scenario::custom_kinds::{Coverage, CustomKinds};
 use clustersim_scenario::graph::Graph;
 use clustersim_scenario::loss::{Domain, Loss};
 use clustersim_scenario::manifest_files::ManifestFile;
@@ -99,6 +99,41 @@ pub struct Gap {
     pub instead: Option<String>,
 }
 
+impl Gap {
+    /// The objects that a step would apply if they were valid. `name` is that of the input.
+    pub fn of_refusal(name: &str, step: &Step) -> Option<Gap> {
+        let summary = format!("kubectl refuses to {}", step.description);
+        matches!(step.action, Action::Refused(_)).then(|| Gap { name: name.to_owned(), summary, instead: None })
+    }
+
+    /// The pods of the objects of a kind that is only stored. `kind` is `KIND.GROUP`.
+    pub fn of_kind(kind: &str) -> Gap {
+        let summary = format!("the pods of the kind {kind} are not simulated");
+        Gap { name: kind.to_owned(), summary, instead: None }
+    }
+}
+
+/// The pods that a cluster lacks before the changes.
+fn gaps(plan: &Plan, warnings: &[Warning], question: &Question, inputs: &Inputs) -> Vec<Gap> {
+    if let Some(manifests) = &question.manifests {
+        return manifests.gaps.clone();
+    }
+    let mut gaps = Vec::from_iter(plan.steps.iter().filter_map(|step| Gap::of_refusal(&plan.name, step)));
+    // The judges cover the objects of changes, and a dump has the real pods of its base.
+    let is_of_cluster = |warning: &&Warning| match Inputs::position(&warning.file) {
+        Some((input, _)) => inputs.is_base(input) && plan.imported.is_none(),
+        None => true,
+    };
+    for warning in warnings.iter().filter(is_of_cluster) {
+        if let Concern::Workload(kind) = &warning.concern
+            && !matches!(Coverage::of(plan, &question.kinds, kind), Coverage::Complete(_))
+        {
+            gaps.push(Gap::of_kind(kind));
+        }
+    }
+    gaps
+}
+
 /// A change in the terms of the plan.
 #[derive(Clone)]
 pub(crate) struct PlannedChange {
@@ -133,6 +168,7 @@ pub struct Experiment {
     pub(crate) inputs: Arc<Inputs>,
     /// The parts of imported NodePools that are not simulated as they are written.
     pub(crate) pool_doubts: Vec<String>,
+    pub(crate) gaps: Vec<Gap>,
     pub(crate) question: Question,
     pub(crate) changes: Vec<PlannedChange>,
     /// The number of the step that applies the base.
@@ -185,6 +221,7 @@ impl Experiment {
             }
         };
         let Loaded { mut plan, mut warnings, assumptions, graph, .. } = loaded;
+        let gaps = gaps(&plan, &warnings, &question, &inputs);
         // Old manifests are taken to work, so someone else has added the keys that they lack.
         if question.manifests.is_some() {
             plan.timings.kubelet.doubtful_references = Default::default();
@@ -195,7 +232,7 @@ impl Experiment {
             sysctls.push("*".into());
         }
         question.limit = question.autoscaled_limit.filter(|_| plan.is_autoscaled()).unwrap_or(question.limit);
-        warnings.retain(|warning| warning.concern.rank() <= clustersim_manifest::Concern::Other.rank());
+        warnings.retain(|warning| warning.concern.rank() <= Concern::Other.rank());
         // NodePools are the only imported objects that get warnings about their fields.
         let of_pools = warnings.iter().filter(|it| it.file == source.file && it.path.starts_with("spec."));
         let pool_doubts = of_pools.map(|warning| warning.message.clone()).collect();
@@ -258,6 +295,7 @@ impl Experiment {
             keeps_record_of: None,
             inputs: Arc::new(inputs),
             pool_doubts,
+            gaps,
             question,
             changes,
             base,

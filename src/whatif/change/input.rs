@@ -125,7 +125,8 @@ impl Document {
     pub(crate) fn to_file(&self, name: String) -> ManifestFile {
         let (shown, documents) = (self.file.clone(), vec![self.node.clone()]);
         let replaces = self.handling.as_ref().is_some_and(Handling::is_replaced);
-        ManifestFile { name, shown, documents, warnings: Vec::new(), is_strict: !self.is_lenient, replaces }
+        let strictness = if self.is_lenient { Strictness::Warn } else { Strictness::RefuseInvalid };
+        ManifestFile { name, shown, documents, warnings: Vec::new(), strictness, replaces }
     }
 
     /// Whether Argo CD runs it only after a failure or a deletion, or never.

@@ -131,7 +131,7 @@ impl Inputs {
         &self.all[input].documents[number]
     }
 
-    fn is_base(&self, input: usize) -> bool {
+    pub(super) fn is_base(&self, input: usize) -> bool {
         self.has_base && input == 0
     }
 
@@ -150,7 +150,7 @@ impl Inputs {
     }
 
     /// The reverse of the names in [`Inputs::files`].
-    fn position(name: &str) -> Option<Position> {
+    pub(super) fn position(name: &str) -> Option<Position> {
         let (input, number) = name.strip_prefix('\0')?.split_once(' ')?;
         input.parse().ok().zip(number.parse().ok())
     }

@@ -98,9 +98,7 @@ impl CheckUp {
     ) -> Result<Option<CheckUp>, NoAnswer> {
         let is_asked =
             |it: &&Object| cluster.question.namespace.as_ref().is_none_or(|name| it.meta().namespace == **name);
-        let has_gap = |kind: Kind| {
-            cluster.question.manifests.iter().flat_map(|it| &it.gaps).any(|gap| gap.name == kind.qualified_name())
-        };
+        let has_gap = |kind: Kind| cluster.gaps.iter().any(|gap| gap.name == kind.qualified_name());
         let runs_pods =
             |kind: Kind| kind.has_rollouts() || kind == Kind::ReplicaSet || (kind.is_custom() && has_gap(kind));
         if !cluster.plan.manifests().filter(is_asked).any(|object| runs_pods(object.kind())) {

@@ -656,6 +656,8 @@ risks! {
     /// another extension, a file with an error message or without objects, or an object that can't
     /// be stored. In a dump, it is a file that could not be used. With `--since`, it can also be an
     /// application whose source is not allowed or not supported. Notes and logs only get a warning.
+    /// The finding also names the pods that the cluster lacks: those of a custom kind with a pod
+    /// template, and those of a scenario's invalid objects.
     ///
     /// Example: A pull request changes a Secret that git-crypt has encrypted. The finding is
     /// `skipped:Input/needs/secret.yaml`.

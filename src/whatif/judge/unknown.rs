@@ -18,14 +18,14 @@ use crate::run::alone::Alone;
 pub const STILL_CHANGING: &str = "limit";
 const EXPORT: &str = "export every kind (sim import --help has the command)";
 
-/// The plain manifests whose pods the cluster lacks.
+/// The manifests whose pods the cluster lacks.
 fn gaps_in_manifests(experiment: &Experiment) -> Vec<Finding> {
     let finding = |gap: &Gap| {
         let why = Explanation::new("the change may hit these pods, and they may need room");
         let why = Explanation { instead: gap.instead.clone().map(Into::into), ..why };
         Finding::unknown(Risk::Skipped, gap.name.as_str(), gap.summary.clone(), why)
     };
-    experiment.question.manifests.iter().flat_map(|it| &it.gaps).map(finding).collect()
+    experiment.gaps.iter().map(finding).collect()
 }
 
 pub fn judge(run: &ObservedRun, alone: Option<&Alone>) -> Vec<Finding> {

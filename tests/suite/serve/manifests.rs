@@ -105,7 +105,7 @@ fn every_verb_names_the_place_of_each_invalid_field() {
         ("run invalid.yaml", 2, ""),
         ("whatif cluster.yaml --apply invalid.yaml --seed 1", 1, ""),
         ("check scenario.yaml", 0, "a real API server would refuse this"),
-        ("run scenario.yaml --no-plots", 0, "a real API server would refuse this"),
+        ("run scenario.yaml --no-plots", 1, "a real API server would refuse this"),
     ] {
         let (status, text) = answer(&files, arguments);
         assert_eq!(status, wanted, "{arguments}: {text}");

@@ -21,8 +21,10 @@ impl Lowering<'_> {
     pub fn admission(&mut self, written: &[file::WebhookBehaviour], plan: &Plan) -> Premises {
         let mut premises = Premises { release: plan.timings.controllers.version, ..Premises::default() };
         let webhooks: Vec<Webhook> = plan.manifests().flat_map(Webhook::all_of).collect();
+        let refused = self.refused_objects.iter().flat_map(|object| Webhook::all_of(object));
+        let named = Vec::from_iter(plan.manifests().flat_map(Webhook::all_of).chain(refused));
         for (index, behaviour) in written.iter().enumerate() {
-            premises.behaviours.push(self.webhook_behaviour(behaviour, &format!("webhooks[{index}]"), &webhooks));
+            premises.behaviours.push(self.webhook_behaviour(behaviour, &format!("webhooks[{index}]"), &named));
         }
         premises.define(plan.manifests());
         if let Some(imported) = &plan.imported {

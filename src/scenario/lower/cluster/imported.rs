@@ -81,6 +81,10 @@ impl Lowering<'_> {
         }
         timings.controllers.imported_at = Some(self.start);
         self.first_node_pools(&objects);
+        for kind in &written.kinds_without_pods {
+            let message = format!("{} has no simulated behaviour: the pods of its template don't exist", short(kind));
+            self.warn(clustersim_manifest::Concern::Workload(kind.clone()), "imported.kindsWithoutPods", message);
+        }
         Imported { objects, knowledge: written.knowledge.clone(), dead_ends: Vec::new() }
     }
 
