@@ -35,7 +35,10 @@ pub fn rule(operation: &str, resource: &str) -> Value {
 pub fn configuration(kind: &str, webhooks: &[Value]) -> Value {
     let webhook = |(number, more): (usize, &Value)| {
         let client = json!({ "service": { "name": "guard", "namespace": "default" } });
-        let own = json!({ "name": format!("w{number}.example.com"), "clientConfig": client });
+        let own = json!({
+            "name": format!("w{number}.example.com"), "clientConfig": client,
+            "sideEffects": "None", "admissionReviewVersions": ["v1"]
+        });
         with(with(own, rule("CREATE", "pods")), more.clone())
     };
     json!({
