@@ -179,7 +179,7 @@ fn the_page_of_a_question_has_its_verdict_and_shows_nodes_only_while_they_exist(
 
 #[test]
 fn every_released_run_has_a_page() {
-    for release in ["0.1.0", "0.2.0"] {
+    for release in ["0.1.0", "0.2.0", "0.6.0"] {
         for run in fs::read_dir(format!("tests/released/{release}/runs")).unwrap() {
             let record = clustersim_report::read(&run.unwrap().path().join("record.bin.zst")).unwrap();
             assert!(page(&record).answer.tone != Tone::Good || record.held());

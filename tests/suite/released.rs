@@ -1,5 +1,5 @@
-//! Files that the released programs wrote can still be read, and everything that they offered still
-//! exists (`tests/released/README.md`).
+//! Files that the released programs wrote can still be read, and everything that 0.6.0 offered
+//! still exists (`tests/released/README.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -10,6 +10,7 @@ use serde_json::Value;
 
 mod every_value;
 mod library;
+mod policy;
 mod program;
 mod served;
 mod stored;
@@ -23,7 +24,10 @@ const SECOND: Release = Release("0.2.0");
 const THIRD: Release = Release("0.3.0");
 const FOURTH: Release = Release("0.4.0");
 const FIFTH: Release = Release("0.5.0");
-const RELEASES: [Release; 5] = [FIRST, SECOND, THIRD, FOURTH, FIFTH];
+const SIXTH: Release = Release("0.6.0");
+
+/// The releases whose folders have `interface/`. The others have only data.
+const INTERFACES: [Release; 1] = [SIXTH];
 
 impl Release {
     fn path(self, path: &str) -> PathBuf {
@@ -69,28 +73,21 @@ fn path(path: &Path) -> &str {
 #[test]
 fn every_verb_and_flag_is_accepted() {
     for refused in ["run SCENARIO --nonsense --help", "run SCENARIO --lose non/sense --quiet --help"] {
-        assert_eq!(FIRST.sim(refused.split(' ')).status.code(), Some(2), "what stands before --help is checked");
+        assert_eq!(SIXTH.sim(refused.split(' ')).status.code(), Some(2), "what stands before --help is checked");
     }
-    for release in RELEASES {
+    for release in INTERFACES {
         for line in release.listed("verbs.txt") {
             release.expect(0, &line.split(' ').chain(["--help"]).collect::<Vec<_>>());
         }
     }
 }
 
-/// Corrections of the model change the results of clusters. Commands that compare a new run with a
-/// released one therefore get a baseline and a run of today. A command may read what the commands
-/// before it wrote into `OUT`.
+/// A command may read what the commands before it wrote into `OUT`.
 #[test]
 fn exit_statuses_mean_the_same() {
     let mut changes = changed_statuses();
-    for release in RELEASES {
+    for release in INTERFACES {
         let out = tempfile::tempdir().unwrap();
-        let (baselines, run) = (out.path().join("baselines"), out.path().join("store"));
-        if [FIRST, SECOND].contains(&release) {
-            release.expect(0, &["regress", "store.json", "--baselines", path(&baselines), "--bless"]);
-            release.expect(0, &["run", "store.json", "--no-plots", "--quiet", "--out", path(&run)]);
-        }
         for line in release.listed("exit-statuses.txt") {
             let (status, command) = line.split_once(' ').unwrap();
             let status: i32 = status.parse().unwrap();
@@ -98,7 +95,6 @@ fn exit_statuses_mean_the_same() {
                 changes.iter().position(|it| it.release == release.0 && it.command == command && it.was == status);
             let status = change.map_or(status, |position| changes.remove(position).is);
             let command = command.replace("OUT", path(out.path()));
-            let command = command.replace("../baselines", path(&baselines)).replace("../runs/store", path(&run));
             release.expect(status, &command.split(' ').collect::<Vec<_>>());
         }
     }
@@ -123,14 +119,12 @@ fn changed_statuses() -> Vec<ChangedStatus> {
 }
 
 #[test]
-fn a_custom_kind_without_a_row_keeps_the_statuses_that_a_rollout_had() {
+fn a_run_with_a_custom_kind_without_a_row_is_unsure() {
     let out = tempfile::tempdir().unwrap();
     let unknown = out.path().join("custom.yaml");
-    let text = fs::read_to_string(SECOND.path("scenarios/custom.yaml")).unwrap();
+    let text = fs::read_to_string(SIXTH.path("scenarios/custom.yaml")).unwrap();
     fs::write(&unknown, text.replace("argoproj.io", "example.com")).unwrap();
-    for change in changed_statuses().iter().filter(|change| change.command.contains("custom.yaml")) {
-        SECOND.expect(change.was, &Vec::from_iter(change.command.replace("custom.yaml", path(&unknown)).split(' ')));
-    }
+    SIXTH.expect(4, &["run", path(&unknown), "--no-output"]);
 }
 
 /// What the lists of a release say about the outputs of its commands. Each line begins with the
@@ -144,7 +138,7 @@ struct Outputs {
 
 impl Outputs {
     fn of(release: Release) -> Outputs {
-        let files = if release == FIRST { Vec::new() } else { release.listed("files.txt") };
+        let files = release.listed("files.txt");
         Outputs { release, files, columns: release.listed("columns.txt"), keys: release.listed("json.txt") }
     }
 
@@ -209,61 +203,22 @@ fn missing_keys<'l>(lines: impl Iterator<Item = &'l str>, folder: &Path, printed
     lines.filter(is_missing).collect()
 }
 
-/// The labels in the lists of the first release are commands without their flags for outputs.
 #[test]
-fn every_column_and_json_key_of_the_first_release_still_exists() {
-    let outputs = Outputs::of(FIRST);
-    let command = |label: &str| {
-        let flags = match label.split(' ').next().unwrap() {
-            // It takes real time. The slow commands of the second release have the same columns.
-            "validate" => return None,
-            "run" => "--json --no-plots --out OUT",
-            "compare" => "--no-plots --out OUT",
-            "sweep" => "--seeds 1..=2 --json --no-plots --out OUT",
-            _ => "--json",
-        };
-        Some(format!("{label}: {label} {flags}"))
-    };
-    outputs.check(&outputs.labels().into_iter().filter_map(command).collect::<Vec<_>>());
-}
-
-#[test]
-fn every_file_column_and_json_key_of_the_second_release_still_exists() {
-    check_quick_commands(SECOND);
-}
-
-#[test]
-fn every_file_column_and_json_key_of_the_third_release_still_exists() {
-    check_quick_commands(THIRD);
-}
-
-#[test]
-fn every_file_column_and_json_key_of_the_fourth_release_still_exists() {
-    check_quick_commands(FOURTH);
-}
-
-#[test]
-fn every_file_column_and_json_key_of_the_fifth_release_still_exists() {
-    check_quick_commands(FIFTH);
-}
-
-fn check_quick_commands(release: Release) {
-    let outputs = Outputs::of(release);
-    let (quick, slow) = (release.listed("commands.txt"), release.listed("slow-commands.txt"));
-    let labels = quick.iter().chain(&slow).map(|line| line.split_once(": ").unwrap().0);
-    assert_eq!(outputs.labels(), labels.collect(), "each label has a command and an output");
-    // 0.5.0 gave any program a second replica. That wrong result now needs the user's word.
-    let with_word = |line: &String| {
-        line.replace("check-up: whatif web.yaml", "check-up: whatif ../../../whatif/check-up/web-twice.yaml")
-    };
-    outputs.check(&Vec::from_iter(quick.iter().map(with_word)));
+fn every_file_column_and_json_key_still_exists() {
+    for release in INTERFACES {
+        let outputs = Outputs::of(release);
+        let (quick, slow) = (release.listed("commands.txt"), release.listed("slow-commands.txt"));
+        let labels = quick.iter().chain(&slow).map(|line| line.split_once(": ").unwrap().0);
+        assert_eq!(outputs.labels(), labels.collect(), "each label has a command and an output");
+        outputs.check(&quick);
+    }
 }
 
 #[test]
 #[cfg(target_os = "linux")]
 #[ignore = "manual: runs benchmarks and a real cluster, for half a minute"]
 fn every_output_of_the_slow_commands_still_exists() {
-    for release in [SECOND, THIRD, FOURTH, FIFTH] {
+    for release in INTERFACES {
         Outputs::of(release).check(&release.listed("slow-commands.txt"));
     }
 }
@@ -343,8 +298,8 @@ fn collect_fields<'s>(
 
 #[test]
 fn every_scenario_field_accepts_its_released_values() {
-    let now = fields(&serde_json::from_str(&FIRST.expect(0, &["schema"])).unwrap());
-    for release in RELEASES {
+    let now = fields(&serde_json::from_str(&SIXTH.expect(0, &["schema"])).unwrap());
+    for release in INTERFACES {
         check_fields(release, &now);
     }
 }

@@ -16,6 +16,7 @@ use clustersim::base::{Duration, Histogram, Name, Time};
 use clustersim::engine::Options;
 use clustersim::engine::plan::Plan;
 use clustersim::engine::record::{EventObject, EventVersion, Record, UnfinishedStep};
+use clustersim::extensions::Extensions;
 use clustersim::host::sim::{self, Progress};
 use clustersim::objects::{List, Rest, Shared, Text};
 use clustersim::report::files::{self, ReportError};
@@ -105,6 +106,14 @@ const _: fn(&str) -> Result<Source, InputError> = scenario::find;
 const _: fn(&Source, &[String]) -> Result<Loaded, Vec<InputError>> = scenario::load;
 const _: fn() -> Options = Options::default;
 const _: fn(Plan, Options, &mut dyn FnMut(Progress)) -> Record = sim::run;
+const _: fn(Plan, Options, Extensions, &mut dyn FnMut(Progress)) -> Record = sim::run_with;
+const _: fn(Extensions) -> Extensions = |extensions| {
+    extensions.filter("Filter", |pod, node| pod.name() != node.name() && pod.label("a") == node.label("a")).score(
+        "Score",
+        1,
+        |pod, node| pod.request("cpu") + node.requested("cpu") + node.allocatable("cpu"),
+    )
+};
 const _: for<'r> fn(&'r Record) -> Report<'r> = |record| Report::new(record);
 const _: fn(&Record, &str, &Path, bool) -> Result<(), ReportError> = report::write_all;
 const _: fn(&Report, bool) -> String = report::text::summary;

@@ -3,14 +3,14 @@
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-use super::{FIFTH, FOURTH, Release, THIRD, missing_keys, text};
+use super::{FIFTH, FOURTH, INTERFACES, Release, SIXTH, THIRD, missing_keys, text};
 use crate::serve::Server;
 
 #[test]
 fn every_route_answers_with_its_status_and_keys() {
-    check_routes(THIRD);
-    check_routes(FOURTH);
-    check_routes(FIFTH);
+    for release in INTERFACES {
+        check_routes(release);
+    }
 }
 
 fn check_routes(release: Release) {
@@ -48,7 +48,7 @@ fn an_old_journal_repeats_its_requests_and_faults() {
 #[test]
 fn a_journal_of_format_2_repeats_the_writes_and_the_new_node_of_a_cluster() {
     let scenario = "../runs/served/scenario.json";
-    for release in [FOURTH, FIFTH] {
+    for release in [FOURTH, FIFTH, SIXTH] {
         assert_eq!(
             text(&release.sim(["run", scenario, "--no-output"]).stderr),
             "",
@@ -61,15 +61,18 @@ fn a_journal_of_format_2_repeats_the_writes_and_the_new_node_of_a_cluster() {
     }
 }
 
-/// The exit codes come from an uploaded script, a variable, typed input and a fault.
+/// In 0.4.0, the exit codes come from an uploaded script, a variable, typed input and a fault.
 #[test]
 fn a_journal_of_format_2_repeats_the_containers_of_a_docker_host() {
-    let out = tempfile::tempdir().unwrap();
-    FOURTH.expect(0, &["run", "../runs/served-docker/scenario.json", "--no-plots", "--out", super::path(out.path())]);
-    let table = |folder: &std::path::Path| std::fs::read_to_string(folder.join("docker-containers.csv")).unwrap();
-    let now = table(out.path());
-    for row in table(&FOURTH.path("runs/served-docker")).lines() {
-        assert!(now.lines().any(|now| now.starts_with(row)), "{row}: {now}");
+    for release in [FOURTH, SIXTH] {
+        let out = tempfile::tempdir().unwrap();
+        let scenario = "../runs/served-docker/scenario.json";
+        release.expect(0, &["run", scenario, "--no-plots", "--out", super::path(out.path())]);
+        let table = |folder: &std::path::Path| std::fs::read_to_string(folder.join("docker-containers.csv")).unwrap();
+        let now = table(out.path());
+        for row in table(&release.path("runs/served-docker")).lines() {
+            assert!(now.lines().any(|now| now.starts_with(row)), "{row}: {now}");
+        }
     }
 }
 

@@ -9,15 +9,19 @@ use clustersim::engine::record::{Entry, Record};
 use clustersim::report;
 use serde_json::Value;
 
-use super::{FIFTH, FIRST, FOURTH, Release, SECOND, THIRD, every_value, path, text};
+use super::{FIFTH, FIRST, FOURTH, Release, SECOND, SIXTH, THIRD, every_value, path, text};
 
 /// The runs that are stored with their tables.
-const RUNS: [(Release, &[&str]); 5] = [
+const RUNS: [(Release, &[&str]); 6] = [
     (FIRST, &["shop", "store", "gpus"]),
     (SECOND, &["shop", "store", "gpus", "host", "imported"]),
     (THIRD, &["pools", "groups", "webhooks", "hosts", "lenient", "served"]),
     (FOURTH, &["calls", "network", "starved", "certificate", "advised", "compose", "served", "served-docker"]),
     (FIFTH, &["broken-nodes", "served"]),
+    (
+        SIXTH,
+        &["shop", "store", "gpus", "host", "imported", "broken-nodes", "advised", "policy", "served", "served-docker"],
+    ),
 ];
 
 fn files(folder: &Path) -> impl Iterator<Item = PathBuf> {
@@ -36,12 +40,12 @@ fn copied(files: impl IntoIterator<Item = PathBuf>) -> tempfile::TempDir {
     copy
 }
 
-fn json(file: &Path) -> Value {
+pub(super) fn json(file: &Path) -> Value {
     serde_json::from_slice(&fs::read(file).unwrap()).unwrap()
 }
 
 /// Checks that a value of today has everything that a released one had. It may have more fields.
-fn assert_contains(now: &Value, then: &Value, place: &str) {
+pub(super) fn assert_contains(now: &Value, then: &Value, place: &str) {
     match (now, then) {
         (Value::Object(now), Value::Object(then)) => {
             for (name, then) in then {
@@ -65,7 +69,7 @@ fn assert_contains(now: &Value, then: &Value, place: &str) {
 
 #[test]
 fn a_study_of_the_scheduler_gives_the_same_digest() {
-    for release in [FIRST, SECOND] {
+    for release in [FIRST, SECOND, SIXTH] {
         let summary = json(&release.path("runs/gpus/summary.json"));
         let printed = release.expect(0, &["run", "gpus.json", "--no-output", "--quiet"]);
         assert_eq!(printed, format!("digest {}\n", summary["digest"].as_str().unwrap()), "{release:?}");
@@ -116,7 +120,7 @@ fn the_scenario_of_an_old_run_is_still_valid() {
 
 #[test]
 fn explain_tells_the_story_of_an_old_run() {
-    for release in [FIRST, SECOND] {
+    for release in [FIRST, SECOND, SIXTH] {
         let story = release.expect(0, &["explain", "../runs/shop", "node/worker-2"]);
         assert!(story.contains("power loss of worker-2"), "{story}");
         release.expect(0, &["explain", "../runs/store", "etcd"]);
@@ -213,11 +217,11 @@ fn an_imported_scenario_starts_with_its_pods_and_keeps_what_the_dump_lacked() {
         assert!(pods.lines().any(is_running), "{pod}: {pods}");
     }
     let scale =
-        ["whatif", "../imported/cluster.yaml", "--scale", "shop/deployment/web=3", "--seed", "1", "--no-output"];
+        ["whatif", "../imported/cluster.yaml", "--scale", "deployment/shop/web=3", "--seed", "1", "--no-output"];
     THIRD.expect(0, &scale);
     // Only the first dump was imported with `--complete`.
     for (status, cluster) in [(0, "../imported/cluster.yaml"), (4, "../imported/incomplete.json")] {
-        SECOND.expect(status, &["whatif", cluster, "--scale", "shop/deployment/web=3", "--seed", "1", "--no-output"]);
+        SECOND.expect(status, &["whatif", cluster, "--scale", "deployment/shop/web=3", "--seed", "1", "--no-output"]);
     }
 }
 
@@ -245,9 +249,11 @@ fn the_digest_of_a_fact_never_changes() {
 /// The digest covers each value of each fact, also those of the kinds that 0.3.0 and 0.4.0 added.
 #[test]
 fn the_facts_of_a_stored_cluster_still_have_its_digest() {
-    for (release, runs) in
-        [(THIRD, ["pools", "groups", "webhooks", "served"]), (FOURTH, ["calls", "network", "starved", "certificate"])]
-    {
+    for (release, runs) in [
+        (THIRD, ["pools", "groups", "webhooks", "served"]),
+        (FOURTH, ["calls", "network", "starved", "certificate"]),
+        (SIXTH, ["shop", "imported", "broken-nodes", "served"]),
+    ] {
         for run in runs {
             let record = report::read(&release.path(&format!("runs/{run}/record.bin.zst"))).unwrap();
             assert_eq!(digest_of(&record.facts), record.digest.to_string(), "{run}");
@@ -258,13 +264,52 @@ fn the_facts_of_a_stored_cluster_still_have_its_digest() {
 #[test]
 fn an_old_graph_is_read_whole() {
     let printed = FOURTH.expect(0, &["graph", "shop.yaml", "--graph", "corrected-graph.yaml", "--json"]);
-    assert_contains(&printed.parse().unwrap(), &json(&FOURTH.path("interface/graph.json")), "graph");
+    assert_contains(&printed.parse().unwrap(), &json(&FOURTH.path("graph.json")), "graph");
 }
 
 #[test]
 fn the_baselines_of_the_fourth_and_fifth_releases_hold() {
     for release in [FOURTH, FIFTH] {
         release.expect(0, &["regress", "recreate.yaml", "--baselines", "../baselines"]);
+    }
+}
+
+#[test]
+fn baselines_with_samples_hold_and_show_what_got_worse() {
+    assert!(json(&SIXTH.path("baselines/node-loss.json"))["samples"].is_object());
+    SIXTH.expect(0, &["regress", "node-loss.yaml", "recreate.yaml", "gpus.json", "--baselines", "../baselines"]);
+    let slower = ["regress", "node-loss.yaml", "--set", "behaviours.web.readyAfter=40s", "--baselines", "../baselines"];
+    let printed = SIXTH.expect(1, &slower);
+    assert!(printed.contains("worse"), "{printed}");
+}
+
+/// The stored inputs and folders that no other test opens.
+#[test]
+fn other_stored_files_still_open() {
+    let restart = "whatif shop.yaml --restart deployment/cache --seed 1 --until 2m --no-output";
+    let cases = [
+        (FIRST, 0, "check shop.yaml store.json gpus.json"),
+        (SECOND, 0, "check shop.yaml small.yaml host.yaml cron.yaml stuck.yaml compose k8s"),
+        (THIRD, 0, "check pools.json groups.json hosts.json webhooks.json lenient.yaml"),
+        (THIRD, 0, "run lenient.yaml --no-output"),
+        (THIRD, 0, "view ../runs/pools --no-open --out OUT/pools.html"),
+        (THIRD, 0, "view ../runs/served --no-open --out OUT/served.html"),
+        (FOURTH, 0, "check calls.json network.json starved.json certificate.json savings.yaml"),
+        (FOURTH, 0, "check ../imported/cluster.yaml"),
+        (FOURTH, 0, "check shop.yaml --graph graph.yaml"),
+        (FOURTH, 1, restart),
+        (FOURTH, 0, &format!("{restart} --accept-file accepted.yaml")),
+        (FIFTH, 0, "check broken-nodes.yaml recreate.yaml ../shake/1.yaml ../imported/cluster.yaml"),
+        (FIFTH, 0, "run worker.yaml --kinds kinds.yaml --no-output"),
+        (FIFTH, 0, "get ../runs/broken-nodes deployments --at 30s --json"),
+        (FIFTH, 0, "run ../shake/1/scenario.json --no-output"),
+        (FIFTH, 0, "view ../check-up --no-open --out OUT/check-up.html"),
+        (SIXTH, 0, "view ../check-up --no-open --out OUT/check-up.html"),
+        (SIXTH, 0, "view ../runs/advised --no-open --out OUT/advised.html"),
+    ];
+    for (release, status, command) in cases {
+        let out = tempfile::tempdir().unwrap();
+        release.expect(status, &Vec::from_iter(command.replace("OUT", path(out.path())).split(' ')));
     }
 }
 
@@ -285,6 +330,7 @@ fn every_released_folder_can_be_written_again_but_keeps_a_foreign_file() {
         (SECOND.path("shards"), "sweep recreate.yaml --seeds 1..3 --shard 0/2 --out OUT", "shard-0-of-2/shard.json"),
         (FIFTH.path("check-up"), "whatif web.yaml --out OUT", "fixes/deployment.default.web.yaml"),
         (FIFTH.path("shake"), "shake site --out OUT -- false", "1.yaml"),
+        (SIXTH.path("check-up"), "whatif web.yaml --out OUT", "whatif.json"),
     ];
     for (release, runs) in RUNS {
         for run in runs {
@@ -301,6 +347,21 @@ fn every_released_folder_can_be_written_again_but_keeps_a_foreign_file() {
         fs::write(copy.path().join(file), "mine").unwrap();
         assert_eq!(write(copy.path()).status.code(), Some(3), "{folder:?}");
         assert_eq!(fs::read(copy.path().join(file)).unwrap(), b"mine");
+    }
+}
+
+/// The edited table still has our columns, so only `.sim-files` shows that it has changed.
+#[test]
+fn a_released_list_of_written_files_protects_an_edited_table() {
+    for (has_list, status) in [(true, 3), (false, 0)] {
+        let copy = copy_of(&SIXTH.path("runs/advised"));
+        let table = copy.path().join("pods.csv");
+        let rows = fs::read_to_string(&table).unwrap();
+        fs::write(&table, rows.replace("web", "api")).unwrap();
+        if !has_list {
+            fs::remove_file(copy.path().join(".sim-files")).unwrap();
+        }
+        SIXTH.expect(status, &["run", "small.yaml", "--no-plots", "--out", path(copy.path())]);
     }
 }
 
