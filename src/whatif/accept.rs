@@ -1,7 +1,7 @@
 //! The findings that the user accepts: with `--accept`, or with a reason in a file.
 
 use clustersim_base::text::fits;
-use clustersim_manifest::{InputError, Node, Syntax, Value, short};
+use clustersim_manifest::{InputError, Node, Syntax, Value, nearest, short};
 use serde::Serialize;
 
 use crate::Assumption;
@@ -13,8 +13,7 @@ const FORM: &str = "RISK:KIND or RISK:KIND/NAMESPACE/NAME, as in own-outage:Depl
 #[derive(Clone, Debug)]
 pub struct Acceptance {
     text: String,
-    /// `None` for a name of the versions before 0.4.0, which has no risk and no kind.
-    pattern: Option<Pattern>,
+    pattern: Pattern,
     /// `FILE:LINE` and the reason, for an entry of a file.
     entry: Option<(String, String)>,
 }
@@ -39,26 +38,47 @@ pub struct Accepted {
 }
 
 impl Pattern {
-    /// The error has the first word, which is no risk.
-    fn parse(text: &str) -> Result<Pattern, &str> {
-        let (what, about) = text.split_once(':').unwrap_or((text, ""));
+    /// `None` if the text does not begin with a risk, or has no kind.
+    fn parse(text: &str) -> Option<Pattern> {
+        let (what, about) = text.split_once(':')?;
         let (risk, detail) = what.split_once('.').unwrap_or((what, "*"));
         let (kind, object) = about.split_once('/').unwrap_or((about, "*"));
-        if kind.is_empty() || !(risk == PROGRAM || Risk::words().contains(&risk.strip_prefix(MAYBE).unwrap_or(risk))) {
-            return Err(risk);
+        if kind.is_empty() || !first_words().iter().any(|word| word == risk) {
+            return None;
         }
-        Ok(Pattern { risk: risk.into(), detail: detail.into(), kind: kind.to_lowercase(), object: object.into() })
+        Some(Pattern { risk: risk.into(), detail: detail.into(), kind: kind.to_lowercase(), object: object.into() })
     }
 }
 
+/// The words with which a pattern can begin.
+fn first_words() -> Vec<String> {
+    let risks = Risk::words().into_iter().flat_map(|risk| [risk.to_owned(), format!("{MAYBE}{risk}")]);
+    risks.chain([PROGRAM.to_owned()]).collect()
+}
+
+/// The valid name that is nearest to a wrong one: it has the nearest risk, and `*` for a missing
+/// kind. `None` if no risk is similar.
+fn nearest_name(wrong: &str) -> Option<String> {
+    // A slash may stand in place of the colon.
+    let (what, about) = wrong.split_once(':').or_else(|| wrong.split_once('/')).unwrap_or((wrong, ""));
+    let (word, detail) = what.split_at(what.find('.').unwrap_or(what.len()));
+    let risk = nearest(word, first_words().iter().map(String::as_str))?;
+    let about = if about.is_empty() { "*" } else { about };
+    let name = format!("{risk}{detail}:{about}");
+    Pattern::parse(&name).is_some().then_some(name)
+}
+
 impl Acceptance {
-    /// Parses the value of `--accept`. Any text may be a released name, unless it has a `*`.
+    /// Parses the value of `--accept`. The error suggests the nearest valid name.
     pub fn parse(text: &str) -> Result<Acceptance, String> {
-        let pattern = Pattern::parse(text).ok();
-        if pattern.is_none() && text.contains('*') {
-            return Err(format!("a pattern begins with one risk: expected {FORM}"));
+        if let Some(pattern) = Pattern::parse(text) {
+            return Ok(Acceptance { text: text.to_owned(), pattern, entry: None });
         }
-        Ok(Acceptance { text: text.to_owned(), pattern, entry: None })
+        let problem = if text.contains('*') { "a pattern begins with one risk" } else { "no finding has such a name" };
+        Err(match nearest_name(text) {
+            Some(name) => format!("{problem} (did you mean \"{name}\"?): expected {FORM}"),
+            None => format!("{problem}: expected {FORM}. Without this option, the output has the names"),
+        })
     }
 
     /// Reads a file of accepted findings, and reports all its errors.
@@ -97,22 +117,23 @@ impl Acceptance {
             text.ok_or_else(|| InputError::new(file, node.place, path, format!("has no {field}")).expecting(expected))
         };
         let (name, reason) = (text("name", FORM)?, text("reason", "a text that says why the finding is safe")?);
-        let pattern = Pattern::parse(name).map_err(|word| {
+        let pattern = Pattern::parse(name).ok_or_else(|| {
             let (place, message) = (node.get("name").and_then(|it| it.place), "is not the name of a finding");
-            let error = InputError::new(file, place, &format!("{path}.name"), format!("\"{}\" {message}", short(name)));
-            let risks = Risk::words().into_iter().filter(|_| !Risk::words().contains(&word));
-            error.suggesting(word, risks).expecting(FORM)
+            let mut error =
+                InputError::new(file, place, &format!("{path}.name"), format!("\"{}\" {message}", short(name)));
+            error.suggestion = nearest_name(name).map(Into::into);
+            error.expecting(FORM)
         })?;
         let place = node.place.map_or_else(|| file.to_owned(), |place| format!("{file}:{}", place.line));
         let reason = reason.split_whitespace().collect::<Vec<_>>().join(" ");
-        Ok(Acceptance { text: name.to_owned(), pattern: Some(pattern), entry: Some((place, reason)) })
+        Ok(Acceptance { text: name.to_owned(), pattern, entry: Some((place, reason)) })
     }
 
     pub(crate) fn covers(&self, finding: &Finding) -> bool {
         if self.names_pointer(finding) {
             return true;
         }
-        let Some(Pattern { risk, detail, kind, object }) = &self.pattern else { return finding.answers_to(&self.text) };
+        let Pattern { risk, detail, kind, object } = &self.pattern;
         let name = &finding.name;
         finding.class != Class::Dip
             && (*risk == name.word() || (risk == PROGRAM && finding.only_program_knows))
@@ -126,12 +147,9 @@ impl Acceptance {
         let input = finding.name.object.split("/source-").next().unwrap_or_default();
         let Some((own_kind, own_object)) = input.split_once('/') else { return false };
         let is_pointer = || clustersim_scenario::custom_kinds::is_pointer_kind(own_kind);
-        let is_named = match &self.pattern {
-            Some(Pattern { risk, kind, object, .. }) => {
-                risk == Risk::CustomResource.word() && fits(kind, &own_kind.to_lowercase()) && fits(object, own_object)
-            }
-            None => self.text == own_object,
-        };
+        let Pattern { risk, kind, object, .. } = &self.pattern;
+        let is_named =
+            risk == Risk::CustomResource.word() && fits(kind, &own_kind.to_lowercase()) && fits(object, own_object);
         finding.name.risk == Risk::Skipped && is_named && is_pointer()
     }
 
@@ -139,8 +157,7 @@ impl Acceptance {
     pub(crate) fn record(&self, finding: &Finding) -> (Accepted, Option<Assumption>) {
         let (name, reason) = (finding.name.to_string(), self.entry.as_ref().map(|(_, reason)| reason.clone()));
         let source = self.entry.as_ref().map_or("--accept".to_owned(), |(place, reason)| format!("{place}: {reason}"));
-        let shown = finding.released_name.as_ref().filter(|_| self.pattern.is_none()).unwrap_or(&name);
-        let assumption = Assumption::naming(&format!("no harm comes from {{}} ({source})"), [shown]);
+        let assumption = Assumption::naming(&format!("no harm comes from {{}} ({source})"), [&name]);
         (Accepted { name, summary: finding.summary.clone(), by: self.text.clone(), reason }, assumption)
     }
 
@@ -198,12 +215,28 @@ mod tests {
     }
 
     #[test]
-    fn any_other_text_is_a_released_name_unless_it_has_a_star() {
-        for text in ["shop/api", "removed", "remved:Role"] {
-            assert!(Acceptance::parse(text).unwrap().pattern.is_none(), "{text}");
-        }
-        for text in ["*", "*:Role", "remov*:Role", "shop/*"] {
-            assert!(Acceptance::parse(text).is_err(), "{text}");
+    fn any_other_text_is_refused_with_the_nearest_name() {
+        for (text, expected) in [
+            ("remved:Role", Some("removed:Role")),
+            ("Removed:Role", Some("removed:Role")),
+            ("remov*:Role", Some("removed:Role")),
+            ("removed", Some("removed:*")),
+            ("removed:", Some("removed:*")),
+            ("removed/Role/shop/api", Some("removed:Role/shop/api")),
+            ("feild.args:Deployment/shop/api", Some("field.args:Deployment/shop/api")),
+            ("maybe-blockd:Deployment", Some("maybe-blocked:Deployment")),
+            ("progam:*", Some("program:*")),
+            ("removed:/shop/api", None),
+            ("shop/api", None),
+            ("shop/*", None),
+            ("args", None),
+            ("*:Role", None),
+            ("*", None),
+            ("", None),
+        ] {
+            assert_eq!(nearest_name(text).as_deref(), expected, "{text}");
+            let error = Acceptance::parse(text).unwrap_err();
+            assert!(error.contains(expected.unwrap_or("the output has the names")), "{text}: {error}");
         }
     }
 }

@@ -196,9 +196,8 @@ fn a_removal_is_unsure_whatever_tracks_the_object_unless_pruning_is_stated() {
 }
 
 #[test]
-fn a_name_accepts_one_risk_about_one_kind_and_a_released_name_no_removal() {
+fn a_name_accepts_one_risk_about_one_kind() {
     let cases = [
-        ("monitor", "shop/api", true),
         ("monitor", "program:*", true),
         ("monitor", "program:ServiceMonitor", true),
         ("monitor", "program:ServiceAccount", false),
@@ -210,12 +209,10 @@ fn a_name_accepts_one_risk_about_one_kind_and_a_released_name_no_removal() {
         ("monitor", "custom-resource:ServiceMonitor/shop/ap", false),
         ("monitor", "custom-resource:PodMonitor", false),
         ("monitor", "removed:ServiceMonitor", false),
-        ("removed-deployment", "shop/api", false),
         ("removed-deployment", "custom-resource:*", false),
         ("removed-deployment", "removed:Deployment", true),
         ("cloud-role", "annotation.eks.amazonaws.com/*:ServiceAccount", true),
         ("cloud-role", "annotation.iam.gke.io/*:ServiceAccount", false),
-        ("cron-never", "data/backup", false),
         ("recreate", "own-outage:Deployment/data/cache", true),
         ("tight-budget", "own-outage:*", true),
     ];
@@ -229,6 +226,19 @@ fn a_name_accepts_one_risk_about_one_kind_and_a_released_name_no_removal() {
     });
     let all = sim_line(&format!("whatif {CLUSTER} {} --accept *:Deployment", given("monitor")), &[]);
     assert!(status(&all) == 2 && complaints(&all).contains("begins with one risk"), "{all:?}");
+}
+
+#[test]
+fn a_name_without_a_known_risk_is_refused() {
+    for (name, words) in [
+        ("own-outge:Deployment/default/web", "did you mean \"own-outage:Deployment/default/web\""),
+        ("own-outage", "did you mean \"own-outage:*\""),
+        ("default/web", "expected RISK:KIND"),
+        ("args", "expected RISK:KIND"),
+    ] {
+        let output = sim_line("whatif small.yaml --restart deploy/web --no-output --accept", &[name]);
+        assert!(status(&output) == 2 && complaints(&output).contains(words), "{}", complaints(&output));
+    }
 }
 
 #[test]
@@ -252,7 +262,7 @@ fn a_wrong_file_of_accepted_findings_is_refused_with_its_places() {
     let file = folder.path().join("a.yaml");
     for (text, words) in [
         ("accepted:\n- name: removed:Role\n", "a.yaml:2:3: accepted[0]: has no reason"),
-        ("accepted:\n- {name: \"remved:Role\", reason: a}\n", "did you mean \"removed\""),
+        ("accepted:\n- {name: \"remved:Role\", reason: a}\n", "did you mean \"removed:Role\""),
         ("accepted:\n- {name: shop/api, reason: a}\n", "a.yaml:2:10: accepted[0].name"),
         ("accepted:\n- {name: \"*:*\", reason: a}\n", "is not the name of a finding"),
         ("acepted: []\n", "did you mean \"accepted\""),

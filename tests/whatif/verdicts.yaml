@@ -19,8 +19,8 @@
   says: [with code 2]
 - objects: [{ apiVersion: batch/v1, kind: Job, metadata: { name: greet }, spec: { template: { spec: { restartPolicy: Never, containers: [{ name: a, image: a, command: [echo, hi] }] } } } }]
   verdict: noHarmFound
-- { container: { command: [/bin/web] }, ask: --accept command, verdict: noHarmFound, also: ["from command (--accept)"] }
-- { container: { command: [/bin/web], args: [x] }, ask: --accept command, verdict: unsure, says: [args] }
+- { container: { command: [/bin/web] }, ask: "--accept field.command:Deployment", verdict: noHarmFound, also: ["from field.command:Deployment/shop/web (--accept)"] }
+- { container: { command: [/bin/web], args: [x] }, ask: "--accept field.command:Deployment", verdict: unsure, says: [args] }
 - { container: { readinessProbe: { httpGet: { path: /redy, port: http } } }, verdict: unsure, says: [readinessProbe.httpGet] }
 - { container: { securityContext: { runAsNonRoot: true } }, verdict: unsure, says: [runAsNonRoot] }
 - { container: { image: "web:2" }, verdict: noHarmFound, also: ["each new image exists"] }
@@ -34,10 +34,10 @@
 - { pod: { volumes: [{ name: a, nfs: { server: a, path: /a } }] }, verdict: unsure, says: [nfs] }
 - { ask: --apply cases/probe-port.yaml, verdict: unsure, says: [the port 9999] }
 - { ask: --apply cases/limit-512m.yaml, verdict: blocked }
-- { ask: "--set-image shop/deploy/web=registry.example.com/WEB::1", verdict: blocked }
+- { ask: "--set-image deploy/shop/web=registry.example.com/WEB::1", verdict: blocked }
 - { ask: --apply cases/pod-security.yaml, verdict: blocked, says: [baseline] }
 
-- { container: { securityContext: { runAsNonRoot: true, runAsUser: 7 } }, ask: --accept securityContext.runAsUser, verdict: noHarmFound }
+- { container: { securityContext: { runAsNonRoot: true, runAsUser: 7 } }, ask: "--accept field.securityContext.runAsUser:Deployment", verdict: noHarmFound }
 - { container: { ports: [{ name: old, containerPort: 8080 }, { name: http, containerPort: 9999 }] }, verdict: unsure, says: [containerPort] }
 - { pod: { resources: { limits: { memory: 130Mi } } }, verdict: noHarmFound, also: [no more than their new limits] }
 - objects: [{ apiVersion: v1, kind: LimitRange, metadata: { name: low }, spec: { limits: [{ type: Container, default: { memory: 128Mi } }] } }]
@@ -87,10 +87,10 @@
 - { ask: -n shop --apply cases/helm-test.yaml, verdict: noHarmFound }
 
 # Outages.
-- { ask: --delete kube-system/ds/kube-proxy, verdict: harm, says: [the Service proxy] }
+- { ask: --delete ds/kube-system/kube-proxy, verdict: harm, says: [the Service proxy] }
 - { ask: --drain n1, verdict: harm, says: [shop/worker has no ready pod for] }
 - { ask: --lose node/n1, verdict: harm, says: [shop/worker has no ready pod for 5 min 55 s] }
-- { ask: --delete shop/deploy/worker, verdict: harm, says: [shop/worker has no ready pod any more] }
+- { ask: --delete deploy/shop/worker, verdict: harm, says: [shop/worker has no ready pod any more] }
 
 # The next drain, and the next pod.
 - { ask: --apply cases/budget-zero.yaml, verdict: harm, says: [no node with shop/web can be drained] }
@@ -118,8 +118,8 @@
   says: [the next Job of shop/report does not run]
 
 # Growth is no loss, also after a scale-down.
-- { ask: --scale shop/deploy/web=2 --scale shop/deploy/web=3, verdict: noHarmFound, never: [2 of 3 pods ready] }
+- { ask: --scale deploy/shop/web=2 --scale deploy/shop/web=3, verdict: noHarmFound, never: [2 of 3 pods ready] }
 
 # Advice.
-- { in: one-volume, ask: --restart shop/deploy/web, verdict: blocked, says: [Recreate, without an outage], never: [--until, verdictWithAdvice] }
+- { in: one-volume, ask: --restart deploy/shop/web, verdict: blocked, says: [Recreate, without an outage], never: [--until, verdictWithAdvice] }
 - { ask: --apply cases/unknown-class.yaml, verdict: blocked, says: [create the StorageClass], never: [maxUnavailable] }

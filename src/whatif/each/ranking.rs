@@ -176,7 +176,7 @@ fn objects(finding: &Finding) -> impl Iterator<Item = &Key> {
 
 /// The names of what a finding is about: workloads, the budgets that block a drain, or an unknown.
 pub(crate) fn about(finding: &Finding) -> Vec<String> {
-    match &finding.released_name {
+    match &finding.label {
         _ if !finding.workloads.is_empty() => finding.workloads.clone(),
         Some(name) if finding.gauges.is_empty() => vec![name.clone()],
         _ => objects(finding).map(path_name).collect(),

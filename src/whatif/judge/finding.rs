@@ -87,9 +87,9 @@ pub struct Finding {
     /// The verdict of a run that follows the advice, if the advice was simulated by itself.
     #[serde(rename = "verdictWithAdvice", skip_serializing_if = "Option::is_none")]
     pub verdict_with_advice: Option<Verdict>,
-    /// The name of an unknown before 0.4.0, which `--accept` still takes.
+    /// The object, field or topic under which a ranking or a check-up lists an unknown.
     #[serde(skip)]
-    pub(crate) released_name: Option<String>,
+    pub(crate) label: Option<String>,
     #[serde(skip)]
     pub(crate) remedy: Option<Remedy>,
     /// The class that the finding has if the simulated cause is certain.
@@ -128,7 +128,7 @@ impl Finding {
             name: FindingName { is_maybe: class != would_be, ..FindingName::new(Risk::Of(would_be), &subject) },
             accept: None,
             only_program_knows: false,
-            released_name: (class == Class::Unknown).then_some(name),
+            label: (class == Class::Unknown).then_some(name),
             subject,
             summary,
             cause: why.cause,
@@ -160,7 +160,7 @@ impl Finding {
         Finding { name: FindingName::new(risk, &finding.subject), ..finding }
     }
 
-    /// A removal, or a fact that contradicts an assumption. No released name accepts it.
+    /// A removal, or a fact that contradicts an assumption. It has no label.
     pub(crate) fn contradiction(
         class: Class,
         risk: Risk,
@@ -168,7 +168,7 @@ impl Finding {
         summary: String,
         why: impl Into<Explanation>,
     ) -> Finding {
-        Finding { released_name: None, ..Finding::new(class, key, summary, why).called(risk) }
+        Finding { label: None, ..Finding::new(class, key, summary, why).called(risk) }
     }
 
     /// Replaces the cause and the remedy. An unsure cause makes the finding unsure.
@@ -213,20 +213,14 @@ impl Finding {
         Finding { gauges: vec![key.clone()], workloads: workloads.map(path_name).collect(), ..self }
     }
 
-    /// Sets the released name of an unknown.
+    /// Sets the label of an unknown.
     pub(crate) fn named(self, name: impl Display) -> Finding {
-        Finding { released_name: self.released_name.as_ref().map(|_| name.to_string()), ..self }
+        Finding { label: self.label.as_ref().map(|_| name.to_string()), ..self }
     }
 
     /// Whether the finding is that this workload lacks pods at the end.
     pub(crate) fn lacks_pods_of(&self, workload: &Key) -> bool {
         [Class::Blocked, Class::MissingReplicas].contains(&self.would_be) && self.subject == workload.into()
-    }
-
-    /// Whether a released name means this finding. The namespace of an object may be left out.
-    pub(crate) fn answers_to(&self, name: &str) -> bool {
-        let rest = self.released_name.as_ref().and_then(|own| own.strip_suffix(name));
-        rest.is_some_and(|namespace| namespace.is_empty() || namespace.ends_with('/'))
     }
 
     /// A sort key that puts the gravest first.

@@ -56,10 +56,8 @@ fn despite_autoscaler(run: &ObservedRun, found: Vec<(&Key, Finding)>, closed: &S
         let Some((later, (_, shown_by))) = later.as_ref().zip(test(key)) else { return Some(finding) };
         let lacking = later.iter().find(|it| it.lacks_pods_of(&shown_by))?.clone();
         let (class, remedy) = (lacking.class.max(Class::Latent), lacking.instead.clone().map(Into::into));
-        let Finding { cause, instead, name, released_name, .. } = lacking;
-        Some(
-            Finding { class, remedy, cause, instead, name, released_name, ..finding }.called(Risk::NEXT_POD).about(key),
-        )
+        let Finding { cause, instead, name, label, .. } = lacking;
+        Some(Finding { class, remedy, cause, instead, name, label, ..finding }.called(Risk::NEXT_POD).about(key))
     };
     found.into_iter().filter_map(judged).collect()
 }

@@ -24,7 +24,7 @@ pub fn add_findings(run: &ObservedRun, found: &mut Vec<Finding>) {
         let About::Object(key) = &finding.subject else { continue };
         let is_direct = [Class::NoEndpoint, Class::NoReadyPod, Class::LostPod, Class::Unknown].contains(&finding.class);
         if is_direct && finding.name.risk != Risk::LostData && run.written.contains(key) && run.get(key).is_none() {
-            *finding = Finding { released_name: None, ..finding.clone().called(Risk::Removed).about(key) };
+            *finding = Finding { label: None, ..finding.clone().called(Risk::Removed).about(key) };
         }
     }
     let removed = |key: &Key, summary, why| Finding::contradiction(Class::Unknown, Risk::Removed, key, summary, why);

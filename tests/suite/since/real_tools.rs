@@ -70,7 +70,8 @@ impl Repository {
         self.write("README.md", "A commit needs a change.");
         self.commit();
         self.shell("git tag rendered; git reset -q --hard HEAD^");
-        let arguments = ["--since=rendered", "cluster", &format!("--accept=seed-{seed}")];
+        // The name matches no finding, and shows the seed in a failure.
+        let arguments = ["--since=rendered", "cluster", &format!("--accept=skipped:Seed/{seed}")];
         if real.is_some() {
             self.expect(&arguments, 0, &["nothing changes"])
         } else {

@@ -69,7 +69,8 @@ fn check(group: &str) {
     assert!(!cases.is_empty());
     for_each(&cases, |(name, case)| {
         // A name that matches no finding is no error, and shows the case in a failure.
-        let accepted = format!("--accept={}", case["accept"].as_str().unwrap_or(name));
+        let unmatched = format!("skipped:Case/{name}");
+        let accepted = format!("--accept={}", case["accept"].as_str().unwrap_or(&unmatched));
         let arguments = [&RECIPE[..], &[&accepted]].concat();
         let (status, words) = case.list("expect").split_first().unwrap();
         let words = Vec::from_iter(words.iter().map(|word| word.text("")));

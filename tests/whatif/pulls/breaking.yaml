@@ -147,8 +147,8 @@
 - { set: { PodDisruptionBudget/db: null }, ask: --prune, finds: "removed:PodDisruptionBudget" }
 - { set: { Ingress/web: null }, ask: --prune, finds: "removed:Ingress/shop/web", says: [no Ingress serves] }
 - { set: { Secret/web-tls: null }, ask: "--accept removed:Secret", finds: "still-needed:Secret/shop/web-tls" }
-- { both: { ServiceMonitor/api apiVersion: example.com/v1 }, set: { ServiceMonitor/api: null }, ask: "--prune --accept custom-resource:ServiceMonitor --accept shop/api", finds: "removed:ServiceMonitor" }
-- { set: { RoleBinding/api: null }, ask: "--prune --accept permissions:* --accept api", finds: "removed:RoleBinding" }
+- { both: { ServiceMonitor/api apiVersion: example.com/v1 }, set: { ServiceMonitor/api: null }, ask: "--prune --accept custom-resource:ServiceMonitor", finds: "removed:ServiceMonitor" }
+- { set: { RoleBinding/api: null }, ask: "--prune --accept permissions:*", finds: "removed:RoleBinding" }
 - { set: { Deployment/worker: null }, ask: "--prune --accept removed:Service", finds: "removed:Deployment/shop/worker" }
 - { set: { Deployment/api: null }, ask: "--prune --accept removed:Deployment", finds: "no-endpoint:Service/shop/api" }
 - both: { ConfigMap/web metadata/name: web-5tk2h7m9cd, Deployment/web container/envFrom/0/configMapRef/name: web-5tk2h7m9cd }
