@@ -33,7 +33,7 @@ pub struct Import {
     #[arg(long, value_name = "NAME", value_parser = super::input::live::context, conflicts_with = "dumps")]
     context: Option<String>,
     /// The scenario to write, or - for standard output. Without it, only the summary is printed.
-    #[arg(long, short, value_name = "FILE", alias = "output")]
+    #[arg(long, short, value_name = "FILE")]
     out: Option<String>,
     /// Every kind was exported: if the dump has no objects of a kind, the cluster has none. An
     /// export that kubectl ended with an error is not complete.

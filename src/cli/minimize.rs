@@ -35,7 +35,7 @@ pub struct Minimize {
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     /// The scenario file to write (.json). It must not exist.
-    #[arg(long = "out", alias = "output", short, value_name = "FILE")]
+    #[arg(long = "out", short, value_name = "FILE")]
     output: PathBuf,
     /// Change a field of the scenario first: faults[0].at=3m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]

@@ -37,7 +37,7 @@ pub struct New {
     /// The scenario's name: lower-case letters, digits and dashes.
     name: String,
     /// The file to write (.yaml or .yml). It must not exist. Default: NAME.yaml.
-    #[arg(long = "out", alias = "output", short, value_name = "FILE")]
+    #[arg(long = "out", short, value_name = "FILE")]
     output: Option<PathBuf>,
 }
 
