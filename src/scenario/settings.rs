@@ -189,7 +189,7 @@ impl ChangedFiles {
 }
 
 impl Found {
-    /// Whether `name` refers to this object: in one of the [`FORMS`], or as NAMESPACE/KIND/NAME.
+    /// Whether `name` refers to this object, in one of the [`FORMS`].
     fn answers_to(&self, name: &str) -> bool {
         let is_kind = |word: &str| match Kind::from_name(&self.kind) {
             Some(kind) => kind.answers_to(word, &[]),
@@ -200,9 +200,7 @@ impl Found {
             && match parts[..] {
                 [_] => true,
                 [first, _] => is_kind(first) || first == self.namespace,
-                [first, second, _] => {
-                    (is_kind(first) && second == self.namespace) || (first == self.namespace && is_kind(second))
-                }
+                [kind, namespace, _] => is_kind(kind) && namespace == self.namespace,
                 _ => false,
             }
     }
@@ -467,7 +465,7 @@ workload:
     fn a_setting_reaches_into_a_manifest_by_the_name_of_its_object() {
         let loaded = load(&[
             "workload[deployment/web].spec.replicas=8",
-            "workload[shop/deployment/web].spec.template.spec.containers[web].image=web:2",
+            "workload[deployment/shop/web].spec.template.spec.containers[web].image=web:2",
             "workload[deploy/shop/web].spec.template.spec.containers[0].image=log:2",
             "workload[pod/tool].spec.containers[c].image=i:2",
             "cluster.nodes[large].count=5",

@@ -430,12 +430,12 @@ fn an_entry_fails_with_the_controller_of_its_class_and_with_dns() {
         for input in ["shop.yaml", "cluster.yaml"] {
             assert_eq!(folder.json(&format!("graph {input}"))["entries"][0]["behind"], behind, "{class} {input}");
         }
-        let answer = folder.ask("shop.yaml --scale edge/deployment/public=0");
+        let answer = folder.ask("shop.yaml --scale deployment/edge/public=0");
         assert_eq!(list(&answer["findings"]).iter().any(|it| it["name"] == ENTRY), class == "nginx", "{answer:#}");
     }
     let (folder, line) = (
         Folder::new().with("shop.yaml", all(behind_controllers("nginx"))),
-        "shop.yaml --scale kube-system/deployment/kube-dns=0",
+        "shop.yaml --scale deployment/kube-system/kube-dns=0",
     );
     finding(&folder.ask(line), &format!("maybe-{ENTRY}"));
     let chain = &finding(&folder.ask(&format!("{line} {REQUIRED}")), ENTRY)["entries"][0]["chain"].clone();
@@ -502,7 +502,7 @@ fn a_run_says_that_its_requests_make_no_inferred_call() {
 fn an_ingress_that_has_moved_no_longer_needs_its_controller() {
     let moved = behind_controllers("alb").pop().unwrap();
     let folder = Folder::new().with("shop.yaml", all(behind_controllers("nginx"))).with("new.yaml", moved);
-    for end in ["--scale edge/deployment/public=0", "--delete edge/deployment/public"] {
+    for end in ["--scale deployment/edge/public=0", "--delete deployment/edge/public"] {
         assert!(!has_news_of_calls(&folder.ask(&format!("shop.yaml --apply new.yaml {end}"))), "{end}");
         assert!(has_news_of_calls(&folder.ask(&format!("shop.yaml {end}"))), "{end}");
     }

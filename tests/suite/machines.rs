@@ -44,7 +44,7 @@ const NO_CLASS: (&str, &str) = (r#""kind":"EC2NodeClass","metadata""#, r#""kind"
 
 #[test]
 fn the_node_class_gives_new_nodes_their_size() {
-    check("max-pods-10.json --scale shop/deploy/tiny=40", 1, &["BLOCKED", "limits.cpu: 6"]);
+    check("max-pods-10.json --scale deploy/shop/tiny=40", 1, &["BLOCKED", "limits.cpu: 6"]);
     check("max-pods-110.json --consolidate", 1, &["saves $0.096", "1 m5.large"]);
     check_edited("max-pods-110.json --consolidate", &[NO_CLASS], 1, &["saves $0.096", "export the classes"]);
     check("run large-disk.yaml", 0, &[]);
@@ -74,13 +74,13 @@ fn an_overlay_changes_the_prices_that_karpenter_compares() {
 fn karpenter_chooses_among_all_types() {
     check("small-type.json --consolidate", 1, &["saves $0.034", "1 c6g.medium"]);
     check("spot-to-spot.json --consolidate", 1, &["saves $", "added: 1 spot"]);
-    check("new-family.json --scale shop/deploy/web=2", 0, &["added: 1 "]);
+    check("new-family.json --scale deploy/shop/web=2", 0, &["added: 1 "]);
 }
 
 #[test]
 fn types_have_the_labels_and_resources_that_pools_select() {
     check("pod-eni.json --consolidate", 1, &["saves $0.69", "1 c6a.large"]);
-    check("local-disk.json --scale shop/deploy/cache=3", 0, &["1 c5ad.xlarge"]);
+    check("local-disk.json --scale deploy/shop/cache=3", 0, &["1 c5ad.xlarge"]);
     check("bandwidth.json --consolidate", 1, &["saves $0.20", "1 m8azn.medium"]);
     check("run aks-sku-cpu.yaml", 0, &[]);
     check("run volume-zone.yaml", 0, &[]);

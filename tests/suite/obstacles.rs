@@ -27,7 +27,7 @@ fn assert_blocked(question: &str, cause: &str, instead: &str) {
 
 #[test]
 fn a_roll_out_that_waits_for_its_own_volume_needs_recreate() {
-    let question = "one-volume.yaml --complete --restart shop/deploy/web";
+    let question = "one-volume.yaml --complete --restart deploy/shop/web";
     let text = ask(question);
     let answer: Value = serde_json::from_str(&text).unwrap();
     let finding = &answer["findings"][0];
@@ -43,7 +43,7 @@ fn a_roll_out_that_waits_for_its_own_volume_needs_recreate() {
 #[test]
 fn recreate_does_not_help_two_replicas_with_one_volume() {
     assert_blocked(
-        "one-volume.yaml --complete --scale shop/deploy/web=2",
+        "one-volume.yaml --complete --scale deploy/shop/web=2",
         "Multi-Attach error",
         "a PersistentVolumeClaim of its own",
     );

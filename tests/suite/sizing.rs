@@ -96,7 +96,7 @@ fn a_full_cluster_needs_one_more_node_to_lose_one() {
 #[test]
 fn new_nodes_run_the_daemon_sets_and_can_have_another_size() {
     let cluster = [full(), workload("DaemonSet", "agent", "1", &["a1", "b1", "c1"], json!({}))];
-    let scale = "--scale shop/rs/web=10 --node-size";
+    let scale = "--scale rs/shop/web=10 --node-size";
     assert_says(plan(&cluster, &format!("{scale} cpu=7")), 0, &["1 more needed"]);
     assert_says(plan(&cluster, &format!("{scale} cpu=6")), 0, &["2 more needed"]);
 }

@@ -77,8 +77,29 @@ fn each_verb_takes_the_inputs_of_the_manuals_table_and_names_the_others() {
 }
 
 #[test]
+fn a_namespace_before_the_kind_is_refused_with_the_right_order() {
+    let output = sim("tests/whatif", &words("whatif small.yaml --no-output --restart default/deployment/web"));
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{error}");
+    assert!(error.contains("did you mean \"deployment/default/web\""), "{error}");
+}
+
+#[test]
+fn the_option_namespace_completes_the_name_of_a_changed_object() {
+    let answer = |object: &str| {
+        let line = format!("whatif small.yaml --seed 1 --no-output -n default --restart {object}");
+        printed(&sim("tests/whatif", &words(&line))).to_owned()
+    };
+    let whole = answer("deployment/default/web");
+    assert!(!whole.is_empty());
+    for object in ["deploy/web", "web"] {
+        assert_eq!(answer(object), whole, "{object}");
+    }
+}
+
+#[test]
 fn all_spellings_give_one_answer() {
-    let objects = ["deployment/default/web", "default/deployment/web", "deploy/web", "default/web", "web"];
+    let objects = ["deployment/default/web", "deploy/web", "default/web", "web"];
     let whatif = "whatif small.yaml --seed 1 --no-output";
     for (line, spellings) in [
         (format!("{whatif} --restart"), &objects[..]),

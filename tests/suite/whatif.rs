@@ -266,7 +266,7 @@ fn an_unusual_node_port_blocks_nothing_and_pending_pods_of_the_dump_are_listed()
 #[test]
 fn a_change_that_waits_for_a_dead_node_names_it() {
     let node = "ip-10-0-77-130.eu-central-1.compute.internal";
-    for change in [["--drain", node], ["--restart", "kube-system/ds/aws-node"]] {
+    for change in [["--drain", node], ["--restart", "ds/kube-system/aws-node"]] {
         let answer = ask("../dumps/get-all.json.gz --until 2m", &change);
         assert_first(&answer, "blocked", &format!("stays Terminating: {node} is not Ready"));
     }

@@ -80,21 +80,21 @@ fn a_webhook_that_is_left_without_pods_is_harm() {
             "harm",
             "every new pod that it covers, including its own",
         ),
-        (careful(), vec![], "--complete --restart policy/deploy/policy", "noHarmFound", "policy: 1 pod replaced"),
-        (careful(), vec![], "--complete --scale policy/deploy/policy=0", "harm", "policy/policy has no ready endpoint"),
-        (careful(), vec![], "--complete --delete policy/svc/policy", "harm", "policy/policy does not exist"),
+        (careful(), vec![], "--complete --restart deploy/policy/policy", "noHarmFound", "policy: 1 pod replaced"),
+        (careful(), vec![], "--complete --scale deploy/policy/policy=0", "harm", "policy/policy has no ready endpoint"),
+        (careful(), vec![], "--complete --delete svc/policy/policy", "harm", "policy/policy does not exist"),
         (read("cluster"), vec![new], "--complete --apply change.json", "harm", "the webhook new refuses every new pod"),
         (
             orphan(),
             vec![],
-            "--restart policy/deploy/policy",
+            "--restart deploy/policy/policy",
             "unsure",
             "although the dump lacks its Service or its pods",
         ),
         (
             orphan(),
             vec![],
-            "--complete --restart policy/deploy/policy",
+            "--complete --restart deploy/policy/policy",
             "unsure",
             "no pod of its Service policy/policy",
         ),
@@ -112,7 +112,7 @@ fn a_webhook_is_trusted_only_with_what_it_has_admitted_before() {
     let label = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "shop", "labels": { "checked": "yes" } } });
     let altered = outside_webhook(json!({ "timeoutSeconds": 3 })).split_off(read("cluster").len());
     let of_provider = with(rule("CREATE", "pods/eviction"), json!({ "name": "warden.networking.gke.io" }));
-    let scale = "--complete --scale shop/deploy/web=4";
+    let scale = "--complete --scale deploy/shop/web=4";
     check(&[
         (read("provider-webhook"), vec![], "--complete --drain n2", "noHarmFound", again),
         (outside_webhook(rule("*", "*/*")), vec![], scale, "noHarmFound", again),
@@ -120,7 +120,7 @@ fn a_webhook_is_trusted_only_with_what_it_has_admitted_before() {
         (
             plain(),
             vec![],
-            "--complete --set-image shop/deploy/web=registry.example.com/web:2",
+            "--complete --set-image deploy/shop/web=registry.example.com/web:2",
             "unsure",
             "new pods in shop",
         ),
@@ -142,11 +142,11 @@ fn a_policy_matters_only_if_a_binding_enforces_it() {
             vec![object("ValidatingAdmissionPolicy", constraints), object("ValidatingAdmissionPolicyBinding", binding)];
         [read("cluster"), added].concat()
     };
-    let image = "--complete --set-image shop/deploy/web=registry.example.com/web:2";
+    let image = "--complete --set-image deploy/shop/web=registry.example.com/web:2";
     check(&[
         (dump("Deny"), vec![], image, "unsure", "the admission policy p decides"),
         (dump("Warn"), vec![], image, "noHarmFound", ""),
-        (dump("Deny"), vec![], "--complete --restart shop/deploy/web", "noHarmFound", "the admission policy p admits"),
+        (dump("Deny"), vec![], "--complete --restart deploy/shop/web", "noHarmFound", "the admission policy p admits"),
     ]);
 }
 
@@ -168,8 +168,8 @@ fn policies_and_match_conditions_are_evaluated() {
     let dump = |added: Vec<Value>| [read("cluster"), added].concat();
     let trusted = "object.spec.containers.all(c, c.image.startsWith('registry.example.com/'))";
     let (good, bad) = (
-        "--complete --set-image shop/deploy/web=registry.example.com/web:2",
-        "--complete --set-image shop/deploy/web=other.example.com/web:2",
+        "--complete --set-image deploy/shop/web=registry.example.com/web:2",
+        "--complete --set-image deploy/shop/web=other.example.com/web:2",
     );
     let (apply, labelled) =
         ("--complete --apply change.json", || of("CREATE", "pods", "has(object.metadata.labels.team)"));
@@ -203,7 +203,7 @@ fn policies_and_match_conditions_are_evaluated() {
         (read("cluster"), of("CREATE", "pods", trusted), apply, "noHarmFound", ""),
         (read("cluster"), labelled(), apply, "harm", "shop/web can't create a pod from now on"),
         (read("cluster"), of("DELETE", "pods", "false"), apply, "unsure", "writes that were not tried"),
-        (mutated, vec![], "--complete --restart shop/deploy/web", "noHarmFound", "p admits unchanged pods"),
+        (mutated, vec![], "--complete --restart deploy/shop/web", "noHarmFound", "p admits unchanged pods"),
         (condition("request.namespace != 'shop'"), vec![], good, "noHarmFound", ""),
         (condition("request.namespace == 'shop'"), vec![], good, "unsure", "the webhook rules decides"),
     ]);
@@ -211,7 +211,7 @@ fn policies_and_match_conditions_are_evaluated() {
 
 #[test]
 fn successors_of_the_pods_in_a_dump_face_admission() {
-    let (apply, restart) = ("--complete --apply change.json", "--complete --restart shop/deploy/web");
+    let (apply, restart) = ("--complete --apply change.json", "--complete --restart deploy/shop/web");
     let labels = json!({ "pod-security.kubernetes.io/enforce": "restricted" });
     let stricter = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "shop", "labels": labels } });
     let privileged = |dump, kinds: [&str; 2], at: &'static str| {
@@ -261,7 +261,7 @@ fn successors_need_the_room_that_admission_has_added_to_the_pods_in_a_dump() {
     let meshed = of_web(outside_webhook(json!({})), "Pod", "/spec", json!({ "initContainers": [proxy] }));
     let meshed =
         edited(meshed, "ValidatingWebhookConfiguration", |it| it["kind"] = "MutatingWebhookConfiguration".into());
-    let scale = "--complete --scale shop/deploy/web=4";
+    let scale = "--complete --scale deploy/shop/web=4";
     let without_pool =
         |dump| edited(dump, "Node", |node| node["metadata"]["labels"]["eks.amazonaws.com/nodegroup"] = Value::Null);
     check(&[sandboxed, meshed].map(|dump| (without_pool(dump), vec![], scale, "blocked", "gets 3 of 4 pods")));

@@ -140,7 +140,7 @@ fn a_masked_cluster_has_no_names_and_keeps_its_prices_and_policies() {
 #[test]
 fn new_nodes_and_their_cost_are_in_every_output_with_the_same_bytes() {
     let (line, report) = ("whatif ../dumps/eks-groups.yaml.gz --complete --no-output --seed 1", file(""));
-    let scale = format!("{line} --scale shop/deployment/api=21");
+    let scale = format!("{line} --scale deployment/shop/api=21");
     let text = sim_line(&scale, &["--markdown", report.path().to_str().unwrap()]);
     for output in [printed(&text).to_owned(), fs::read_to_string(&report).unwrap().replace('\\', "")] {
         for part in ["no harm found in 1 of 1 seed: fits after 3 new nodes", "+$0.58 an hour", "cloud.maxMachines"] {
@@ -166,7 +166,7 @@ fn a_limit_is_named_with_a_remedy_that_was_tried() {
     let small = dump(POOLS, &[("cpu: '48'", "cpu: '16'")]);
     for (dump, cause) in [(dump(AKS, &[]), "node group apps: it has its maximum size of 4"), (small, "limits.cpu: 16")]
     {
-        let answer = ask(&dump, "--scale shop/deployment/api=15");
+        let answer = ask(&dump, "--scale deployment/shop/api=15");
         assert_first(&answer, "blocked", cause);
         assert!(answer["findings"][0]["verdictWithAdvice"].is_string(), "{answer:#}");
     }
@@ -180,7 +180,7 @@ fn unknown_limits_and_machines_leave_the_answer_unsure_until_they_are_set() {
     ];
     for (dump, replicas, group, value) in cases {
         let (scale, path) = (
-            format!("--scale shop/deployment/api={replicas}"),
+            format!("--scale deployment/shop/api={replicas}"),
             format!("autoscaling.clusterAutoscaler.groups.{group}"),
         );
         let answer = ask(&dump, &scale);
@@ -210,7 +210,7 @@ fn a_change_is_not_blamed_for_the_shrinking_of_the_cluster() {
     for name in [POOLS, GKE] {
         let summary = sim_line(&format!("import ../dumps/{name}.yaml.gz"), &[]);
         assert!(printed(&summary).contains("Left alone: the autoscaler shrinks"), "{}", printed(&summary));
-        let answer = ask(&dump(name, &[]), "--restart shop/deployment/search");
+        let answer = ask(&dump(name, &[]), "--restart deployment/shop/search");
         assert_eq!(answer["verdict"], "noHarmFound", "{answer:#}");
         assert_has(&answer["leftAlone"]["moved"], "shop/search");
     }
@@ -222,7 +222,7 @@ fn the_shrinking_of_the_cluster_hides_no_harm() {
     assert_has(&drain["leftAlone"]["moved"], "shop/search");
     assert_first(&drain, "noEndpoint", "ends the only pod of shop/search");
     // Left alone, the autoscaler moves pods of this workload too, but others keep serving.
-    let single = ask(&dump(POOLS, &[("karpenter.sh/do-not-disrupt", "note")]), "--scale shop/deployment/api=1");
+    let single = ask(&dump(POOLS, &[("karpenter.sh/do-not-disrupt", "note")]), "--scale deployment/shop/api=1");
     assert_has(&single["harmed"], "shop/api");
 }
 
@@ -256,7 +256,7 @@ fn a_cordon_does_harm_only_if_no_node_can_come() {
 #[test]
 fn stopping_the_autoscaler_is_harm() {
     assert_has(
-        &ask(&dump(EKS, &[]), "--scale kube-system/deployment/cluster-autoscaler=0")["findings"],
+        &ask(&dump(EKS, &[]), "--scale deployment/kube-system/cluster-autoscaler=0")["findings"],
         "no node is added",
     );
 }
@@ -268,13 +268,13 @@ fn no_unknown_group_helps_while_the_autoscaler_is_down() {
 
 #[test]
 fn pods_that_are_being_moved_at_the_limit_are_not_missing() {
-    let answer = ask(&dump(POOLS, &[]), "--scale shop/deployment/api=5 --until 3m");
+    let answer = ask(&dump(POOLS, &[]), "--scale deployment/shop/api=5 --until 3m");
     assert_eq!(answer["harmed"], json!([]), "{answer:#}");
 }
 
 #[test]
 fn a_quota_of_the_cloud_can_be_set() {
-    let answer = ask(&dump(EKS, &[]), "--scale shop/deployment/api=13 --set cloud.maxMachines=5");
+    let answer = ask(&dump(EKS, &[]), "--scale deployment/shop/api=13 --set cloud.maxMachines=5");
     assert_first(&answer, "blocked", "the cloud's limit is reached");
 }
 
@@ -288,7 +288,7 @@ fn savings_are_unknown_without_prices() {
 #[test]
 fn a_node_that_expires_soon_is_not_blamed_on_the_change() {
     let soon = r#"--set autoscaling.karpenter.expireAfter={"ip-10-0-1-16.ec2.internal":"73h47m"}"#;
-    let answer = ask(&dump(POOLS, &[WHEN_EMPTY]), &format!("--restart shop/deployment/search {soon}"));
+    let answer = ask(&dump(POOLS, &[WHEN_EMPTY]), &format!("--restart deployment/shop/search {soon}"));
     assert_eq!(answer["verdict"], "noHarmFound", "{answer:#}");
     assert_has(&answer["leftAlone"]["removed"], "expired");
 }
@@ -296,7 +296,7 @@ fn a_node_that_expires_soon_is_not_blamed_on_the_change() {
 #[test]
 fn plan_counts_the_nodes_that_the_autoscaler_would_add() {
     let output = sim_line(
-        "plan ../dumps/aks-groups.yaml.gz --complete --seed 1 --scale shop/deployment/api=15 --group apps",
+        "plan ../dumps/aks-groups.yaml.gz --complete --seed 1 --scale deployment/shop/api=15 --group apps",
         &[],
     );
     for part in ["apps: 3 more needed, 5 in all", "beyond its maximum size of 4"] {
@@ -328,7 +328,7 @@ fn a_change_that_needs_a_troubled_pool_is_unsure() {
         (with_condition("NodePool", "Ready", "False"), "not ready"),
         (quiet_with(&|all| all.retain(|it| !is_karpenter(it))), "no Karpenter runs"),
     ] {
-        let answer = ask(&dump, "--scale shop/deployment/api=21");
+        let answer = ask(&dump, "--scale deployment/shop/api=21");
         assert_eq!(answer["verdict"], "unsure", "{sign}");
         assert_has(&answer["findings"][0], sign);
     }

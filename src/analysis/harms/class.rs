@@ -82,7 +82,7 @@ classes! {
     /// names of their workloads and images. A run shows only a part of the damage: new pods need
     /// the network plugin and calls need DNS, but simulated Services work without kube-proxy.
     ///
-    /// Example: `--delete kube-system/ds/kube-proxy` gives
+    /// Example: `--delete ds/kube-system/kube-proxy` gives
     /// `system-component:DaemonSet/kube-system/kube-proxy`.
     ///
     /// What to do: Keep the component until its replacement runs on every node. Remove a webhook

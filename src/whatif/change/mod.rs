@@ -126,7 +126,10 @@ impl Change {
                 .chain(Kind::of_karpenter().iter().copied())
                 .any(|kind| !kind.namespaced() && kind.answers_to(word, &[]))
         {
-            *object = format!("{namespace}/{object}");
+            *object = match object.split_once('/') {
+                Some((kind, name)) => format!("{kind}/{namespace}/{name}"),
+                None => format!("{namespace}/{object}"),
+            };
         }
         change
     }
@@ -204,8 +207,7 @@ pub fn find(objects: &SortedMap<Key, &Object>, text: &str, is_valid: fn(Kind) ->
         [first, name] => {
             vec![named(Some("default"), first, name), named(None, first, name), workloads(Some(first), name)]
         }
-        // Earlier versions had the namespace first.
-        [first, second, name] => vec![named(Some(first), second, name), named(Some(second), first, name)],
+        [kind, namespace, name] => vec![named(Some(namespace), kind, name)],
         _ => Vec::new(),
     };
     match readings.into_iter().find(|found| !found.is_empty()).unwrap_or_default()[..] {
@@ -219,8 +221,8 @@ pub fn find(objects: &SortedMap<Key, &Object>, text: &str, is_valid: fn(Kind) ->
             let spell = |key: &Key| if parts.len() < 3 { Reference::to(key) } else { object_name(key) };
             let known: Vec<String> = valid().map(spell).collect();
             let known = known.iter().map(String::as_str);
-            let is_old_order = matches!(parts[..], [first, second, _] if Kind::named(first).is_none() && Kind::named(second).is_some());
-            let respelt = if is_old_order { [parts[1], parts[0], parts[2]].join("/") } else { text.to_owned() };
+            let is_swapped = matches!(parts[..], [first, second, _] if Kind::named(first).is_none() && Kind::named(second).is_some());
+            let respelt = if is_swapped { [parts[1], parts[0], parts[2]].join("/") } else { text.to_owned() };
             let mut error = wrong(format!("the cluster has no \"{}\"", short(text))).suggesting(&respelt, known);
             let namesake = valid().find(|key| Some(&key.name()) == parts.last());
             error.suggestion = error.suggestion.or(namesake.map(|key| object_name(key).into()));

@@ -240,11 +240,7 @@ fn workloads(common: &Experiment) -> Vec<(String, Key)> {
     let keys: SortedSet<Key> = all.filter(|key| is_asked(key) && !is_deleted(common, key)).collect();
     let mut seen = SortedSet::new();
     let shared: SortedSet<String> = keys.iter().map(path_name).filter(|name| !seen.insert(name.clone())).collect();
-    let name = |key: &Key| match shared.contains(&path_name(key)) {
-        // The JSON keeps its released spelling.
-        true => format!("{}/{}/{}", key.namespace(), key.kind().name().to_lowercase(), key.name()),
-        false => path_name(key),
-    };
+    let name = |key: &Key| if shared.contains(&path_name(key)) { object_name(key) } else { path_name(key) };
     keys.iter().map(|key| (name(key), key.clone())).collect()
 }
 

@@ -682,7 +682,7 @@ risks! {
     /// missed. The verdict is unsure. The detail `sync` means that the run ended before the last
     /// sync wave.
     ///
-    /// Example: `--restart shop/deploy/web --until 5s` ends in the middle of the rollout, and gives
+    /// Example: `--restart deploy/shop/web --until 5s` ends in the middle of the rollout, and gives
     /// `still-changing:Cluster`.
     ///
     /// What to do: Give the run more time with `--until`. The default is 30 minutes, or two hours
