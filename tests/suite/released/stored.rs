@@ -162,8 +162,9 @@ fn old_baselines_hold_and_show_what_changed() {
 }
 
 #[test]
-fn the_baseline_of_a_scenario_with_invalid_objects_holds() {
-    THIRD.expect(0, &["regress", "lenient.yaml", "hosts.json", "--baselines", "../baselines"]);
+fn a_baseline_opens_although_the_objects_of_its_scenario_are_refused_now() {
+    THIRD.expect(0, &["regress", "hosts.json", "--baselines", "../baselines"]);
+    THIRD.expect(1, &["regress", "lenient.yaml", "--baselines", "../baselines"]);
 }
 
 #[test]
@@ -291,7 +292,7 @@ fn other_stored_files_still_open() {
         (FIRST, 0, "check shop.yaml store.json gpus.json"),
         (SECOND, 0, "check shop.yaml small.yaml host.yaml cron.yaml stuck.yaml compose k8s"),
         (THIRD, 0, "check pools.json groups.json hosts.json webhooks.json lenient.yaml"),
-        (THIRD, 0, "run lenient.yaml --no-output"),
+        (THIRD, 1, "run lenient.yaml --no-output"),
         (THIRD, 0, "view ../runs/pools --no-open --out OUT/pools.html"),
         (THIRD, 0, "view ../runs/served --no-open --out OUT/served.html"),
         (FOURTH, 0, "check calls.json network.json starved.json certificate.json savings.yaml"),
