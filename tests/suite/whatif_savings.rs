@@ -189,7 +189,7 @@ fn consolidation_groups_the_staying_nodes_and_tries_the_remedies() {
     let output = sim_line(&format!("whatif {SHOP} --consolidate --seed 1 --no-output"), &[]);
     let text = printed(&output);
     assert_eq!(text.matches("is protected by the budget default/api").count(), 1, "{text}");
-    assert!(text.contains("default/api maxUnavailable: 1: saves $"), "{text}");
+    assert!(text.contains("default/api allow one eviction: saves $"), "{text}");
 }
 
 #[test]
