@@ -18,6 +18,17 @@ impl Histogram {
         *self.0.entry(bucket(duration)).or_default() += 1;
     }
 
+    /// Adds `count` durations that are distributed like `sample`.
+    pub fn add_like(&mut self, sample: &[Duration], count: u64) {
+        let size = sample.len() as u64;
+        for (place, duration) in (0..).zip(sample) {
+            let weight = count / size + u64::from(place < count % size);
+            if weight > 0 {
+                *self.0.entry(bucket(*duration)).or_default() += weight;
+            }
+        }
+    }
+
     /// Adds the counts of another histogram.
     pub fn join(&mut self, other: &Histogram) {
         for (bucket, count) in &other.0 {

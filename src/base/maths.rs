@@ -6,6 +6,11 @@ pub fn ln(x: f64) -> f64 {
     libm::log(x)
 }
 
+/// The chance that a draw from the standard normal distribution exceeds `x`.
+pub fn normal_tail(x: f64) -> f64 {
+    libm::erfc(x / std::f64::consts::SQRT_2) / 2.0
+}
+
 pub fn exp(x: f64) -> f64 {
     libm::exp(x)
 }

@@ -97,14 +97,10 @@ pub enum Bug {
     LostLeadIgnored,
     /// The controllers are not notified of deleted pods.
     PodDeletionUnseen,
-    /// Heartbeats are counted although they would have waited behind another message.
-    RenewalOvertakes,
-    /// The controller manager does not learn of counted renewals.
-    RenewalUnseen,
-    /// A compaction does not free the space of counted renewals.
-    RenewalNotCompacted,
-    /// Node statuses are counted around a fault, too.
-    StatusCountedInFault,
+    /// The controller manager does not learn that the heartbeats of a node have woken.
+    WakeUpUnseen,
+    /// The heartbeats of a node begin a new period when they wake.
+    PhaseRestarts,
     /// The Cluster Autoscaler grows a group beyond its maximum size.
     GroupMaximumIgnored,
     /// Karpenter orders nodes beyond the limits of their NodePool.

@@ -106,6 +106,22 @@ impl Stream {
         -maths::ln(self.unit())
     }
 
+    /// A draw from the Poisson distribution. From a mean of 100 on, it is a normal draw with a
+    /// correction for the skew (Cornish and Fisher).
+    pub fn poisson(&mut self, mean: f64) -> u64 {
+        if mean >= 100.0 {
+            let normal = self.normal();
+            return (mean + normal * maths::sqrt(mean) + (normal * normal - 1.0) / 6.0).round() as u64;
+        }
+        let mut count = 0;
+        let mut left = mean - self.exponential();
+        while left > 0.0 {
+            count += 1;
+            left -= self.exponential();
+        }
+        count
+    }
+
     /// Shuffles the items with the Fisher-Yates algorithm, from the back.
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {

@@ -4,15 +4,19 @@
 use std::path::Path;
 
 use clap::Args;
+use clustersim_base::SortedMap;
 use clustersim_base::{Duration, Name};
 use clustersim_manifest::{Node, Syntax};
 use clustersim_objects::Kind;
 use clustersim_objects::Reference;
+use clustersim_objects::kinds::lease::NODE_LEASES;
+use clustersim_objects::print::look::Look;
 use clustersim_protocol::wire::etcd::{KeyRange, Range};
 use clustersim_report::kubectl::{Instant, World};
 use clustersim_scenario::units::parse_duration;
 use clustersim_scenario::{InputError, Source};
 use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::run::{Course, Sleepers};
 use clustersim_simulator::host::sim;
 
 use super::input::{self, kinds};
@@ -88,9 +92,14 @@ impl When {
         let plan = loaded.plan;
         let now = plan.start + self.span(plan.duration)?;
         let mut run = sim::Run::new(plan, Options::default());
+        // A short run has the same facts either way, and only shows all revisions without sleep.
+        if Sleepers::of(&run.plan, Options::default(), Course::AsPlanned).is_long {
+            run.let_sleep(Course::AsPlanned);
+        }
         run.run_until(now);
         let nodes: Vec<Name> = run.nodes().map(|node| node.shape.name.clone()).collect();
         let mut objects = objects(&run);
+        add_skipped_heartbeats(&mut objects, &mut run);
         objects.extend(clustersim_report::events::served(run.engine.recorder.event_objects.all(), &nodes, now));
         Ok(World::new(objects, now.into()))
     }
@@ -122,6 +131,31 @@ fn objects(run: &sim::Run) -> Vec<serde_json::Value> {
     let found = store.range(&leases).map(|answer| answer.kvs).unwrap_or_default();
     objects.extend(found.iter().filter_map(|kv| Some(kv.value.as_object()?.as_served(kv.mod_revision))));
     objects
+}
+
+/// Writes the times that Leases and Nodes would have if their heartbeats had not slept.
+fn add_skipped_heartbeats(objects: &mut [serde_json::Value], run: &mut sim::Run) {
+    let (now, leaders_sleep) = (run.engine.now(), run.engine.do_leaders_sleep());
+    let last = SortedMap::from_iter(run.engine.last_heartbeats().into_iter().map(|it| (it.node.to_string(), it)));
+    for object in objects {
+        let (namespace, name) = (object.text("metadata.namespace").to_owned(), object.text("metadata.name").to_owned());
+        let is_of_leader =
+            namespace == "kube-system" && ["kube-controller-manager", "kube-scheduler"].contains(&&*name);
+        match last.get(&name) {
+            Some(node) if object["kind"] == "Lease" && namespace == NODE_LEASES => {
+                object["spec"]["renewTime"] = serde_json::json!(node.renewal.truncate_to_micro());
+            }
+            Some(node) if object["kind"] == "Node" => {
+                for condition in object["status"]["conditions"].as_array_mut().into_iter().flatten() {
+                    condition["lastHeartbeatTime"] = serde_json::json!(node.status.truncate_to_second());
+                }
+            }
+            _ if object["kind"] == "Lease" && is_of_leader && leaders_sleep => {
+                object["spec"]["renewTime"] = serde_json::json!(now);
+            }
+            _ => {}
+        }
+    }
 }
 
 fn are_events(what: &[String]) -> bool {

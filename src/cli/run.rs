@@ -25,7 +25,7 @@ use super::advise::AdviseOptions;
 use super::compose::{ComposeOptions, shell_variable};
 use super::files::{FileOptions, refuse_input, warn_of_credentials};
 use super::plain::{Loader, PlainOptions};
-use super::run_progress::{ProgressDetail, RunProgress};
+use super::run_progress::RunProgress;
 use super::{Outcome, lacking, print_coloured, print_errors, print_out, saved, unwritten};
 
 /// Simulate a scenario, and write its reports to a folder.
@@ -289,13 +289,8 @@ impl Run {
             check_full: self.check == "full",
             exact: self.exact,
         };
-        let shown = match (self.quiet, self.json) {
-            (true, _) => ProgressDetail::Nothing,
-            (false, true) => ProgressDetail::Notes,
-            (false, false) => ProgressDetail::BarAndNotes,
-        };
-        let mut display =
-            RunProgress::new(plan.expected_length.map_or(plan.length(), |it| it.min(plan.length())), shown);
+        let length = plan.expected_length.map_or(plan.length(), |it| it.min(plan.length()));
+        let display = RunProgress::new(length, !self.quiet && !self.json);
         let mut show = |progress| display.show(progress);
         let (record, logged) = match &self.audit_log {
             None => (sim::run(plan, options, &mut show), Ok(())),

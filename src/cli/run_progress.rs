@@ -6,42 +6,21 @@ use clustersim_base::Duration;
 use clustersim_simulator::host::sim::Progress;
 use indicatif::{HumanDuration, ProgressBar, ProgressState, ProgressStyle};
 
-/// How much of the progress is shown.
-#[derive(Clone, Copy, PartialEq)]
-pub enum ProgressDetail {
-    Nothing,
-    Notes,
-    BarAndNotes,
-}
-
-/// A progress bar on a terminal, and a note if the run starts again.
+/// A progress bar on a terminal.
 pub struct RunProgress {
     bar: ProgressBar,
-    shown: ProgressDetail,
-    elapsed: Duration,
 }
 
 impl RunProgress {
-    pub fn new(length: Duration, shown: ProgressDetail) -> RunProgress {
-        let has_bar = shown == ProgressDetail::BarAndNotes && std::io::stderr().is_terminal();
+    pub fn new(length: Duration, is_wanted: bool) -> RunProgress {
+        let has_bar = is_wanted && std::io::stderr().is_terminal();
         let bar = if has_bar { ProgressBar::new(length.as_secs()) } else { ProgressBar::hidden() };
         let template = "{bar:40} {percent:>3}%  {msg}";
         bar.set_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
-        RunProgress { bar, shown, elapsed: Duration::ZERO }
+        RunProgress { bar }
     }
 
-    pub fn show(&mut self, Progress { elapsed, .. }: Progress) {
-        let before = std::mem::replace(&mut self.elapsed, elapsed);
-        if elapsed <= before && self.shown != ProgressDetail::Nothing {
-            self.bar.suspend(|| {
-                eprintln!(
-                    "note: at {}, the run needed state that is not kept while heartbeats are counted. The run starts \
-                     again and simulates every heartbeat. Use --exact to skip the first attempt.",
-                    clock(before)
-                );
-            });
-            self.bar.reset_elapsed();
-        }
+    pub fn show(&self, Progress { elapsed, .. }: Progress) {
         if !self.bar.is_hidden() {
             self.bar.set_position(elapsed.as_secs());
             let speed = elapsed.as_secs_f64() / self.bar.elapsed().as_secs_f64().max(1e-6);

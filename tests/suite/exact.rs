@@ -1,53 +1,57 @@
-//! A run that counts heartbeats of nodes has the same record as one that simulates them all
-//! (`--exact`), except for the numbers of events and messages. All reports are made from the
-//! record.
-
-use std::path::Path;
+//! A short run in which the heartbeats of nodes sleep has the same facts as one that simulates them
+//! all (`--exact`), except for their revisions. `quiet.rs` compares long runs.
 
 use clustersim_base::Duration;
 use clustersim_simulator::engine::Options;
-use clustersim_simulator::engine::plan::Plan;
-use clustersim_simulator::engine::record::{Counts, Record};
+use clustersim_simulator::engine::plan::reach::Reach;
+use clustersim_simulator::engine::plan::{FaultPlan, Plan};
+use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
 use serde_json::Value;
 
-use crate::program::{complaints, sim};
 use crate::runs::{effort, for_each, for_seeds, load, sample, simulate_plan};
 use crate::swarm;
-
-/// The planted bugs that only the comparison finds.
-pub const BUGS: [&str; 4] = ["renewal-overtakes", "renewal-unseen", "renewal-not-compacted", "status-counted-in-fault"];
 
 fn plan_of(name: &str, sets: &[&str]) -> Plan {
     load(name, sets).plan
 }
 
-/// Runs a plan both ways. Returns the number of counted heartbeats, or the first difference.
+/// Runs a plan both ways. Returns the number of skipped heartbeats, or the first difference.
 fn compare(plan: Plan) -> Result<u64, String> {
     let run = |exact| match exact && plan.has_calls() {
         // `--exact` would also simulate the counted requests, which `counted.rs` compares.
         true => sim::Run::new(plan.clone(), Options::default()).audited(&mut |_| {}).0,
         false => sim::run(plan.clone(), Options { exact, ..Options::default() }, &mut |_| {}),
     };
-    let (counting, exact) = (run(false), run(true));
-    let counted = counting.counts.counted_renewals;
+    let (sleeping, exact) = (run(false), run(true));
     assert_eq!(exact.counts.counted_renewals, 0);
-    let [counting, exact] = [counting, exact].map(outcome);
-    if counting == exact {
-        return Ok(counted);
+    let skipped = sleeping.counts.counted_renewals;
+    let (estimated, real) = (sleeping.counts.revisions, exact.counts.revisions);
+    let nodes = exact.scenario.nodes.len() as u64;
+    let [sleeping, exact] = [&sleeping, &exact].map(outcome);
+    let difference = sleeping.iter().zip(&exact).find(|(one, other)| one != other);
+    if difference.is_some() || sleeping.len() != exact.len() {
+        return Err(format!("{}, seed {}: the facts differ\n{difference:#?}", plan.name, plan.seed));
     }
-    let fact = counting.facts.iter().zip(&exact.facts).find(|(one, other)| one != other);
-    let sample = counting.samples.iter().zip(&exact.samples).find(|(one, other)| one != other);
-    let sample = sample.map(|(one, other)| (one.at, &one.etcd, &other.etcd));
-    Err(format!("{}, seed {}: the records differ\n{fact:?}\n{sample:?}", plan.name, plan.seed))
+    if estimated.abs_diff(real) > real / 20 + 4 * nodes {
+        return Err(format!("{}, seed {}: {estimated} revisions instead of {real}", plan.name, plan.seed));
+    }
+    Ok(skipped)
 }
 
-/// The record without the parts that describe simulated events.
-fn outcome(mut record: Record) -> Record {
-    record.counts = Counts { revisions: record.counts.revisions, ..Counts::default() };
-    record.trace_digest = Default::default();
-    record.checkpoints.iter_mut().for_each(|checkpoint| checkpoint.trace = Default::default());
-    record
+/// The facts without their revisions, and the results of the expectations.
+pub fn outcome(record: &Record) -> Vec<String> {
+    let mut lines = Vec::new();
+    for entry in &record.facts {
+        let mut what = serde_json::to_value(&entry.fact.what).unwrap();
+        if let Some(fields) = what.as_object_mut().and_then(|it| it.values_mut().next()?.as_object_mut()) {
+            fields.remove("revision");
+        }
+        lines.push(format!("{} {:?} {what}", entry.at, entry.fact.subject));
+    }
+    lines.extend(record.expectations.iter().map(|verdict| format!("{verdict:?}")));
+    lines.extend(record.violations.iter().map(ToString::to_string));
+    lines
 }
 
 pub fn counted(plan: Plan) -> u64 {
@@ -92,7 +96,7 @@ fn compare_shipped(seed: u64, longest: Duration) {
 }
 
 /// A random plan of the swarm tests, long enough for the control plane to settle. Odd seeds leave
-/// the control plane alone, so that renewals are counted during the faults.
+/// the control plane alone, so that other nodes sleep during the faults.
 fn random_plan(seed: u64) -> Plan {
     let scenario: Value = swarm::scenario_with_paused_runtimes(seed);
     let source = clustersim_scenario::Source {
@@ -101,7 +105,8 @@ fn random_plan(seed: u64) -> Plan {
         folder: None,
     };
     let plan = clustersim_scenario::load(&source, &["duration=13m".to_owned()]).unwrap().plan;
-    let kept = plan.faults.iter().filter(|fault| seed.is_multiple_of(2) || !fault.may_hit_control_plane(&plan));
+    let spares_it = |fault: &FaultPlan| Reach::ahead(fault, &plan) != Reach::Everything;
+    let kept = plan.faults.iter().filter(|fault| seed.is_multiple_of(2) || spares_it(fault));
     Plan { faults: kept.cloned().collect(), ..plan }
 }
 
@@ -112,19 +117,19 @@ fn compare_random_plans(count: u64) {
 
 #[test]
 #[ignore = "slow: simulates all scenarios twice"]
-fn shipped_scenarios_have_the_same_record() {
+fn shipped_scenarios_have_the_same_facts() {
     compare_shipped(2, Duration::from_secs(420));
 }
 
 #[test]
-fn random_plans_have_the_same_record() {
+fn random_plans_have_the_same_facts() {
     compare_random_plans(effort(4, 8));
 }
 
 /// The shipped clusters take turns, so `SIM_SEEDS=4000` gives each of them about a hundred seeds.
 #[test]
 #[ignore = "exact: takes minutes"]
-fn a_hundred_seeds_have_the_same_record() {
+fn a_hundred_seeds_have_the_same_facts() {
     let names = clustersim_scenario::shipped().iter().map(|shipped| shipped.name);
     let clusters: Vec<&str> = names.filter(|name| !plan_of(name, &[]).nodes.is_empty()).collect();
     for_seeds(100, |seed| {
@@ -142,7 +147,7 @@ fn a_hundred_seeds_have_the_same_record() {
 }
 
 #[test]
-fn renewals_between_other_writes_give_the_same_record() {
+fn renewals_between_other_writes_give_the_same_facts() {
     let variants = [
         "cluster.controlPlane.etcd=1",
         "cluster.controlPlane.etcd=3",
@@ -155,7 +160,7 @@ fn renewals_between_other_writes_give_the_same_record() {
 }
 
 #[test]
-fn statuses_before_and_after_faults_and_steps_give_the_same_record() {
+fn statuses_before_and_after_faults_and_steps_give_the_same_facts() {
     let variants = [
         "faults=[]",
         r#"faults=[{"at":"4m","for":"40s","partition":{"from":{"nodes":["worker-1"]}}}]"#,
@@ -176,12 +181,12 @@ fn with_equal_timers(seed: u64) -> Plan {
 }
 
 #[test]
-fn timers_for_the_same_instant_give_the_same_record() {
+fn timers_for_the_same_instant_give_the_same_facts() {
     for_seeds(8, |seed| assert!(counted(with_equal_timers(seed)) > 50, "seed {seed}"));
 }
 
 #[test]
-fn a_run_is_repeated_if_a_controller_misses_a_counted_status() {
+fn a_node_that_renews_too_rarely_never_sleeps() {
     let plan =
         with_frequent_statuses(&["cluster.timings.kubelet.nodeLeaseDuration=1h", "faults=[]", "expectations=[]"]);
     assert_eq!(counted(plan), 0);
@@ -200,7 +205,7 @@ fn an_idle_node_takes_few_events_per_hour() {
 }
 
 #[test]
-fn cold_starts_and_changes_of_nodes_are_not_repeated() {
+fn cold_starts_and_changes_of_nodes_give_the_same_facts() {
     let steps = [r#""cordon":"worker-2""#, r#""delete":{"kind":"Node","name":"worker-2"}"#];
     for_seeds(6, |seed| {
         let (seed, step) = (format!("seed={seed}"), format!(r#"steps=[{{"at":"9m",{}}}]"#, steps[seed as usize % 2]));
@@ -222,23 +227,22 @@ fn renewals_are_counted_under_sustained_load() {
     for_each(&sample(&variants, 3), |set| assert!(counted(under_load(&[set])) > 700, "{set}"));
 }
 
-/// Without faults, etcd keeps no history, and the API servers send no bookmarks. Lost segments make
-/// followers and watches late.
+/// Sleeping nodes get no bookmarks. Lost segments make followers and watches late.
 #[test]
 #[ignore = "slow: simulates thousands of pods"]
-fn watches_that_are_renewed_under_load_give_the_same_record() {
+fn watches_that_are_renewed_under_load_give_the_same_facts() {
     let sets = ["faults=[]", "workload[0].copies=300", "duration=8m", "cluster.disk=nvme", "cluster.network.loss=0.2%"];
     assert!(counted(under_load(&sets)) > 4_000);
 }
 
 #[test]
-fn nodes_that_are_replaced_give_the_same_record() {
+fn nodes_that_are_replaced_give_the_same_facts() {
     let step = r#"steps=[{"at":"10s","replaceNodes":{"selector":"pool=general","surge":1,"provisioningDelay":"5s"}}]"#;
     assert!(counted(plan_of("tests/whatif/small.yaml", &[step, "duration=4m"])) > 30);
 }
 
 #[test]
-fn imported_clusters_that_lose_a_node_give_the_same_record() {
+fn imported_clusters_that_lose_a_node_give_the_same_facts() {
     let dumps = [("web-shop/dump.yaml.gz", "general-c-q8w5z"), ("cluster-info-dump.tar.gz", "worker-3")];
     for_each(&dumps, |(dump, node)| {
         let cluster =
@@ -250,29 +254,6 @@ fn imported_clusters_that_lose_a_node_give_the_same_record() {
 }
 
 #[test]
-fn a_run_is_repeated_if_the_control_plane_fails_without_a_planned_fault() {
-    let plan = crowded(&[r#"cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#]);
-    let mut starts = 0;
-    sim::run(plan.clone(), Options::default(), &mut |progress| starts += u32::from(progress.elapsed.as_secs() == 1));
-    assert_eq!((starts, counted(plan)), (2, 0));
-}
-
-#[test]
-fn the_program_reports_that_it_repeats_a_run() {
-    let stalls = r#"cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#;
-    let is_noted = |more: &[&str]| {
-        let output = sim(Path::new("."), &[&["run", "node-failure", "--no-output"], more].concat());
-        complaints(&output).contains("The run starts again")
-    };
-    assert!(is_noted(&["--set", stalls]));
-    assert!(!is_noted(&[]) && !is_noted(&["--set", stalls, "--exact"]) && !is_noted(&["--set", stalls, "--quiet"]));
-}
-
-#[test]
-#[cfg(feature = "planted-bugs")]
-fn bugs_planted_in_the_accounting_are_found() {
-    for_each(&BUGS, |bug| {
-        let plan = if bug.starts_with("status") { with_frequent_statuses } else { crowded };
-        assert!(compare(plan(&[&format!("cluster.timings.plantedBug={bug}")])).is_err(), "{bug}");
-    });
+fn nothing_sleeps_if_the_control_plane_may_fail_without_a_fault() {
+    assert_eq!(counted(crowded(&[r#"cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#])), 0);
 }

@@ -71,6 +71,7 @@ mod planted;
 mod planted_messages;
 mod pulls;
 mod questions;
+mod quiet;
 mod raft;
 mod real_histories;
 mod real_pods;

@@ -49,7 +49,7 @@ fn every_bug_is_in_the_list() {
     let listed: BTreeSet<String> = lines(&text)
         .iter()
         .map(|line| line.bug)
-        .chain(crate::exact::BUGS)
+        .chain(crate::quiet::BUGS)
         .chain(crate::convergence::BUGS)
         .map(str::to_owned)
         .collect();

@@ -1,10 +1,12 @@
-//! `sim whatif` counts heartbeats, and skips or shares the run without the change. No answer may
+//! `sim whatif` lets heartbeats sleep, and skips or shares the run without the change. No answer may
 //! depend on that.
 
 use std::path::Path;
 
 use clustersim_base::Time;
 use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::plan::FaultPlan;
+use clustersim_simulator::engine::run::Course;
 use clustersim_simulator::host::sim::Run;
 
 use crate::program::{complaints, printed, sim};
@@ -19,7 +21,7 @@ fn answers_equal_those_of_exact_runs() {
         "small.yaml --lose zone/b".to_owned(),
         "small.yaml --drain worker-1 --lose node/worker-2@20s --delete node/worker-2".to_owned(),
         "small.yaml --replace-nodes pool=general --set initial=empty".to_owned(),
-        // The stalls cause an election, so the runs are void and start again.
+        // The stalls cause an election without a fault.
         r#"small.yaml --lose zone/b --set cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#
             .to_owned(),
         // Containers fail in both runs, but not before the change.
@@ -41,23 +43,21 @@ fn answers_equal_those_of_exact_runs() {
 }
 
 #[test]
-fn heartbeats_are_counted_after_the_last_added_fault_without_changing_a_fact() {
+fn a_fault_without_a_warning_wakes_its_node_without_changing_a_fact() {
     let source = clustersim_scenario::find("tests/whatif/small.yaml").unwrap_or_else(|error| panic!("{error}"));
     let loss = r#"faults=[{"at":"1m","powerLoss":{"nodes":["worker-1"]}}]"#.to_owned();
     let mut plan = clustersim_scenario::load(&source, &[loss]).unwrap_or_else(|errors| panic!("{}", errors[0])).plan;
     let fault = plan.faults.remove(0);
-    let simulate = |announced: Option<usize>| {
-        let mut run = Run::new(plan.clone(), Options::default());
-        announced.into_iter().for_each(|faults| run.count_heartbeats(faults));
-        run.run_until(Time::from_secs(33));
-        let counted_before = run.engine.counting.counted();
-        run.add_fault(fault.clone());
-        run.run_until(Time::from_secs(420));
-        let counting = &run.engine.counting;
-        ((counted_before > 0, counting.counted() > 50, counting.is_void()), run.finish().digest)
-    };
-    let (exact, counted, surprised) = (simulate(None), simulate(Some(1)), simulate(Some(0)));
-    assert_eq!((exact.0, counted.0), ((false, false, false), (false, true, false)));
-    assert_eq!(counted.1, exact.1);
-    assert_eq!(surprised.0, (true, false, true), "a fault that was not announced voids the run");
+    for seconds in [33, 36, 39, 42, 200] {
+        let [exact, sleeping] = [true, false].map(|exact| {
+            let mut run = Run::new(plan.clone(), Options { exact, ..Options::default() });
+            run.let_sleep(Course::Open);
+            run.run_until(Time::from_secs(seconds));
+            assert_eq!(run.engine.skipped_writes() == 0, exact);
+            run.add_fault(FaultPlan { at: run.engine.now(), ..fault.clone() });
+            run.run_until(Time::from_secs(seconds + 400));
+            crate::exact::outcome(&run.finish())
+        });
+        assert_eq!(sleeping, exact, "{seconds} s");
+    }
 }

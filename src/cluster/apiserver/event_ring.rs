@@ -45,7 +45,7 @@ pub struct EventRing {
     /// The number of events for which the ring has room. It follows the rate of events.
     capacity: usize,
     floor: Revision,
-    /// The events after `floor`, without counted heartbeats.
+    /// The events after `floor`.
     events: VecDeque<CacheEvent>,
     /// The size of each event, if the ring is limited by bytes, and their sum.
     sizes: VecDeque<(Revision, usize)>,
@@ -83,8 +83,7 @@ impl EventRing {
         while self.events.pop_front_if(|event| event.revision <= self.floor).is_some() {}
     }
 
-    /// Gives an event a place. This is all that a counted heartbeat needs: no watch receives it.
-    pub fn take_place(&mut self, now: Time, revision: Revision) {
+    fn take_place(&mut self, now: Time, revision: Revision) {
         if self.places.len() >= self.capacity {
             self.make_room(now);
         }

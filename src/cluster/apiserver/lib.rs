@@ -58,6 +58,7 @@ mod requester;
 pub mod rest;
 mod runtime_class;
 mod server;
+mod sleep;
 #[cfg(test)]
 mod tests;
 mod token_volume;

@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
-use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Revision, Set, Stream, Time, stable_hash};
@@ -96,8 +95,7 @@ pub struct ApiServer {
     timers: BinaryHeap<Reverse<(Time, Timer)>>,
     /// The timers of bookmarks, sorted. They are most timers, and are armed almost in this order.
     bookmarks: VecDeque<(Time, Timer)>,
-    /// See [`ApiServer::eventful_only_in`].
-    pub(super) eventful: Arc<[std::ops::Range<Time>]>,
+    pub(super) sleepers: super::sleep::Sleepers,
     outputs: Vec<EtcdOutput<Token>>,
     pub(super) concerned: Vec<WatcherId>,
 }
@@ -220,7 +218,7 @@ impl ApiServer {
             later_fills: Vec::new(),
             timers: BinaryHeap::new(),
             bookmarks: VecDeque::new(),
-            eventful: Arc::new([Time::ZERO..Time::NEVER]),
+            sleepers: Default::default(),
             outputs: Vec::new(),
             concerned: Vec::new(),
         }
@@ -229,47 +227,6 @@ impl ApiServer {
     /// Whether the server has listed every kind and can serve requests.
     pub fn is_ready(&self) -> bool {
         self.ready
-    }
-
-    /// Whether the server is ready and connected to all members, and etcd has confirmed all its
-    /// watches.
-    pub fn follows_etcd(&self) -> bool {
-        self.ready && self.all_filled() && self.etcd.is_complete() && self.etcd.has_confirmed_watches()
-    }
-
-    /// The number of clients' watches of Leases, if the server waits for nothing from etcd.
-    pub fn idle_lease_watches(&self) -> Option<usize> {
-        let is_idle =
-            self.ready && self.etcd.is_idle() && self.waiting.is_empty() && self.cache(Kind::Lease).is_filled();
-        self.watchers.count_unindexed(Kind::Lease).filter(|_| is_idle)
-    }
-
-    /// Accounts for renewals of node Leases that are not simulated. This server has received so
-    /// many of them from kubelets. `revision` is the last of them, if they have been applied.
-    pub fn count_renewals(&mut self, revision: Option<Revision>, received: usize) {
-        self.etcd.count_heartbeats(received);
-        if let Some(revision) = revision {
-            self.kinds.get_mut(Kind::Lease).cache.advance(revision);
-            self.watchers.count_event(Kind::Lease, revision);
-        }
-    }
-
-    /// Whether this is the newest version of an object in the cache.
-    pub fn has_version(&self, stored: &Stored) -> bool {
-        self.cached(&stored.key).is_some_and(|cached| cached.revision == stored.revision)
-    }
-
-    /// Accounts for a node status that is not simulated. `is_receiver` is true for the server to
-    /// which the kubelet is connected.
-    pub fn count_status(&mut self, now: Time, revision: Revision, is_receiver: bool) {
-        self.etcd.count_heartbeats(usize::from(is_receiver));
-        self.kinds.get_mut(Kind::Node).cache.count_event(now, revision);
-    }
-
-    /// Assumes that clients lose connections only in these times, which must be in order. Outside
-    /// of them, the server sends no periodic bookmarks.
-    pub fn eventful_only_in(self, eventful: Arc<[std::ops::Range<Time>]>) -> ApiServer {
-        ApiServer { eventful, ..self }
     }
 }
 
@@ -389,6 +346,9 @@ impl ApiServer {
     fn fire(&mut self, now: Time, out: &mut Outbox) {
         while let Some(timer) = self.due_timer(now) {
             out.because(Cause::NONE);
+            if self.holds_back(now, timer) {
+                continue;
+            }
             match timer {
                 Timer::Fill(kind) => self.fill(now, kind, out),
                 Timer::InitialObjects => self.create_initial_objects(now, out),

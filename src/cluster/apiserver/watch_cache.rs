@@ -3,7 +3,7 @@
 //! complete.
 
 use clustersim_base::Order;
-use clustersim_base::{LazyOrder, Name, Revision, Time};
+use clustersim_base::{LazyOrder, Name, Revision};
 use clustersim_objects::{Key, Kind, ObjectsByKey, Stored};
 use clustersim_protocol::wire::api::Scope;
 use clustersim_protocol::wire::etcd::{KeyValue, WatchEvent};
@@ -90,12 +90,6 @@ impl KindCache {
         };
         self.revision = revision;
         Some(CacheEvent { revision, new, old, cause })
-    }
-
-    /// Accounts for a heartbeat that is not simulated.
-    pub fn count_event(&mut self, now: Time, revision: Revision) {
-        self.revision = revision;
-        self.ring.take_place(now, revision);
     }
 
     /// Notes that all events up to `revision` have been applied.

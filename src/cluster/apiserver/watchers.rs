@@ -45,8 +45,6 @@ struct Interest {
     by_node: Map<Name, Ids>,
     by_name: Map<Name, Ids>,
     others: Ids,
-    /// Whether any watcher has ever selected a node or a name.
-    was_indexed: bool,
 }
 
 /// All watchers of a server.
@@ -61,7 +59,6 @@ pub struct Watchers {
 
 impl Interest {
     fn list(&mut self, scope: &Scope) -> &mut Ids {
-        self.was_indexed |= scope.node.is_some() || scope.name.is_some();
         match (&scope.node, &scope.name) {
             (Some(node), _) => self.by_node.entry(node.clone()).or_default(),
             (None, Some(name)) => self.by_name.entry(name.clone()).or_default(),
@@ -124,19 +121,6 @@ impl Watchers {
     pub fn remove_conn(&mut self, conn: Conn) {
         for id in self.by_conn.remove(&conn).unwrap_or_default() {
             self.remove(id);
-        }
-    }
-
-    /// The number of watchers of a kind. `None` if any has ever selected a name or a node.
-    pub fn count_unindexed(&self, kind: Kind) -> Option<usize> {
-        let Some(interest) = self.interests.get(&kind) else { return Some(0) };
-        (!interest.was_indexed).then_some(interest.others.len())
-    }
-
-    /// Notes that the watchers which select neither a name nor a node have received a revision.
-    pub fn count_event(&mut self, kind: Kind, revision: Revision) {
-        for id in self.interests.get(&kind).into_iter().flat_map(|interest| &interest.others) {
-            self.slots[id.slot].as_mut().expect("an indexed watcher exists").1.sent = revision;
         }
     }
 

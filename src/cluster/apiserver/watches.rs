@@ -13,6 +13,9 @@ use super::watchers::{Watcher, WatcherId, seen_by};
 impl ApiServer {
     /// Applies events of etcd to the cache, and sends them to the watches that they concern.
     pub(super) fn dispatch(&mut self, now: Time, kind: Kind, events: &[StoreEvent], out: &mut Outbox) {
+        if !events.is_empty() {
+            self.resume_compaction(now);
+        }
         let state = self.kinds.get_mut(kind);
         let is_limited = self.config.kinds.is_open_since(clustersim_objects::Edition::Second);
         for written in events {
@@ -36,11 +39,6 @@ impl ApiServer {
                 state.cache.ring.weigh(written.kv.mod_revision, size, super::compaction::HISTORY_BYTES);
             }
         }
-    }
-
-    /// The first eventful span that ends after this time.
-    fn eventful_after(&self, time: Time) -> Option<&std::ops::Range<Time>> {
-        self.eventful.get(self.eventful.partition_point(|span| span.end <= time))
     }
 
     #[expect(clippy::too_many_arguments, reason = "a watch request has this many parts")]
@@ -98,16 +96,14 @@ impl ApiServer {
 
     /// Plans the next periodic bookmark of a watch that ends at `until`.
     fn arm_bookmark(&mut self, now: Time, id: WatcherId, until: Time) {
-        let period = self.config.bookmark_period;
-        let Some(span) = self.eventful_after(now + period) else { return };
-        let at = span.start.next_tick(now + period, period);
-        if at < until {
+        let at = now + self.config.bookmark_period;
+        if !self.holds_back(at, Timer::Bookmark(id)) && at < until {
             self.arm(at, Timer::Bookmark(id));
         }
     }
 
     /// Sends a bookmark with the cache's revision if the client hasn't seen that revision yet.
-    fn send_bookmark(&mut self, id: WatcherId, out: &mut Outbox) {
+    pub(super) fn send_bookmark(&mut self, id: WatcherId, out: &mut Outbox) {
         let Some(watcher) = self.watchers.get_mut(id) else { return };
         let revision = self.kinds.get(watcher.kind).expect("the kind is served").cache.revision();
         let is_writable = self.clients.contains(&watcher.conn) && !self.blocked_since.contains_key(&watcher.conn);

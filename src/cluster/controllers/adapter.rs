@@ -9,7 +9,7 @@
 use std::any::Any;
 
 use clustersim_base::planted::{Bug, Planted};
-use clustersim_base::{Cause, Name, Stream, Time};
+use clustersim_base::{Cause, Duration, Name, Stream, Time};
 use clustersim_objects::{Key, Kind, Stored, Uid};
 use clustersim_protocol::client::{Cache, Change, Reply, WorkQueue};
 use clustersim_protocol::wire::api::Verb;
@@ -17,7 +17,7 @@ use clustersim_protocol::wire::fact::Fact;
 use clustersim_protocol::wire::{ApiError, ObjectEvent, Work};
 
 use super::{
-    Answers, Controller, CountedRenewal, Items, Requests, SteadyState, SyncAction, SyncResult, WorkItem, rehearsal,
+    Answers, Controller, Heartbeats, Items, Requests, SteadyState, SyncAction, SyncResult, WorkItem, rehearsal,
 };
 
 /// A command of a controller to the manager. The manager answers each `Send` with
@@ -83,8 +83,11 @@ pub(super) trait ErasedController: Any {
     /// there were any.
     fn observe(&mut self, now: Time, change: &Change, cache: &Cache) -> bool;
 
-    /// See [`Controller::leases_renewed`].
-    fn leases_renewed(&mut self, renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, cause: Cause);
+    /// See [`Controller::heartbeats_changed`]. The deadline may change.
+    fn heartbeats_changed(&mut self, now: Time, node: &Name, heartbeats: Heartbeats);
+
+    /// From now on, idle loops leave out their turns ([`Requests::repeat`]).
+    fn let_loops_rest(&mut self);
 
     /// Continues the syncs whose requests have been answered, and gives queued items to idle
     /// workers.
@@ -195,6 +198,17 @@ pub(super) struct Adapter<C: Controller> {
     items: Items<C::Item>,
     planted: Planted,
     reports_recounts: bool,
+    may_loops_rest: bool,
+    resting_loop: Option<RestingLoop<C::Item>>,
+}
+
+/// A periodic loop that waits for a change, and then goes on with its phase.
+#[derive(Clone)]
+struct RestingLoop<I> {
+    item: I,
+    last_turn: Time,
+    period: Duration,
+    cause: Cause,
 }
 
 impl<C: Controller + 'static> Adapter<C> {
@@ -210,7 +224,17 @@ impl<C: Controller + 'static> Adapter<C> {
             items: Items::default(),
             planted: Planted::default(),
             reports_recounts: false,
+            may_loops_rest: false,
+            resting_loop: None,
         })
+    }
+
+    /// Queues the next turn of the loop that rests. Returns whether there is one.
+    fn resume_loop(&mut self, now: Time) -> bool {
+        let Some(RestingLoop { item, last_turn, period, cause }) = self.resting_loop.take() else { return false };
+        let next = now.max(last_turn + period).next_tick(last_turn, period);
+        self.queue.add_after(now, item, next.since(now), cause);
+        true
     }
 
     fn enqueue(&mut self, now: Time, cause: Cause) {
@@ -240,6 +264,13 @@ impl<C: Controller + 'static> Adapter<C> {
         if let Some(work) = requests.work.take() {
             commands.push(ManagerCommand::Compute { worker, work, cause });
             outstanding += 1;
+        }
+        match requests.idle_loop.take() {
+            Some((item, period)) if self.may_loops_rest => {
+                self.resting_loop = Some(RestingLoop { item, last_turn: now, period, cause });
+            }
+            Some((item, period)) => requests.enqueue_after(item, period),
+            None => {}
         }
         std::mem::swap(&mut self.items, &mut requests.items);
         self.enqueue(now, cause);
@@ -337,11 +368,16 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
         if has_items {
             self.enqueue(now, change.cause);
         }
-        has_items
+        self.resume_loop(now) || has_items
     }
 
-    fn leases_renewed(&mut self, renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, cause: Cause) {
-        self.controller.leases_renewed(renewals, cause);
+    fn heartbeats_changed(&mut self, now: Time, node: &Name, heartbeats: Heartbeats) {
+        self.controller.heartbeats_changed(now, node, heartbeats);
+        self.resume_loop(now);
+    }
+
+    fn let_loops_rest(&mut self) {
+        self.may_loops_rest = true;
     }
 
     fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<ManagerCommand>) {

@@ -61,7 +61,7 @@ use clustersim_protocol::client::{Cache, Change, LeaderTimings, Reply};
 use clustersim_protocol::wire::api::{Reason, Verb};
 use clustersim_protocol::wire::fact::{Fact, What};
 use clustersim_protocol::wire::{ApiError, ObjectEvent, Work};
-pub use manager::{CountedRenewal, Manager};
+pub use manager::{Heartbeats, Manager};
 pub use recount::Recounts;
 pub use rehearsal::LostWakeUp;
 
@@ -252,7 +252,7 @@ pub trait Controller: Clone {
     const STEADY_STATE: Option<SteadyState> = None;
 
     /// Whether the controller gets the heartbeats of nodes: changes of Leases and Nodes in which
-    /// only the times are new. It must then implement `leases_renewed`.
+    /// only the times are new. It must then implement `heartbeats_changed`.
     const JUDGES_HEARTBEATS: bool = false;
 
     /// Whether the controller also gets the changes of the kinds that definitions add at run time.
@@ -299,9 +299,9 @@ pub trait Controller: Clone {
     /// object that another one of its name has replaced arrives as a deletion and a creation.
     fn items_for(&mut self, now: Time, change: &Change, cache: &Cache, items: &mut Items<Self::Item>);
 
-    /// Takes the place of `items_for` for renewals of node Leases that are counted and not
-    /// simulated. The cache keeps the old `renewTime`.
-    fn leases_renewed(&mut self, _renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, _cause: Cause) {}
+    /// Takes the place of `items_for` for the renewals of a node's Lease while they sleep. The
+    /// cache keeps the old `renewTime`.
+    fn heartbeats_changed(&mut self, _now: Time, _node: &Name, _heartbeats: Heartbeats) {}
 
     /// Whether it is right that the item is not queued although a sync would write: a periodic
     /// pass will find it, or nothing wakes upstream's controller either. Otherwise that is a
@@ -407,6 +407,8 @@ pub struct Requests<I> {
     pub work: Option<Work>,
     /// Items that the sync puts into the queue.
     pub items: Items<I>,
+    /// See [`Requests::repeat`].
+    idle_loop: Option<(I, Duration)>,
     pub recounts: Recounts,
     /// A bug, for tests of the checks.
     pub planted: Planted,
@@ -420,6 +422,7 @@ impl<I> Default for Requests<I> {
             sent: 0,
             work: None,
             items: Items::default(),
+            idle_loop: None,
             recounts: Recounts::default(),
             planted: Planted::default(),
         }
@@ -474,6 +477,16 @@ impl<I> Requests<I> {
     /// Queues this item or another one after `delay`.
     pub fn enqueue_after(&mut self, item: I, delay: Duration) {
         self.items.add_after(item, delay);
+    }
+
+    /// Queues the next turn of a periodic loop. `is_idle` promises that no turn does anything until
+    /// an object of a watched kind changes. A long run then leaves those turns out.
+    pub fn repeat(&mut self, item: I, period: Duration, is_idle: bool) {
+        if is_idle {
+            self.idle_loop = Some((item, period));
+        } else {
+            self.enqueue_after(item, period);
+        }
     }
 }
 

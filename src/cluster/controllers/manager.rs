@@ -16,7 +16,7 @@
 
 use clustersim_base::planted::Bug;
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Revision, Stream, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Stream, Time};
 use clustersim_objects::{Definition, Key, Kind, PerKind, ServedKinds, Stored};
 use clustersim_protocol::client::{
     Cache, Change, Informers, LeaderConfig, LeaderElector, Leadership, Reply, Session, SessionConfig, SessionOutput,
@@ -43,21 +43,16 @@ pub struct Manager {
     /// The running process. `None` before the first `Boot` input.
     process: Option<Process>,
     reports_recounts: bool,
+    may_loops_rest: bool,
 }
 
-/// A renewal of a node's Lease that is counted and not simulated.
-#[derive(Clone)]
-pub struct CountedRenewal {
-    pub node: Name,
-    pub sent: Time,
-    /// Where the node lifecycle controller has found the node last. That saves it a search.
-    pub(super) place: u32,
-}
-
-impl CountedRenewal {
-    pub fn new(node: Name, sent: Time) -> CountedRenewal {
-        CountedRenewal { node, sent, place: 0 }
-    }
+/// What the heartbeats of a node do from now on.
+#[derive(Clone, Copy)]
+pub enum Heartbeats {
+    /// They succeed, but are not simulated.
+    Asleep,
+    /// They are simulated again. The last renewal was `sent`, and has `arrived` at the manager.
+    Awake { sent: Time, arrived: Time },
 }
 
 /// The state of one process. It is dropped when the lead is lost.
@@ -135,6 +130,7 @@ impl Manager {
             stream,
             process: None,
             reports_recounts: false,
+            may_loops_rest: false,
         }
     }
 
@@ -197,14 +193,24 @@ impl Manager {
         leading.is_some_and(|leading| leading.synced && leading.session.watches(Kind::Lease))
     }
 
-    /// Passes renewals up to `revision` that are not simulated to the controllers, if they run.
-    pub fn count_renewals(&mut self, renewals: &mut [impl AsMut<CountedRenewal>], revision: Revision) {
+    /// Tells the controllers, if they run, that a node sleeps or wakes. The deadline may change.
+    pub fn heartbeats_changed(&mut self, now: Time, node: &Name, heartbeats: Heartbeats) {
         let Some(leading) = self.process.as_mut().and_then(|process| process.leading.as_mut()) else { return };
-        leading.session.advance(Kind::Lease, revision);
         for at in &leading.judges_heartbeats {
-            let mut renewals = renewals.iter_mut().map(AsMut::as_mut);
-            leading.controllers[*at].controller.leases_renewed(&mut renewals, Cause::revision(revision));
+            let running = &mut leading.controllers[*at];
+            running.controller.heartbeats_changed(now, node, heartbeats);
+            running.due = running.due.min(running.controller.deadline());
         }
+    }
+
+    /// Lets idle loops of the controllers leave out their turns. Call this before the first step.
+    pub fn let_loops_rest(&mut self) {
+        self.may_loops_rest = true;
+    }
+
+    /// `None` before the manager has booted.
+    pub fn elector(&mut self) -> Option<&mut LeaderElector> {
+        self.process.as_mut().map(|process| &mut process.elector)
     }
 
     fn subject(&self) -> Subject {
@@ -246,6 +252,9 @@ impl Manager {
         let mut leading = Leading::new(&self.config, self.server, seed);
         if self.reports_recounts {
             leading.controllers.iter_mut().for_each(|running| running.controller.report_recounts());
+        }
+        if self.may_loops_rest {
+            leading.controllers.iter_mut().for_each(|running| running.controller.let_loops_rest());
         }
         let process = self.process.as_mut().expect("only a candidate becomes leader");
         let is_first = self.incarnation == Incarnation(1) && self.losses == 0 && process.predecessor.is_none();

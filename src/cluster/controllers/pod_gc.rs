@@ -170,7 +170,8 @@ impl PodGarbageCollector {
         out: &mut Requests<Pass>,
     ) -> SyncResult<PodGcWait> {
         if pods.is_empty() {
-            return self.finish(out);
+            out.repeat(Pass, self.period, self.absent.is_empty());
+            return SyncResult::Done;
         }
         for (key, message) in &pods {
             let Some(stored) = cache.get(key) else { continue };

@@ -123,7 +123,7 @@ impl Controller for ResourceQuotaController {
                 for (key, stored) in cache.list(Kind::ResourceQuota) {
                     out.items.add_because(Item::Quota(key.clone()), Duration::ZERO, stored.because());
                 }
-                out.enqueue_after(Item::All, PERIOD);
+                out.repeat(Item::All, PERIOD, out.items.due.is_empty());
                 return SyncResult::Done;
             }
         };

@@ -13,7 +13,7 @@ mod watch;
 
 use clustersim_base::Duration;
 use clustersim_base::planted::Planted;
-pub use member::{Database, EtcdMember, HEARTBEAT_WAIT, MemberStatus};
+pub use member::{Database, EtcdMember, MemberStatus};
 
 /// The settings of a member. The defaults are those of etcd 3.6.
 #[derive(Clone, Debug, PartialEq)]

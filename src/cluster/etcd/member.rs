@@ -19,13 +19,13 @@
 //! compacted, and a snapshot of the whole store takes the place of the removed entries.
 
 mod apply;
-mod counted;
 mod database;
 mod forward;
 mod leases;
 mod membership;
 mod peers;
 mod requests;
+mod sleep;
 mod wal;
 
 use std::collections::VecDeque;
@@ -62,7 +62,7 @@ const LATENCIES_MAX: usize = 1 << 16;
 
 /// How long the heartbeats of nodes wait in a member. Those of one instant are then replicated
 /// together, however they have reached the leader.
-pub const HEARTBEAT_WAIT: Duration = Duration::from_nanos(1);
+const HEARTBEAT_WAIT: Duration = Duration::from_nanos(1);
 
 /// A member of an etcd cluster. Pass it inputs through the [`Actor`] trait; create a new one for
 /// each start of the process.
@@ -97,8 +97,6 @@ struct Running {
     applied: Index,
     /// Whether that entry is a heartbeat of a node.
     applied_heartbeat: bool,
-    /// See [`EtcdMember::forget_history`].
-    forgets_history: bool,
     /// The log has been truncated up to this entry.
     released: Index,
     /// The size of the entries applied since then, if `snapshot_bytes` is set.
@@ -133,6 +131,8 @@ struct Running {
     /// Clients are served only after the member has seen a leader; until then etcd does not listen.
     serving: bool,
     next_progress: Time,
+    /// The revision of the last progress notifications.
+    progressed: Revision,
     /// When lagging watchers are served next; `NEVER` if there are none.
     watch_pass: Time,
     /// When the heartbeats that have been proposed are replicated; `NEVER` if there are none.
@@ -300,7 +300,6 @@ impl Running {
             notices: Vec::new(),
             applied: Index::ZERO,
             applied_heartbeat: false,
-            forgets_history: false,
             released: Index::ZERO,
             unreleased_bytes: 0,
             revision_entries: VecDeque::new(),
@@ -312,6 +311,7 @@ impl Running {
             candidacy: Cause::NONE,
             serving: false,
             next_progress: now + WATCH_PROGRESS,
+            progressed: Revision::ZERO,
             watch_pass: Time::NEVER,
             heartbeats_due: Time::NEVER,
             candidate_for: Term::default(),
@@ -399,7 +399,11 @@ impl Running {
             .min(self.links.iter().map(PeerLink::deadline).min().unwrap_or(Time::NEVER))
             .min(self.watch_pass)
             .min(self.heartbeats_due)
-            .min(if self.watchers.is_empty() { Time::NEVER } else { self.next_progress.min(self.leaderless_limit()) })
+            .min(if self.watchers.is_empty() { Time::NEVER } else { self.progress_due().min(self.leaderless_limit()) })
+    }
+
+    fn progress_due(&self) -> Time {
+        if self.raft.is_asleep() && self.progressed == self.store.revision() { Time::NEVER } else { self.next_progress }
     }
 
     fn wake(&mut self, out: &mut Outbox) {
@@ -419,7 +423,8 @@ impl Running {
             self.watch_pass = Time::NEVER;
             self.watchers.catch_up(&self.store, &mut self.notices);
         }
-        if self.next_progress <= now {
+        if self.progress_due() <= now {
+            self.progressed = self.store.revision();
             self.next_progress = now.next_tick(self.booted, WATCH_PROGRESS).max(self.next_progress + WATCH_PROGRESS);
             self.watchers.progress(&mut self.notices);
         }

@@ -58,8 +58,7 @@ pub struct Store {
     /// The size of the database file. The file never shrinks without a defragmentation, so this is
     /// the maximum that was ever in use.
     bytes_allocated: u64,
-    /// The space of [`Store::count_rewrites`] and [`Store::forget_history`] since the last
-    /// compaction.
+    /// The space of [`Store::count_rewrites`] since the last compaction.
     counted: CountedRevisions,
     /// The empty value, shared by all deletions.
     empty_value: Value,
@@ -167,15 +166,6 @@ impl Store {
         self.revision
     }
 
-    /// Drops the superseded versions, but keeps their space until they are compacted. After this,
-    /// only the newest revision may be read.
-    pub fn forget_history(&mut self) {
-        while let Some(revision) = self.versions.oldest_change() {
-            let bytes = self.drop_oldest_change(revision).expect("the history has a change at this revision");
-            self.counted.add(revision, bytes);
-        }
-    }
-
     /// Removes all versions that were superseded at or before `revision`.
     pub fn compact(&mut self, revision: Revision) -> Result<(), EtcdError> {
         if revision <= self.compacted {
@@ -190,10 +180,7 @@ impl Store {
         while let Some(freed) = self.drop_oldest_change(revision) {
             self.bytes_in_use -= freed;
         }
-        let freed = self.counted.compact(revision);
-        if !self.planted.has(Bug::RenewalNotCompacted) {
-            self.bytes_in_use -= freed;
-        }
+        self.bytes_in_use -= self.counted.compact(revision);
         Ok(())
     }
 

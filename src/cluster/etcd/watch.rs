@@ -45,8 +45,6 @@ pub struct Watchers {
     blocked: SortedSet<Conn>,
     /// Synced watchers with events that the next `flush` will send.
     dirty: Vec<WatcherId>,
-    /// The prefixes of [`Watchers::count_events`] since the last progress notifications.
-    counted: Vec<StoreKey>,
 }
 
 #[derive(Clone)]
@@ -197,19 +195,6 @@ impl Watchers {
         self.watchers.contains_key(&id) && !self.lagging.contains(&id)
     }
 
-    /// Whether every watcher would receive a new event at once.
-    pub fn are_synced(&self) -> bool {
-        self.lagging.is_empty() && self.blocked.is_empty()
-    }
-
-    /// Accounts for events that are not sent: their watchers need no progress notification. All
-    /// keys with this prefix must have the same watchers.
-    pub fn count_events(&mut self, prefix: &str) {
-        if !self.counted.iter().any(|known| **known == *prefix) {
-            self.counted.push(prefix.into());
-        }
-    }
-
     /// Whether there is a lagging watcher that the next pass can serve.
     pub fn has_lagging(&self) -> bool {
         !self.lagging.is_empty() && self.lagging.iter().any(|(conn, _)| !self.blocked.contains(conn))
@@ -300,10 +285,8 @@ impl Watchers {
     /// Creates progress notifications for the watchers that requested them and have received
     /// nothing since the last ones.
     pub fn progress(&mut self, notices: &mut Vec<Notice>) {
-        let counted = std::mem::take(&mut self.counted);
         for (&id, watcher) in &mut self.watchers {
-            let notified = std::mem::replace(&mut watcher.notified, false)
-                || counted.iter().any(|key| watcher.watch.keys.contains(key));
+            let notified = std::mem::replace(&mut watcher.notified, false);
             if watcher.watch.progress_notify && !notified && !self.lagging.contains(&id) {
                 notices.push(Notice { to: id, answer: Answer::WatchProgress, cause: Cause::NONE });
             }

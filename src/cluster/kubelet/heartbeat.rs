@@ -29,7 +29,6 @@ use clustersim_objects::{
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Part, Patch, Reason, Verb};
 
-use super::counted::Beat;
 use super::events::starting;
 use super::eviction::Pressure;
 use super::runtime_health::DOWN_AFTER;
@@ -71,6 +70,15 @@ pub(super) struct Heartbeat {
     /// The start of the kubelet has been reported, or it was before the run. The latter is the case
     /// for the first kubelet of a node that exists from the beginning.
     pub has_started: bool,
+    /// See `sleep.rs`.
+    is_asleep: bool,
+}
+
+/// The sizes of the objects that heartbeats write, each with its key.
+#[derive(Clone, Copy)]
+pub struct Sizes {
+    pub lease: u32,
+    pub node: u32,
 }
 
 /// A request that is repeated with exponential back-off until it succeeds.
@@ -84,7 +92,7 @@ struct Retry {
 #[derive(Clone)]
 struct LeaseLoop {
     latest: Option<Stored>,
-    /// Time of the next request. `NEVER` while one is in progress, or the engine has the renewals.
+    /// Time of the next request. `NEVER` while one is in progress, or the heartbeats sleep.
     next: Time,
     /// When the last renewal was sent. The next one counts from there.
     sent: Time,
@@ -113,6 +121,11 @@ impl Rhythm {
     /// The time of the renewal that follows the one at `sent`.
     pub fn after(self, sent: Time) -> Time {
         sent + self.seed.jitter_at(sent, self.interval, Rhythm::JITTER_PER_MILLE)
+    }
+
+    /// The mean time between two renewals.
+    pub fn mean(self) -> Duration {
+        self.interval.scale(2000 + Rhythm::JITTER_PER_MILLE, 2000)
     }
 
     /// The longest time between two renewals.
@@ -153,8 +166,10 @@ struct StatusLoop {
     /// A version of the Node that is ready and shows what this kubelet reported last, and its size
     /// with its key.
     agrees_with: Option<(Revision, u32)>,
-    /// The Node as it was when the current pass began, if the pass has sent no request so far.
-    withheld: Option<Stored>,
+    /// The time of a pass that only sends the last status again, unless something changes.
+    repeats_at: Time,
+    /// The number of such passes that were left out since the heartbeats fell asleep.
+    skipped: u64,
 }
 
 /// The request about the Lease that was answered.
@@ -202,12 +217,14 @@ impl Heartbeat {
                 stale: false,
                 waits_for_runtime: false,
                 agrees_with: None,
-                withheld: None,
+                repeats_at: Time::NEVER,
+                skipped: 0,
                 stream: Box::new(stream),
             },
             runtime_ready: false,
             initialised_at: Time::ZERO,
             has_started: false,
+            is_asleep: false,
         }
     }
 
@@ -228,7 +245,8 @@ impl Heartbeat {
     }
 
     pub fn deadline(&self) -> Time {
-        self.registration.next.min(self.lease.next).min(self.status.next)
+        let status = if self.skips_status() { Time::NEVER } else { self.status.next };
+        self.registration.next.min(self.lease.next).min(status)
     }
 
     /// The process was stopped for about `pause` and goes on. Timers that are overdue fire once and
@@ -338,7 +356,7 @@ impl Heartbeat {
         if self.status.next <= env.now && self.status.asks {
             self.status.next = Time::NEVER;
             env.send_heartbeat(Verb::Get { key: self.key.clone(), fresh: false }, Token::NodeRead);
-        } else if self.status.next <= env.now {
+        } else if self.status.next <= env.now && !self.skips_status() {
             self.status.began = env.now;
             self.status.waits_for_runtime = env.runtime.is_unresponsive() && !self.status.waits_for_runtime;
             if self.status.waits_for_runtime {
@@ -420,14 +438,17 @@ impl Heartbeat {
     }
 
     /// The next pass that may have something to report if nothing changes.
-    fn later_pass(&self, env: &Env) -> Time {
+    fn later_pass(&mut self, env: &Env) -> Time {
         if !self.reported_ready() && self.status.began < self.initialised_at {
             return self.initialised_at.max(env.now).next_tick(self.booted, EARLY_PERIOD);
         }
         let next = env.now + Duration::from_nanos(1);
         match env.runtime.status_may_change(env.now) || self.reported_ready() != self.is_ready(env) {
             true => self.regular_pass(next, env),
-            false => self.regular_pass(self.status.report_at.max(next), env),
+            false => {
+                self.status.repeats_at = self.regular_pass(self.status.report_at.max(next), env);
+                self.status.repeats_at
+            }
         }
     }
 
@@ -573,75 +594,52 @@ impl Heartbeat {
         env.send_heartbeat(verb, Token::Lease(call));
     }
 
-    /// The heartbeat that is due, if it only repeats a successful one and nothing else is due.
-    pub fn only_due(&self, now: Time) -> Option<Beat> {
-        let (lease, status) = (&self.lease, &self.status);
-        if self.registration.next <= now {
-            None
-        } else if lease.next == now && status.next > now {
-            lease.written_size.map(|_| Beat::Renewal)
-        } else {
-            let known = self.node.as_ref()?;
-            let repeats = !(status.changed || status.asks || status.stale || status.waits_for_runtime)
-                && status.agrees_with.is_some_and(|(revision, _)| revision == known.revision)
-                // Otherwise the times of the conditions might be the same, too.
-                && now >= status.report_at.max(status.began + Duration::from_secs(1));
-            let is_due = status.next == now && lease.next > now;
-            (is_due && repeats && self.runtime_ready).then_some(Beat::Status)
+    /// Whether the renewal that is due repeats a successful one, and nothing else is due.
+    pub fn is_only_renewal_due(&self, now: Time) -> bool {
+        self.lease.next == now
+            && self.lease.written_size.is_some()
+            && self.registration.next.min(self.status.next) > now
+    }
+
+    pub fn sleep(&mut self) -> (Rhythm, Sizes) {
+        (self.is_asleep, self.lease.next) = (true, Time::NEVER);
+        self.status.skipped = 0;
+        let lease = self.lease_key.path().len() as u32 + self.lease.written_size.unwrap_or(0);
+        (self.lease.rhythm, Sizes { lease, node: self.status.agrees_with.map_or(0, |(_, size)| size) })
+    }
+
+    pub fn wake_up(&mut self, next_renewal: Time) {
+        (self.is_asleep, self.lease.next) = (false, next_renewal);
+    }
+
+    /// Whether the heartbeats sleep, and the next pass would send the same status again.
+    fn skips_status(&self) -> bool {
+        let status = &self.status;
+        self.is_asleep
+            && status.next == status.repeats_at
+            && !(status.changed || status.asks || status.stale || status.waits_for_runtime)
+            && self.runtime_ready
+            && status.agrees_with.map(|(revision, _)| revision) == self.node.as_ref().map(|known| known.revision)
+    }
+
+    /// Does what [`Heartbeat::status_answered`] would have done for the passes before `now`.
+    pub fn skip_statuses(&mut self, now: Time, config: &Config) {
+        if self.status.next >= now || !self.skips_status() {
+            return;
         }
-    }
-
-    /// Stops renewing. Returns the rhythm, and the size of the Lease with its key.
-    pub fn leave_renewals(&mut self) -> (Rhythm, u32) {
-        self.lease.next = Time::NEVER;
-        let size = self.lease.written_size.expect("only the repetition of a renewal is left to the engine");
-        (self.lease.rhythm, self.lease_key.path().len() as u32 + size)
-    }
-
-    pub fn resume_renewals(&mut self, next: Time) {
-        self.lease.next = next;
-    }
-
-    /// Resumes with a renewal that began at `sent`. Returns its request, which the caller must
-    /// send.
-    pub fn renewal_at(&mut self, sent: Time) -> Verb {
-        self.lease.sent = sent;
-        renewal(self.lease.latest.as_ref().expect("a renewal that was left repeats a successful one"), sent)
-    }
-
-    /// Begins a pass that sends an unchanged status, without a request. `report_after` is the time
-    /// until the next one.
-    pub fn withhold_status(&mut self, now: Time, report_after: Duration) {
+        let (pass, report) = (config.node_status_update_frequency, config.node_status_report_frequency);
+        let period = pass * report.nanos().div_ceil(pass.nanos()).max(1);
         let status = &mut self.status;
-        (status.began, status.next, status.report_after) = (now, Time::NEVER, report_after);
-        status.withheld.clone_from(&self.node);
+        let first = status.next;
+        status.next = now.next_tick(first, period);
+        status.skipped += status.next.since(first).nanos() / period.nanos();
+        status.began = status.next - period;
+        (status.origin, status.repeats_at) = (status.began, status.next);
+        status.report_at = status.began + report;
     }
 
-    /// The Node of the withheld status and its size with its key, if nothing has changed since the
-    /// pass began.
-    pub fn withheld_status(&self) -> Option<(&Stored, u32)> {
-        let known = self.node.as_ref().filter(|_| !self.status.changed && !self.status.asks)?;
-        let (_, bytes) = self.status.agrees_with.filter(|(revision, _)| *revision == known.revision)?;
-        Some((known, bytes))
-    }
-
-    /// Does what [`Heartbeat::status_answered`] does for a healthy node. `period` is that of
-    /// passes.
-    pub fn status_counted(&mut self, period: Duration) {
-        let status = &mut self.status;
-        (status.withheld, status.tries, status.origin) = (None, 0, status.began);
-        status.report_at = status.began + status.report_after;
-        status.next = status.report_at.max(status.began + period).next_tick(status.origin, period);
-    }
-
-    /// Returns when the withheld status was computed, and its request, which the caller must send.
-    pub fn release_status(&mut self) -> (Time, Verb) {
-        let stored = self.status.withheld.take().expect("only a withheld status is released");
-        let (mut node, began) = (node_of(&stored).clone(), self.status.began);
-        let has = |kind| node.status.conditions.is_true(kind);
-        let pressure = Pressure { memory: has("MemoryPressure"), disk: has("DiskPressure"), pid: has("PIDPressure") };
-        set_conditions(&mut node.status.conditions, None, pressure, began);
-        (began, self.status_patch(node))
+    pub fn skipped_statuses(&self) -> (u64, Time) {
+        (self.status.skipped, self.status.began)
     }
 
     /// Plans the renewal after a successful one.

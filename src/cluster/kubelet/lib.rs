@@ -41,7 +41,6 @@ mod admission;
 mod amendments;
 mod backoff;
 mod broken;
-mod counted;
 mod ending;
 mod events;
 pub mod eviction;
@@ -63,6 +62,7 @@ mod probes;
 mod references;
 mod runtime_health;
 pub mod shutdown;
+mod sleep;
 mod stalls;
 mod static_pods;
 mod syncs;
@@ -83,11 +83,10 @@ use clustersim_protocol::client::{Informers, Reply, Session, SessionConfig, Sess
 use clustersim_protocol::wire::api::{Body, Scope, Verb};
 use clustersim_protocol::wire::container::{ContainerEvent, ImageGc};
 use clustersim_protocol::wire::{Actor, Address, ClientMessage, Input, NodeId, Outbox};
-pub use counted::Beat;
 pub use events::failed_probe;
 pub use gates::GateDelays;
-pub use heartbeat::Rhythm;
 use heartbeat::{Heartbeat, LeaseCall};
+pub use heartbeat::{Rhythm, Sizes};
 pub use initial_admission::InitialAdmission;
 pub use initial_state::{RunningPod, listed_images, node_lease, ready_node, run};
 use pod_lifecycle::STATUS_PASS;
@@ -347,7 +346,7 @@ struct Active {
     /// container runtime has answered the first list request.
     connected: bool,
     /// The state of everything but `heartbeat` after the last step.
-    rest: counted::Rest,
+    rest: sleep::Rest,
 }
 
 impl Kubelet {
@@ -423,7 +422,7 @@ impl Kubelet {
             evictions,
             shutdown: None,
             connected,
-            rest: counted::Rest::default(),
+            rest: sleep::Rest::default(),
         });
         self.summarise();
     }
@@ -442,6 +441,7 @@ impl Actor for Kubelet {
             out.because(cause);
             self.boot(now, incarnation, out);
         }
+        self.skip_statuses(now);
         let pause = now.since(self.deadline());
         let mut outputs = Vec::new();
         let is_of_watch = matches!(&input, Input::Data(_, response) if matches!(response.body, Body::Watch(_)));

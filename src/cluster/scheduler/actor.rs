@@ -157,6 +157,11 @@ impl Scheduler {
         self.booted && self.elector.is_leading()
     }
 
+    /// `None` before the scheduler has booted.
+    pub fn elector(&mut self) -> Option<&mut LeaderElector> {
+        self.booted.then_some(&mut self.elector)
+    }
+
     /// A pod that waits for a node and that this replica will never try to place, for invariant
     /// checks. Every queued pod is tried again within minutes.
     pub fn forgotten_pod(&self) -> Option<&Key> {

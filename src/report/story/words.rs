@@ -245,6 +245,7 @@ fn phrases(record: &Record, fact: &Fact, [was, its]: [&str; 2]) -> Words {
 
         What::EtcdOperations { sent, ok, .. } => once(format!("began {sent} operations, of which {ok} were answered")),
         What::Traffic { sent, ok, .. } => once(format!("sent {sent} requests, of which {ok} succeeded")),
+        What::TrafficSpan(span) => once(format!("sent {} requests, which all succeeded", span.ok)),
         What::Calls(calls) => {
             once(format!("made {} calls to {}, of which {} succeeded", calls.sent, calls.hop.callee_name(), calls.ok))
         }

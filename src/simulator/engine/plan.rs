@@ -15,6 +15,7 @@ pub(crate) mod metrics;
 pub(crate) mod node_needs;
 #[doc(hidden)]
 pub mod profile;
+pub mod reach;
 #[doc(hidden)]
 pub mod record_condition;
 pub(crate) mod served;

@@ -487,7 +487,7 @@ pub struct Counts {
     pub events: u64,
     pub messages: u64,
     pub revisions: u64,
-    /// Heartbeats of nodes that took a revision, but were counted instead of simulated.
+    /// The heartbeats of nodes and leaders that were not simulated. `revisions` includes them.
     #[serde(default)]
     pub counted_renewals: u64,
 }

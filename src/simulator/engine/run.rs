@@ -14,31 +14,30 @@ mod boot;
 mod clock;
 #[doc(hidden)]
 pub mod cluster;
-mod counting;
 mod directory;
 #[doc(hidden)]
 pub mod event;
 #[doc(hidden)]
 pub mod expectations;
 pub(super) mod gate;
-mod heartbeats;
 #[doc(hidden)]
 pub mod host;
 mod machines;
 #[doc(hidden)]
 pub mod observer;
-mod requests;
+mod quiet;
 mod ties;
 mod truth;
 
 use std::hash::{Hash, Hasher};
 
 use clustersim_base::digest::{Digester, StableHasher};
-use clustersim_base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Time};
+use clustersim_base::{Cause, Digest, FactId, Incarnation, Name, Revision, Time};
 use clustersim_protocol::wire::container::ContainerOp;
 use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Address, Conn, Effect, Input, Message, NetOp, Outbox, Provision, codec};
+use quiet::{Quiet, Seconds};
 use ties::Ties;
 
 use super::checks::history::StoreHistory;
@@ -52,9 +51,9 @@ use super::run::host::Host;
 use crate::engine::plan::{Fault, FaultPlan};
 
 pub use clock::MachineClock;
-pub use counting::Counting;
 pub use directory::Directory;
 pub use gate::Gate;
+pub use quiet::{Course, LastHeartbeats, Sleepers};
 
 /// The actors of a run, as the loop uses them.
 pub trait Actors {
@@ -72,7 +71,7 @@ pub trait Actors {
     /// about objects.
     fn applied(&mut self, _now: Time, _from: Address, _applied: Applied, _recorder: &mut Recorder, _out: &mut Outbox) {}
 
-    /// The actors as a whole cluster, whose heartbeats can be counted.
+    /// The actors as a whole cluster, whose routines can sleep.
     fn cluster(&mut self) -> Option<&mut super::Cluster> {
         None
     }
@@ -98,7 +97,8 @@ pub trait Actors {
         None
     }
 
-    /// Called at the end of each second of virtual time, for samples and regular checks.
+    /// Called at the end of each second of virtual time, for samples and regular checks. A long run
+    /// leaves out the seconds without an event.
     fn second(&mut self, _now: Time, _up: &dyn Fn(Address) -> bool, _recorder: &mut Recorder) {}
 
     /// An etcd client added an event to the recorder's history, where it is now the last one.
@@ -153,9 +153,9 @@ pub struct Options {
     pub shuffle_ties: Option<u64>,
     /// Also run the expensive checks, which compare caches with the store.
     pub check_full: bool,
-    /// Simulate every heartbeat of a node and every bookmark, even if its effect is known.
-    /// `check_full` and `shuffle_ties` imply this. Also simulate the requests that can't fail; in a
-    /// run with calls, that changes the random draws.
+    /// Simulate every heartbeat, request and second, even if its outcome is known. That changes the
+    /// random draws of a run with calls, and of one that is longer than an hour. `check_full` and
+    /// `shuffle_ties` imply it for heartbeats and seconds.
     pub exact: bool,
 }
 
@@ -195,7 +195,8 @@ pub struct Engine<A, H> {
     pub audit: Option<Audit>,
     pub(crate) queue: Queue,
     pub gate: Gate,
-    pub counting: Counting,
+    quiet: Quiet,
+    seconds: Seconds,
     out: Outbox,
     /// Empty between steps. Kept to reuse its allocation.
     applied: Vec<Applied>,
@@ -243,7 +244,8 @@ impl<A: Actors, H: Host> Engine<A, H> {
             recorder: Recorder::new(start),
             audit: None,
             gate: Gate::new(start, &clustersim_kubelet::Config::default()),
-            counting: Counting::none(),
+            quiet: Quiet::default(),
+            seconds: Seconds::new(start),
             queue: Queue::new(),
             out: Outbox::new(),
             applied: Vec::new(),
@@ -279,7 +281,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 engine.queue.push(until.max(start), event(false));
             }
         }
-        engine.queue.push(start + Duration::from_secs(1), QueuedEvent::any(Event::Second, Cause::NONE));
+        engine.seconds.cover(start, &mut engine.queue);
         engine
     }
 
@@ -291,6 +293,10 @@ impl<A: Actors, H: Host> Engine<A, H> {
         for process in &mut self.processes {
             process.incarnation = lived;
         }
+    }
+
+    pub fn options(&self) -> Options {
+        self.options
     }
 
     pub fn now(&self) -> Time {
@@ -353,6 +359,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             }
             let pending = self.queue.pop_item();
             self.now = next;
+            self.seconds.cover(next, &mut self.queue);
             if self.queue.has_tie() && !matches!(self.ties, Ties::AsQueued) {
                 self.deliver_ties(pending, &mut tied);
             } else {
@@ -365,7 +372,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     fn goes_on(&self) -> bool {
-        self.recorder.violations.is_empty() && !self.counting.is_void()
+        self.recorder.violations.is_empty()
     }
 
     /// Does one turn on a host that runs in real time: waits until the next event is due or an
@@ -429,7 +436,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 return;
             }
             if let Address::Kubelet(node) = address
-                && self.withhold_heartbeat(index, node).is_some()
+                && self.let_node_sleep(index, node)
             {
                 return;
             }
@@ -446,9 +453,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
         if let Some(conn) = shape.conn().filter(|_| shape.tag == Tag::Closed) {
             self.streams.closed(conn);
-        }
-        if matches!(shape.tag, Tag::Closed | Tag::Blocked) {
-            self.counting.connection_lost(address);
         }
         self.step(index, now, event, shape, cause);
     }
@@ -479,6 +483,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
 
     /// Ends the requests that clients still wait for, because the run ends.
     pub fn end_requests(&mut self) {
+        self.count_last_requests();
         for client in self.actors.late_clients(self.now) {
             self.out.begin(Cause::NONE);
             self.actors.finish_client(self.now, client, &mut self.out);
@@ -507,7 +512,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
         if self.out.has_events() {
             for (component, event) in self.out.drain_events() {
-                self.counting.event_reported(&event.about);
                 self.recorder.event_objects.report(self.now, address, component, event);
             }
             self.pass_event_objects();
@@ -528,7 +532,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
     #[inline(always)]
     fn write(&mut self, from: Address, conn: Conn, cause: Cause, message: Message) {
         self.messages += 1;
-        self.counting.message_sent(self.now, from, &message);
         let (history, violations) = (self.history.as_ref(), &mut self.recorder.violations);
         #[cfg(feature = "planted-bugs")]
         let (message, bug) = {
@@ -555,11 +558,10 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
         let message = if self.options.codec { through_codec(&message) } else { message };
         if let (true, Address::Kubelet(node)) = (cause.is_heartbeat(), from)
-            && let Some(beat) = heartbeats::beat_of(&message)
+            && let Some(beat) = gate::Beat::of(&message)
             && self.host.heartbeat_peer(conn).is_some()
         {
-            let turn = self.gate.join(self.now, beat, heartbeats::turns_in(&mut self.queue));
-            return turn.requests.push((node, conn, message));
+            return self.gate.join(self.now, beat, (node, conn, message), &mut self.queue);
         }
         self.host.write(self.now, from, conn, cause, message, &mut self.queue);
     }
@@ -625,11 +627,10 @@ impl<A: Actors, H: Host> Engine<A, H> {
 
     #[cold]
     fn life(&mut self, address: Address, life: LifeChange, cause: Cause) {
-        self.counting.life_changed(address);
-        if let Address::Kubelet(node) = address {
-            self.kubelet_life_changes(node, life);
-        }
         let index = self.directory.index(address);
+        if self.processes[index].incarnation.0 > 0 {
+            self.wake_for_process(address);
+        }
         let process = &mut self.processes[index];
         match life {
             LifeChange::Start if process.state == State::Down && self.host.may_start(address) => {
@@ -690,6 +691,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 return;
             }
             let plan = self.actors.resolve(&self.faults[number]);
+            self.wake_for_fault(number, &plan, true);
             let what = What::FaultInjected { fault: number as u32, description: plan.description.clone() };
             let cause = self.record_fact(Cause::NONE, Subject::Place(plan.description.clone()), what);
             self.recorder.fault_began(number, &plan, cause);
@@ -698,6 +700,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             self.call_cloud(cause, &|cloud, now, out| cloud.inject(now, number, &plan, out));
             self.injected[number] = Some(plan);
         } else if let Some(plan) = self.injected[number].take() {
+            self.wake_for_fault(number, &plan, false);
             let what = What::FaultEnded { fault: number as u32, description: plan.description.clone() };
             let began = self.recorder.fault_cause(number);
             self.drift(&plan.fault, -1);
@@ -735,6 +738,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     fn second(&mut self) {
         self.record_loads();
         self.review_requests();
+        self.review_routines();
         let Engine { actors, recorder, processes, directory, history, .. } = self;
         let up = |address: Address| processes[directory.index(address)].state != State::Down;
         actors.second(self.now, &up, recorder);
@@ -745,7 +749,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.pass_event_objects();
         self.trace.number(std::mem::take(&mut self.recent_trace).finish());
         self.recorder.checkpoint(self.now, self.trace.digest());
-        self.queue.push(self.now + Duration::from_secs(1), QueuedEvent::any(Event::Second, Cause::NONE));
+        self.queue_next_second();
     }
 
     /// The position in the run, for messages about broken invariants.

@@ -80,6 +80,36 @@ impl Distribution {
         }
     }
 
+    /// The chance that a draw exceeds this many seconds.
+    pub fn exceeds(&self, limit: f64) -> f64 {
+        let between = |low: Duration, high: Duration| {
+            let (low, high) = (low.as_secs_f64(), high.as_secs_f64());
+            if high > low { ((high - limit) / (high - low)).clamp(0.0, 1.0) } else { f64::from(u8::from(high > limit)) }
+        };
+        match self {
+            _ if limit <= 0.0 => 1.0,
+            Distribution::Constant(value) => between(*value, *value),
+            Distribution::Uniform { low, high } => between(*low, *high),
+            Distribution::Normal { mean, deviation } if *deviation == Duration::ZERO => between(*mean, *mean),
+            Distribution::Normal { mean, deviation } => {
+                maths::normal_tail((limit - mean.as_secs_f64()) / deviation.as_secs_f64())
+            }
+            Distribution::LogNormal { median, sigma } if *sigma == 0.0 => between(*median, *median),
+            Distribution::LogNormal { median, sigma } => {
+                maths::normal_tail(maths::ln(limit / median.as_secs_f64()) / sigma)
+            }
+            Distribution::Exponential { mean } => maths::exp(-limit / mean.as_secs_f64()),
+            Distribution::Empirical(samples) => match &**samples {
+                [] => 0.0,
+                [only] => between(*only, *only),
+                all => all.windows(2).map(|pair| between(pair[0], pair[1])).sum::<f64>() / (all.len() - 1) as f64,
+            },
+            Distribution::Mixture { weight, first, second } => {
+                weight * first.exceeds(limit) + (1.0 - weight) * second.exceeds(limit)
+            }
+        }
+    }
+
     /// Draws a duration.
     pub fn sample(&self, stream: &mut Stream) -> Duration {
         match self {
@@ -103,6 +133,31 @@ impl Distribution {
             Distribution::Mixture { weight, first, second } => {
                 if stream.chance(*weight) { first } else { second }.sample(stream)
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clustersim_base::random::Seed;
+
+    use super::*;
+
+    #[test]
+    fn the_chance_to_exceed_a_limit_is_the_share_of_such_draws() {
+        let millis = Duration::from_millis;
+        let exponential = Distribution::Exponential { mean: millis(40) };
+        let uniform = Distribution::Uniform { low: millis(20), high: millis(70) };
+        for distribution in [
+            Distribution::Constant(millis(70)),
+            Distribution::Normal { mean: millis(50), deviation: millis(10) },
+            Distribution::LogNormal { median: millis(30), sigma: 0.8 },
+            Distribution::Empirical([10, 20, 50, 100].map(millis).into()),
+            Distribution::Mixture { weight: 0.3, first: Box::new(exponential), second: Box::new(uniform) },
+        ] {
+            let mut stream = Seed(1).stream("tails");
+            let longer = (0..20_000).filter(|_| distribution.sample(&mut stream) > millis(60)).count();
+            assert!((longer as f64 / 20_000.0 - distribution.exceeds(0.06)).abs() < 0.01, "{distribution:?}");
         }
     }
 }

@@ -18,6 +18,7 @@ use clustersim_scenario::loss::Lose;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::{Action, Area, Fault, FaultPlan, Plan, PowerLoss, Step};
 use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::run::Course;
 use clustersim_simulator::host::sim::Run;
 use rayon::prelude::*;
 
@@ -186,6 +187,7 @@ fn first<'r>(count: usize, nodes: impl Iterator<Item = &'r str>) -> Vec<&'r str>
 fn suspects<'r>(plan: &Plan, record: &Record, sets: SortedSet<Vec<&'r str>>) -> Vec<Vec<&'r str>> {
     let (config, duration) = (plan.timings.scheduler.clone(), record.scenario.end.since(plan.start));
     let mut run = Run::new(Plan { duration, ..plan.clone() }, Options::default());
+    run.let_sleep(Course::AsPlanned);
     run.run_until(record.scenario.end);
     let observer = run.engine.actors.observer();
     let room = Room::new(observer, &config);

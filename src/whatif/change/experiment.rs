@@ -356,10 +356,6 @@ impl Experiment {
         &self.plan.steps[step as usize].action
     }
 
-    pub(crate) fn losses(&self) -> usize {
-        self.changes.iter().filter(|change| change.loss.is_some()).count()
-    }
-
     pub(crate) fn consolidates(&self) -> bool {
         self.question.changes.contains(&Change::Consolidate)
     }

@@ -8,6 +8,7 @@ use clustersim_objects::{Key, Kind, Object, Phase, Pod, PodDisruptionBudget, Uid
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::{Action, Drain, Plan};
 use clustersim_simulator::engine::record::steps::pods_left;
+use clustersim_simulator::engine::run::Course;
 use clustersim_simulator::engine::run::observer::Observer;
 use clustersim_simulator::host::sim::Run;
 
@@ -45,14 +46,13 @@ pub struct Simulation<'e> {
 }
 
 impl<'e> Simulation<'e> {
-    /// Simulates until the first change can begin, and lets `rest` go on. If heartbeats were
-    /// counted that should have been simulated, both start again.
+    /// Simulates until the first change can begin, and lets `rest` go on.
     pub fn run<T>(
         experiment: &'e Experiment,
         plan: &Plan,
         rest: &dyn Fn(&mut Simulation<'e>) -> Result<T, NoAnswer>,
     ) -> Result<(ObservedRun<'e>, T), NoAnswer> {
-        Simulation::run_from(experiment, &|exact| Simulation::steady(experiment, plan.clone(), exact), rest)
+        Simulation::steady(experiment, plan.clone())?.go_on(rest)
     }
 
     /// The same for the experiment's own plan, whose warm-up other questions may share.
@@ -61,27 +61,18 @@ impl<'e> Simulation<'e> {
         seed: u64,
         rest: &dyn Fn(&mut Simulation<'e>) -> Result<T, NoAnswer>,
     ) -> Result<(ObservedRun<'e>, T), NoAnswer> {
-        Simulation::run_from(experiment, &|exact| Simulation::shared(experiment, seed, exact), rest)
+        Simulation::shared(experiment, seed)?.go_on(rest)
     }
 
-    fn run_from<T>(
-        experiment: &'e Experiment,
-        steady: &dyn Fn(bool) -> Result<Simulation<'e>, NoAnswer>,
+    fn go_on<T>(
+        mut self,
         rest: &dyn Fn(&mut Simulation<'e>) -> Result<T, NoAnswer>,
     ) -> Result<(ObservedRun<'e>, T), NoAnswer> {
-        let mut exact = experiment.question.exact;
-        loop {
-            let mut simulation = steady(exact)?;
-            simulation.begin_measuring();
-            let result = rest(&mut simulation);
-            if exact || !simulation.run.simulator.engine.counting.is_void() {
-                let result = result?;
-                simulation.run.simulator.engine.check_stalls();
-                simulation.check_invariants()?;
-                return Ok((simulation.run, result));
-            }
-            exact = true;
-        }
+        self.begin_measuring();
+        let result = rest(&mut self)?;
+        self.run.simulator.engine.check_stalls();
+        self.check_invariants()?;
+        Ok((self.run, result))
     }
 
     fn new(run: ObservedRun<'e>, restless: Restless) -> Simulation<'e> {
@@ -89,10 +80,10 @@ impl<'e> Simulation<'e> {
     }
 
     /// A copy of the steady cluster of an earlier question, or else a new one.
-    fn shared(experiment: &'e Experiment, seed: u64, exact: bool) -> Result<Simulation<'e>, NoAnswer> {
-        let simulate = || Simulation::steady(experiment, Plan { seed, ..experiment.plan.clone() }, exact);
+    fn shared(experiment: &'e Experiment, seed: u64) -> Result<Simulation<'e>, NoAnswer> {
+        let simulate = || Simulation::steady(experiment, Plan { seed, ..experiment.plan.clone() });
         let Some(plan) = experiment.shared_plan.clone() else { return simulate() };
-        let key = WarmUpKey { plan, seed, has_losses: experiment.losses() > 0, counts_heartbeats: !exact };
+        let key = WarmUpKey { plan, seed, is_exact: experiment.question.exact };
         if let Some((simulator, seen)) = warm_up::copy(&key) {
             let mut run = ObservedRun::new(experiment, simulator);
             run.read = seen.facts_read;
@@ -118,12 +109,9 @@ impl<'e> Simulation<'e> {
         Ok(simulation)
     }
 
-    fn steady(experiment: &'e Experiment, plan: Plan, exact: bool) -> Result<Simulation<'e>, NoAnswer> {
+    fn steady(experiment: &'e Experiment, plan: Plan) -> Result<Simulation<'e>, NoAnswer> {
         let mut simulator = Run::new(plan, Options { exact: experiment.question.exact, ..Options::default() });
-        if !exact {
-            // The last loss says that it is the last, so the warm-up suits any number of them.
-            simulator.count_heartbeats(if experiment.losses() > 0 { usize::MAX } else { 0 });
-        }
+        simulator.let_sleep(Course::Open);
         simulator.engine.actors.observer.collect_changes();
         if experiment.keeps_nodes_at_first() {
             simulator.run_until(experiment.plan.start);
@@ -155,7 +143,6 @@ impl<'e> Simulation<'e> {
 
     /// Simulates the run without the changes.
     pub fn leave_alone(&mut self, end: Time) -> Result<(), NoAnswer> {
-        self.run.simulator.engine.counting.expect_no_further_faults();
         self.run_until(end)?;
         self.run.end_measuring();
         Ok(())
@@ -165,7 +152,6 @@ impl<'e> Simulation<'e> {
     /// are at rest after `earliest_end`. Returns the time at which they first came to rest.
     pub fn leave_to_autoscalers(&mut self, earliest_end: Time) -> Result<Option<Time>, NoAnswer> {
         let limit = self.run.now() + self.run.experiment.question.limit;
-        self.run.simulator.engine.counting.expect_no_further_faults();
         self.free_autoscalers();
         self.run_until(self.run.experiment.own_end.unwrap_or(Time::ZERO).min(limit))?;
         let settled = self.settle_with_autoscalers(limit)?.then(|| self.run.now());
@@ -284,9 +270,6 @@ impl<'e> Simulation<'e> {
         let nodes = self.run.simulator.nodes().filter(|node| machines.contains(&node.machine));
         self.run.lost_nodes.extend(nodes.map(|node| node.shape.name.clone()));
         self.run.simulator.add_fault(control_plane::fault(&self.run.experiment.plan, fault, &self.run.lost_nodes));
-        if self.run.begun.iter().filter(|change| change.loss.is_some()).count() == self.run.experiment.losses() {
-            self.run.simulator.engine.counting.expect_no_further_faults();
-        }
         for (key, pod) in state::pods(self.run.simulator.engine.actors.observer()) {
             if pod.node.as_ref().is_some_and(|node| self.run.lost_nodes.contains(node)) {
                 let new = || Touched { by: Name::new(&change.description), ..Touched::default() };

@@ -30,8 +30,7 @@ impl PartialEq for SharedPlan {
 pub struct WarmUpKey {
     pub plan: SharedPlan,
     pub seed: u64,
-    pub has_losses: bool,
-    pub counts_heartbeats: bool,
+    pub is_exact: bool,
 }
 
 /// The observations of a warm-up that the rest of the run needs.

@@ -16,9 +16,8 @@ fn start(case: &str, sets: &[&str]) -> Run {
 
 fn run(case: &str, sets: &[&str]) -> Run {
     let mut run = start(case, sets);
-    run.count_heartbeats(0);
+    run.let_sleep(clustersim_simulator::engine::run::Course::AsPlanned);
     run.run_until(run.end());
-    assert!(!run.engine.counting.is_void(), "{case}");
     run
 }
 

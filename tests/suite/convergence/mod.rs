@@ -107,13 +107,9 @@ fn run(generated: &Generated) -> Result<(Run, Result<BTreeSet<Excuse>, Fault>), 
     let mut run = Run::new(plan.clone(), Options::default());
     match plan.served {
         Some(_) => client::disturb(&mut run, generated.busy, plan.seed),
-        None => run.count_heartbeats(0),
+        None => run.let_sleep(clustersim_simulator::engine::run::Course::AsPlanned),
     }
-    let mut result = converge(&mut run, generated);
-    if run.engine.counting.is_void() {
-        run = Run::new(plan, Options::default());
-        result = converge(&mut run, generated);
-    }
+    let result = converge(&mut run, generated);
     Ok((run, result))
 }
 
@@ -171,7 +167,7 @@ fn look_after_starvation(run: &Run) -> Option<u64> {
 fn check_busy_controllers(run: &mut Run) -> Result<(), String> {
     let limit = run.engine.now() + Duration::from_secs(60);
     let mut unchecked = run.engine.actors.busy_controllers();
-    while !unchecked.is_empty() && !run.engine.counting.is_void() {
+    while !unchecked.is_empty() {
         if run.engine.now() > limit {
             return Err(format!("the queues of {unchecked:?} never become empty"));
         }
@@ -189,7 +185,7 @@ fn is_crowded(run: &Run) -> bool {
 /// A user's run can end at any instant, so nothing may look stalled on the way either. A crowded
 /// run stops early.
 fn advance(run: &mut Run, end: Time) -> Result<(), String> {
-    while run.engine.now() < end && !run.engine.counting.is_void() {
+    while run.engine.now() < end {
         run.run_until(end.min(run.engine.now() + BETWEEN_CHECKS));
         if let Some(breach) = run.engine.recorder.violations.first().cloned().or_else(|| run.engine.stall()) {
             return Err(breach.message);

@@ -395,28 +395,6 @@ impl<T> EtcdClient<T> {
         }
     }
 
-    /// Whether a member has answered the request of each watch.
-    pub fn has_confirmed_watches(&self) -> bool {
-        self.watches.values().all(|watching| watching.is_confirmed)
-    }
-
-    /// Whether all members are connected, the watches are open, and no request is under way.
-    pub fn is_idle(&self) -> bool {
-        self.requests.0.is_empty() && self.is_complete()
-    }
-
-    /// Whether all members are connected and the watches are open.
-    pub fn is_complete(&self) -> bool {
-        self.streams.len() == self.watches.len()
-            && self.endpoints.iter().all(|endpoint| matches!(endpoint.link, Link::Open(_)))
-    }
-
-    /// Accounts for heartbeats that a client with all its connections does not send: each takes a
-    /// member's turn.
-    pub fn count_heartbeats(&mut self, count: usize) {
-        self.heartbeat_turn = (self.heartbeat_turn + count) % self.endpoints.len().max(1);
-    }
-
     /// Chooses the next open connection in turn.
     fn pick(&mut self, cause: Cause) -> Option<(Member, Conn)> {
         let turn = if cause.is_heartbeat() { &mut self.heartbeat_turn } else { &mut self.turn };

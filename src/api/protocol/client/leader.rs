@@ -107,6 +107,8 @@ enum State {
     /// The attempt continues with this request.
     Next(Step),
     Awaiting(Step),
+    /// Its attempts are not simulated, because the leader is known to keep the lease.
+    Asleep,
     /// The lease was lost.
     Stopped,
 }
@@ -206,9 +208,31 @@ impl LeaderElector {
         let next = match self.state {
             State::Waiting(at) => at,
             State::Next(_) => Time::ZERO,
-            State::Awaiting(_) | State::Stopped => Time::NEVER,
+            State::Awaiting(_) | State::Asleep | State::Stopped => Time::NEVER,
         };
         next.min(self.renew_by)
+    }
+
+    /// Whether the last attempt has gone as usual, and the next one has not begun.
+    pub fn may_sleep(&self) -> bool {
+        matches!(self.state, State::Waiting(_)) && self.renew_by == Time::NEVER && !self.holder().is_empty()
+    }
+
+    /// Makes no attempts until [`LeaderElector::wake_up`]. All candidates must sleep together.
+    pub fn sleep(&mut self) {
+        self.state = State::Asleep;
+    }
+
+    /// Goes on at a random point of its period, as if all attempts so far had been made.
+    pub fn wake_up(&mut self, now: Time) {
+        let (State::Asleep, Some(observed)) = (self.state, &mut self.observed) else { return };
+        let period = self.config.timings.retry_period;
+        let wait = if self.leading { period } else { self.stream.jitter(period, JITTER_PER_MILLE) };
+        let next = self.stream.instant(now, wait);
+        // A standby has seen the last renewal at its last attempt, or will see it at its next one.
+        let has_seen_last = self.leading || self.stream.instant(now - period, period) < next - wait;
+        observed.at = if has_seen_last { next - wait } else { next };
+        self.state = State::Waiting(next);
     }
 
     /// Begins an attempt. A leader whose lease is valid renews it at once; all others read it

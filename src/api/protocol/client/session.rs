@@ -276,13 +276,6 @@ impl<T> Session<T> {
         self.reflectors.iter().any(|reflector| reflector.kind == kind && reflector.is_watching())
     }
 
-    /// Moves the watch of a kind on to a revision, as a bookmark does.
-    pub fn advance(&mut self, kind: Kind, revision: Revision) {
-        if let Some(reflector) = self.reflectors.iter_mut().find(|reflector| reflector.kind == kind) {
-            reflector.saw(revision);
-        }
-    }
-
     /// `None` if the session has no limiter.
     pub fn throttled(&self) -> Option<Throttled> {
         let of = |&Limiter { longest: (requests, Reverse(since)), rate_milli, .. }: &Limiter| {

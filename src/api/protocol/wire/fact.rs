@@ -377,6 +377,21 @@ pub enum What {
     /// The calls of one workload to one callee. There is a fact for each second and cause with
     /// failures, and otherwise one for every ten seconds.
     Calls(Box<Calls>),
+    /// Stands for the [`What::Traffic`] and [`What::ResponseTimes`] of many seconds in a long run.
+    TrafficSpan(Box<TrafficSpan>),
+}
+
+/// The requests of one traffic client in whole seconds in which its rate was constant, and no
+/// request failed. The fact may be recorded long after `until`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TrafficSpan {
+    pub from: Time,
+    pub until: Time,
+    pub ok: u64,
+    pub p50: Duration,
+    pub p99: Duration,
+    /// The times of all answers. Empty unless the client records [`What::ResponseTimes`].
+    pub times: Histogram,
 }
 
 impl What {
@@ -453,6 +468,7 @@ impl What {
             What::Decided { .. } => "Decided",
             What::Autoscaled { .. } => "Autoscaled",
             What::Traffic { .. } => "Traffic",
+            What::TrafficSpan(_) => "TrafficSpan",
             What::ResponseTimes { .. } => "ResponseTimes",
             What::EtcdOperations { .. } => "EtcdOperations",
             What::Starved { .. } => "Starved",
@@ -536,6 +552,7 @@ impl fmt::Display for What {
             What::Traffic { sent, ok, refused, reset, timeout, .. } => {
                 write!(f, "sent {sent}, ok {ok}, refused {refused}, reset {reset}, timeout {timeout}")
             }
+            What::TrafficSpan(span) => write!(f, "sent {0}, ok {0}, in {1}", span.ok, span.until.since(span.from)),
             What::Calls(calls) => {
                 let Calls { hop, sent, ok, retries, .. } = &**calls;
                 write!(f, "called {}: sent {sent}, ok {ok}, retries {retries}", hop.callee_name())

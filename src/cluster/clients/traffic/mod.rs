@@ -10,7 +10,8 @@
 //! records the counts of each second when all requests that were *sent* in it have ended.
 //!
 //! While no request can fail, the engine lets a client [count](ServiceClient::count) its requests
-//! instead of sending them. They begin at the same times either way.
+//! instead of sending them. They begin at the same times either way, except in the `spans` of a
+//! long run.
 
 mod connections;
 pub mod etcd;
@@ -18,6 +19,7 @@ mod outliers;
 mod pace;
 pub mod requester;
 mod retries;
+mod spans;
 
 use clustersim_base::ranks::lower_quantile;
 use clustersim_base::{Cause, Duration, Histogram, Order, SortedMap, Stream, Time};

@@ -75,6 +75,40 @@ impl RequestSchedule {
         true
     }
 
+    /// The parts of a time in which the rate is constant, each with its expected number of
+    /// requests. An answer `takes` this long on average.
+    pub fn expected(&self, from: Time, until: Time, takes: Duration) -> Vec<(Time, Time, f64)> {
+        let mut rates = Vec::new();
+        match &self.pace {
+            Pace::Open { rate_milli } => rates.push((from, *rate_milli as f64 / 1000.0)),
+            Pace::Closed { users, think } => rates.push((from, f64::from(*users) / (*think + takes).as_secs_f64())),
+            Pace::Curve(steps) => {
+                let first = steps.partition_point(|(at, _)| *at <= from).saturating_sub(1);
+                let steps = steps[first..].iter().take_while(|(at, _)| *at < until);
+                rates.extend(steps.map(|(at, rate_milli)| (from.max(*at), *rate_milli as f64 / 1000.0)));
+            }
+        }
+        let mut parts = Vec::new();
+        for (index, (begin, rate)) in rates.iter().enumerate() {
+            let end = rates.get(index + 1).map_or(until, |(next, _)| *next).min(self.end);
+            if *begin < end && *rate > 0.0 {
+                parts.push((*begin, end, rate * end.since(*begin).as_secs_f64()));
+            }
+        }
+        parts
+    }
+
+    /// Draws the number of requests in a time in which this many are expected.
+    pub fn draw_count(&mut self, expected: f64) -> u64 {
+        self.stream.poisson(expected)
+    }
+
+    /// Plans the requests from `at` on anew. The waits have no memory, so no earlier one matters.
+    pub fn skip_to(&mut self, at: Time) {
+        self.next.clear();
+        self.begin(at);
+    }
+
     /// A request has ended.
     pub fn ended(&mut self, now: Time) {
         if let Pace::Closed { .. } = self.pace {

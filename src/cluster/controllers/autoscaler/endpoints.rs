@@ -21,10 +21,20 @@ pub struct Endpoints {
 
 #[derive(Clone)]
 struct History {
-    /// The requests to the Service.
-    sources: Vec<RequestSource>,
+    /// The requests to the Service, by their starts. Each has the latest end up to its position.
+    sources: Vec<(RequestSource, Time)>,
     /// Each change with its time and the pods that have been ready since, in order.
     changes: Vec<(Time, Vec<PodIp>)>,
+}
+
+fn by_start(mut sources: Vec<RequestSource>) -> Vec<(RequestSource, Time)> {
+    sources.order_by_key(|source| source.start);
+    let mut latest_end = Time::ZERO;
+    let with_end = |source: RequestSource| {
+        latest_end = latest_end.max(source.end);
+        (source, latest_end)
+    };
+    sources.into_iter().map(with_end).collect()
 }
 
 impl History {
@@ -40,7 +50,7 @@ impl Endpoints {
         let meta = change.object().meta();
         let Some(name) = meta.label(SERVICE_NAME_LABEL) else { return };
         let service = Key::new(Kind::Service, &meta.namespace, name);
-        let sources = || sources.iter().filter(|source| source.service == service).cloned().collect();
+        let sources = || by_start(sources.iter().filter(|source| source.service == service).cloned().collect());
         let history = self
             .by_service
             .entry(service.clone())
@@ -80,13 +90,16 @@ impl Endpoints {
         let services = self.by_pod.get(&pod).into_iter().flatten();
         for service in services.filter(|service| only.is_none_or(|only| only == *service)) {
             let History { sources, changes } = &self.by_service[service];
+            // A curve has a source for each of its points.
+            let sources = &sources[sources.partition_point(|(_, latest_end)| *latest_end <= from)..];
+            let sources = &sources[..sources.partition_point(|(source, _)| source.start < to)];
             for (index, (since, pods)) in changes.iter().enumerate() {
                 if pods.binary_search(&pod).is_err() {
                     continue;
                 }
                 // The first known pods may have been there before.
                 let since = if index == 0 { Time::ZERO } else { *since };
-                for source in sources {
+                for (source, _) in sources {
                     let until = changes.get(index + 1).map_or(to, |(at, _)| *at).min(to).min(source.end);
                     let span = until.since(since.max(from).max(source.start).min(until));
                     total += u128::from(source.rate_milli) * u128::from(span.nanos()) / pods.len() as u128;

@@ -1,7 +1,7 @@
 //! Decides whether a node has been silent for too long, and computes the status that it gets then
 //! (`tryUpdateNodeHealth`). The functions are pure.
 
-use clustersim_base::Time;
+use clustersim_base::{Duration, Time};
 use clustersim_objects::{Condition, ConditionStatus, Conditions, Node, NodeStatus};
 
 use super::super::Config;
@@ -30,6 +30,18 @@ impl NodeHealth {
             (self.probe, self.renewed) = (now, renewed);
         }
         now <= self.probe + config.node_monitor_grace_period
+    }
+
+    /// Becomes what the passes up to `last_pass` would know if they had seen the renewals of a
+    /// sleeping node. The last of these has `arrived` at this time.
+    pub fn catch_up(&mut self, renewed: Time, arrived: Time, last_pass: Time, period: Duration) {
+        if arrived <= last_pass {
+            self.probe = last_pass - period * (last_pass.since(arrived).nanos() / period.nanos());
+            self.renewed = Some(renewed);
+        } else {
+            self.probe = last_pass;
+            self.renewed = None;
+        }
     }
 }
 

@@ -45,7 +45,7 @@ use taint_change::{TaintChange, TaintStep};
 use zones::Zone;
 pub use zones::stops_evictions;
 
-use super::{Answers, Config, Controller, CountedRenewal, Items, Requests, SyncResult, WorkItem};
+use super::{Answers, Config, Controller, Heartbeats, Items, Requests, SyncResult, WorkItem};
 
 /// The name under which upstream's node lifecycle controller talks to the API server.
 const CLIENT: &str = "node-controller";
@@ -82,6 +82,8 @@ pub struct NodeLifecycleController {
     phase: Time,
     /// Draws a new phase for each pass.
     drift: Stream,
+    /// When the last pass began to judge.
+    last_pass: Time,
 }
 
 /// What the controller knows about a node between passes.
@@ -100,6 +102,15 @@ struct Watched {
     /// The number of the node's zone. Set if the last pass found the node ready and had nothing to
     /// do, and the node has not changed since then.
     calm_in: Option<usize>,
+    /// See [`Heartbeats::Asleep`].
+    is_asleep: bool,
+}
+
+impl Watched {
+    /// The last renewal that a pass sees. The Lease of a sleeping node is always new.
+    fn renewed(&self, now: Time) -> Option<Time> {
+        if self.is_asleep { Some(now) } else { self.lease.map(|(renewed, _)| renewed) }
+    }
 }
 
 /// The state of an item that waits for answers.
@@ -132,6 +143,7 @@ impl NodeLifecycleController {
             pods_to_mark: SortedSet::new(),
             phase: Time::ZERO,
             drift,
+            last_pass: Time::ZERO,
         }
     }
 
@@ -273,15 +285,22 @@ impl Controller for NodeLifecycleController {
         }
     }
 
-    fn leases_renewed(&mut self, renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, cause: Cause) {
-        for CountedRenewal { node, sent, place } in renewals {
-            if self.nodes.get_index(*place as usize).is_none_or(|(name, _)| name != node) {
-                let entry = self.nodes.entry(node.clone());
-                *place = entry.index() as u32;
-                entry.or_default();
+    fn heartbeats_changed(&mut self, now: Time, node: &Name, heartbeats: Heartbeats) {
+        let period = self.config.node_monitor_period;
+        // Idle passes may have been left out since the last one.
+        let has_rested = now > self.last_pass + period * 2;
+        let last_pass = if has_rested { (now - period).next_tick(self.last_pass, period) } else { self.last_pass };
+        self.update(node, |node| match heartbeats {
+            Heartbeats::Asleep => node.is_asleep = true,
+            Heartbeats::Awake { sent, arrived } => {
+                let (renewed, cause) = (sent.truncate_to_micro(), node.lease.map_or(Cause::NONE, |(_, cause)| cause));
+                node.lease = Some((renewed, cause));
+                if let Some(health) = node.health.as_mut().filter(|_| node.is_asleep) {
+                    health.catch_up(renewed, arrived, last_pass, period);
+                }
+                node.is_asleep = false;
             }
-            self.nodes[*place as usize].lease = Some((sent.truncate_to_micro(), cause));
-        }
+        });
     }
 
     fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<NodeWait> {

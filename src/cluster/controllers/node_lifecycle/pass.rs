@@ -19,7 +19,7 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use super::taint_change::{TaintChange, TaintStep};
 use super::zones::{Zone, ZoneState, judge, rate_milli};
 use super::{
-    EVICTION_PERIOD, Item, NodeLifecycleController, NodeWait, ZoneKey, events, health, no_execute_change,
+    EVICTION_PERIOD, Item, NodeLifecycleController, NodeWait, Watched, ZoneKey, events, health, no_execute_change,
     no_execute_taints, ready_status, zone_of,
 };
 use crate::{Answers, Requests, SyncResult};
@@ -46,6 +46,7 @@ pub struct MonitorPass {
     calm: Vec<usize>,
     /// All zones are down, and all evictions end with this pass.
     all_down: bool,
+    has_sent_requests: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -98,6 +99,7 @@ fn has_taint_from(node: &Stored, at: Time) -> bool {
 
 impl NodeLifecycleController {
     pub(super) fn begin_pass(&mut self, now: Time) -> Box<MonitorPass> {
+        self.last_pass = now;
         self.phase = self.drift.instant(now, EVICTION_PERIOD);
         let added = if self.nodes_changed { self.list_nodes() } else { VecDeque::new() };
         // The pass may not get to judge a new node.
@@ -110,6 +112,7 @@ impl NodeLifecycleController {
             counts: SortedMap::new(),
             calm: vec![0; self.zone_numbers.len()],
             all_down: false,
+            has_sent_requests: false,
         })
     }
 
@@ -123,7 +126,7 @@ impl NodeLifecycleController {
             } else if node.health.is_none() {
                 added.push_back(name.clone());
             }
-            node.exists || node.lease.is_some()
+            node.exists || node.lease.is_some() || node.is_asleep
         });
         // Only the order of nodes that exist matters.
         if !added.is_empty() {
@@ -145,7 +148,7 @@ impl NodeLifecycleController {
     fn next_to_judge(&mut self, now: Time, pass: &mut MonitorPass) -> Option<Name> {
         let rest = self.nodes[pass.judged..].iter_mut().inspect(|_| pass.judged += 1);
         rest.filter(|(_, node)| node.in_pass).find_map(|(name, node)| {
-            let renewed = node.lease.map(|(renewed, _)| renewed);
+            let renewed = node.renewed(now);
             let health = node.health.as_mut();
             match node.calm_in.filter(|_| health.is_some_and(|health| health.update(renewed, now, &self.config))) {
                 Some(zone) => {
@@ -189,6 +192,7 @@ impl NodeLifecycleController {
             }
             if !pass.tasks.is_empty() {
                 pass.tasks.iter().for_each(|task| task.send(now, out));
+                pass.has_sent_requests = true;
                 return SyncResult::Await(NodeWait::Pass(pass));
             }
             match pass.phase {
@@ -210,12 +214,25 @@ impl NodeLifecycleController {
                     if pass.all_down {
                         self.zones.values_mut().for_each(|zone| zone.set_state(now, ZoneState::Full, 0));
                     }
-                    out.enqueue_after(Item::Pass, self.config.node_monitor_period);
+                    out.repeat(
+                        Item::Pass,
+                        self.config.node_monitor_period,
+                        !pass.has_sent_requests && self.is_settled(),
+                    );
                     self.arm_evictions(now, out);
                     return SyncResult::Done;
                 }
             }
         }
+    }
+
+    /// Whether each node either sleeps or has been judged as silent, so that time changes nothing.
+    fn is_settled(&self) -> bool {
+        let grace = self.config.node_monitor_grace_period.max(self.config.node_startup_grace_period);
+        let is_judged = |health: &health::NodeHealth| health.probe + grace < self.last_pass;
+        let is_settled =
+            |node: &Watched| !node.in_pass || node.is_asleep || node.health.as_ref().is_some_and(is_judged);
+        !self.nodes_changed && self.pods_to_mark.is_empty() && self.nodes.values().all(is_settled)
     }
 
     pub(super) fn pass_answered(
@@ -246,7 +263,7 @@ impl NodeLifecycleController {
         let name = &node.meta.name;
         let watched = self.nodes.get_mut(name).expect("the pass found the node here");
         let lease = watched.lease;
-        let renewed = lease.map(|(renewed, _)| renewed);
+        let renewed = watched.renewed(now);
         let finding = health::examine(watched.health.as_ref(), node, renewed, now, &self.config);
         let probe = finding.health.probe;
         watched.health = Some(finding.health);

@@ -372,7 +372,7 @@ impl Controller for Binder {
                     out.items.add_because(volume, Duration::ZERO, stored.because());
                 }
             }
-            out.enqueue_after(Item::All, RESYNC);
+            out.repeat(Item::All, RESYNC, out.items.due.is_empty());
             return SyncResult::Done;
         }
         self.continue_sync(cache, item, out)

@@ -68,9 +68,6 @@ impl Running {
             out.because(command.cause);
             if self.store.revision() > before {
                 self.report_revision(entry, command, out);
-                if self.forgets_history {
-                    self.store.forget_history();
-                }
             }
             if let Some((conn, id)) = client {
                 self.respond(conn, id, result, out);

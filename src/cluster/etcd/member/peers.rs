@@ -54,10 +54,6 @@ impl PeerLink {
         self.member == member && matches!(self.state, State::Open(_) | State::Blocked(_))
     }
 
-    pub fn is_writable(&self) -> bool {
-        matches!(self.state, State::Open(_))
-    }
-
     pub fn deadline(&self) -> Time {
         match self.state {
             State::Lost { redial_at, .. } => redial_at,

@@ -52,17 +52,6 @@ impl Log {
         Log { offset: index, offset_term: term, written: index, stable: index, committed: index, ..Log::default() }
     }
 
-    /// Empties the log, which then starts after `count` more committed entries. Returns the last
-    /// index.
-    pub fn skip_entries(&mut self, term: Term, count: u64) -> Index {
-        let index = Index(self.last_index().0 + count);
-        self.entries.clear();
-        self.recent.clear();
-        (self.offset, self.offset_term) = (index, term);
-        (self.written, self.stable, self.committed) = (index, index, index);
-        index
-    }
-
     pub fn offset(&self) -> Index {
         self.offset
     }

@@ -182,6 +182,8 @@ pub struct Raft {
     election_since: u64,
     election_timeout: u64,
     last_tick: u64,
+    /// See [`Raft::sleep`].
+    is_asleep: bool,
     now: Time,
     /// The cause of the current input.
     cause: Cause,
@@ -270,6 +272,7 @@ impl Raft {
             election_since: 0,
             election_timeout: 0,
             last_tick: 0,
+            is_asleep: false,
             now,
             cause: Cause::NONE,
             durable: (term, vote),
@@ -344,33 +347,21 @@ impl Raft {
         self.log.offset()
     }
 
-    /// Whether a leader is known, and every entry is durable, committed and applied. A leader must
-    /// also know that all followers have every entry, and have sent them the commit index.
-    pub fn is_idle(&self) -> bool {
-        let last = self.log.last_index();
-        let is_level = |peer: &FollowerProgress| {
-            (peer.matched, peer.sent_commit) == (last, last)
-                && matches!(peer.flow, progress::ReplicationFlow::Replicate { .. })
-        };
-        !self.persisting
-            && self.delivered == last
-            && self.leader.is_some()
-            && self.transfer.is_none()
-            && (self.role != RaftRole::Leader || self.peers.iter().all(is_level))
+    /// Stops the ticks: a leader sends no heartbeats, and a follower waits for none.
+    pub fn sleep(&mut self) {
+        self.is_asleep = true;
     }
 
-    /// Moves an idle member on by entries that all members have applied and then removed from
-    /// their logs, together with all earlier ones. Returns the last index.
-    pub fn skip_entries(&mut self, now: Time, count: u64) -> Index {
-        self.begin(now, Cause::HEARTBEAT);
-        let index = self.log.skip_entries(self.term, count);
-        self.delivered = index;
-        if self.role == RaftRole::Leader {
-            for peer in &mut self.peers {
-                (peer.matched, peer.sent_commit, peer.next) = (index, index, index.next());
-            }
-        }
-        index
+    pub fn is_asleep(&self) -> bool {
+        self.is_asleep
+    }
+
+    /// Goes on as if the last tick had brought a heartbeat and its answers.
+    pub fn wake_up(&mut self, now: Time) {
+        self.begin(now, Cause::NONE);
+        self.is_asleep = false;
+        self.last_tick = self.ticks.count(now);
+        self.election_since = self.last_tick;
     }
 
     /// The last entry that is durable on this member.
@@ -382,6 +373,7 @@ impl Raft {
     #[inline]
     pub fn deadline(&self) -> Time {
         match self.role {
+            _ if self.is_asleep => Time::NEVER,
             RaftRole::Leader => self.ticks.time_of(self.last_tick + 1),
             _ if !self.is_voter => Time::NEVER,
             _ => self.ticks.time_of(self.election_since + self.election_timeout),
@@ -596,6 +588,9 @@ impl Raft {
     }
 
     fn process_ticks(&mut self) {
+        if self.is_asleep {
+            return;
+        }
         let count = self.ticks.count(self.now);
         if self.role == RaftRole::Leader {
             if count > self.last_tick {

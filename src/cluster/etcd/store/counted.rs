@@ -1,4 +1,4 @@
-//! The space of revisions that were counted instead of simulated (`engine/run/heartbeats.rs`).
+//! The space of revisions that were skipped while their writers slept.
 
 use std::collections::VecDeque;
 
@@ -6,18 +6,19 @@ use clustersim_base::Revision;
 
 use super::VERSION_OVERHEAD;
 
-/// Puts at one instant that each replace a value by one of the same size.
+/// Puts that each replace a value by one of the same size.
 #[derive(Clone, Copy)]
 pub struct Rewrites {
+    /// At least 1.
     pub count: u64,
-    /// The size of all their keys and values.
+    /// The space that they take in the database.
     pub bytes: u64,
 }
 
 impl Rewrites {
-    /// The space that they take in the database.
-    pub fn stored_bytes(self) -> u64 {
-        self.bytes + self.count * VERSION_OVERHEAD
+    /// The space that one put takes, for the size of its key and value.
+    pub fn space_of(size: u32) -> u64 {
+        u64::from(size) + VERSION_OVERHEAD
     }
 }
 

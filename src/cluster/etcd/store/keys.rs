@@ -232,11 +232,6 @@ impl KeyVersions {
         history.push(Change { version, slot: at, distance });
     }
 
-    /// The revision of the oldest change in the history.
-    pub fn oldest_change(&self) -> Option<Revision> {
-        (self.history.len > 0).then(|| self.history.get(0).version.modified)
-    }
-
     /// Removes the oldest change from the history if it is not after `revision`, as part of a
     /// compaction at that revision. Calls `gone` for each version that becomes unreachable. Returns
     /// the slot and whether it is now empty, or `None` if there is no such change.

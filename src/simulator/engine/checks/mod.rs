@@ -48,7 +48,6 @@ pub mod streams;
 
 pub use breach::Breach;
 pub(crate) use breach::breach;
-use std::ops::RangeInclusive;
 
 use clustersim_base::{Index, Order, Revision, Term, Time};
 use clustersim_etcd::EtcdMember;
@@ -133,19 +132,6 @@ impl Checks {
             self.base += 1;
         }
         true
-    }
-
-    /// All members have counted these revisions without applying entries. They had applied all
-    /// earlier ones.
-    pub fn counted(&mut self, revisions: RangeInclusive<Revision>, violations: &mut Vec<Breach>) {
-        let (first, last) = revisions.into_inner();
-        let next = self.base + self.firsts.len() as u64;
-        if first.0 != next {
-            violations.push(breach!("revision {first} was counted, but the next one is {next}"));
-        }
-        self.firsts.clear();
-        self.base = last.next().0;
-        self.last.fill(last);
     }
 
     /// A member has started. It may apply entries again that are above the commit index it had

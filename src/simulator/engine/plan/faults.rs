@@ -741,25 +741,6 @@ impl FaultPlan {
         self.until.is_some_and(|until| until < self.at)
     }
 
-    /// Whether the fault may affect an etcd member, an API server, a controller manager, or a link
-    /// between two of them.
-    pub fn may_hit_control_plane(&self, plan: &Plan) -> bool {
-        let is_host = |id: &MachineId| [&plan.etcd, &plan.api_servers, &plan.managers].iter().any(|on| on.contains(id));
-        let finds_host = |of: &LookupOf| match of {
-            LookupOf::Leader(_) => true,
-            LookupOf::Pods(_) => plan.nodes.iter().any(|node| is_host(&node.machine)),
-        };
-        let target = self.fault.target();
-        let names_process = target.processes().is_some_and(|processes| match processes {
-            Processes::Named(all) => all.iter().any(|one| !matches!(one, Address::Kubelet(_) | Address::Scheduler(_))),
-            Processes::Leader(leader) => *leader != Leader::Scheduler,
-            Processes::KubeletsOn(_) => false,
-        });
-        names_process
-            || target.machines().is_some_and(|machines| machines.iter().any(is_host))
-            || self.lookup.iter().flat_map(|lookup| &lookup.of).any(finds_host)
-    }
-
     /// Returns the fault as it is stored in the record. `began` is the time at which it actually
     /// began. `machines` has the names of all machines.
     pub fn info(&self, began: Time, machines: &[Name]) -> FaultInfo {

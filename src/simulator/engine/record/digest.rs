@@ -226,6 +226,10 @@ fn what(out: &mut Writer, what: &What) {
             }
             out.number(p50.nanos()).number(p99.nanos())
         }
+        What::TrafficSpan(span) => {
+            out.number(90u8).number(span.from.nanos()).number(span.until.nanos()).number(span.ok);
+            out.number(span.p50.nanos()).number(span.p99.nanos())
+        }
         What::ResponseTimes { until, sent, retries, times } => {
             let buckets: Vec<(u16, u64)> = times.buckets().collect();
             out.number(60u8).number(until.nanos()).number(*sent).number(*retries).list(

@@ -217,6 +217,11 @@ impl EventObjects {
         }
     }
 
+    /// When [`Self::advance`] has something to write next.
+    pub fn deadline(&self) -> Time {
+        self.series.values().map(|counter| counter.deadline()).min().unwrap_or(Time::NEVER)
+    }
+
     /// All Event objects that have ever existed, in the order of their first events.
     pub fn all(&self) -> &[EventObject] {
         &self.objects

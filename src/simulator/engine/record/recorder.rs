@@ -209,6 +209,9 @@ impl Recorder {
                 total.0 += u64::from(*sent);
                 total.1 += u64::from(sent - ok);
             }
+            (What::TrafficSpan(span), Subject::Actor(Address::Traffic(client))) => {
+                self.traffic.entry(*client).or_default().0 += span.ok;
+            }
             (what @ What::EtcdOperations { .. }, _) => self.clients.counted(what),
             _ => {}
         }

@@ -34,6 +34,14 @@ pub fn judge(
             seen.sent += u64::from(*sent);
             seen.retries += u64::from(*retries);
             seen.times.join(times);
+        } else if let What::TrafficSpan(span) = &entry.fact.what
+            && is_client(client)
+            && from < span.until
+            && span.until <= until
+        {
+            // No span reaches across the limits of an expectation.
+            seen.sent += span.ok;
+            seen.times.join(&span.times);
         }
     }
     if seen.sent == 0 {

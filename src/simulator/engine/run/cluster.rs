@@ -6,7 +6,6 @@
 
 mod calls;
 mod etcd_clients;
-mod heartbeats;
 mod places;
 pub(crate) mod samples;
 mod scaling;
@@ -15,14 +14,13 @@ mod stalls;
 mod throttles;
 mod whereabouts;
 
-use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use clustersim_apiserver::ApiServer;
 use clustersim_apiserver::webhooks::outside::Registered;
 use clustersim_autoscalers::Autoscaler;
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Incarnation, Revision, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, Incarnation, Name, Revision, SortedMap, SortedSet, Time};
 use clustersim_clients::event_writer::{EVENT, EventWriter};
 use clustersim_clients::operator::Operator;
 use clustersim_clients::operator::etcdctl::Etcdctl;
@@ -32,11 +30,12 @@ use clustersim_clients::traffic;
 use clustersim_controllers::Manager;
 use clustersim_etcd::EtcdMember;
 use clustersim_kubelet::Kubelet;
+use clustersim_objects::kinds::lease::NODE_LEASES;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::{
-    Actor, Address, Conn, DiskRecord, Input, MachineId, Member, Message, Outbox, Provision, Replica,
+    Actor, Address, Conn, DiskRecord, Input, MachineId, Member, Message, NodeId, Outbox, Provision, Replica,
 };
 use clustersim_scheduler::Scheduler;
 
@@ -69,7 +68,7 @@ pub struct Cluster {
     annotations: served::Annotations,
     plan: Arc<Plan>,
     seed: Seed,
-    etcd: Vec<Option<Box<EtcdMember>>>,
+    pub(super) etcd: Vec<Option<Box<EtcdMember>>>,
     /// The databases of stopped members. `None` if this process does not keep databases.
     databases: Option<Vec<Option<Box<clustersim_etcd::Database>>>>,
     /// Members that will start with a new disk, and therefore without their old database.
@@ -79,9 +78,9 @@ pub struct Cluster {
     has_objects: bool,
     /// The snapshot from which the etcd cluster was last restored.
     restored: Option<Arc<clustersim_protocol::wire::raft::Snapshot>>,
-    servers: Vec<Option<Box<ApiServer>>>,
-    managers: Vec<Option<Box<Manager>>>,
-    schedulers: Vec<Option<Box<Scheduler>>>,
+    pub(super) servers: Vec<Option<Box<ApiServer>>>,
+    pub(super) managers: Vec<Option<Box<Manager>>>,
+    pub(super) schedulers: Vec<Option<Box<Scheduler>>>,
     /// A process can't be copied, so a run with one is never forked.
     policy: Option<Arc<Mutex<PolicyLink>>>,
     kubelets: Vec<Option<Kubelet>>,
@@ -115,8 +114,13 @@ pub struct Cluster {
     /// record stays small.
     sample_every: Duration,
     next_sample: Time,
-    /// See [`ApiServer::eventful_only_in`].
-    pub(super) eventful: Arc<[Range<Time>]>,
+    /// See [`Sleepers::is_long`](super::Sleepers::is_long).
+    pub(super) is_long: bool,
+    /// What the samples add for the writes of sleeping routines.
+    pub(super) skipped: super::quiet::Totals,
+    /// The nodes whose Leases were changed or deleted other than by a renewal, since the last
+    /// second.
+    pub(super) changed_leases: Vec<Name>,
     /// See [`Manager::report_recounts`].
     pub(crate) reports_recounts: bool,
     /// The objects that a running start lacks, because admission has refused them.
@@ -211,7 +215,9 @@ impl Cluster {
             sample_every: samples::interval(plan.nodes.len(), &plan),
             policy: plan.external_policy.clone().map(|policy| Arc::new(Mutex::new(PolicyLink::new(policy)))),
             next_sample: plan.start,
-            eventful: Arc::new([Time::ZERO..Time::NEVER]),
+            is_long: false,
+            skipped: Default::default(),
+            changed_leases: Vec::new(),
             reports_recounts: false,
             refused_at_start: Default::default(),
             plan,
@@ -267,6 +273,11 @@ impl Cluster {
         locked(self.policy.as_ref().expect("the plan has an external policy"))
     }
 
+    /// The kubelet of a node, if it runs.
+    pub(super) fn kubelet(&mut self, node: NodeId) -> Option<&mut Kubelet> {
+        self.kubelets[node.0 as usize].as_mut()
+    }
+
     /// The operator, once it has started.
     pub fn operator(&mut self) -> Option<&mut Operator> {
         self.operator.as_mut()
@@ -297,7 +308,7 @@ impl Cluster {
             .collect()
     }
 
-    fn etcd_leader(&self) -> Option<Address> {
+    pub(super) fn etcd_leader(&self) -> Option<Address> {
         let leads = |(member, actor): (Member, &EtcdMember)| {
             let status = actor.status()?;
             (status.role == clustersim_etcd::raft::RaftRole::Leader).then_some((status.term, member))
@@ -329,7 +340,7 @@ impl Actors for Cluster {
                 let mut actor =
                     ApiServer::new(timings.apiserver.clone(), number, self.plan.first_members(), stream("server"));
                 actor.allow_calls(self.registered.clone());
-                *slot(&mut self.servers, number.0) = Some(Box::new(actor.eventful_only_in(self.eventful.clone())));
+                *slot(&mut self.servers, number.0) = Some(Box::new(actor));
             }
             Address::Manager(replica) => {
                 let mut config = timings.controllers.clone();
@@ -337,6 +348,9 @@ impl Actors for Cluster {
                     config.metrics = Arc::new(metric_sources(&self.plan, self.given_usage.clone()));
                 }
                 let mut actor = Manager::new(config, replica, server, stream("manager"));
+                if self.is_long {
+                    actor.let_loops_rest();
+                }
                 if self.reports_recounts {
                     actor.report_recounts();
                 }
@@ -513,7 +527,13 @@ impl Actors for Cluster {
             }
             let has_managers = !self.managers.is_empty();
             for event in applied.events.iter().filter(|event| has_managers && !event.kv.cause.is_heartbeat()) {
-                let Some(key) = Key::from_path(&event.kv.key).filter(|key| key.kind() != Kind::Lease) else { continue };
+                let Some(key) = Key::from_path(&event.kv.key) else { continue };
+                if key.kind() == Kind::Lease {
+                    if key.namespace() == NODE_LEASES && (event.deleted || event.kv.version > 1) {
+                        self.changed_leases.push(Name::new(key.name()));
+                    }
+                    continue;
+                }
                 let old = self.observer.get(&key).map(|stored| &*stored.object);
                 let new = event.kv.value.as_object().filter(|_| !event.deleted).map(|object| &**object);
                 self.checks.controllers.changed(now, old, new, &mut recorder.violations);
@@ -571,12 +591,8 @@ impl Actors for Cluster {
             recorder.etcd_members = configuration.clone();
         }
         self.expectations.advance(now, &self.observer, recorder);
-        if now >= self.next_sample {
-            self.next_sample = now + self.sample_every;
-            let sample = self.sample(now, up);
-            recorder.samples.push(sample);
-            self.thin_samples(recorder);
-        }
+        self.take_sample(now, up, recorder);
+        self.changed_leases.clear();
         self.check_orders(now, recorder);
         if self.policy.is_some() && self.policy().has_failed() {
             recorder.violations.push(crate::engine::checks::Breach { check: STOPPED, message: STOPPED.to_owned() });

@@ -2,7 +2,7 @@
 //! collected.
 
 use clustersim_base::words::plain_count;
-use clustersim_base::{Map, Name, SortedMap, Time};
+use clustersim_base::{Duration, Map, Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind, Phase, RolloutState};
 use clustersim_protocol::wire::Member;
 
@@ -103,6 +103,18 @@ impl Expectations {
             lack.missing = tally.wanted.saturating_sub(tally.available);
         }
         self.judge(|_| false, now, observer, recorder);
+    }
+
+    /// The next time after `now` at which an interval begins or ends, or can be judged.
+    pub(super) fn next_edge(&self, now: Time) -> Time {
+        let edges = self.trackers.iter().flat_map(|tracker| {
+            [
+                tracker.from.truncate_to_second(),
+                tracker.until.truncate_to_second(),
+                tracker.until + Duration::from_nanos(1),
+            ]
+        });
+        edges.filter(|edge| *edge > now).min().unwrap_or(Time::NEVER)
     }
 
     /// Moves the planned end of the run to an earlier time.

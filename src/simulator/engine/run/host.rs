@@ -78,8 +78,8 @@ pub trait Host {
     /// A pod that the plan may not know gets its sandbox.
     fn introduce(&mut self, _pod: &PodIdentity, _introduction: crate::models::workload::Introduction) {}
 
-    /// No process will read its log again, so the host need not keep the records.
-    fn forget_logs(&mut self) {}
+    /// A connection has carried a message in each direction at this time, which was not simulated.
+    fn carried(&mut self, _conn: Conn, _at: Time) {}
 
     /// When the last thing so far ends that a heartbeat could queue behind: a message to or from an
     /// etcd member or to a controller manager, or a disk sync.
@@ -132,6 +132,21 @@ pub trait RequestCounter {
 
     /// A client has counted more requests.
     fn counted(&mut self, now: Time, client: u32, requests: u64);
+
+    /// In a long run, a client has counted the requests of a time at once.
+    fn counted_span(&mut self, client: u32, time: std::ops::Range<Time>, requests: u64);
+
+    /// The time before now whose requests a client must count one by one.
+    fn recent_time(&self, client: u32) -> Duration;
+
+    /// Whether a counted request has timed out by chance since the last call.
+    fn take_timeout(&mut self, now: Time, client: u32) -> bool;
+
+    /// Whether the forecast of a counted client must be made again.
+    fn is_due(&self, now: Time, client: u32) -> bool;
+
+    /// The latest time for the next review, if nothing happens before.
+    fn next_review(&self, now: Time) -> Time;
 
     /// Whether there are disturbed clients or facts.
     fn has_news(&self) -> bool;

@@ -1,7 +1,7 @@
 //! The order of events that are due at the same instant.
 //!
 //! Events are delivered first in, first out, with one exception in a simulated cluster with nodes.
-//! Heartbeats set timers in members, API servers and kubelets. [Counting](super::heartbeats)
+//! Heartbeats set timers in members, API servers and kubelets. [Their sleep](super::quiet)
 //! therefore changes when the wake-ups of these processes are queued, but it must not change their
 //! order. They follow the other queued events, in the order of the processes. A turn of heartbeats
 //! follows them. Events that any of these adds for the same instant come later.

@@ -12,6 +12,7 @@ use clustersim_protocol::wire::{Address, MachineId};
 use super::event::HostEvent;
 use super::host::Host;
 use super::{Actors, Engine};
+use crate::engine::plan::reach::Reach;
 use crate::engine::plan::{Plan, Traffic};
 use crate::engine::record::steps;
 use crate::models::container_engine::ends::EndedBy;
@@ -80,7 +81,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             && let Some(cluster) = self.actors.cluster()
         {
             let node = Key::node(&cluster.cloud.table.machine(machine).name);
-            self.counting.unforeseen_fault();
+            self.wake(&Reach::Workers(vec![machine]), self.now);
             recorded = self.record_fact(cause, Subject::Object(node), what);
         }
         self.host.wake(self.now, HostEvent::Starvation(machine), recorded, &mut self.queue);

@@ -247,7 +247,7 @@ impl SimHost {
             jobs: requests::jobs::Jobs::default(),
             edges: requests::edges::Edges::new(plan.start),
             externals: requests::externals::Externals::new(&plan),
-            counter: requests::counted::Counter::new(&plan),
+            counter: requests::counted::Counter::new(&plan, false),
             request_sources: plan.request_sources(),
             facts: Vec::new(),
             next_server: [0; 2],
@@ -540,13 +540,15 @@ impl Host for SimHost {
     }
 
     fn inject(&mut self, now: Time, number: u32, fault: &Fault, cause: Cause, queue: &mut Queue) {
-        self.stop_counting(now, Disturbed::Everything, queue);
+        self.stop_counting_for(now, fault, queue);
+        self.resume_balancers(now, queue);
         effect(fault).begin(self, Change { now, fault: number, cause, queue });
         self.answerers.clear();
     }
 
     fn heal(&mut self, now: Time, number: u32, fault: &Fault, cause: Cause, queue: &mut Queue) {
-        self.stop_counting(now, Disturbed::Everything, queue);
+        self.stop_counting_for(now, fault, queue);
+        self.resume_balancers(now, queue);
         effect(fault).end(self, Change { now, fault: number, cause, queue });
         self.answerers.clear();
     }
@@ -559,6 +561,7 @@ impl Host for SimHost {
         cause: Cause,
         queue: &mut Queue,
     ) {
+        self.resume_balancers(now, queue);
         let id = table.node(node).machine;
         let hold = nodes::machines::NOT_PROVISIONED;
         match change {
@@ -570,6 +573,9 @@ impl Host for SimHost {
     }
 
     fn wake(&mut self, now: Time, event: HostEvent, cause: Cause, queue: &mut Queue) {
+        if !matches!(event, HostEvent::BalancerChecks(_)) {
+            self.resume_balancers(now, queue);
+        }
         match event {
             HostEvent::KeepAlive(conn, side) => self.check_keep_alive(now, conn, usize::from(side), queue),
             HostEvent::Unacknowledged(conn, side) => self.check_unacknowledged(now, conn, usize::from(side), queue),
@@ -662,13 +668,16 @@ impl Host for SimHost {
     }
 
     fn committed(&mut self, now: Time, applied: &Applied, queue: &mut Queue) {
+        self.resume_balancers(now, queue);
         if self.way.is_used && self.follow_revision(now, applied) {
             self.stop_counting(now, Disturbed::Everything, queue);
         }
     }
 
-    fn forget_logs(&mut self) {
-        self.storage.forget_logs();
+    fn carried(&mut self, conn: Conn, at: Time) {
+        for end in self.connections.get(conn).into_iter().flat_map(|connection| &mut connection.ends) {
+            end.last_arrival = end.last_arrival.max(at);
+        }
     }
 
     fn control_plane_busy_until(&self) -> Time {

@@ -14,9 +14,11 @@ use crate::engine::plan::{FaultPlan, Initial, NodePlan, Plan, PlanKind};
 use crate::engine::record::audit::Audit;
 use crate::engine::record::{Counts, ImageLog, Inventory, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
 use crate::engine::record::{ending, gpu_milli, steps, whole_gpus};
-use crate::engine::run::{Counting, Gate};
+use crate::engine::run::{Course, Gate, Sleepers};
 use crate::engine::{Cluster, Engine, Options};
 use crate::host::prepare;
+
+const SECOND: Duration = Duration::from_secs(1);
 
 /// The progress of a run.
 #[derive(Clone, Copy, Debug)]
@@ -26,9 +28,8 @@ pub struct Progress {
     pub events: u64,
 }
 
-/// Simulates the plan and returns its record. `progress` is called once per simulated second.
-/// It starts again from 0 if the run has to be repeated with [`Options::exact`], for example
-/// because the control plane failed without a planned fault.
+/// Simulates the plan and returns its record. `progress` is called once per simulated second. A run
+/// of more than an hour leaves out the seconds in which nothing happens.
 ///
 /// If an invariant is violated, the run stops, and [`Record::violations`] describes the violation.
 pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> Record {
@@ -38,20 +39,8 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
         PlanKind::SchedulerAlone(delays) => return super::scheduler_alone::simulate(plan, delays, progress),
         PlanKind::Cluster => {}
     }
-    if !(options.exact
-        || plan.served.is_some()
-        || options.check_full
-        || options.shuffle_ties.is_some()
-        || plan.nodes.is_empty() && plan.cloud.is_none())
-    {
-        let mut run = Run::new(plan.clone(), options);
-        run.count_heartbeats(0);
-        run.run_to_end(progress);
-        if !run.engine.counting.is_void() {
-            return run.finish();
-        }
-    }
     let mut run = Run::new(plan, options);
+    run.let_sleep(Course::AsPlanned);
     run.run_to_end(progress);
     run.finish()
 }
@@ -78,7 +67,7 @@ pub fn run_with(
 }
 
 /// A run that can be paused and inspected at any instant. It simulates every heartbeat, unless
-/// [`Run::count_heartbeats`] is called.
+/// [`Run::let_sleep`] is called.
 pub struct Run {
     pub plan: Arc<Plan>,
     pub engine: Engine<Cluster, SimHost>,
@@ -169,15 +158,18 @@ impl Run {
         (self.finish(), audit)
     }
 
-    /// Counts heartbeats where that has the same effect. Call this before the first event, with the
-    /// number of later calls of [`Run::add_fault`]. The run may become [void](Counting::is_void).
-    pub fn count_heartbeats(&mut self, faults: usize) {
-        self.engine.count_heartbeats(Counting::of_open_plan(&self.plan, faults));
+    /// Lets the routines sleep whose outcome is known, unless the options forbid it. Call this
+    /// before the first event.
+    pub fn let_sleep(&mut self, course: Course) {
+        let sleepers = Sleepers::of(&self.plan, self.engine.options(), course);
+        self.engine.let_sleep(sleepers);
+        if sleepers.is_long {
+            self.engine.host.count_long_spans();
+        }
     }
 
     /// Lets a fault begin now that the plan does not have. It does not end.
     pub fn add_fault(&mut self, fault: FaultPlan) {
-        self.engine.counting.fault_added(&fault, &self.plan);
         self.engine.add_fault(fault);
     }
 
@@ -204,12 +196,16 @@ impl Run {
         self.plan.start + self.plan.length()
     }
 
-    /// Runs to the end, to a broken invariant, or until the run is void.
+    /// Runs to the end, or to a broken invariant.
     fn run_to_end(&mut self, progress: &mut dyn FnMut(Progress)) {
         let (mut at, end) = (self.plan.start, self.end());
         let mut trace = TraceEnd::of(&self.plan);
-        while at < end && self.engine.recorder.violations.is_empty() && !self.engine.counting.is_void() {
-            at = (at + Duration::from_secs(1)).min(end);
+        while at < end && self.engine.recorder.violations.is_empty() {
+            at += SECOND;
+            if trace.is_none() {
+                at = at.max(self.engine.next_event().min(end).next_tick(self.plan.start, SECOND));
+            }
+            at = at.min(end);
             self.run_until(at);
             progress(Progress { elapsed: at.since(self.plan.start), events: self.engine.events() });
             if let Some(trace) = &mut trace
@@ -254,6 +250,7 @@ impl Run {
         ending.overloads = engine.host.overloads.values().cloned().collect();
         (ending.throttles, ending.held_at_boot) = (engine.actors.throttles(), held_at_boot);
         let whereabouts = engine.whereabouts();
+        let skipped_writes = engine.skipped_writes();
         let mut record = Record {
             scenario: scenario_info(&plan, &engine.actors, now),
             inventory: Inventory::collect(&plan, engine.actors.observer()),
@@ -267,8 +264,8 @@ impl Run {
             counts: Counts {
                 events: engine.events(),
                 messages: engine.messages(),
-                revisions: engine.actors.revision().0,
-                counted_renewals: engine.counting.counted(),
+                revisions: engine.actors.revision().0 + skipped_writes,
+                counted_renewals: skipped_writes,
             },
             trace_digest: engine.trace_digest(),
             failed_checks: violations.iter().map(|breach| breach.check.into()).collect(),

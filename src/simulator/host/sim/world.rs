@@ -55,7 +55,7 @@ impl Run {
             let troubles =
                 host.registry_faults.values().map(|(server, trouble, _)| (server.clone(), *trouble)).collect();
             beside.hosts.share_registries(&mut host.registry, troubles);
-            if next == until || !self.engine.recorder.violations.is_empty() || self.engine.counting.is_void() {
+            if next == until || !self.engine.recorder.violations.is_empty() {
                 return;
             }
         }

@@ -36,7 +36,6 @@ pub struct Storage {
     /// New logs that replace those of processes at their next start.
     provisions: Map<Address, Vec<DiskRecord>>,
     next: u64,
-    keeps_records: bool,
     /// Determines how many unsynced records survive a power loss.
     stream: Stream,
     /// Determines how records are damaged.
@@ -45,15 +44,7 @@ pub struct Storage {
 
 impl Storage {
     pub fn new(stream: Stream, damage: Stream) -> Storage {
-        Storage {
-            logs: Map::default(),
-            syncs: Map::default(),
-            provisions: Map::default(),
-            next: 1,
-            keeps_records: true,
-            stream,
-            damage,
-        }
+        Storage { logs: Map::default(), syncs: Map::default(), provisions: Map::default(), next: 1, stream, damage }
     }
 
     pub fn preload(&mut self, address: Address, records: Vec<DiskRecord>) {
@@ -61,17 +52,7 @@ impl Storage {
     }
 
     pub fn write(&mut self, address: Address, record: DiskRecord) {
-        if self.keeps_records {
-            self.logs.entry(address).or_default().unsynced.write(record);
-        }
-    }
-
-    /// Drops the durable records, and all that will be written.
-    pub fn forget_logs(&mut self) {
-        self.keeps_records = false;
-        for log in self.logs.values_mut() {
-            (log.durable, log.damaged) = Default::default();
-        }
+        self.logs.entry(address).or_default().unsynced.write(record);
     }
 
     /// Begins a sync of all records written so far. Returns the sync's number.
@@ -92,11 +73,9 @@ impl Storage {
     pub fn synced(&mut self, number: u64) -> Option<(Address, Incarnation, SyncId)> {
         let sync = self.syncs.remove(&number)?;
         let log = self.logs.get_mut(&sync.address)?;
-        if self.keeps_records {
-            let first = log.durable.len();
-            log.durable.extend(log.unsynced.synced(sync.mark));
-            log.shorten(first);
-        }
+        let first = log.durable.len();
+        log.durable.extend(log.unsynced.synced(sync.mark));
+        log.shorten(first);
         Some((sync.address, sync.incarnation, sync.id))
     }
 

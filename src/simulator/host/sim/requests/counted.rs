@@ -5,9 +5,13 @@
 //! earlier if that is known in advance. Clients that reach pods with a capacity affect each other,
 //! so they are counted all together or not at all.
 //!
-//! Only the test traffic of `sim whatif` and the traffic of runs with calls is countable. Other
-//! clients share their random draws, which the digests of released scenarios cover.
+//! In a short run, only the test traffic of `sim whatif` and the traffic of runs with calls is
+//! countable. Other clients share their random draws, which the digests of released scenarios
+//! cover. `long_runs.rs` has what differs in a long run.
 
+mod long_runs;
+
+use std::ops::Range;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
@@ -22,6 +26,7 @@ use clustersim_protocol::wire::{Address, EndpointChange, MachineId};
 use super::edges::EdgeId;
 use super::forecast::{Leg, Station, Survey};
 use crate::engine::Queue;
+use crate::engine::plan::reach::Reach;
 use crate::engine::plan::{Network, Plan, Predicate};
 use crate::engine::run::event::HostEvent;
 use crate::engine::run::host::RequestCounter;
@@ -65,6 +70,8 @@ struct Forecast {
     times: Vec<Duration>,
     /// When the forecast has to be made again.
     until: Time,
+    /// When a request times out by chance. `NEVER` in a short run.
+    times_out_at: Time,
 }
 
 #[derive(Clone, Default)]
@@ -89,21 +96,24 @@ pub(in crate::host::sim) struct Counter {
     /// The last change of each Service's endpoints, and the last one that may concern all.
     changes: (Map<Key, Time>, Time),
     gone: Set<Key>,
-    /// The times of the plan's faults and steps, in order.
-    planned: Vec<Time>,
+    /// The times of the plan's faults and steps, in order, each with what it may disturb.
+    planned: Vec<(Time, Reach)>,
+    pub is_long: bool,
     has_calls: bool,
     stream: Stream,
 }
 
 impl Counter {
-    pub fn new(plan: &Plan) -> Counter {
+    pub fn new(plan: &Plan, is_long: bool) -> Counter {
         let has_calls = plan.has_calls();
-        let is_countable = has_calls || plan.traffic.iter().all(|source| source.is_countable);
+        let is_countable = is_long || has_calls || plan.traffic.iter().all(|source| source.is_countable);
         let sources = plan.traffic.iter().filter(|_| is_countable && plan.network.loss <= Network::default().loss);
         let clients = sources.flat_map(|source| source.from.iter().map(|_| source.start.max(plan.start)));
-        let steps = plan.steps.iter().map(|step| step.at);
-        let mut planned: Vec<Time> = plan.faults.iter().map(|fault| fault.at).chain(steps).collect();
-        planned.order();
+        let mut planned = Vec::from_iter(plan.steps.iter().map(|step| (step.at, Reach::Everything)));
+        for fault in &plan.faults {
+            planned.push((fault.at, if is_long { Reach::ahead(fault, plan) } else { Reach::Everything }));
+        }
+        planned.order_by_key(|(at, _)| *at);
         Counter {
             clients: clients.map(|sends_since| State { sends_since, ..State::default() }).collect(),
             disturbed: SortedSet::new(),
@@ -112,6 +122,7 @@ impl Counter {
             changes: Default::default(),
             gone: Set::default(),
             planned,
+            is_long,
             has_calls,
             stream: Seed(plan.seed).stream("counted requests"),
         }
@@ -215,8 +226,11 @@ impl SimHost {
     fn peak_rate(&self, now: Time, client: u32) -> f64 {
         let Some(source) = self.clients.of_traffic[client as usize].source else { return 0.0 };
         let source = &self.plan.traffic[source];
-        let rates = source.rates().filter(|(from, until, _)| *from < now + HORIZON && *until > now);
-        rates.map(|(.., rate)| rate).max().unwrap_or(0) as f64 / 1000.0 / source.from.len() as f64
+        let first = source.curve.partition_point(|(from, _)| *from <= now);
+        let changes = source.curve[first..].iter().map(|(from, _)| *from).take_while(|from| *from < now + HORIZON);
+        let start = Some(source.start).filter(|start| (now..now + HORIZON).contains(start));
+        let peak = changes.chain(start).chain([now]).map(|at| source.rate_at(at)).max().unwrap_or(0);
+        peak as f64 / 1000.0 / source.from.len() as f64
     }
 
     /// The shortest time that an expectation allows for a share of a client's requests, in seconds.
@@ -232,18 +246,21 @@ impl SimHost {
     /// The forecast for a client, if none of its requests can fail.
     fn forecast(&self, now: Time, client: u32, mut entry: Leg, stations: &Arc<[Station]>) -> Option<Forecast> {
         let (state, time) = (&self.counter.clients[client as usize], entry.estimate(stations));
-        entry.check(time, 0.0);
+        let timeouts = self.rare_timeouts(now, client, &entry, stations);
+        if timeouts.is_none() {
+            entry.check(time, 0.0);
+        }
         let visits = entry.visits(stations);
         let reached = || visits.iter().map(|(position, visits)| (&stations[*position], *visits));
         let calls = || reached().flat_map(|(station, visits)| station.legs.iter().map(move |leg| (leg, visits)));
         let legs = || calls().map(|(leg, _)| leg).chain([&entry]);
-        let next = self.counter.planned.partition_point(|at| *at < now);
-        let planned = self.counter.planned.get(next).copied().unwrap_or(Time::NEVER);
+        let planned =
+            self.next_planned(now, client, &SortedSet::from_iter(reached().map(|(station, _)| station.machine)));
         let until = reached().map(|(station, _)| station.ends).fold(planned, Time::min) - AHEAD;
         let is_safe = now < until
             && reached().all(|(station, _)| station.is_clear)
             && legs().all(|leg| leg.is_clear && (!leg.keeps_connections || now >= state.sends_since + WARM_UP))
-            && time.mean <= if self.counter.has_calls { LONGEST.0 } else { LONGEST.1 }
+            && time.mean <= if self.counter.has_calls || self.are_ends_announced(now, client) { LONGEST.0 } else { LONGEST.1 }
             // The times in queues are only estimates.
             && (!state.is_limited || time.mean + time.spread / 2.0 <= self.tightest_limit(client));
         if !is_safe {
@@ -259,13 +276,20 @@ impl SimHost {
         }
         let mean =
             |(edge, (calls, seconds)): (EdgeId, (f64, f64))| (edge, calls, Duration::from_secs_f64(seconds / calls));
+        let rates_hold_until = match (state.is_limited, timeouts) {
+            (true, _) => self.next_load(now) - AHEAD,
+            (false, Some(rate)) if rate > 0.0 => self.next_change(now, client),
+            (false, _) => Time::NEVER,
+        };
+        let times_out_at = self.next_timeout(now, client, timeouts.unwrap_or(0.0));
         Some(Forecast {
             entry,
             stations: stations.clone(),
             calls: edges.into_iter().map(mean).collect(),
             budgets,
             times: Vec::new(),
-            until: if state.is_limited { until.min(now + HORIZON - AHEAD) } else { until },
+            until: until.min(rates_hold_until).min(times_out_at),
+            times_out_at,
         })
     }
 
@@ -317,6 +341,7 @@ impl RequestCounter for SimHost {
         };
         let joined = states().filter(|(client, state)| is_joined(*client, state)).map(|it| it.0).collect();
         let mut survey = Survey::default();
+        survey.caution = self.caution();
         let mut entries = self.survey_clients(now, due, &mut survey);
         if entries.iter().any(|(client, _)| self.counter.clients[*client as usize].is_limited) {
             entries.extend(self.survey_clients(now, joined, &mut survey));
@@ -338,7 +363,10 @@ impl RequestCounter for SimHost {
         let mut begun = Vec::new();
         for (client, is_limited, forecast) in forecasts {
             let Some(forecast) = forecast.filter(|_| are_limited_safe || !is_limited) else {
-                self.counter.clients[client as usize].next_review = now + PAUSE;
+                let state = &mut self.counter.clients[client as usize];
+                let has_sent_for_long = self.counter.is_long && state.forecast.is_none();
+                let longer = if has_sent_for_long { now.since(state.sends_since).scale(1, 20) } else { PAUSE };
+                state.next_review = now + longer.max(PAUSE);
                 self.counter.disturb(now, client);
                 continue;
             };
@@ -377,6 +405,39 @@ impl RequestCounter for SimHost {
             let calls = (requests as f64 * calls + self.counter.stream.unit()) as u64;
             self.clients.caller_mut(*address).into_iter().for_each(|caller| caller.requester.counted(now, calls));
         }
+    }
+
+    fn counted_span(&mut self, client: u32, time: Range<Time>, requests: u64) {
+        for (edge, calls, mean) in self.counter.clients[client as usize].forecast.iter().flat_map(|it| &it.calls) {
+            self.edges.get(*edge).counted_span(time.clone(), requests as f64 * calls, *mean, &mut self.facts);
+        }
+    }
+
+    fn recent_time(&self, client: u32) -> Duration {
+        let has_budgets =
+            self.counter.clients[client as usize].forecast.as_ref().is_some_and(|it| !it.budgets.is_empty());
+        let has_retries = self.source_of(client).is_some_and(|source| source.retries.is_some());
+        if has_budgets || has_retries { long_runs::BUDGET_WINDOW } else { Duration::from_secs(1) }
+    }
+
+    fn take_timeout(&mut self, now: Time, client: u32) -> bool {
+        let forecast = self.counter.clients[client as usize].forecast.as_mut();
+        let Some(forecast) = forecast.filter(|forecast| forecast.times_out_at <= now) else { return false };
+        forecast.times_out_at = Time::NEVER;
+        true
+    }
+
+    fn is_due(&self, now: Time, client: u32) -> bool {
+        self.counter.clients[client as usize].forecast.as_ref().is_none_or(|forecast| now >= forecast.until)
+    }
+
+    fn next_review(&self, now: Time) -> Time {
+        let of_client = |(client, state): (u32, &State)| match &state.forecast {
+            Some(forecast) => forecast.until,
+            None if self.peak_rate(now, client) > 0.0 => state.next_review,
+            None => self.next_change(now, client) - HORIZON,
+        };
+        (0..).zip(&self.counter.clients).map(of_client).min().unwrap_or(Time::NEVER)
     }
 
     fn end_counting(&mut self, client: u32) {

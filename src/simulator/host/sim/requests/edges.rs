@@ -1,5 +1,7 @@
 //! Counts the calls of each workload to each callee, and makes facts of the counts.
 
+use std::ops::Range;
+
 use clustersim_base::{Cause, Duration, Map, Time};
 use clustersim_protocol::wire::calls::{Calls, FailedCall, Hop};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
@@ -53,6 +55,20 @@ impl Edge {
         self.fraction += calls - f64::from(whole);
         self.current.calls = self.current.calls.saturating_add(whole);
         self.current.time += mean * u64::from(whole);
+    }
+
+    /// Records the calls of a long time that were not simulated. A fact has less than 2^32.
+    pub fn counted_span(&mut self, time: Range<Time>, calls: f64, mean: Duration, facts: &mut Vec<(Cause, Fact)>) {
+        let parts = (calls / f64::from(u32::MAX)) as u64 + 1;
+        let at = |part: u64| time.start + time.end.since(time.start).scale(part, parts);
+        for part in 0..parts {
+            let all = self.fraction + calls / parts as f64;
+            self.fraction = all.fract();
+            let ok = Successes { calls: all as u32, retries: 0, time: mean * all as u64 };
+            if ok.calls > 0 {
+                facts.push((Cause::NONE, self.fact((at(part), at(part + 1)), ok, 0)));
+            }
+        }
     }
 
     /// Counts a failed call, and returns its chain.
@@ -124,7 +140,8 @@ impl Edges {
     }
 
     pub fn end_second(&mut self, now: Time, is_last: bool, facts: &mut Vec<(Cause, Fact)>) {
-        let began = std::mem::replace(&mut self.began, now);
+        // A long run leaves out the seconds without an event.
+        let began = std::mem::replace(&mut self.began, now).max(now - Duration::from_secs(1));
         self.all.iter_mut().for_each(|edge| edge.end_second((began, now), is_last, facts));
     }
 }

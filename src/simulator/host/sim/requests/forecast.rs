@@ -23,7 +23,7 @@ use crate::models::network::RETRANSMISSION;
 use crate::models::server::Capacity;
 
 /// The chance below which something counts as impossible.
-const NEGLIGIBLE: f64 = 1e-7;
+pub(super) const NEGLIGIBLE: f64 = 1e-7;
 /// The largest share of a pod's slots or CPU, or of a machine's cores, that may be in use.
 const MOST_LOAD: f64 = 0.6;
 /// The shortest timeout of a probe, in seconds.
@@ -50,6 +50,8 @@ pub(in crate::host::sim) struct Leg {
     network: f64,
     /// What a lost segment adds to it.
     retransmission: f64,
+    /// See [`Survey::caution`].
+    caution: f64,
     /// The positions of the stations, each with its share.
     targets: Vec<(usize, f64)>,
     /// The Services whose changes may let requests fail.
@@ -61,7 +63,7 @@ pub(in crate::host::sim) struct Leg {
 /// A pod or an outside host that answers requests.
 pub(in crate::host::sim) struct Station {
     pub pod: PodIp,
-    machine: MachineId,
+    pub machine: MachineId,
     service_time: Distribution,
     pub capacity: Option<Capacity>,
     pub legs: Vec<Leg>,
@@ -79,6 +81,9 @@ pub(in crate::host::sim) struct Station {
 #[derive(Default)]
 pub(in crate::host::sim) struct Survey {
     pub stations: Vec<Station>,
+    /// The share by which the spread of a time is widened, so that a long run with its many
+    /// requests has no timeout either.
+    pub caution: f64,
     /// By pod and entry of the traffic. `None` while the calls of the station are followed.
     positions: Map<(PodIp, Option<usize>), Option<usize>>,
 }
@@ -97,6 +102,7 @@ impl SimHost {
             max_concurrent: call.and_then(|(_, call)| call.max_concurrent),
             network: 0.0,
             retransmission: if self.plan.network.loss > 0.0 { RETRANSMISSION.as_secs_f64() } else { 0.0 },
+            caution: survey.caution,
             targets: Vec::new(),
             services: to.callee.service().into_iter().cloned().collect(),
             keeps_connections: client.keeps_connections,
@@ -279,8 +285,30 @@ impl Leg {
     pub fn check(&mut self, time: Estimate, rate: f64) {
         // A segment is rarely lost, so it does not coincide with the slowest answer.
         let with_loss = self.retransmission + time.spread / 2.0;
-        self.is_clear &= time.mean + time.spread.max(with_loss) < self.timeout
+        self.is_clear &= time.mean + (time.spread * (1.0 + self.caution)).max(with_loss) < self.timeout
             && self.max_concurrent.is_none_or(|most| rare_peak(rate * time.mean) <= f64::from(most));
+    }
+
+    /// The chance that a request times out, through a slow answer or up to two lost segments.
+    /// `None` if it may wait for a slot or for calls.
+    pub fn chance_of_timeout(&self, stations: &[Station], loss: f64) -> Option<f64> {
+        let messages = if self.keeps_connections { 2.0 } else { 4.0 };
+        // TCP doubles its wait if it loses the same segment again.
+        let losses = [
+            (1.0, 0.0),
+            (messages * loss, 1.0),
+            (messages * (messages - 1.0) / 2.0 * loss * loss, 2.0),
+            (messages * loss * loss, 3.0),
+        ];
+        let mut chance = 0.0;
+        for (position, share) in &self.targets {
+            let station = Some(&stations[*position]).filter(|it| it.capacity.is_none() && it.legs.is_empty())?;
+            for (lost, waits) in losses {
+                let left = self.timeout - self.network - waits * self.retransmission;
+                chance += share * lost * station.service_time.exceeds(left);
+            }
+        }
+        Some(chance)
     }
 
     /// The stations that a request reaches, each with the mean number of its visits.

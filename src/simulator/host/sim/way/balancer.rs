@@ -31,6 +31,9 @@ pub(super) struct Targets {
     all: SortedMap<Target, Health>,
     /// The write that has removed a target last.
     removal: Cause,
+    /// The time of the last checks, if no further ones are queued because none could change
+    /// anything.
+    rests_since: Option<Time>,
 }
 
 #[derive(Clone)]
@@ -58,6 +61,15 @@ impl Targets {
             }
             Some(_) | None => {}
         }
+    }
+
+    /// Whether further checks with the same results change nothing. A pod may begin to listen
+    /// without any event.
+    fn are_settled(&self, now: Time) -> bool {
+        self.all.iter().all(|(target, health)| {
+            let stays = health.from <= now && health.until == Time::NEVER && health.streak == 0;
+            stays && (health.is_healthy == Some(true) || matches!(target, Target::Node(_)))
+        })
     }
 
     /// The healthy targets. Without any, AWS uses all.
@@ -101,7 +113,23 @@ impl SimHost {
 
     pub(in crate::host) fn check_targets(&mut self, now: Time, number: u32, queue: &mut Queue) {
         let interval = self.judge_targets(now, number as usize);
-        SimHost::push_host(queue, now + interval, HostEvent::BalancerChecks(number), Cause::NONE);
+        let targets = &mut self.way.targets[number as usize];
+        if self.counter.is_long && targets.are_settled(now) {
+            targets.rests_since = Some(now);
+        } else {
+            SimHost::push_host(queue, now + interval, HostEvent::BalancerChecks(number), Cause::NONE);
+        }
+    }
+
+    /// Something has happened that a health check may notice. The checks go on with their phase.
+    #[inline]
+    pub(in crate::host) fn resume_balancers(&mut self, now: Time, queue: &mut Queue) {
+        for (number, targets) in self.way.targets.iter_mut().enumerate() {
+            let Some(last) = targets.rests_since.take() else { continue };
+            let plan = self.plan.networking.balancers.values().nth(number).expect("the plan has the balancer");
+            let next = now.max(last + plan.interval).next_tick(last, plan.interval);
+            SimHost::push_host(queue, next, HostEvent::BalancerChecks(number as u32), Cause::NONE);
+        }
     }
 
     /// Checks each target of a balancer once. Returns the time until the next checks.

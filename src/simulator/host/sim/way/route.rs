@@ -1,8 +1,8 @@
 //! The way of a new connection from a client or a calling pod to the pod that gets it.
 
 use clustersim_base::{Cause, Time};
-use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
+use clustersim_objects::{Container, Key};
 use clustersim_protocol::wire::calls::Callee;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{Conn, MachineId};
@@ -106,6 +106,18 @@ impl SimHost {
             }
             Callee::External(host) | Callee::Container(host) => self.externals.address_of(host).into_iter().collect(),
         }
+    }
+
+    /// Whether each pod of a Service goes on serving for a second after its deletion.
+    pub(in crate::host::sim) fn all_sleep_before_stop(&self, service: &Key) -> bool {
+        let objects = &self.way.objects;
+        let sleeps = |container: &Container| {
+            let hook = container.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref());
+            hook.and_then(|hook| hook.sleep_seconds()) >= Some(1)
+        };
+        objects
+            .endpoints(service)
+            .all(|it| objects.pod_of(it).is_some_and(|pod| pod.spec.containers.iter().all(sleeps)))
     }
 
     /// Whether a destination stands for this endpoint of its Service.

@@ -1,21 +1,27 @@
 //! Counts the requests of clients while none of them can fail, and records the facts of the host.
 //!
 //! The host decides when the counting of a client begins and ends (`host/sim/requests/counted.rs`).
-//! In between, the client causes no events: at each second it draws the beginnings of its requests
-//! as usual, and the host draws how long each has taken.
+//! In between, the client causes no events. In a short run, it draws the beginnings of its requests
+//! at each second as usual, and the host draws how long each has taken. In a long run, it draws
+//! their number when the counting ends, or when an expectation needs it.
 
-use clustersim_base::Cause;
+use clustersim_base::{Cause, Time};
 use clustersim_protocol::wire::Address;
 
-use super::host::Host;
-use super::{Actors, Engine};
+use super::{Actors, Engine, Host};
+use crate::engine::run::State;
 
 impl<A: Actors, H: Host> Engine<A, H> {
     /// Called at the end of each second.
-    pub(super) fn review_requests(&mut self) {
+    pub(in crate::engine::run) fn review_requests(&mut self) {
+        let (now, is_long) = (self.now, self.quiet.sleepers.is_long);
+        let counts_all = !is_long || now >= self.quiet.next_cut;
+        if is_long && counts_all {
+            self.quiet.next_cut = self.cluster().expectations.next_edge(now);
+        }
         // Clients that send their requests record their seconds at the same times as counted ones.
         for client in 0..self.host.counter().map_or(0, |counter| counter.countable_clients()) {
-            if !self.is_frozen(Address::Traffic(client)) {
+            if !self.is_frozen(Address::Traffic(client)) && (counts_all || !self.do_requests_rest(now, client)) {
                 self.count_requests(client);
             }
         }
@@ -24,7 +30,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         counter.end_second(*now, false);
         let is_calm = |client: u32| {
             let process = &processes[directory.index(Address::Traffic(client))];
-            process.state == super::State::Up
+            process.state == State::Up
                 && process.clock.show(*now) == *now
                 && cluster.clients[client as usize].as_ref().is_some_and(|it| it.is_calm(*now))
         };
@@ -37,7 +43,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
 
     /// Records the facts of the host, and lets the clients send requests again that it no longer
     /// counts.
-    pub(super) fn follow_host(&mut self) {
+    pub(in crate::engine::run) fn follow_host(&mut self) {
         let Some(counter) = self.host.counter().filter(|counter| counter.has_news()) else { return };
         let (disturbed, facts) = (counter.take_disturbed(), counter.take_facts());
         for (cause, fact) in facts {
@@ -54,10 +60,36 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
     }
 
+    /// Counts the requests that a long run has not recorded yet, because it ends.
+    pub(in crate::engine::run) fn count_last_requests(&mut self) {
+        if self.quiet.sleepers.is_long {
+            for client in 0..self.host.counter().map_or(0, |counter| counter.countable_clients()) {
+                self.count_requests(client);
+            }
+        }
+    }
+
+    /// Whether the forecast of a client still holds, and the client has nothing else to record.
+    fn do_requests_rest(&mut self, now: Time, client: u32) -> bool {
+        let is_at_rest = self.cluster().clients[client as usize].as_ref().is_some_and(|it| it.is_at_rest());
+        is_at_rest && self.host.counter().is_some_and(|counter| !counter.is_due(now, client))
+    }
+
     fn count_requests(&mut self, client: u32) {
         let actor = self.actors.cluster().and_then(|cluster| cluster.clients[client as usize].as_mut());
         let (Some(actor), Some(counter)) = (actor, self.host.counter()) else { return };
         self.out.begin(Cause::NONE);
+        if self.quiet.sleepers.is_long {
+            let until = self.now - counter.recent_time(client);
+            for (from, until, requests) in
+                actor.count_spans(until, &mut || counter.time_of_request(client), &mut self.out)
+            {
+                counter.counted_span(client, from..until, requests);
+            }
+            if counter.take_timeout(self.now, client) {
+                actor.count_timeout(self.now);
+            }
+        }
         let requests = actor.count(self.now, &mut || counter.time_of_request(client), &mut self.out);
         counter.counted(self.now, client, requests);
         self.perform(Address::Traffic(client));

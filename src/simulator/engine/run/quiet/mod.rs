@@ -1,0 +1,177 @@
+//! Lets the routines of a healthy cluster sleep, so that quiet time causes no events.
+//!
+//! A *routine* is a periodic conversation between actors whose outcome is known while nothing
+//! disturbs it. Its parties have no timers while it sleeps. When it wakes, they go on with their
+//! phases, as if every round had taken place.
+//!
+//! | routine | file | sleeps in |
+//! | --- | --- | --- |
+//! | one node's renewals, statuses and bookmarks | `nodes.rs` | all runs |
+//! | Raft's heartbeats, the leaders' Leases, watches with compaction | `control_plane.rs` | long runs |
+//! | one client's requests | `requests.rs` | long runs; others if they have calls or test traffic |
+//! | the work of each second | `seconds.rs` | long runs |
+//!
+//! A fault wakes the routines within its [`Reach`] when it begins and ends, and a little earlier if
+//! it is planned. So does a process that stops, starts, freezes or thaws. They sleep again when the
+//! cluster has settled, also if a machine stays dead. Ordinary writes wake nothing.
+//!
+//! Invariant: waking is right without a warning. The lead before a planned fault only lets the
+//! stored Leases and the keep-alives of connections catch up.
+//!
+//! The writes of a sleeping routine take no revisions. `skipped.rs` adds them to the figures of the
+//! record. `conditions.rs` says in which runs nothing may sleep.
+
+mod conditions;
+mod control_plane;
+mod nodes;
+mod requests;
+mod seconds;
+mod skipped;
+
+use std::sync::Arc;
+
+use clustersim_base::{Duration, Order, SortedSet, Time};
+use clustersim_protocol::wire::{Address, NodeId};
+pub use conditions::{Course, Sleepers};
+use control_plane::Routine;
+pub use nodes::LastHeartbeats;
+pub(super) use seconds::Seconds;
+pub(super) use skipped::Totals;
+
+use super::cluster::Cluster;
+use super::host::Host;
+use super::{Actors, Engine};
+use crate::engine::plan::faults::Ends;
+use crate::engine::plan::reach::Reach;
+use crate::engine::plan::{Fault, FaultPlan};
+
+/// How long after a fault there may still be dead connections. The slowest keep-alive gives up
+/// after 150 s, and TCP retransmits at least every 120 s.
+const SETTLING: Duration = Duration::from_secs(300);
+
+/// Which routines may sleep, and which do.
+#[derive(Clone, Default)]
+pub struct Quiet {
+    pub(super) sleepers: Sleepers,
+    /// The planned beginnings and ends of faults that are still to come, the next one last.
+    edges: Vec<(Time, Arc<Reach>)>,
+    /// How long before such an edge its routines wake.
+    lead: Duration,
+    /// By the number of the node.
+    nodes: Vec<nodes::NodeState>,
+    /// The routines of the control plane that sleep.
+    asleep: SortedSet<Routine>,
+    /// Nothing sleeps before this time.
+    awake_until: Time,
+    /// The numbers of the faults that keep disturbing the control plane.
+    lasting_faults: SortedSet<usize>,
+    /// Whether the control plane had settled and was healthy at the last second.
+    is_calm: bool,
+    skipped: skipped::Skipped,
+    /// The next time at which an expectation needs the requests so far.
+    next_cut: Time,
+}
+
+impl<A: Actors, H: Host> Engine<A, H> {
+    /// Lets routines sleep as far as the plan allows it. Call this before the first event.
+    pub fn let_sleep(&mut self, sleepers: Sleepers) {
+        let Some(cluster) = self.actors.cluster() else { return };
+        cluster.is_long = sleepers.is_long;
+        let plan = cluster.plan();
+        let mut edges = Vec::new();
+        for fault in &plan.faults {
+            let reach = Arc::new(Reach::ahead(fault, plan));
+            edges.extend([Some(fault.at), end_of(fault)].into_iter().flatten().map(|at| (at, reach.clone())));
+        }
+        edges.order_by_key(|(at, _)| std::cmp::Reverse(*at));
+        let longest = clustersim_kubelet::Rhythm::longest(&plan.timings.kubelet);
+        let lead = plan.timings.apiserver.bookmark_period.max(longest) * 2;
+        let skipped = skipped::Skipped::new(plan);
+        self.quiet = Quiet { sleepers, edges, lead, skipped, ..Quiet::default() };
+    }
+
+    fn cluster(&mut self) -> &mut Cluster {
+        self.actors.cluster().expect("only the routines of a cluster sleep")
+    }
+
+    /// Wakes what the next faults will disturb, and lets the rest sleep. Called at the end of each
+    /// second in which anything has happened.
+    pub(super) fn review_routines(&mut self) {
+        if !self.quiet.sleepers.nodes && !self.quiet.sleepers.control_plane {
+            return;
+        }
+        let soon = self.now + self.quiet.lead;
+        while let Some((at, reach)) = self.quiet.edges.pop_if(|(at, _)| *at <= soon) {
+            self.wake(&reach, at + SETTLING);
+        }
+        self.wake_nodes_with_changed_leases();
+        self.check_quota();
+        let has_settled = self.now >= self.quiet.awake_until && self.quiet.lasting_faults.is_empty();
+        if has_settled && self.cluster().is_control_plane_healthy() {
+            self.quiet.is_calm = true;
+            self.let_control_plane_sleep();
+        } else if self.quiet.is_calm {
+            self.wake(&Reach::Everything, self.now + SETTLING);
+        }
+        self.cluster().skipped = self.quiet.skipped.totals(self.now);
+    }
+
+    /// The latest time for the next review, if nothing happens before.
+    fn next_review(&self) -> Time {
+        let next_edge = self.quiet.edges.last().map_or(Time::NEVER, |(at, _)| *at - self.quiet.lead);
+        // Awake routines cause events, and so reviews.
+        if self.quiet.is_calm { next_edge } else { Time::NEVER }
+    }
+
+    /// Wakes the routines within a reach, and keeps them awake until a time.
+    pub(super) fn wake(&mut self, reach: &Reach, until: Time) {
+        if !self.quiet.sleepers.nodes && !self.quiet.sleepers.control_plane {
+            return;
+        }
+        let mut nodes = Vec::new();
+        for (node, number) in self.cluster().cloud.table.nodes().zip(0..) {
+            let is_reached = match reach {
+                Reach::Pods => return,
+                Reach::Workers(machines) => machines.contains(&node.machine),
+                Reach::AnyWorker | Reach::Everything => true,
+            };
+            nodes.extend(is_reached.then_some(NodeId(number)));
+        }
+        for node in nodes {
+            self.wake_node(node, until);
+        }
+        if *reach == Reach::Everything {
+            self.quiet.is_calm = false;
+            self.quiet.awake_until = self.quiet.awake_until.max(until);
+            self.wake_control_plane();
+        }
+    }
+
+    /// A fault with resolved targets is about to begin or end.
+    pub(super) fn wake_for_fault(&mut self, number: usize, fault: &FaultPlan, begins: bool) {
+        let Some(cluster) = self.actors.cluster() else { return };
+        let reach = Reach::of(&fault.fault, cluster.plan());
+        let is_final = matches!(fault.fault, Fault::Kill(_) | Fault::PowerLoss(_) | Fault::KubeletDown(_));
+        if begins && reach == Reach::Everything && fault.fault.ends() == Ends::WhenUndone && !is_final {
+            self.quiet.lasting_faults.insert(number);
+        } else if !begins && !matches!(fault.fault, Fault::ClockDrift(_)) {
+            // A clock that has drifted stays wrong.
+            self.quiet.lasting_faults.remove(&number);
+        }
+        self.wake(&reach, self.now + SETTLING);
+    }
+
+    /// A process that has run before is about to stop, start, freeze or thaw.
+    pub(super) fn wake_for_process(&mut self, process: Address) {
+        if let Address::Kubelet(node) = process {
+            self.wake_node(node, self.now + SETTLING);
+        } else if matches!(process, Address::Etcd(_) | Address::Api(_) | Address::Manager(_) | Address::Scheduler(_)) {
+            self.wake(&Reach::Everything, self.now + SETTLING);
+        }
+    }
+}
+
+/// When a fault ends, or the machines of a spot interruption do.
+fn end_of(fault: &FaultPlan) -> Option<Time> {
+    if let Fault::SpotInterruption(spot) = &fault.fault { Some(fault.at + spot.notice) } else { fault.ends() }
+}
