@@ -38,7 +38,8 @@ impl<'r> Clients<'r> {
         let mut buckets: SortedMap<Time, Bucket> = SortedMap::new();
         for entry in record.notable_entries() {
             if let What::EtcdOperations { until, sent, ok, failed, unknown, p50, p99 } = entry.fact.what {
-                let more = Bucket { at: until, sent, ok, refused: failed, reset: 0, timeout: unknown, p50, p99 };
+                let more =
+                    Bucket { at: until, sent, ok, refused: failed, timeout: unknown, p50, p99, ..Bucket::default() };
                 buckets.entry(until).and_modify(|sum| sum.join(&more)).or_insert(more);
             }
         }
@@ -48,7 +49,7 @@ impl<'r> Clients<'r> {
     }
 
     pub fn sum(&self, count: fn(&Bucket) -> u32) -> u64 {
-        self.buckets.iter().map(|bucket| u64::from(count(bucket))).sum()
+        crate::buckets::sum(&self.buckets, count)
     }
 
     /// Computes latencies from the recorded histories. Without them, the latencies of the slowest

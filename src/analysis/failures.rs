@@ -67,11 +67,8 @@ pub fn has_restarted(model: &Model, pod: &Key) -> bool {
 
 /// Failed requests with the index of their Service, and their origin.
 pub fn blamed<'m, 'r>(model: &'m Model<'r>) -> impl Iterator<Item = (&'m FailedRequests<'r>, usize, Origin)> {
-    let answered: Vec<Time> = model
-        .traffic
-        .iter()
-        .map(|traffic| traffic.buckets.iter().find(|bucket| bucket.ok > 0).map_or(Time::NEVER, |bucket| bucket.at))
-        .collect();
+    let answered: Vec<Time> =
+        model.traffic.iter().map(|traffic| traffic.first_response().unwrap_or(Time::NEVER)).collect();
     model.failed_requests.iter().filter_map(move |failed| {
         let service = model.traffic.binary_search_by_key(&failed.service, |traffic| traffic.service).ok()?;
         let origin = model.origin(failed.fact);

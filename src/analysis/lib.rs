@@ -12,6 +12,8 @@
 //! | [`availability`], [`recovery`], [`failures`], [`waiting`] | what was missing or failed, and for how long |
 //! | [`batch`] | the waits of the pods of traces and Jobs |
 //! | [`levels`] | the pods that each workload, Service and PodDisruptionBudget really had |
+//! | [`buckets`] | the requests to a Service, by the second or by quiet stretches |
+//! | [`incidents`] | the availability of each Service and workload |
 //! | [`metrics`] | the figures of a run, from one table |
 //! | [`harms`] | the verdict, and the harms in their order |
 //! | [`causes`], [`origin`], [`chains`] | the chain of causes of a fact, and its beginning |
@@ -24,6 +26,7 @@
 
 pub mod availability;
 pub mod batch;
+pub mod buckets;
 pub mod causes;
 pub mod chains;
 pub mod chance;
@@ -34,6 +37,7 @@ pub mod difference;
 pub mod failures;
 pub mod fleet;
 pub mod harms;
+pub mod incidents;
 pub mod jobs;
 mod late_pulls;
 pub mod levels;
@@ -115,6 +119,16 @@ impl<'r> Analysis<'r> {
     /// The samples in the window.
     pub fn samples(&self) -> &'r [Sample] {
         self.window.slice(&self.model.record.samples, |sample| sample.at)
+    }
+
+    /// The requests of the seconds that end in the window. The whole run has all, also those of its
+    /// last, incomplete second.
+    #[doc(hidden)]
+    pub fn requests_in_window(&self, all: &[buckets::Bucket]) -> Vec<buckets::Bucket> {
+        if !self.is_part() {
+            return all.to_vec();
+        }
+        buckets::within(all, self.window.start - Duration::from_nanos(1), self.window.end)
     }
 
     /// All losses, in the order of their faults and steps.

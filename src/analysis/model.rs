@@ -7,15 +7,25 @@ use clustersim_base::{Duration, FactId, Map, Name, Order, SortedMap, Time};
 use clustersim_clients::operator::WORKLOAD;
 use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::Address;
-use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::fact::{Fact, Subject, TrafficSpan, What};
 use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_protocol::wire::scaling::{Removal, Scaling};
 use clustersim_simulator::engine::record::statuses::PodRequests;
 use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 
 use crate::availability::{Shortage, shortages};
+use crate::buckets;
+pub use crate::buckets::Bucket;
 use crate::causes::links;
 use crate::origin::{Source, load_words};
+
+/// Reports give the times of a longer run in days.
+const DAY: Duration = Duration::from_secs(86_400);
+
+/// Whether a run is longer than a day. Its reports are about availability, not about each fault.
+pub fn spans_days(record: &Record) -> bool {
+    record.scenario.end.since(record.scenario.start) > DAY
+}
 
 /// The timelines of a record.
 pub struct Model<'r> {
@@ -48,6 +58,7 @@ pub struct Model<'r> {
     pub(crate) levels: std::sync::OnceLock<crate::levels::Levels>,
     pub(crate) measures: std::sync::OnceLock<crate::harms::Measures>,
     pub(crate) pulls: std::sync::OnceLock<crate::late_pulls::Pulls>,
+    pub(crate) uptimes: std::sync::OnceLock<Vec<crate::incidents::Uptime>>,
     /// For each workload, the indexes of its pods.
     pods_by_workload: Vec<Vec<usize>>,
     /// For each workload, the times with fewer available pods than wanted.
@@ -56,6 +67,8 @@ pub struct Model<'r> {
     fault_starts: Vec<(Time, usize)>,
     /// The position in [`Model::faults`] of each fault, by its number in the plan.
     fault_orders: Map<u32, usize>,
+    /// The position of the fact that begins each fault, in the order of [`Model::faults`].
+    pub(crate) fault_facts: Vec<usize>,
     node_index: Map<&'r str, usize>,
 }
 
@@ -162,50 +175,15 @@ pub struct FailedRequests<'r> {
     pub fact: usize,
 }
 
-/// The requests that were sent in the second that ends at `at`, and their results. `p50` and `p99`
-/// are the highest values of any client machine; with one machine, the default, they are exact.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Bucket {
-    pub at: Time,
-    pub sent: u32,
-    pub ok: u32,
-    pub refused: u32,
-    pub reset: u32,
-    pub timeout: u32,
-    pub p50: Duration,
-    pub p99: Duration,
-}
-
-impl Bucket {
-    /// The number of requests that were not answered in time.
-    pub fn failed(&self) -> u32 {
-        self.refused + self.reset + self.timeout
-    }
-
-    /// Adds the bucket to a list in order of time. It usually belongs at the end.
-    fn add_to(self, all: &mut Vec<Bucket>) {
-        match all.iter().rposition(|other| other.at <= self.at) {
-            Some(same) if all[same].at == self.at => all[same].join(&self),
-            earlier => all.insert(earlier.map_or(0, |position| position + 1), self),
-        }
-    }
-
-    /// Adds the requests of another client in the same second.
-    pub fn join(&mut self, other: &Bucket) {
-        self.sent += other.sent;
-        self.ok += other.ok;
-        self.refused += other.refused;
-        self.reset += other.reset;
-        self.timeout += other.timeout;
-        self.p50 = self.p50.max(other.p50);
-        self.p99 = self.p99.max(other.p99);
-    }
-}
-
 impl Traffic<'_> {
     /// The sum of one result over all seconds.
     pub fn sum(&self, count: fn(&Bucket) -> u32) -> u64 {
-        self.buckets.iter().map(|bucket| u64::from(count(bucket))).sum()
+        buckets::sum(&self.buckets, count)
+    }
+
+    /// The end of the first second in which a request got a response.
+    pub fn first_response(&self) -> Option<Time> {
+        self.buckets.iter().find(|bucket| bucket.ok > 0).map(Bucket::first_second)
     }
 }
 
@@ -348,6 +326,7 @@ impl<'r> Model<'r> {
             levels: Default::default(),
             measures: Default::default(),
             pulls: Default::default(),
+            uptimes: Default::default(),
             first_removal: record
                 .rentals
                 .first()
@@ -355,6 +334,7 @@ impl<'r> Model<'r> {
                 .map_or(scenario.start, |entry| entry.at),
             fault_starts,
             fault_orders: Map::default(),
+            fault_facts: Vec::new(),
             node_index,
         };
         model.read_facts();
@@ -459,7 +439,7 @@ impl<'r> Model<'r> {
         let mut last_pod: Option<(&Key, usize)> = None;
         let workload_of: Map<&'r Key, usize> =
             self.workloads.iter().enumerate().map(|(at, workload)| (workload.key, at)).collect();
-        let mut traffic: Map<&'r Key, Vec<Bucket>> = Map::default();
+        let mut traffic: Map<&'r Key, (Vec<Bucket>, Vec<&TrafficSpan>)> = Map::default();
         let mut new_labels = record.inventory.statuses.pod_labels.iter().enumerate().peekable();
         let mut new_requests = record.inventory.statuses.pod_requests.iter().peekable();
         let mut requests = None;
@@ -469,7 +449,10 @@ impl<'r> Model<'r> {
             let what = &entry.fact.what;
             match what {
                 What::Silent { .. } | What::BecameLeader { .. } | What::Leading => self.reactions.push(index),
-                What::FaultInjected { fault, .. } => _ = self.fault_orders.insert(*fault, self.fault_orders.len()),
+                What::FaultInjected { fault, .. } => {
+                    self.fault_orders.insert(*fault, self.fault_orders.len());
+                    self.fault_facts.push(index);
+                }
                 What::Traffic { until, sent, ok, refused, reset, timeout, p50, p99 } => {
                     let at = *until;
                     let bucket = Bucket {
@@ -481,13 +464,19 @@ impl<'r> Model<'r> {
                         timeout: *timeout,
                         p50: *p50,
                         p99: *p99,
+                        ..Bucket::default()
                     };
                     if let Some(service) = service_of(record, entry) {
                         let requests = bucket.failed();
                         if requests > 0 {
                             self.failed_requests.push(FailedRequests { service, at, requests, fact: index });
                         }
-                        bucket.add_to(traffic.entry(service).or_default());
+                        bucket.add_to(&mut traffic.entry(service).or_default().0);
+                    }
+                }
+                What::TrafficSpan(span) => {
+                    if let Some(service) = service_of(record, entry) {
+                        traffic.entry(service).or_default().1.push(span);
                     }
                 }
                 _ => {}
@@ -542,7 +531,9 @@ impl<'r> Model<'r> {
                 }
             }
         }
-        self.traffic = traffic.into_iter().map(|(service, buckets)| Traffic { service, buckets }).collect();
+        for (service, (seconds, spans)) in traffic {
+            self.traffic.push(Traffic { service, buckets: buckets::with_spans(seconds, spans) });
+        }
         self.traffic.order_by_key(|traffic| traffic.service);
     }
 

@@ -3,12 +3,17 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 
 use clustersim_analysis::Analysis;
 use clustersim_analysis::model::{PodState, position_of};
-use clustersim_base::Time;
+use clustersim_base::{Duration, Time};
+use clustersim_simulator::engine::record::Sample;
 
 use crate::sheet::{Row, Sheet};
+
+/// The longest time for which a new status of a node waits for the row of the next sample.
+const LONGEST_LAG: Duration = Duration::from_secs(10);
 
 impl Row {
     /// Seconds since the start of the run.
@@ -91,16 +96,19 @@ pub fn nodes(run: &Analysis, sheet: &mut Sheet<File>) -> io::Result<()> {
     let knows_gpus = model.pods.first().is_none_or(|pod| pod.requests.is_some());
     let mut last = vec![None; model.nodes.len()];
     let mut row = Row::default();
-    for sample in run.samples() {
-        for (number, (node, &(pods, cpu, memory))) in model.nodes.iter().zip(sample.nodes.iter()).enumerate() {
-            let ready = if sample.at < node.lifetime.end { node.status_at(sample.at) } else { "" };
+    for (at, sample, numbers) in node_readings(run) {
+        for number in numbers {
+            let Some((node, &(pods, cpu, memory))) = model.nodes.get(number).zip(sample.nodes.get(number)) else {
+                continue;
+            };
+            let ready = if at < node.lifetime.end { node.status_at(at) } else { "" };
             let now = (ready, pods, cpu, memory);
             if last[number].replace(now) == Some(now) {
                 continue;
             }
-            row.instant(run, sample.at).text(node.name).text(ready).number(u64::from(pods), 0);
+            row.instant(run, at).text(node.name).text(ready).number(u64::from(pods), 0);
             row.resources(cpu, memory).text(node.zone);
-            let (cpu, memory, gpus) = match node.lifetime.contains(&sample.at) {
+            let (cpu, memory, gpus) = match node.lifetime.contains(&at) {
                 true => (node.cpu_milli, node.memory_bytes, model.record.scenario.nodes[number].gpus),
                 false => (0, 0, 0),
             };
@@ -108,6 +116,26 @@ pub fn nodes(run: &Analysis, sheet: &mut Sheet<File>) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// When `nodes.csv` looks at which nodes, with the sample that holds then: at all nodes in each
+/// sample, and at a node whose status changes long before the next sample.
+fn node_readings<'r>(run: &Analysis<'r>) -> Vec<(Time, &'r Sample, Range<usize>)> {
+    let model = &run.model;
+    let samples = &model.record.samples;
+    let mut all = Vec::from_iter(run.samples().iter().map(|sample| (sample.at, sample, 0..sample.nodes.len())));
+    for (number, node) in model.nodes.iter().enumerate() {
+        for &(at, _) in run.window.slice(&node.ready, |(at, _)| *at) {
+            let (earlier, later) = samples.split_at(samples.partition_point(|sample| sample.at < at));
+            if let Some((sample, next)) = earlier.last().zip(later.first())
+                && next.at.since(at) > LONGEST_LAG
+            {
+                all.push((at, sample, number..number + 1));
+            }
+        }
+    }
+    all.sort_by_key(|(at, ..)| *at);
+    all
 }
 
 /// All facts. `kind` is the kind of the fact, and `cause` is the number of the row that caused it.

@@ -38,7 +38,7 @@ pub(crate) fn json(record: &Record, setting: &Setting) -> Value {
 /// A clause that follows "so".
 fn consequence(record: &Record, effect: &Effect) -> String {
     use Effect::*;
-    let time = |at: &Time| format!("{} s", tenths(at.since(record.scenario.start)));
+    let time = |at: &Time| crate::times::instant(record, *at);
     match effect {
         RefusesEviction { pod, gave_up, .. } => {
             let end = gave_up.map(|at| format!(", and gave up at {}", time(&at))).unwrap_or_default();

@@ -57,6 +57,7 @@ pub mod summary;
 pub mod tables;
 #[doc(hidden)]
 pub mod timeline;
+mod times;
 mod transfers;
 mod updates;
 pub mod waiting;
@@ -79,7 +80,7 @@ pub use clients::Clients;
 pub use clustersim_analysis::Analysis as Report;
 pub use clustersim_analysis::Window;
 #[doc(hidden)]
-pub use clustersim_analysis::{availability, causes, chains, fleet, jobs, model, origin, recovery};
+pub use clustersim_analysis::{availability, buckets, causes, chains, fleet, jobs, model, origin, recovery};
 use clustersim_base::words::count;
 use clustersim_simulator::engine::record::HostResults;
 #[doc(hidden)]

@@ -1,6 +1,6 @@
 //! When the pods of a Service were overloaded, and what retries added to the load.
 
-use clustersim_base::words::{count, tenths};
+use clustersim_base::words::count;
 use clustersim_base::{Duration, Map, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Address;
@@ -11,8 +11,8 @@ use clustersim_simulator::engine::record::{Imbalance, Record};
 /// retries multiplied the load by 3.5`. `None` if they never were.
 pub(crate) fn overload(record: &Record, attempts: &Attempts, service: &Key) -> Option<String> {
     let found = record.ending.overloads.iter().find(|overload| overload.service == *service)?;
-    let [first, last] = [found.first, found.last].map(|at| tenths(at.since(record.scenario.start)));
-    let when = if first == last { format!("at {first} s") } else { format!("between {first} s and {last} s") };
+    let [first, last] = [found.first, found.last].map(|at| crate::times::instant(record, at));
+    let when = if first == last { format!("at {first}") } else { format!("between {first} and {last}") };
     let (sent, repeated) = attempts.between(service, found.first, found.last + Duration::from_secs(1));
     let noun = if repeated > 0 { "attempt" } else { "request" };
     let counts = [(found.refused, "refused by full queues"), (found.timed_out, "timed out waiting for a busy pod")];
@@ -51,11 +51,13 @@ fn multiplied(sent: u64, repeated: u64) -> Option<String> {
 }
 
 /// The requests and retries of the clients of each Service.
-pub(crate) struct Attempts<'a>(Map<&'a Key, Vec<Second>>);
+pub(crate) struct Attempts<'a>(Map<&'a Key, Vec<Stretch>>);
 
-struct Second {
+/// The requests of one client in one or more seconds.
+struct Stretch {
     until: Time,
-    sent: u32,
+    seconds: u64,
+    sent: u64,
     retries: u32,
 }
 
@@ -64,13 +66,19 @@ impl<'a> Attempts<'a> {
         let mut attempts = Attempts(Map::default());
         for entry in &record.facts {
             let Subject::Actor(Address::Traffic(client)) = entry.fact.subject else { continue };
-            let second = match entry.fact.what {
-                What::Traffic { until, sent, .. } => Second { until, sent, retries: 0 },
-                What::ResponseTimes { until, retries, .. } => Second { until, sent: 0, retries },
+            let stretch = match entry.fact.what {
+                What::Traffic { until, sent, .. } => Stretch { until, seconds: 1, sent: sent.into(), retries: 0 },
+                What::TrafficSpan(ref span) => Stretch {
+                    until: span.until,
+                    seconds: span.until.since(span.from).as_secs().max(1),
+                    sent: span.ok,
+                    retries: 0,
+                },
+                What::ResponseTimes { until, retries, .. } => Stretch { until, seconds: 1, sent: 0, retries },
                 _ => continue,
             };
             if let Some(service) = record.scenario.traffic.get(client as usize) {
-                attempts.0.entry(service).or_default().push(second);
+                attempts.0.entry(service).or_default().push(stretch);
             }
         }
         attempts
@@ -78,7 +86,17 @@ impl<'a> Attempts<'a> {
 
     /// (requests, retries) in the seconds that end from `first` to `last`.
     pub(crate) fn between(&self, service: &Key, first: Time, last: Time) -> (u64, u64) {
-        let seconds = self.0.get(service).into_iter().flatten().filter(|it| (first..=last).contains(&it.until));
-        seconds.fold((0, 0), |sum, second| (sum.0 + u64::from(second.sent), sum.1 + u64::from(second.retries)))
+        let mut sent = 0;
+        let mut retries = 0;
+        for stretch in self.0.get(service).into_iter().flatten() {
+            let from = first.max(stretch.until - Duration::from_secs(stretch.seconds - 1));
+            let until = last.min(stretch.until);
+            if from <= until {
+                let seconds = u128::from(until.since(from).as_secs() + 1);
+                sent += (u128::from(stretch.sent) * seconds / u128::from(stretch.seconds)) as u64;
+                retries += u64::from(stretch.retries);
+            }
+        }
+        (sent, retries)
     }
 }

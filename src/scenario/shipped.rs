@@ -37,6 +37,7 @@ shipped! {
         "node-flapping": "a node fails and returns repeatedly: it is NotReady at times, but keeps its pods",
         "runtime-hang": "a node's container runtime hangs for five minutes: what still works, and when it is noticed",
         "random-failures": "a small cluster for a week, with random failures",
+        "year-of-failures": "a year at published failure rates: the availability of one replica, and of three",
     }
     "Rollouts and pods" {
         "rolling-update": "a new image is rolled out under traffic, without an outage",

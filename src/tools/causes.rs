@@ -4,6 +4,7 @@
 use clustersim_analysis::Analysis;
 use clustersim_analysis::causes::inquiry::{self, Twin};
 use clustersim_analysis::harms::Measures;
+use clustersim_analysis::model::spans_days;
 use clustersim_base::{Duration, Time};
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::attribution::{Attribution, Suspect};
@@ -15,6 +16,8 @@ use crate::sweep;
 /// The events that all repetitions together may have, if each has as many as the run.
 const BUDGET: u64 = 4_000_000;
 const MOST_RUNS: u64 = 30;
+/// A long run is about its availability. This suffices for one harm under two overlapping faults.
+const MOST_LONG_RUNS: u64 = 3;
 
 /// Whether a run of this plan may have a harm whose cause needs repetitions.
 pub fn may_be_needed(plan: &Plan) -> bool {
@@ -29,7 +32,8 @@ pub fn measure(plan: &Plan, record: &Record, jobs: usize) -> Vec<Attribution> {
     if !matches!(record.kind(), RecordKind::Cluster) || !record.violations.is_empty() {
         return Vec::new();
     }
-    let most_runs = (BUDGET / record.counts.events.max(1)).min(MOST_RUNS) as usize;
+    let limit = if spans_days(record) { MOST_LONG_RUNS } else { MOST_RUNS };
+    let most_runs = (BUDGET / record.counts.events.max(1)).min(limit) as usize;
     let pool = std::cell::LazyCell::new(|| clustersim_whatif::threads(jobs));
     let simulate = |twins: &[Twin], original: &Measures| {
         let measured = |twin: &Twin| {

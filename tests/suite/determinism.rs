@@ -56,8 +56,11 @@ fn lengths() -> Vec<(&'static str, String)> {
         let first = plan.faults.iter().map(|fault| fault.at).chain(plan.steps.iter().map(|step| step.at)).min();
         let span = first.map_or(Duration::from_secs(60), |at| at - plan.start + Duration::from_secs(120));
         // For a large cluster or a long run, a minute is enough.
-        let span =
-            if matches!(shipped.name, "bench-cluster" | "autoscalers-day") { Duration::from_secs(60) } else { span };
+        let span = if matches!(shipped.name, "bench-cluster" | "autoscalers-day" | "year-of-failures") {
+            Duration::from_secs(60)
+        } else {
+            span
+        };
         (shipped.name, format!("{}s", span.nanos() / 1_000_000_000))
     };
     clustersim_scenario::shipped().iter().map(length).collect()

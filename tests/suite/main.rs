@@ -6,6 +6,7 @@ mod admission;
 mod advise;
 mod answers;
 mod applications;
+mod availability;
 mod build;
 mod busybox;
 mod calls;

@@ -94,7 +94,9 @@ fn differences_within_the_tolerances_pass_and_blessing_keeps_the_tolerances() {
     let planted = ["regress", "mine.json", "--baselines", "base", "--set", PLANTED];
     edit(folder.path(), |baseline| {
         baseline["digest"] = json!("ignore");
-        baseline["tolerance"] = json!({ "fault1.*": 10.1, "traffic.*": 50, "counts.*": "10%" });
+        baseline["tolerance"] = json!({
+            "fault1.*": 10.1, "traffic.*": 50, "counts.*": "10%", "*.longest_incident_seconds": 10.1, "*.availability": 2,
+        });
     });
     let (status, told) = seen(&planted, folder.path());
     assert_eq!(status, Some(0), "{told}");

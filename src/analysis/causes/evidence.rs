@@ -15,6 +15,9 @@ use crate::origin::Origin;
 /// A smaller delay rarely makes a request time out by itself.
 const NOTICEABLE: Duration = Duration::from_millis(100);
 
+/// Back-offs, evictions and the windows of autoscalers are over this long after a fault has ended.
+const AFTERMATH: Duration = Duration::from_secs(3600);
+
 #[derive(Clone, PartialEq, Debug)]
 pub enum Evidence {
     /// The chain of causes leads to the origin, and no other fault or step could explain the harm.
@@ -48,22 +51,26 @@ pub(super) fn suspects(model: &Model) -> Vec<(Time, Origin, Suspect)> {
     all.into_iter().map(|((at, origin), suspect)| (at, origin, suspect)).collect()
 }
 
-/// Returns the suspects that began before a harm ended.
-pub(super) fn before_end<'s>(
-    model: &Model,
-    suspects: &'s [(Time, Origin, Suspect)],
-    harm: &Harm,
-) -> &'s [(Time, Origin, Suspect)] {
+/// Returns the suspects that began before a harm ended, without the faults that were long over when
+/// it began.
+pub(super) fn near(model: &Model, suspects: &[(Time, Origin, Suspect)], harm: &Harm) -> Vec<(Time, Origin, Suspect)> {
     // An expectation is no harm that a fault does, but a statement about others.
     if harm.kind == HarmKind::FailedExpectation || harm.measure.note.is_some() {
-        return &[];
+        return Vec::new();
     }
     // A request counts for the second in which it was sent, and may fail much later.
     let reported = harm.measure.fact.map(|fact| model.record.facts[fact].at);
     let end = harm.measure.until.map_or(Time::NEVER, |until| reported.map_or(until, |at| at.max(until)));
     let end =
         if let Origin::Fault(_) | Origin::Step(_) = harm.origin { end.max(model.began(harm.origin)) } else { end };
-    &suspects[..suspects.partition_point(|(at, ..)| *at <= end)]
+    let is_over = |origin: Origin| {
+        let Origin::Fault(position) = origin else { return false };
+        let fault = &model.faults()[position];
+        let has_faded = harm.measure.from.is_some_and(|from| from.since(fault.end(Time::NEVER)) > AFTERMATH);
+        has_faded && origin != harm.origin && !fault.variant.has(Impact::Latent)
+    };
+    let begun = &suspects[..suspects.partition_point(|(at, ..)| *at <= end)];
+    begun.iter().copied().filter(|(_, origin, _)| !is_over(*origin)).collect()
 }
 
 pub(super) fn origin_of(model: &Model, suspect: Suspect) -> Origin {
@@ -110,7 +117,7 @@ pub(crate) fn weigh(model: &Model, harms: &mut [Harm]) {
         }
         let onset = onsets[&(harm.kind, harm.subject.clone())];
         let was_there_before = is_soft(model, harm.origin) && onset.is_some_and(|at| at < model.began(harm.origin));
-        if before_end(model, &suspects, harm).len() > 1 || was_there_before || is_weak(model, harm, harm.origin) {
+        if near(model, &suspects, harm).len() > 1 || was_there_before || is_weak(model, harm, harm.origin) {
             harm.evidence = Evidence::Probable;
         }
     }

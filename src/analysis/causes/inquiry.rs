@@ -11,11 +11,11 @@ use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_simulator::engine::record::advice::Amount;
 use clustersim_simulator::engine::record::attribution::{Attribution, Contribution, Suspect};
 
-use super::evidence::{before_end, is_soft, origin_of, suspects};
+use super::evidence::{is_soft, near, origin_of, suspects};
 use crate::Analysis;
 use crate::harms::{Damage, Harm, Measure, Measures};
 use crate::metrics::HarmKind;
-use crate::model::Model;
+use crate::model::{Model, spans_days};
 use crate::origin::Origin;
 
 /// The most harms that get an attribution.
@@ -69,14 +69,16 @@ enum Finding {
 pub fn attribute<'i>(analysis: &'i Analysis<'i>, most_runs: usize, simulate: &'i Simulate<'i>) -> Vec<Attribution> {
     let model = &analysis.model;
     let (harms, suspects) = (&analysis.answer().harms, suspects(model));
-    let is_open = |harm: &&Harm| match before_end(model, &suspects, harm) {
+    let is_long = spans_days(model.record);
+    let is_open = |harm: &&Harm| match &near(model, &suspects, harm)[..] {
         [] => false,
         // A new object, such as a route, may do harm without changing any pod.
         [(at, only @ Origin::Step(_), _)] => harm.origin != *only && harm.measure.from.is_some_and(|from| *at <= from),
         [_] => false,
-        [_, _, ..] => true,
+        // Among the many faults of a long run, no single one halves a sum such as its restarts.
+        several => several.len() <= MOST_SUSPECTS || !is_long,
     };
-    let open = Vec::from_iter(harms.iter().take(MOST_HARMS).filter(is_open));
+    let open = Vec::from_iter(harms.iter().take(if is_long { SHOWN } else { MOST_HARMS }).filter(is_open));
     if open.is_empty() || most_runs == 0 {
         return Vec::new();
     }
@@ -88,7 +90,7 @@ pub fn attribute<'i>(analysis: &'i Analysis<'i>, most_runs: usize, simulate: &'i
         if rank == SHOWN {
             inquiry.runs_left = 0;
         }
-        let own = Vec::from_iter(before_end(model, &suspects, harm).iter().map(|(.., suspect)| *suspect));
+        let own = Vec::from_iter(near(model, &suspects, harm).iter().map(|(.., suspect)| *suspect));
         found.extend(inquiry.attribution(harm, &own));
     }
     found

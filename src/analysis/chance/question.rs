@@ -3,7 +3,7 @@
 use super::intervals::{self, mean, median};
 use super::samples::{EXPECTATION, Pair};
 use super::{FEWEST_SEEDS, Judgement, Shift, Statistic};
-use crate::metrics::{Metric, ONE, Observation, Tolerance};
+use crate::metrics::{ALWAYS, Metric, ONE, Observation, Tolerance, Unit};
 
 /// A difference in fewer seeds is within chance, whatever its size.
 const FEWEST_DIFFERENCES: usize = 4;
@@ -100,7 +100,13 @@ impl<'p> Question<'p> {
             Statistic::Mean | Statistic::Median => distance,
         };
         let share = self.tolerance.share as f64 / ONE as f64;
-        size > self.tolerance.amount as f64 && distance > share * self.summary(&self.was)
+        size > self.tolerance.amount as f64 && distance > share * self.old_magnitude()
+    }
+
+    /// The amount against which a difference is small or large.
+    fn old_magnitude(&self) -> f64 {
+        let was = self.summary(&self.was);
+        if self.pair.is.metric.unit() == Unit::Uptime && !self.statistic.is_share() { ALWAYS as f64 - was } else { was }
     }
 
     /// The mean value in the seeds in which only one side has more than 0.
@@ -139,7 +145,7 @@ impl<'p> Question<'p> {
     fn judgement(&self, difference: f64, tail: f64) -> Judgement {
         let matters = |tail: f64| self.certain_size(tail).is_some_and(|size| self.exceeds_tolerance(size));
         let direction = self.statistic.direction(self.pair.is.metric, difference > 0.0);
-        let is_much_worse = direction == Judgement::Worse && 2.0 * difference.abs() >= self.summary(&self.was);
+        let is_much_worse = direction == Judgement::Worse && 2.0 * difference.abs() >= self.old_magnitude();
         if self.differing() == 0 {
             Judgement::Same
         } else if matters(tail) {

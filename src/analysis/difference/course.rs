@@ -4,8 +4,7 @@ use clustersim_base::{SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 
 use crate::Analysis;
-use crate::harms::minutes::by_second;
-use crate::harms::{Measure, Measures, Requests, Scope};
+use crate::harms::{Measure, Measures, RequestSeconds, Scope};
 use crate::levels::Gauge;
 use crate::metrics::HarmKind;
 use crate::model::path_name;
@@ -17,7 +16,7 @@ pub struct Course {
     pub end: Time,
     pub gauges: SortedMap<Key, Gauge>,
     /// The requests to each Service, in each second.
-    pub requests: SortedMap<Key, Vec<Requests>>,
+    pub requests: SortedMap<Key, RequestSeconds>,
     /// The harms, the dips, and the trouble that is too brief for either.
     pub(super) harms: SortedMap<(HarmKind, String), Measure>,
 }
@@ -34,8 +33,8 @@ impl Course {
         let levels = model.levels().all.iter().filter(|(_, traced)| !traced.gauge.levels.is_empty());
         course.gauges = levels.map(|(key, traced)| (key.clone(), traced.gauge.since(begin))).collect();
         for traffic in &model.traffic {
-            let seconds = by_second(&traffic.buckets, begin);
-            if !seconds.is_empty() {
+            let seconds = RequestSeconds::new(&traffic.buckets, begin);
+            if seconds.seconds() > 0 {
                 course.requests.insert(traffic.service.clone(), seconds);
             }
         }
@@ -63,8 +62,10 @@ impl Course {
 
     /// The course of the same run, if it had ended earlier.
     pub fn until(&self, end: Time) -> Course {
-        let seconds = end.since(self.begin).as_secs() as usize;
-        let first = |all: &[Requests]| all[..seconds.min(all.len())].to_vec();
+        let mut requests = self.requests.clone();
+        for all in requests.values_mut() {
+            all.truncate(end.since(self.begin).as_secs());
+        }
         let mut harms = self.harms.clone();
         harms.retain(|_, measure| {
             // What is unfinished at the later end may have been so at the earlier one.
@@ -74,7 +75,7 @@ impl Course {
             begin: self.begin,
             end,
             gauges: self.gauges.iter().filter_map(|(key, gauge)| Some((key.clone(), gauge.until(end)?))).collect(),
-            requests: self.requests.iter().map(|(service, all)| (service.clone(), first(all))).collect(),
+            requests,
             harms,
         }
     }
@@ -85,8 +86,9 @@ impl Course {
             if let Some(gauge) = self.gauges.get_mut(key) {
                 gauge.level_out(after);
             }
-            let seconds = self.requests.get_mut(key).into_iter().flatten();
-            seconds.skip(after.since(self.begin).as_secs() as usize).for_each(|second| second.failed = 0);
+            if let Some(requests) = self.requests.get_mut(key) {
+                requests.forget_failures(after.since(self.begin).as_secs());
+            }
         }
         self.harms.retain(|_, measure| {
             if measure.cases.is_empty() && measure.object.as_ref().is_some_and(|key| objects.contains(key)) {

@@ -7,8 +7,7 @@ use clustersim_base::{Set, Time};
 use clustersim_objects::Key;
 pub use course::Course;
 
-use crate::harms::minutes::worst_minute;
-use crate::harms::{Class, Measure, Requests};
+use crate::harms::{Class, Measure, RequestSeconds, Requests};
 use crate::levels::{Dip, Floor, Gauge};
 use crate::metrics::HarmKind;
 
@@ -74,9 +73,10 @@ impl Course {
                     found.push(whole);
                 }
             } else if let (Some(service), HarmKind::FailedRequests) = (whole.object, kind) {
-                let [own, usual] = [self, other].map(|it| it.requests.get(service).map_or(&[][..], Vec::as_slice));
-                if is_worse(Requests::sum(own).failed.into(), Requests::sum(usual).failed.into()) {
-                    found.push(Worsening { extent: Extent::Minute(worst_minute(own, usual, max_failed)), ..whole });
+                let none = RequestSeconds::default();
+                let [own, usual] = [self, other].map(|it| it.requests.get(service).unwrap_or(&none));
+                if is_worse(own.total().failed, usual.total().failed) {
+                    found.push(Worsening { extent: Extent::Minute(own.worst_minute(usual, max_failed)), ..whole });
                 }
             } else if subject.is_empty() && !measure.cases.is_empty() {
                 // Pods without a controller share one harm, but each is a loss of its own.

@@ -29,9 +29,7 @@ pub(super) fn fault_near(model: &Model, at: Time) -> Option<usize> {
 
 /// The position of the fact that begins the fault with this number.
 pub(super) fn beginning(model: &Model, number: usize) -> Option<usize> {
-    model.record.facts.iter().position(
-        |entry| matches!(entry.fact.what, What::FaultInjected { fault, .. } if model.fault_order(fault) == number),
-    )
+    model.fault_facts.get(number).copied()
 }
 
 /// Whether a fault stops a process without ending it.

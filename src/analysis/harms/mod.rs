@@ -18,7 +18,7 @@ mod hold_ups;
 mod installation;
 mod measure;
 mod measures;
-pub(crate) mod minutes;
+mod minutes;
 mod pod_facts;
 mod pods;
 mod requests;
@@ -37,7 +37,7 @@ pub use gravity::{Damage, Gravity, Urgency, Verdict};
 pub use hold_ups::HoldUp;
 pub use measure::Measure;
 pub use measures::Measures;
-pub use minutes::{MAX_FAILED, Requests};
+pub use minutes::{MAX_FAILED, RequestSeconds, Requests};
 
 use crate::Analysis;
 use crate::causes::evidence::{self, Evidence};

@@ -5,6 +5,7 @@ use std::mem::discriminant;
 use super::control_plane::{beginning, fault_near};
 use crate::Analysis;
 use crate::availability::SLOW;
+use crate::buckets;
 use crate::causes::of_delay;
 use crate::metrics::HarmKind;
 use crate::model::FailedRequests as Failed;
@@ -16,7 +17,7 @@ use clustersim_protocol::wire::reasons::StepRole;
 
 use super::Measure;
 use super::measures::{BRIEF, Measures};
-use super::minutes::{MAX_FAILED, by_second, worst_minute};
+use super::minutes::{MAX_FAILED, RequestSeconds};
 use super::pod_facts::PodFacts;
 use crate::origin::Origin;
 use HarmKind::*;
@@ -37,37 +38,37 @@ impl Measures {
                 .and_then(|base| base.services.get(*service).copied())
                 .unwrap_or_else(|| yardsticks(model, buckets, &|| pods.backends_installed_at(service)));
             let since = since.max(self.scope.since);
-            let counted = &buckets[buckets.partition_point(|bucket| bucket.at <= since)..];
+            let counted = &buckets::within(buckets, since, Time::NEVER);
             let measure = self.count_of(FailedRequests, service, counted.iter().map(|it| f64::from(it.failed())).sum());
             describe(measure, counted);
-            if measure.is_harm
-                && !worst_minute(&by_second(counted, since.max(model.start)), &[], MAX_FAILED).are_too_many(MAX_FAILED)
-            {
+            if measure.is_harm && !has_bad_minute(counted, since.max(model.start)) {
                 measure.make_dip();
             }
             let own = Vec::from_iter(failures.get(service).into_iter().flatten().filter(|failed| failed.at > since));
             blame(measure, model, &own);
-            for period in &mut measure.periods {
-                let is_within = |failed: &&&&Failed| period.from < Some(failed.at) && Some(failed.at) <= period.until;
-                let within = Vec::from_iter(own.iter().filter(is_within).copied());
+            let mut by_period = vec![Vec::new(); measure.periods.len()];
+            for failed in own {
+                by_period[measure.periods.partition_point(|period| period.until < Some(failed.at))].push(failed);
+            }
+            for (period, within) in measure.periods.iter_mut().zip(by_period) {
                 blame(period, model, &within);
             }
 
             let answered = counted.iter().filter(|bucket| bucket.ok > 0);
             let slow_seconds = Vec::from_iter(answered.clone().filter(|bucket| bucket.p99 > slow));
-            let slowness = self.count_of(SlowSeconds, service, slow_seconds.len() as f64);
-            slowness.is_harm = slow_seconds.len() as u64 > BRIEF.as_secs();
-            slowness.from = slow_seconds.first().map(|bucket| bucket.at);
-            for seconds in slow_seconds.chunk_by(|one, next| next.at.since(one.at) <= PAUSE) {
-                let is_harm = seconds.len() as u64 > BRIEF.as_secs();
-                let fact = is_harm.then(|| change_before(model, seconds[0].at)).flatten();
-                let period = slowness.add_period(seconds[0].at, seconds[seconds.len() - 1].at, fact);
-                period.amount.value = seconds.len() as f64;
+            let slowness = self.count_of(SlowSeconds, service, answered_seconds(&slow_seconds) as f64);
+            slowness.is_harm = answered_seconds(&slow_seconds) > BRIEF.as_secs();
+            slowness.from = slow_seconds.first().map(|bucket| bucket.first_second());
+            for seconds in slow_seconds.chunk_by(|one, next| next.first_second().since(one.at) <= PAUSE) {
+                let is_harm = answered_seconds(seconds) > BRIEF.as_secs();
+                let fact = is_harm.then(|| change_before(model, seconds[0].first_second())).flatten();
+                let period = slowness.add_period(seconds[0].first_second(), seconds[seconds.len() - 1].at, fact);
+                period.amount.value = answered_seconds(seconds) as f64;
                 period.is_harm = is_harm;
             }
             slowness.fact =
                 slowness.periods.iter().max_by_key(|period| period.amount.value as u64).and_then(|it| it.fact);
-            slowness.due = answered.count() as f64;
+            slowness.due = answered.map(Bucket::answered_seconds).sum::<u64>() as f64;
             self.services.insert((*service).clone(), (since, slow));
         }
     }
@@ -83,6 +84,14 @@ impl Measures {
     }
 }
 
+fn has_bad_minute(buckets: &[Bucket], begin: Time) -> bool {
+    RequestSeconds::new(buckets, begin).worst_minute(&RequestSeconds::default(), MAX_FAILED).are_too_many(MAX_FAILED)
+}
+
+fn answered_seconds(buckets: &[&Bucket]) -> u64 {
+    buckets.iter().map(|bucket| bucket.answered_seconds()).sum()
+}
+
 /// The time from which the failures of a Service count, and from which an answer is slow.
 fn yardsticks(model: &Model, buckets: &[Bucket], installed: &dyn Fn() -> Option<Time>) -> (Time, Duration) {
     // Requests before the first pods have started are no harm.
@@ -93,7 +102,7 @@ fn yardsticks(model: &Model, buckets: &[Bucket], installed: &dyn Fn() -> Option<
         let failed_until = last_failure.map_or(*at, |bucket| bucket.at);
         *at <= started || installed().is_some_and(|installed| failed_until <= installed + PAUSE)
     };
-    let first = buckets.iter().find(|it| it.ok > 0).map(|it| it.at).filter(is_in_time);
+    let first = buckets.iter().find(|it| it.ok > 0).map(Bucket::first_second).filter(is_in_time);
     let is_early = first.is_some_and(|first| buckets.iter().any(|it| it.at <= first && it.failed() > 0));
     let slow = (usual_time(model, buckets) * 5).max(Duration::from_millis(250));
     (first.filter(|_| is_early).unwrap_or(Time::ZERO), slow)
@@ -102,17 +111,27 @@ fn yardsticks(model: &Model, buckets: &[Bucket], installed: &dyn Fn() -> Option<
 /// The usual p99 of a second. Responses may be slow for most of a run, so the time before its first
 /// fault or step counts too.
 fn usual_time(model: &Model, buckets: &[Bucket]) -> Duration {
-    let sorted_until = |end: Time| {
-        let mut times = Vec::from_iter(buckets.iter().filter(|it| it.ok > 0 && it.at <= end).map(|it| it.p99));
-        times.order();
-        times
-    };
     let steps = model.steps.iter().filter(|step| step.role != StepRole::Workload).map(|step| step.began);
-    let first_answer = buckets.iter().find(|it| it.ok > 0).map_or(Time::NEVER, |it| it.at);
+    let first_answer = buckets.iter().find(|it| it.ok > 0).map_or(Time::NEVER, Bucket::first_second);
     let disturbed =
         steps.chain(model.faults().iter().map(|fault| fault.at)).filter(|at| at.since(first_answer) >= BRIEF).min();
-    let [all, before] = [Time::NEVER, disturbed.unwrap_or(Time::ZERO)].map(sorted_until);
-    [all.get(all.len() / 4), before.get(before.len() * 3 / 4)].into_iter().flatten().copied().min().unwrap_or_default()
+    let before = buckets::within(buckets, Time::ZERO, disturbed.unwrap_or(Time::ZERO));
+    [quartile(buckets, 1), quartile(&before, 3)].into_iter().flatten().min().unwrap_or_default()
+}
+
+/// A quartile of the p99 of all seconds with responses.
+fn quartile(buckets: &[Bucket], number: u64) -> Option<Duration> {
+    let mut times = Vec::from_iter(buckets.iter().map(|bucket| (bucket.p99, bucket.answered_seconds())));
+    times.order();
+    let rank = times.iter().map(|(_, seconds)| seconds).sum::<u64>() * number / 4;
+    let mut passed = 0;
+    for (time, seconds) in times {
+        passed += seconds;
+        if passed > rank {
+            return Some(time);
+        }
+    }
+    None
 }
 
 /// Fills in the periods in which requests failed, and whether they still do.
@@ -131,21 +150,19 @@ fn describe(measure: &mut Measure, buckets: &[Bucket]) {
         // With rare requests, most seconds have none.
         let within = buckets.partition_point(|it| Some(it.at) <= period.from)
             ..buckets.partition_point(|it| Some(it.at) <= period.until);
-        let busy = buckets[within].iter().filter(|bucket| bucket.sent > 0).count();
+        let busy: u64 = buckets[within].iter().map(|bucket| bucket.length.as_secs().min(bucket.sent.into())).sum();
         period.outage =
-            if 2 * bad >= busy { seconds[seconds.len() - 1].at.since(seconds[0].at) } else { Duration::ZERO };
+            if 2 * bad as u64 >= busy { seconds[seconds.len() - 1].at.since(seconds[0].at) } else { Duration::ZERO };
     }
     measure.amount.seconds =
         Some(measure.periods.iter().filter_map(|period| period.amount.seconds).fold(0.0, |sum, it| sum + it));
     measure.from = measure.periods.first().and_then(|period| period.from);
     measure.outage = measure.periods.iter().map(|period| period.outage).max().unwrap_or_default();
     // A rare error near the end is no lasting harm: one in twenty of the last requests must fail.
-    let last = || buckets.iter().rev().filter(|bucket| bucket.sent > 0).take(BRIEF.as_secs() as usize);
-    let failed: u64 = last().map(|bucket| u64::from(bucket.failed())).sum();
-    measure.lasts = failed > 1 && is_considerable(failed, last().map(|bucket| u64::from(bucket.sent)).sum());
-    let last_minute = || buckets.iter().rev().take(SLOW.as_secs() as usize);
-    let sent: f64 = last_minute().map(|bucket| f64::from(bucket.sent)).sum();
-    measure.share_at_end = Some(last_minute().map(|bucket| f64::from(bucket.failed())).sum::<f64>() / sent.max(1.0));
+    let (sent, failed) = buckets::at_end(buckets, BRIEF.as_secs());
+    measure.lasts = failed > 1 && is_considerable(failed, sent);
+    let (sent, failed) = buckets::at_end(buckets, SLOW.as_secs());
+    measure.share_at_end = Some(failed as f64 / sent.max(1) as f64);
     measure.is_stray = is_stray(measure.amount.value, due);
     if let Some(last) = measure.periods.last_mut() {
         last.lasts = measure.lasts;

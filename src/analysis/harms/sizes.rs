@@ -11,6 +11,7 @@ use clustersim_simulator::engine::record::Entry;
 use super::measures::Measures;
 use super::pod_facts::PodFacts;
 use crate::availability::SLOW;
+use crate::buckets;
 use crate::causes::chain;
 use crate::metrics::{HarmKind, rollouts};
 use crate::model::{Model, Pod, PodState, Workload};
@@ -126,8 +127,9 @@ fn has_successor(model: &Model, pods: &[&Pod], deleted: Time) -> bool {
 /// Whether the load or the usage has changed in this time, or a further step has begun.
 fn has_other_reason(model: &Model, from: Time, until: Time) -> bool {
     let sent_before = |at: Time| -> u64 {
-        let buckets = model.traffic.iter().flat_map(|traffic| &traffic.buckets);
-        buckets.filter(|bucket| (at - SLOW..at).contains(&bucket.at)).map(|bucket| u64::from(bucket.sent)).sum()
+        let last = at - Duration::from_nanos(1);
+        let minutes = model.traffic.iter().map(|traffic| buckets::within(&traffic.buckets, last - SLOW, last));
+        minutes.map(|minute| buckets::sum(&minute, |bucket| bucket.sent)).sum()
     };
     let mut usages = model.faults().iter().filter(|fault| fault.variant.has(Impact::ChangesUsage));
     let steps = model.steps.iter().filter(|step| (from..=until).contains(&step.began));

@@ -188,11 +188,13 @@ pub fn figures(runs: &[impl AsRef<Readings>]) -> Vec<Figure> {
         }
         for (name, values) in &run.values {
             let Some(metric) = Metric::named(name) else { continue };
-            others.extend(values.keys().map(|subject| (total_order(metric, subject), metric, subject.as_str())));
+            // The columns of `sweep.csv` that are older than these keep their places.
+            let is_newer = Metric::OF_INCIDENTS.contains(&metric);
+            others.extend(values.keys().map(|it| (total_order(metric, it), is_newer, metric, it.as_str())));
         }
     }
     let mut all = Vec::from_iter(groups.into_iter().flatten());
-    for (_, metric, subject) in others {
+    for (_, _, metric, subject) in others {
         all.push(Figure { source: Source::All, subject: (!subject.is_empty()).then(|| subject.to_owned()), metric });
     }
     all

@@ -1,6 +1,6 @@
 //! The functions that the rows of the table name.
 
-use clustersim_base::{Duration, Histogram, Map, Order, SortedMap, Time};
+use clustersim_base::{Duration, Histogram, Map, Order, Set, SortedMap, Time};
 use clustersim_objects::{Change, Key};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::StepRole;
@@ -11,6 +11,7 @@ use super::{Millionths, ONE};
 use crate::Analysis;
 use crate::batch::BatchPods;
 use crate::containers::{self, Condition};
+use crate::incidents::Uptime;
 use crate::model::{Bucket, Model, path_name};
 
 type Values = Vec<(Option<String>, Option<Millionths>)>;
@@ -260,8 +261,34 @@ pub fn write_gap(run: &Analysis, all: &mut Values) {
     all.extend(run.clients.longest_write_gap.map(|(_, gap)| (None, Some(seconds(gap)))));
 }
 
+/// Adds a value for each Service, or for each workload. Workloads of two kinds may have one name.
+fn of_uptimes(run: &Analysis, all: &mut Values, of_services: bool, value: fn(&Uptime) -> Millionths) {
+    let mut names = Set::default();
+    for uptime in run.uptimes().iter().filter(|uptime| uptime.is_of_service() == of_services) {
+        let mut name = path_name(&uptime.object);
+        if !names.insert(name.clone()) {
+            name = format!("{name} ({})", uptime.object.kind());
+        }
+        all.push((Some(name), Some(value(uptime))));
+    }
+}
+
+pub fn availability<const OF_SERVICES: bool>(run: &Analysis, all: &mut Values) {
+    of_uptimes(run, all, OF_SERVICES, Uptime::availability);
+}
+
+pub fn incidents<const OF_SERVICES: bool>(run: &Analysis, all: &mut Values) {
+    of_uptimes(run, all, OF_SERVICES, |uptime| uptime.incidents.len() as u64 * ONE);
+}
+
+pub fn longest_incident<const OF_SERVICES: bool>(run: &Analysis, all: &mut Values) {
+    of_uptimes(run, all, OF_SERVICES, |uptime| seconds(uptime.longest()));
+}
+
 pub fn requests(run: &Analysis, all: &mut Values, count: fn(&Bucket) -> u32) {
-    all.extend(run.model.traffic.iter().map(|it| (Some(path_name(it.service)), Some(it.sum(count) * ONE))));
+    all.extend(
+        run.model.traffic.iter().map(|it| (Some(path_name(it.service)), Some(it.sum(count).saturating_mul(ONE)))),
+    );
 }
 
 pub fn placed(run: &Analysis, all: &mut Values) {

@@ -30,6 +30,9 @@ pub type Millionths = u64;
 
 pub const ONE: Millionths = 1_000_000;
 
+/// The availability of a Service or workload without any incident.
+pub const ALWAYS: Millionths = 100 * ONE;
+
 pub struct Row {
     /// The last part of a figure's name. If it has dots, it is the whole name, with `{}` for the
     /// subject.
@@ -98,6 +101,8 @@ pub enum Unit {
     Dollars,
     NodeHours,
     PerCent,
+    /// Per cent of the time. Its distance from 100 decides which digits and differences matter.
+    Uptime,
     /// A whole number of these things.
     Count(&'static str),
 }
@@ -110,7 +115,7 @@ impl Unit {
             Unit::PodSeconds => "pod-seconds",
             Unit::Dollars => "dollars",
             Unit::NodeHours => "node hours",
-            Unit::PerCent => "per cent",
+            Unit::PerCent | Unit::Uptime => "per cent",
             Unit::Count(things) => things,
         }
     }
@@ -122,23 +127,49 @@ impl Unit {
     /// Cuts a value to a multiple of `step`. Times are truncated, as in every report. Other values
     /// are rounded.
     pub fn cut(self, value: Millionths, step: Millionths) -> Millionths {
-        let is_time = matches!(self, Unit::Seconds | Unit::Milliseconds | Unit::PodSeconds);
+        let is_time = matches!(self, Unit::Seconds | Unit::Milliseconds | Unit::PodSeconds | Unit::Uptime);
         value.saturating_add(if is_time { 0 } else { step / 2 }) / step * step
     }
 
-    /// The digits of a value: `351.3`, `0.42` for dollars, or `22` for a count.
+    /// The amount of which a tolerance or a rounding is a share: the value, or for an availability
+    /// the rest of the time.
+    pub fn magnitude(self, value: Millionths) -> Millionths {
+        if self == Unit::Uptime { ALWAYS.saturating_sub(value) } else { value }
+    }
+
+    /// The digits of a value: `351.3`, `0.42` for dollars, `99.9951` for an availability, or `22`
+    /// for a count.
     pub fn shown(self, value: Millionths) -> String {
         if self.is_count() && value.is_multiple_of(ONE) {
             return (value / ONE).to_string();
         }
-        let digits = if matches!(self, Unit::Dollars | Unit::NodeHours) { 2 } else { 1 };
+        let digits = match self {
+            Unit::Dollars | Unit::NodeHours => 2,
+            Unit::Uptime => decimals_for(self.magnitude(value)),
+            Unit::Seconds | Unit::Milliseconds | Unit::PodSeconds | Unit::PerCent | Unit::Count(_) => 1,
+        };
         let step = ONE / 10u64.pow(digits as u32);
         let value = self.cut(value, step);
         format!("{}.{:0digits$}", value / ONE, value % ONE / step)
     }
 }
 
+/// The decimal places, 1 to 6, that show two digits of a small amount.
+pub fn decimals_for(amount: Millionths) -> usize {
+    amount.checked_ilog10().map_or(1, |power| 7_usize.saturating_sub(power as usize).clamp(1, 6))
+}
+
 impl Metric {
+    /// The metrics about incidents, which the baselines of the versions up to 0.6.0 lack.
+    pub const OF_INCIDENTS: [Metric; 6] = [
+        Metric::Availability,
+        Metric::Incidents,
+        Metric::LongestIncident,
+        Metric::WorkloadAvailability,
+        Metric::WorkloadIncidents,
+        Metric::WorkloadLongestIncident,
+    ];
+
     pub fn name(self) -> &'static str {
         self.row().name
     }
@@ -225,6 +256,10 @@ mod tests {
             (Unit::Dollars, 1_996_000, "2.00"),
             (Unit::NodeHours, 50_000, "0.05"),
             (Unit::PerCent, 71_260_000, "71.3"),
+            (Unit::Uptime, 99_995_189, "99.9951"),
+            (Unit::Uptime, 99_999_999, "99.999999"),
+            (Unit::Uptime, 91_580_000, "91.5"),
+            (Unit::Uptime, ALWAYS, "100.0"),
             (Unit::Count("pods"), 22_000_000, "22"),
             (Unit::Count("pods"), 22_500_000, "22.5"),
         ] {

@@ -118,6 +118,13 @@ impl Readings {
             values: values(analysis),
         }
     }
+
+    /// Removes the values of these metrics.
+    pub fn forget(&mut self, metrics: &[Metric]) {
+        for metric in metrics {
+            self.values.remove(metric.name());
+        }
+    }
 }
 
 fn values(analysis: &Analysis) -> SortedMap<String, SortedMap<String, Option<Millionths>>> {

@@ -1,10 +1,10 @@
 //! The one table of metrics. Released names keep their meaning, and the order of the rows is that
-//! of the columns in `sweep.csv`.
+//! of the columns in `sweep.csv`. Only [`Metric::OF_INCIDENTS`] come after the harms there.
 
 use clustersim_simulator::engine::record::advice::HarmName;
 
 use super::Rule::{Detail, Detection, FailedRequests, Fleet, Loss, Result, SinceFault, Total};
-use super::Unit::{Count, Dollars, Milliseconds, NodeHours, PerCent, PodSeconds, Seconds};
+use super::Unit::{Count, Dollars, Milliseconds, NodeHours, PerCent, PodSeconds, Seconds, Uptime};
 use super::{Better, ONE, Row, Rule, Weighing, measured};
 use crate::harms::{Class, Damage};
 use crate::signs::Sign;
@@ -173,6 +173,24 @@ table! {
         WriteGap: "write_gap_seconds", "longest write gap", Seconds, Less,
             "Longest time in which etcd acknowledged no write of its clients",
             Detail(measured::write_gap);
+        Availability: "availability", "availability", Uptime, More,
+            "Share of the time in which a Service had a ready endpoint, and its requests did not fail",
+            Detail(measured::availability::<true>);
+        Incidents: "incidents", "incidents", Count("incidents"), Less,
+            "Separate times in which a Service was not available",
+            Detail(measured::incidents::<true>);
+        LongestIncident: "longest_incident_seconds", "longest incident", Seconds, Less,
+            "Longest time in which a Service was not available",
+            Detail(measured::longest_incident::<true>);
+        WorkloadAvailability: "workload_availability", "workload availability", Uptime, More,
+            "Share of the time in which a workload had a ready pod on a running machine, without Jobs",
+            Detail(measured::availability::<false>);
+        WorkloadIncidents: "workload_incidents", "workload incidents", Count("incidents"), Less,
+            "Separate times in which a workload was not available",
+            Detail(measured::incidents::<false>);
+        WorkloadLongestIncident: "workload_longest_incident_seconds", "longest workload incident", Seconds, Less,
+            "Longest time in which a workload was not available",
+            Detail(measured::longest_incident::<false>);
 
         Answered: "traffic.{}.ok", "{} requests answered", Count("requests"), More,
             "Requests that got a response in time",

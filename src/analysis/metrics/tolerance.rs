@@ -32,13 +32,15 @@ impl Metric {
             10
         } else if self == Metric::ReadyWorkloads {
             0
-        } else if matches!(self, Metric::Harm(_)) {
+        } else if matches!(self, Metric::Harm(_)) || Metric::OF_INCIDENTS.contains(&self) {
             5
         } else {
             2
         };
         let amount = match self.unit() {
             Unit::Seconds | Unit::Milliseconds | Unit::PerCent => ONE / 10,
+            // Three seconds in a year.
+            Unit::Uptime => ONE / 100_000,
             Unit::PodSeconds => ONE / 2,
             Unit::Dollars | Unit::NodeHours | Unit::Count(_) => 0,
         };

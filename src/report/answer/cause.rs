@@ -5,7 +5,7 @@ use clustersim_analysis::causes::evidence::Evidence;
 use clustersim_analysis::harms::HoldUp;
 use clustersim_analysis::metrics::HarmKind;
 use clustersim_analysis::symptoms;
-use clustersim_base::words::{at_most, tenths};
+use clustersim_base::words::at_most;
 use clustersim_containers::docker::host::UpResult;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::What;
@@ -120,7 +120,11 @@ fn named(model: &Model, origin: Origin) -> Option<String> {
     };
     let name =
         if matches!(origin, Origin::Step(_)) { format!("the step \"{description}\"") } else { description.to_owned() };
-    Some(if namesakes > 1 { format!("{name} at {} s", tenths(model.began(origin).since(model.start))) } else { name })
+    Some(if namesakes > 1 {
+        format!("{name} at {}", crate::times::instant(model.record, model.began(origin)))
+    } else {
+        name
+    })
 }
 
 /// The fault, step, client or load that began it.

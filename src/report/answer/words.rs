@@ -3,6 +3,7 @@
 use clustersim_analysis::causes::evidence::Evidence;
 use clustersim_analysis::metrics::{HarmKind, Unit};
 use clustersim_base::words::{count, grouped, some_of};
+use clustersim_base::{Duration, SortedSet};
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::record::advice::Amount;
 use serde_json::{Value, json};
@@ -10,8 +11,9 @@ use serde_json::{Value, json};
 use super::cause::with_partners;
 use super::{Answer, Doubt, Harm, Verdict, cause, origin_words};
 use crate::Report;
-use crate::model::path_name;
+use crate::model::{path_name, spans_days};
 use crate::origin::Origin;
+use crate::times::{self, DAY};
 
 /// The most further harms below the headline.
 const FEW: usize = 2;
@@ -66,7 +68,13 @@ pub fn details(report: &Report, answer: &Answer) -> Vec<String> {
         Vec::from_iter(first.and_then(|harm| cause(report, answer, harm)).map(|cause| format!("Cause: {cause}")));
     let others = answer.harms.iter().skip(usize::from(first.is_some()));
     let is_in_headline = |harm: &Harm| later_blockage(answer).is_some_and(|it| std::ptr::eq(it, harm));
-    for harm in others.filter(|harm| !is_repetition(answer, harm) && !is_in_headline(harm)).take(FEW) {
+    let mut others = Vec::from_iter(others.filter(|harm| !is_in_headline(harm)));
+    if spans_days(report.model.record) {
+        // A long run has the same harm again and again, which would hide the other kinds.
+        let mut kinds = SortedSet::from_iter(first.map(|harm| harm.kind));
+        others.retain(|harm| kinds.insert(harm.kind));
+    }
+    for harm in others.into_iter().filter(|harm| !is_repetition(answer, harm)).take(FEW) {
         let origin = origin_words(report, harm)
             .filter(|_| harm.origin != Origin::Behaviour)
             .filter(|origin| first.is_none_or(|it| origin_words(report, it).as_ref() != Some(origin)));
@@ -137,7 +145,7 @@ pub(crate) fn json(report: &Report, answer: &Answer) -> Value {
 pub fn sentence(report: &Report, harm: &Harm) -> String {
     let mut whole = sentence_of_sum(report, harm);
     if let Some(from) = harm.measure.from.filter(|_| harm.is_one_of_several) {
-        whole = format!("{whole}, beginning at {} s", from.since(report.model.start).as_secs());
+        whole = format!("{whole}, beginning at {}", times::second(report.model.record, from));
     }
     match harm.measure.longest_period().filter(|_| !harm.measure.is_stray) {
         Some(longest) => format!("{whole}, in {} periods of up to {}", harm.measure.periods.len(), time(longest)),
@@ -289,7 +297,7 @@ pub(crate) fn figure(kind: HarmKind, Amount { value, seconds }: Amount) -> Strin
         }
         (Unit::Dollars, _) => format!("${value:.3}"),
         (Unit::Seconds | Unit::PodSeconds, _) => time(value),
-        (Unit::Milliseconds | Unit::NodeHours | Unit::PerCent | Unit::Count(_), _) => whole(value),
+        (Unit::Milliseconds | Unit::NodeHours | Unit::PerCent | Unit::Uptime | Unit::Count(_), _) => whole(value),
     }
 }
 
@@ -298,5 +306,8 @@ fn whole(number: f64) -> String {
 }
 
 fn time(seconds: f64) -> String {
+    if seconds > DAY as f64 {
+        return times::length(Duration::from_secs(seconds as u64));
+    }
     if seconds < 9.95 && seconds.fract() > 0.0 { format!("{seconds:.1} s") } else { format!("{} s", whole(seconds)) }
 }

@@ -19,7 +19,7 @@ pub const PROCESSES: &str = "processes";
 const JOURNAL: &str = "journal.jsonl";
 
 /// The columns that the header of each table has had in all versions.
-const TABLES: [(&str, &str); 28] = [
+const TABLES: [(&str, &str); 29] = [
     ("allocation", "workload,sc_policy,tune,seed,total_gpus,0,1,"),
     ("autoscaling", "time,autoscaler,metric,current,target,replicas,wanted,limited_by"),
     ("calls", "time,since,caller,callee,sent,ok,retries,mean,failure"),
@@ -34,6 +34,7 @@ const TABLES: [(&str, &str); 28] = [
     ("fragmentation", "workload,sc_policy,tune,seed,0,1,"),
     ("history", "called,returned,client,operation,outcome,revision,member"),
     ("images", "time,action,image,node,pod,registry,result,seconds,"),
+    ("incidents", "time,kind,object,seconds,failed_requests,cause"),
     ("jobs", "namespace,name,cronjob,scheduled,start,end,result,reason,attempts"),
     ("latencies", "service,latency,requests"),
     ("machines", "node,group,instance_type,zone,capacity_type,price,ordered,joined,"),

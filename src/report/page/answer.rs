@@ -1,8 +1,8 @@
 //! The verdict of a run, the figures beside it, and its summary.
 
 use clustersim_analysis::metrics::HarmKind;
-use clustersim_base::Name;
 use clustersim_base::words::{count, grouped, span};
+use clustersim_base::{Name, SortedSet};
 use clustersim_simulator::engine::record::{Record, UnfinishedStep, Verdict};
 
 use super::FactNumber;
@@ -10,9 +10,9 @@ use super::{Answer, Figure, Interest, Line, Millis, Page, Section, Tone};
 use crate::Report;
 use crate::answer::{self, Doubt};
 use crate::fleet::Fleet;
-use crate::model::Bucket;
+use crate::model::{Bucket, path_name};
 use crate::summary::line::Paint;
-use crate::summary::{self, recovery_table, trace};
+use crate::summary::{self, availability, recovery_table, trace};
 
 /// The most harms in the list of the summary.
 const MOST_HARMS: usize = 20;
@@ -56,7 +56,9 @@ pub fn add(
         true => trace::text(model) + &recovery_table::text(report, &Paint(false)),
         false => summary::summary(report, false),
     };
+    let availability = availability::lines(report).into_iter().map(|text| Line::new(Tone::Plain, text));
     let sections = [
+        Section::list("Availability", availability.collect()),
         Section::list("Harms", answer.all().take(MOST_HARMS).map(harm).collect()),
         list(
             "Advice",
@@ -83,7 +85,8 @@ fn subtitle(report: &Report, interest: Interest) -> String {
         Some(format!("seed {}", scenario.seed)),
         report.has_nodes().then(|| crate::size(report)),
         (report.has_cluster() && !report.has_nodes()).then(|| count(scenario.etcd_members.into(), "etcd member")),
-        (model.end > model.start && interest.live.is_none()).then(|| span(model.end.since(model.start))),
+        (model.end > model.start && interest.live.is_none())
+            .then(|| crate::times::length(model.end.since(model.start))),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(" · ")
 }
@@ -144,11 +147,21 @@ pub fn assumed(all: &[impl std::fmt::Display]) -> Option<String> {
 fn figures(report: &Report, interest: Interest, answer: &answer::Answer) -> Vec<Figure> {
     let (model, record) = (&report.model, report.model.record);
     let mut figures = Vec::new();
+    if let Some(least) = availability::ranked(report).first() {
+        let tone = if least.incidents.is_empty() { Tone::Good } else { Tone::Warn };
+        let label = format!("availability of {}", path_name(&least.object));
+        figures.push(Figure::new(availability::share(least), &label, tone));
+        if !least.incidents.is_empty() {
+            let label = format!("longest of {}", count(least.incidents.len(), "incident"));
+            figures.push(Figure::new(crate::times::length(least.longest()), &label, tone));
+        }
+    }
     if let Some(row) = report.recovery.first().filter(|_| model.faults().len() == 1) {
         let noticed = report.recovery.iter().filter_map(|row| row.detected).min();
         figures.extend(noticed.map(|at| Figure::new(span(at.since(row.at)), "until noticed", Tone::Plain)));
     }
-    let short = answer.harms.iter().filter(|harm| harm.kind == HarmKind::MissingPodSeconds).count();
+    let short = answer.harms.iter().filter(|harm| harm.kind == HarmKind::MissingPodSeconds);
+    let short = SortedSet::from_iter(short.map(|harm| &harm.subject)).len();
     if model.workloads.len() > 1 && short > 0 {
         let label = format!("of {} short", count(model.workloads.len(), "workload"));
         figures.push(Figure::new(grouped(short as u64), &label, Tone::Warn));

@@ -1,8 +1,8 @@
 //! Chooses the facts of a page, and gives each its sentence, cause and tone.
 
-use clustersim_base::Time;
 use clustersim_base::words::count;
 use clustersim_base::words::grouped;
+use clustersim_base::{SortedMap, Time};
 use clustersim_objects::{Kind, Phase};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::Decision;
@@ -12,9 +12,9 @@ use clustersim_simulator::engine::record::{Entry, Record};
 use super::items::Items;
 use super::{FactNumber, Line, Page, Tone};
 use crate::causes::cause;
-use crate::model::{path_name, service_of};
+use crate::model::{path_name, service_of, spans_days};
 use crate::origin::Origin;
-use crate::story;
+use crate::{Report, story};
 
 /// No further fact is chosen beyond this number, but the chain of the last one is completed.
 pub const MOST_FACTS: usize = 50_000;
@@ -24,9 +24,9 @@ pub fn number(record: &Record, entry: &Entry) -> FactNumber {
 }
 
 /// `opening` is the fact at which the page opens. Requests before `since` are left out.
-pub fn add(items: &mut Items, opening: Option<FactNumber>, since: Time, page: &mut Page) {
+pub fn add(report: &Report, items: &mut Items, opening: Option<FactNumber>, since: Time, page: &mut Page) {
     let (model, record) = (items.model, items.model.record);
-    let (wanted, all) = by_importance(items, since, page.has_all_pods);
+    let (wanted, all) = by_importance(report, items, since, page.has_all_pods);
     // The chosen facts have their causes here.
     let mut chosen: Vec<Option<Option<FactNumber>>> = vec![None; record.facts.len()];
     let mut count = 0;
@@ -83,13 +83,14 @@ fn failed_requests(record: &Record, entry: &Entry) -> Option<String> {
 }
 
 /// The facts to show, the most important first, and the number of all that are not routine.
-fn by_importance(items: &Items, since: Time, has_all_pods: bool) -> (Vec<FactNumber>, usize) {
+fn by_importance(report: &Report, items: &Items, since: Time, has_all_pods: bool) -> (Vec<FactNumber>, usize) {
     let (mut ranks, mut all): ([Vec<FactNumber>; 4], _) = (Default::default(), 0);
     for (position, entry) in items.model.record.facts.iter().enumerate() {
         let tone = tone(&entry.fact);
         let is_sum = matches!(
             entry.fact.what,
             What::Traffic { .. }
+                | What::TrafficSpan(_)
                 | What::ResponseTimes { .. }
                 | What::Calls(_)
                 | What::EtcdOperations { .. }
@@ -109,7 +110,20 @@ fn by_importance(items: &Items, since: Time, has_all_pods: bool) -> (Vec<FactNum
         };
         ranks[rank].push(FactNumber(position));
     }
+    if spans_days(report.model.record) {
+        gravest_first(report, &mut ranks[1]);
+    }
     (ranks.concat(), all)
+}
+
+/// Orders facts by the gravest harm of their origin. In order of time, the first months of a long
+/// run would fill the page.
+fn gravest_first(report: &Report, facts: &mut [FactNumber]) {
+    let mut ranks: SortedMap<Origin, usize> = SortedMap::new();
+    for (rank, harm) in report.answer().all().enumerate() {
+        ranks.entry(harm.origin).or_insert(rank);
+    }
+    facts.sort_by_cached_key(|fact| ranks.get(&report.model.origin(fact.0)).copied().unwrap_or(usize::MAX));
 }
 
 /// Facts that are neither good nor bad news are plain.

@@ -102,7 +102,7 @@ fn add_cluster(report: &Report, interest: Interest, opening: Option<FactNumber>,
     states::add(&mut items);
     truth::add(&mut items);
 
-    facts::add(&mut items, opening, interest.since, page);
+    facts::add(report, &mut items, opening, interest.since, page);
     page.components = items.components();
     page.lanes = lanes::of_run(report, &items, interest.since);
     services::add(&items, interest, page);

@@ -3,6 +3,8 @@
 use clustersim_base::{Duration, Time};
 use clustersim_canvas::{Canvas, Colour, palette};
 
+use crate::times::DAY;
+
 /// A rectangle whose horizontal axis is time.
 #[derive(Clone, Copy)]
 pub struct Panel {
@@ -38,20 +40,33 @@ impl Panel {
         let origin = canvas.origin.unwrap_or(self.start);
         // Minutes and seconds suit a short window late in a long run.
         let is_short = self.end.since(self.start) < Duration::from_secs(3600);
-        let length =
-            if is_short { self.end.since(origin).min(Duration::from_secs(3599)) } else { self.end.since(origin) };
+        let is_late = self.end.since(origin).as_secs() > DAY;
+        let length = if is_short && !is_late {
+            self.end.since(origin).min(Duration::from_secs(3599))
+        } else {
+            self.end.since(origin)
+        };
         canvas.rect(self.left, self.bottom, self.right, self.bottom + 1.0, palette::BORDER);
-        for tick in self.time_ticks(canvas) {
+        let ticks = self.time_ticks(canvas);
+        let has_whole_days = is_late && ticks.iter().all(|tick| tick.since(origin).as_secs().is_multiple_of(DAY));
+        for tick in ticks {
+            let elapsed = tick.since(origin);
+            let label = if has_whole_days {
+                (elapsed.as_secs() / DAY).to_string()
+            } else if is_late && is_short {
+                format!("{}:{:02}", clock(elapsed, length), elapsed.as_secs() % 60)
+            } else {
+                clock(elapsed, length)
+            };
             let x = self.x(tick);
             canvas.rect(x - 0.5, self.bottom, x + 0.5, self.bottom + 5.0, palette::BORDER);
-            canvas
-                .text(x, self.bottom + 17.0, &clock(tick.since(origin), length))
-                .size(13.0)
-                .colour(palette::SUBTLE)
-                .centre()
-                .draw();
+            canvas.text(x, self.bottom + 17.0, &label).size(13.0).colour(palette::SUBTLE).centre().draw();
         }
-        let unit = if length <= Duration::from_secs(180) {
+        let unit = if has_whole_days {
+            "days since the start"
+        } else if is_late {
+            "day and time since the start"
+        } else if length <= Duration::from_secs(180) {
             "seconds since the start"
         } else if length < Duration::from_secs(3600) {
             "time since the start (min:s)"
@@ -94,22 +109,25 @@ impl Panel {
         let length = self.end.since(self.start).as_secs();
         // At most one label per 90 pixels.
         let room = ((self.right - self.left) / 90.0).max(2.0) as u64;
-        let step = STEPS.into_iter().find(|step| length / step <= room).unwrap_or(length / room);
+        let step =
+            STEPS.into_iter().find(|step| length / step <= room).unwrap_or((length / room).next_multiple_of(30 * DAY));
         let origin = canvas.origin.unwrap_or(self.start);
         let ticks = self.start.since(origin).as_secs().div_ceil(step)..=self.end.since(origin).as_secs() / step;
         ticks.map(|tick| origin + Duration::from_secs(tick * step)).collect()
     }
 }
 
-/// A time in a format that suits the length of the run: `90`, `1:30` or `2:05`.
+/// A time in a format that suits the length of the run: `90`, `1:30`, `2:05` or `56d 8:05`.
 pub fn clock(at: Duration, whole: Duration) -> String {
     let seconds = at.as_secs();
     if whole <= Duration::from_secs(180) {
         seconds.to_string()
     } else if whole < Duration::from_secs(3600) {
         format!("{}:{:02}", seconds / 60, seconds % 60)
-    } else {
+    } else if whole.as_secs() <= DAY {
         format!("{}:{:02}", seconds / 3600, seconds / 60 % 60)
+    } else {
+        format!("{}d {}:{:02}", seconds / DAY, seconds / 3600 % 24, seconds / 60 % 60)
     }
 }
 

@@ -8,10 +8,13 @@ use clustersim_simulator::engine::record::{EtcdSample, Role};
 use super::axis::{Panel, round_up};
 use super::{header, marks, nothing};
 use crate::Report;
+use crate::model::spans_days;
 
 const TITLE: &str = "etcd: leaders, commits, load";
 const LANE: f64 = 44.0;
 const LABELS: f64 = 80.0;
+/// The least width of a bar.
+const THINNEST: f64 = 1.5;
 
 const FOLLOWER: Colour = Colour(203, 223, 238);
 const DOWN: (Colour, Colour) = (Colour(238, 240, 242), palette::TERMINATING);
@@ -64,6 +67,7 @@ fn draw_member(report: &Report, canvas: &mut Canvas, panel: &Panel, member: usiz
     let samples = report.samples();
     let (top, bottom) = (top + 3.0, top + LANE - 3.0);
     let mut from = 0;
+    let mut brief_outages = Vec::new();
     let state = |at: usize| samples[at].etcd.get(member).map(|sample: &EtcdSample| (sample.role, sample.term));
     for at in 1..=samples.len() {
         if at < samples.len() && state(at) == state(from) {
@@ -84,7 +88,13 @@ fn draw_member(report: &Report, canvas: &mut Canvas, panel: &Panel, member: usiz
                 canvas.text(left + 8.0, (top + bottom) / 2.0, &text).size(13.0).colour(colour).draw();
             }
         }
+        if matches!(state(from), Some((Role::Down, _))) && right - left < THINNEST && spans_days(model.record) {
+            brief_outages.push(left);
+        }
         from = at;
+    }
+    for left in brief_outages {
+        canvas.rect(left, top, left + THINNEST, bottom, DOWN.1);
     }
 }
 
@@ -106,10 +116,13 @@ fn draw_latency(report: &Report, canvas: &mut Canvas, panel: &Panel) {
     let most = round_up(seen.iter().flatten().copied().fold(0.0, f64::max) * 1.1);
     ground(report, canvas, panel, "Commit latency, 99th percentile, ms");
     panel.value_axis(canvas, most, milliseconds);
+    let is_long = spans_days(report.model.record);
     // The line has a gap while nothing is committed.
     let mut points: Vec<(f64, f64)> = Vec::new();
     for (sample, latency) in samples.iter().zip(&seen) {
         match latency {
+            // A long run measures commits only around its changes.
+            Some(latency) if is_long => stroke(canvas, &mut vec![(panel.x(sample.at), panel.y(*latency, most))]),
             Some(latency) => points.push((panel.x(sample.at), panel.y(*latency, most))),
             None => stroke(canvas, &mut points),
         }
@@ -132,13 +145,18 @@ fn draw_rate(report: &Report, canvas: &mut Canvas, panel: &Panel) {
     let samples = report.samples();
     let revision = |at: usize| samples[at].etcd.iter().map(|member| member.revision).max().unwrap_or(0);
     // Several samples share a bar if it would otherwise be thinner than 1.5 pixels.
-    let stride = samples.len().div_ceil(((panel.right - panel.left) / 1.5) as usize).max(1);
-    let bars: Vec<(f64, f64, f64)> = (stride..samples.len())
-        .step_by(stride)
-        .map(|at| {
-            let (before, now) = (samples[at - stride].at, samples[at].at);
+    let stride = samples.len().div_ceil(((panel.right - panel.left) / THINNEST) as usize).max(1);
+    let mut edges = Vec::from_iter((0..samples.len()).step_by(stride));
+    // The samples around a change are close together, however long the run is.
+    if spans_days(report.model.record) {
+        edges.dedup_by(|next, last| panel.x(samples[*next].at) - panel.x(samples[*last].at) < THINNEST);
+    }
+    let bars: Vec<(f64, f64, f64)> = edges
+        .windows(2)
+        .map(|pair| {
+            let (before, now) = (samples[pair[0]].at, samples[pair[1]].at);
             let seconds = now.since(before).as_secs_f64().max(1e-9);
-            (panel.x(before), panel.x(now), revision(at).saturating_sub(revision(at - stride)) as f64 / seconds)
+            (panel.x(before), panel.x(now), revision(pair[1]).saturating_sub(revision(pair[0])) as f64 / seconds)
         })
         .collect();
     let most = round_up(bars.iter().map(|&(_, _, rate)| rate).fold(1.0, f64::max) * 1.1);

@@ -119,9 +119,10 @@ fn draw_pulls(report: &Report, canvas: &mut Canvas, panel: &Panel, pulls: &[(&Im
             .size(12.0)
             .right()
             .draw();
-        let [took, began] = [times[4].since(times[0]), times[0].since(report.model.start)].map(tenths);
+        let took = tenths(times[4].since(times[0]));
+        let began = crate::times::instant(report.model.record, times[0]);
         let over = if pull.ended.is_none_or(|at| at > report.model.end) { "over " } else { "" };
-        let words = format!("{over}{took} s for {}, from {began} s", shorten(&pull.image, 36));
+        let words = format!("{over}{took} s for {}, from {began}", shorten(&pull.image, 36));
         canvas.text(panel.right + 12.0, middle, &words).size(13.0).draw();
     }
 }

@@ -1,13 +1,16 @@
 //! The faults and steps of the scenario in the pictures: labels above a panel, bands and lines in
 //! it.
 
+use std::cmp::Reverse;
+
 use clustersim_base::text::shorten;
-use clustersim_base::{Order, Time};
+use clustersim_base::{Duration, Order, Time};
 use clustersim_canvas::{Canvas, Colour, palette};
 use clustersim_simulator::engine::record::FaultInfo;
 
 use super::axis::{Panel, Stagger};
 use crate::Report;
+use crate::model::spans_days;
 use crate::origin::Step;
 
 /// Above this number, faults get only their numbers. `summary.json` has their descriptions.
@@ -32,12 +35,34 @@ pub fn labels(report: &Report, panel: &Panel, canvas: &mut Canvas) -> Stagger {
 
 /// The beginning and label of each fault.
 pub fn faults(report: &Report) -> impl Iterator<Item = (Time, String)> {
-    let all = report.model.faults();
+    let shown = shown_faults(report);
+    let named = shown.len() <= MOST_NAMED_FAULTS;
     let label = move |(number, fault): (usize, &FaultInfo)| {
-        let named = all.len() <= MOST_NAMED_FAULTS;
         (fault.at, if named { shorten(&fault.description, LETTERS) } else { format!("{}", number + 1) })
     };
-    all.iter().enumerate().filter(move |(_, fault)| fault.at <= report.model.end).map(label)
+    shown.into_iter().filter(move |(_, fault)| fault.at <= report.model.end).map(label)
+}
+
+/// The faults in the pictures, with their positions: all, or in a long run the gravest ones in the
+/// window. The marks of all would hide the data.
+pub fn shown_faults<'r>(report: &Report<'r>) -> Vec<(usize, &'r FaultInfo)> {
+    let model = &report.model;
+    let mut all = Vec::from_iter(model.faults().iter().enumerate());
+    if spans_days(model.record) {
+        let mut damage = vec![(Duration::ZERO, 0, 0); all.len()];
+        for row in report.recovery.iter().chain(&report.other_losses) {
+            if let Some((down, requests, pods)) = row.fault().and_then(|fault| damage.get_mut(fault)) {
+                *down += row.down;
+                *requests += row.failed_requests();
+                *pods += row.unavailable;
+            }
+        }
+        all.retain(|(_, fault)| report.window.overlaps(fault.at, fault.end(model.end)));
+        all.order_by_key(|(position, _)| Reverse(damage[*position]));
+        all.truncate(MOST_NAMED_FAULTS);
+        all.order_by_key(|(position, _)| *position);
+    }
+    all
 }
 
 /// The beginning, label and colour of each step. Steps that failed or had not ended say so, and
@@ -63,12 +88,12 @@ fn shown_steps<'m, 'r>(report: &'m Report<'r>) -> impl Iterator<Item = &'m Step<
 }
 
 fn lasts(step: &Step) -> bool {
-    step.ended.is_none_or(|end| end.since(step.began) >= clustersim_base::Duration::from_secs(1))
+    step.ended.is_none_or(|end| end.since(step.began) >= Duration::from_secs(1))
 }
 
 /// Shades the time of each fault over the height of a panel.
 pub fn bands(report: &Report, panel: &Panel, canvas: &mut Canvas) {
-    let spans = report.model.faults().iter().map(|fault| (fault.at, fault.end(report.model.end)));
+    let spans = shown_faults(report).into_iter().map(|(_, fault)| (fault.at, fault.end(report.model.end)));
     let mut spans: Vec<(Time, Time)> = spans.filter(|&(from, until)| report.window.overlaps(from, until)).collect();
     spans.order();
     // Hundreds of faults can overlap. Each place is painted once.
@@ -83,7 +108,7 @@ pub fn bands(report: &Report, panel: &Panel, canvas: &mut Canvas) {
 
 /// Draws a line at the beginning of each fault and step, on top of the data, and [`strips`].
 pub fn lines(report: &Report, panel: &Panel, canvas: &mut Canvas) {
-    for fault in report.model.faults().iter().filter(|fault| report.window.contains(fault.at)) {
+    for (_, fault) in shown_faults(report).into_iter().filter(|(_, fault)| report.window.contains(fault.at)) {
         let x = panel.x(fault.at);
         canvas.line(&[(x, panel.top), (x, panel.bottom)], palette::FAULT, 1.5);
     }

@@ -103,6 +103,10 @@ fn header(canvas: &mut Canvas, report: &Report, title: &str, legend: &[(Swatch, 
     } else {
         subtitle.push_str(&count(scenario.etcd_members.into(), "etcd member"));
     }
+    let marked = marks::shown_faults(report).len();
+    if marked < model.faults().len() {
+        subtitle.push_str(&format!("  ·  {} ({marked} marked)", count(model.faults().len(), "fault")));
+    }
     canvas.text(MARGIN, 62.0, &subtitle).size(15.0).colour(palette::SUBTLE).draw();
     self::legend(canvas, legend);
 }

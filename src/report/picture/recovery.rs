@@ -5,12 +5,14 @@ use clustersim_base::text::shorten;
 use clustersim_base::words::{count, grouped};
 use clustersim_base::{Order, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
+use clustersim_objects::Key;
 
 use super::axis::{Panel, Stagger, clock, round_up};
 use super::{header, marks, nothing};
 use crate::Report;
-use crate::model::Replicas;
+use crate::model::{Replicas, spans_days};
 use crate::recovery::Recovery;
+use crate::times::DAY;
 
 const TITLE: &str = "How the workloads recovered";
 /// The number of workloads in the picture. `replicas.csv` has all.
@@ -95,6 +97,9 @@ pub fn draw(report: &Report) -> Canvas {
                 palette::GREEN,
                 3.0,
             );
+        }
+        if spans_days(model.record) {
+            brief_losses(report, &mut canvas, panel, workload.key, most);
         }
         marks::strips(report, panel, &mut canvas);
         marks.draw(&mut canvas, panel.top - 6.0, panel.bottom);
@@ -201,17 +206,34 @@ fn replicas(canvas: &mut Canvas, panel: &Panel, steps: &[Replicas], unnoticed: &
     canvas.dashes(&line(|step| step.wanted), palette::TEXT, 1.5);
 }
 
+/// Draws each loss of serving pods that is too brief for the scale of the panel as a thin bar.
+fn brief_losses(report: &Report, canvas: &mut Canvas, panel: &Panel, workload: &Key, most: f64) {
+    const LEAST: f64 = 1.5;
+    let Some(gauge) = report.model.serving(workload) else { return };
+    let mut before = 0;
+    for (from, until, level) in gauge.spans(report.model.end) {
+        let left = panel.x(from);
+        if level.ready < before.min(level.wanted) && report.window.contains(from) && panel.x(until) - left < LEAST {
+            let [top, bottom] = [level.wanted, level.ready].map(|pods| panel.y(pods as f64, most));
+            canvas.rect(left, top, left + LEAST, bottom, palette::GREEN);
+        }
+        before = level.ready;
+    }
+}
+
 /// The labels above the panel of a workload: the faults and the reactions to them.
 fn marks(report: &Report, canvas: &mut Canvas, panel: &Panel, workload: usize) -> Stagger {
     let model = &report.model;
     let mut marks: Vec<(Time, String, Colour)> = Vec::new();
     let rows: Vec<&Recovery> = report.recovery.iter().filter(|row| row.workload == Some(workload)).collect();
     // A fault and its time share a label.
-    for (number, fault) in model.faults().iter().enumerate().filter(|(_, fault)| fault.at <= model.end) {
-        let text =
-            if model.faults().len() <= 6 { shorten(&fault.description, 60) } else { format!("fault {}", number + 1) };
+    let faults = marks::shown_faults(report);
+    // The reactions to a fault would share one pixel.
+    let has_reactions = report.window.end.since(report.window.start).as_secs() <= DAY;
+    for &(number, fault) in faults.iter().filter(|(_, fault)| fault.at <= model.end) {
+        let text = if faults.len() <= 6 { shorten(&fault.description, 60) } else { format!("fault {}", number + 1) };
         marks.push((fault.at, format!("{text}  {}", instant(report, fault.at)), palette::FAULT));
-        for row in rows.iter().filter(|row| row.fault() == Some(number)) {
+        for row in rows.iter().filter(|row| has_reactions && row.fault() == Some(number)) {
             marks.extend(reactions(report, row).into_iter().map(|(at, text)| (at, text, palette::TEXT)));
         }
     }

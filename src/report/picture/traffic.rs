@@ -9,8 +9,8 @@ use clustersim_protocol::wire::fact::What;
 
 use super::axis::{Panel, round_up};
 use super::{header, marks, nothing};
-use crate::Report;
-use crate::model::{Bucket, Traffic, path_name};
+use crate::model::{Bucket, Traffic, path_name, spans_days};
+use crate::{Report, Window, buckets};
 
 const TITLE: &str = "What clients saw";
 /// The number of services in the picture: those with the most requests. `traffic.csv` has all.
@@ -79,9 +79,10 @@ pub fn draw_clients(report: &Report) -> Canvas {
 }
 
 fn draw_series(report: &Report, series: &[Series], kinds: &[Outcome], leaders: &[Time]) -> Canvas {
-    let series = series
-        .iter()
-        .map(|it| Series { caption: it.caption.clone(), buckets: report.window.slice(it.buckets, |bucket| bucket.at) });
+    let Window { start, end } = report.window;
+    let parts =
+        Vec::from_iter(series.iter().map(|it| buckets::within(it.buckets, start - Duration::from_nanos(1), end)));
+    let series = series.iter().zip(&parts).map(|(it, buckets)| Series { caption: it.caption.clone(), buckets });
     let series = &series.collect::<Vec<_>>();
     let leaders = report.window.slice(leaders, |at| *at);
     let (outcomes_height, failures_height, latency_height) =
@@ -123,10 +124,13 @@ fn draw_series(report: &Report, series: &[Series], kinds: &[Outcome], leaders: &
     for (index, (Series { caption, buckets }, panels)) in series.iter().zip(&panels).enumerate() {
         let Panels { outcomes, failures, latency } = panels;
         let room = if index == 0 { labels.height() } else { 0.0 };
-        draw_outcomes(report, &mut canvas, outcomes, kinds, buckets);
+        let is_even = !has_stretches(report, buckets);
+        let bars = if is_even { bars_by_count(outcomes, buckets) } else { bars_by_time(outcomes, buckets) };
+        draw_outcomes(report, &mut canvas, outcomes, kinds, bars);
         canvas.text(outcomes.left, outcomes.top - room - 14.0, caption).size(15.0).bold().draw();
         if let Some(panel) = failures {
-            draw_outcomes(report, &mut canvas, panel, &kinds[1..], buckets);
+            let bars = if is_even { bars_by_count(panel, buckets) } else { worst_seconds(panel, buckets) };
+            draw_outcomes(report, &mut canvas, panel, &kinds[1..], bars);
             panel.caption(&mut canvas, &failures_caption(buckets));
         }
         draw_latency(report, &mut canvas, latency, buckets);
@@ -156,9 +160,50 @@ fn services<'m, 'r>(report: &'m Report<'r>) -> Vec<&'m Traffic<'r>> {
     services
 }
 
-/// Groups buckets into bars that are at least 1.5 pixels wide: left and right edge, duration in
-/// seconds, and the buckets.
-fn bars<'b>(panel: &Panel, buckets: &'b [Bucket]) -> Vec<(f64, f64, f64, &'b [Bucket])> {
+/// Whether the buckets are not one for about each second.
+fn has_stretches(report: &Report, buckets: &[Bucket]) -> bool {
+    spans_days(report.model.record) || buckets.iter().any(|bucket| bucket.first_second() < bucket.at)
+}
+
+/// The equal times, at least 1.5 pixels wide and a second long, into which a panel is divided.
+fn columns(panel: &Panel) -> impl Iterator<Item = (Time, Time)> {
+    let Panel { start, end, .. } = *panel;
+    let seconds = end.since(start).as_secs();
+    let width = seconds.div_ceil(((panel.right - panel.left) / 1.5) as u64).max(1);
+    let edge = move |column: u64| end.min(start + Duration::from_secs(column * width));
+    (0..seconds.div_ceil(width)).map(move |column| (edge(column), edge(column + 1)))
+}
+
+/// For each column with failures, the second with the most. A mean over hours would hide them.
+fn worst_seconds(panel: &Panel, all: &[Bucket]) -> Vec<Bar> {
+    let worst = |(from, until)| buckets::within(all, from, until).into_iter().max_by_key(Bucket::failed);
+    let failing = columns(panel).filter_map(worst).filter(|bucket| bucket.failed() > 0);
+    failing.map(|second| (panel.x(second.from()), panel.x(second.at), 1.0, vec![second])).collect()
+}
+
+/// For each column, the highest latencies.
+fn slowest_seconds(panel: &Panel, all: &[Bucket]) -> Vec<Bucket> {
+    let slowest = |(from, at)| {
+        let own = buckets::within(all, from, at);
+        let p50 = own.iter().map(|bucket| bucket.p50).max()?;
+        Some(Bucket { at, p50, p99: own.iter().map(|bucket| bucket.p99).max()?, ..Bucket::default() })
+    };
+    columns(panel).filter_map(slowest).collect()
+}
+
+/// A bar: its left and right edge, its duration in seconds, and its buckets.
+type Bar = (f64, f64, f64, Vec<Bucket>);
+
+/// One bar for each column.
+fn bars_by_time(panel: &Panel, all: &[Bucket]) -> Vec<Bar> {
+    let bar = |(from, until): (Time, Time)| {
+        (panel.x(from), panel.x(until), until.since(from).as_secs_f64(), buckets::within(all, from, until))
+    };
+    columns(panel).map(bar).collect()
+}
+
+/// Groups buckets into bars that are at least 1.5 pixels wide.
+fn bars_by_count(panel: &Panel, buckets: &[Bucket]) -> Vec<Bar> {
     let stride = buckets.len().div_ceil(((panel.right - panel.left) / 1.5) as usize).max(1);
     // The first bucket is as long as the second one.
     let width = match buckets {
@@ -171,7 +216,7 @@ fn bars<'b>(panel: &Panel, buckets: &'b [Bucket]) -> Vec<(f64, f64, f64, &'b [Bu
     for chunk in buckets.chunks(stride) {
         let at = chunk.last().expect("a chunk is not empty").at;
         if at > before {
-            bars.push((panel.x(before), panel.x(at), at.since(before).as_secs_f64(), chunk));
+            bars.push((panel.x(before), panel.x(at), at.since(before).as_secs_f64(), chunk.to_vec()));
         }
         before = before.max(at);
     }
@@ -186,17 +231,16 @@ fn failures_caption(buckets: &[Bucket]) -> String {
 }
 
 /// Draws the requests per second as stacked bars, one colour for each result.
-fn draw_outcomes(report: &Report, canvas: &mut Canvas, panel: &Panel, kinds: &[Outcome], buckets: &[Bucket]) {
+fn draw_outcomes(report: &Report, canvas: &mut Canvas, panel: &Panel, kinds: &[Outcome], bars: Vec<Bar>) {
     // Even a single request is visible.
     const LEAST: f64 = 2.5;
     let rate = |chunk: &[Bucket], seconds: f64, outcome: fn(&Bucket) -> u32| {
         chunk.iter().map(|bucket| f64::from(outcome(bucket))).sum::<f64>() / seconds
     };
-    let bars = bars(panel, buckets);
     let all = |chunk: &[Bucket], seconds: f64| {
         kinds.iter().map(|&(_, _, outcome)| rate(chunk, seconds, outcome)).sum::<f64>()
     };
-    let most = round_up(bars.iter().map(|&(_, _, seconds, chunk)| all(chunk, seconds)).fold(1.0, f64::max) * 1.08);
+    let most = round_up(bars.iter().map(|(_, _, seconds, chunk)| all(chunk, *seconds)).fold(1.0, f64::max) * 1.08);
     panel.ground(canvas);
     marks::bands(report, panel, canvas);
     panel.time_grid(canvas);
@@ -204,7 +248,7 @@ fn draw_outcomes(report: &Report, canvas: &mut Canvas, panel: &Panel, kinds: &[O
     for (left, right, seconds, chunk) in bars {
         let (mut height, mut foot) = (0.0, panel.bottom);
         for &(_, colour, outcome) in kinds {
-            let rate = rate(chunk, seconds, outcome);
+            let rate = rate(&chunk, seconds, outcome);
             height += rate;
             if rate > 0.0 {
                 let top = panel.y(height, most).min(foot - LEAST).max(panel.top);
@@ -220,7 +264,10 @@ fn draw_outcomes(report: &Report, canvas: &mut Canvas, panel: &Panel, kinds: &[O
 /// Draws latencies on a logarithmic scale. A request that waits for a connection takes a thousand
 /// times as long as one that does not.
 fn draw_latency(report: &Report, canvas: &mut Canvas, panel: &Panel, buckets: &[Bucket]) {
-    let answered: Vec<&Bucket> = buckets.iter().filter(|bucket| bucket.ok > 0 && bucket.p50.nanos() > 0).collect();
+    let mut answered = Vec::from_iter(buckets.iter().copied().filter(|bucket| bucket.ok > 0 && bucket.p50.nanos() > 0));
+    if has_stretches(report, buckets) {
+        answered = slowest_seconds(panel, &answered);
+    }
     panel.ground(canvas);
     marks::bands(report, panel, canvas);
     panel.time_grid(canvas);

@@ -9,6 +9,7 @@ use clustersim_simulator::engine::record::Sample;
 use super::axis::{Panel, round_up};
 use super::{bands, colour_bar, header, marks, nothing, zone_labels};
 use crate::Report;
+use crate::model::spans_days;
 
 const TITLE: &str = "What the pods requested of the nodes";
 /// The highest number of nodes that each get a row with their name.
@@ -46,7 +47,7 @@ const RESOURCES: [Resource; 2] = [
 
 pub fn draw(report: &Report) -> Canvas {
     let model = &report.model;
-    if report.samples().is_empty() || model.nodes.is_empty() {
+    if (report.samples().is_empty() && !spans_days(model.record)) || model.nodes.is_empty() {
         return nothing(report, TITLE, "Nothing was sampled.");
     }
     let rows = bands(report, if model.nodes.len() <= MOST_ROWS { model.nodes.len() } else { 36 });
@@ -109,14 +110,27 @@ pub fn draw(report: &Report) -> Canvas {
     canvas
 }
 
+/// The samples to draw. A long run has the one that holds at the left edge of each column, because
+/// its samples crowd around its changes.
+fn samples<'r>(report: &Report<'r>, panel: &Panel) -> Vec<(Time, &'r Sample)> {
+    let all = &report.model.record.samples;
+    if !spans_days(report.model.record) {
+        return report.samples().iter().map(|sample| (sample.at, sample)).collect();
+    }
+    let edges =
+        (0..COLUMNS as u64).map(|column| panel.start + panel.end.since(panel.start).scale(column, COLUMNS as u64));
+    edges.filter_map(|at| Some((at, all[..all.partition_point(|sample| sample.at <= at)].last()?))).collect()
+}
+
 /// Draws the requests on all nodes as an area, and the allocatable amount as a line.
 fn cluster(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resource) {
     let model = &report.model;
-    let samples = report.samples();
+    let samples = samples(report, panel);
     let all = allocatable(report, resource, false);
     let capacity = all.iter().map(|(_, amount)| *amount).fold(0.0, f64::max);
-    let requested =
-        Vec::from_iter(samples.iter().map(|sample| (resource.requested)(&sample.total()) as f64 / resource.divisor));
+    let requested = Vec::from_iter(
+        samples.iter().map(|(_, sample)| (resource.requested)(&sample.total()) as f64 / resource.divisor),
+    );
     let most = round_up(requested.iter().copied().fold(capacity, f64::max) * 1.05);
     panel.ground(canvas);
     marks::bands(report, panel, canvas);
@@ -125,8 +139,8 @@ fn cluster(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resou
         if value >= 10.0 || value == 0.0 { grouped(value as u64) } else { format!("{value:.1}") }
     });
     let mut line = Vec::new();
-    for (index, sample) in samples.iter().enumerate() {
-        let (from, until) = (panel.x(sample.at), panel.x(samples.get(index + 1).map_or(model.end, |next| next.at)));
+    for (index, (at, _)) in samples.iter().enumerate() {
+        let (from, until) = (panel.x(*at), panel.x(samples.get(index + 1).map_or(model.end, |next| next.0)));
         let y = panel.y(requested[index], most);
         canvas.rect(from, y, until, panel.bottom, resource.colour.lighter(0.6));
         line.extend([(from, y), (until, y)]);
@@ -176,7 +190,7 @@ fn heat_row(
     resource: &Resource,
 ) {
     let model = &report.model;
-    let samples = report.samples();
+    let samples = samples(report, panel);
     let colour = |sample: &Sample| {
         let present = nodes.iter().map(|&node| &model.nodes[node]).filter(|node| node.lifetime.contains(&sample.at));
         let capacity: i64 = present.map(resource.capacity).sum();
@@ -188,7 +202,7 @@ fn heat_row(
     let stride = samples.len().div_ceil(COLUMNS).max(1);
     for at in (0..samples.len()).step_by(stride) {
         let (from, until) =
-            (panel.x(samples[at].at), panel.x(samples.get(at + stride).map_or(model.end, |next| next.at)));
-        canvas.rect(from, top, until, top + height - 1.0, colour(&samples[at]));
+            (panel.x(samples[at].0), panel.x(samples.get(at + stride).map_or(model.end, |next| next.0)));
+        canvas.rect(from, top, until, top + height - 1.0, colour(samples[at].1));
     }
 }

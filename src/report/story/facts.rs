@@ -1,6 +1,6 @@
 //! Selects the facts of a story and turns them into lines.
 
-use clustersim_base::words::{plain_count, tenths};
+use clustersim_base::words::plain_count;
 use clustersim_base::{Duration, FactId, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -12,6 +12,7 @@ use super::object::{Led, Topic};
 use super::words::{self, impersonal, who};
 use crate::causes::links;
 use crate::model::{Bucket, Model, is_slice, path_name, targets_kubelet};
+use crate::{buckets, times};
 
 /// Similar facts share a line if less time than this passes between them. The pods of a roll-out
 /// follow each other faster, and the steps of a recovery more slowly.
@@ -188,7 +189,11 @@ pub fn caused_by<'r>(record: &'r Record, begun: &Begun) -> Vec<&'r Entry> {
         .filter(|entry| {
             !matches!(
                 entry.fact.what,
-                What::Traffic { .. } | What::ResponseTimes { .. } | What::Calls(_) | What::EtcdOperations { .. }
+                What::Traffic { .. }
+                    | What::TrafficSpan(_)
+                    | What::ResponseTimes { .. }
+                    | What::Calls(_)
+                    | What::EtcdOperations { .. }
             )
         })
         .collect()
@@ -312,18 +317,17 @@ fn line<'r>(record: &Record, topic: &Topic, group: &Group<'r>) -> Line<'r> {
     let Group { first, last, all } = group;
     let stands_for = all.iter().map(|entry| entry.id).collect();
     let counts = matches!(first.fact.what, What::Replicas { .. } | What::Endpoints { .. });
-    let start = record.scenario.start;
     if all.len() == 1 || counts {
         // Of a count that changes step by step, only the last value is shown.
         let words = words::words(record, &last.fact).happened;
         let mut text = sentence(record, topic, last, &words);
         if all.len() > 1 {
-            text.push_str(&format!(", after {} changes since {} s", all.len(), tenths(first.at.since(start))));
+            text.push_str(&format!(", after {} changes since {}", all.len(), times::instant(record, first.at)));
         }
         return Line { at: last.at, text, entry: Some(last), stands_for };
     }
     let until =
-        if last.at == first.at { String::new() } else { format!(", the last at {} s", tenths(last.at.since(start))) };
+        if last.at == first.at { String::new() } else { format!(", the last at {}", times::instant(record, last.at)) };
     let kind = match &first.fact.subject {
         Subject::Object(key) if key.kind() != Kind::Pod => key.kind().name().to_owned(),
         _ => "pod".to_owned(),
@@ -355,50 +359,29 @@ pub fn sentence(record: &Record, topic: &Topic, entry: &Entry, words: &str) -> S
 /// Adds lines about the requests to a Service: when some failed, and the total.
 fn traffic<'r>(record: &'r Record, service: &Key, lines: &mut Vec<Line<'r>>) {
     let model = Model::new(record);
-    let second = Duration::from_secs(1);
     for traffic in model.traffic.iter().filter(|traffic| traffic.service == service) {
-        let mut runs: Vec<(Time, Bucket)> = Vec::new();
-        let mut total = Bucket::default();
-        for bucket in &traffic.buckets {
-            add(&mut total, bucket);
-            if bucket.failed() == 0 {
-                continue;
-            }
-            match runs.last_mut() {
-                Some((_, run)) if bucket.at.since(run.at) < TOGETHER => add(run, bucket),
-                _ => runs.push((bucket.at - second, *bucket)),
-            }
-        }
-        for (from, run) in runs {
+        let failing = Vec::from_iter(traffic.buckets.iter().copied().filter(|bucket| bucket.failed() > 0));
+        for run in failing.chunk_by(|one, next| next.at.since(one.at) < TOGETHER) {
+            let [refused, reset, timeout] = [
+                buckets::sum(run, |it| it.refused),
+                buckets::sum(run, |it| it.reset),
+                buckets::sum(run, |it| it.timeout),
+            ];
             let mut kinds = Vec::new();
-            for (number, kind) in [(run.refused, "refused"), (run.reset, "reset"), (run.timeout, "timed out")] {
+            for (number, kind) in [(refused, "refused"), (reset, "reset"), (timeout, "timed out")] {
                 if number > 0 {
                     kinds.push(format!("{number} {kind}"));
                 }
             }
-            let until = tenths(run.at.since(model.start));
-            let text = format!(
-                "until {until} s {} failed ({})",
-                plain_count(run.failed() as usize, "request"),
-                kinds.join(", ")
-            );
-            lines.push(Line { at: from, text, entry: None, stands_for: Vec::new() });
+            let until = times::instant(record, run[run.len() - 1].at);
+            let failed = plain_count((refused + reset + timeout) as usize, "request");
+            let text = format!("until {until} {failed} failed ({})", kinds.join(", "));
+            lines.push(Line { at: run[0].from(), text, entry: None, stands_for: Vec::new() });
         }
-        let sent = total.ok + total.failed();
-        let text = format!(
-            "{} had got {}, of which {} failed",
-            path_name(service),
-            plain_count(sent as usize, "request"),
-            total.failed()
-        );
-        lines.push(Line { at: total.at, text, entry: None, stands_for: Vec::new() });
+        let failed = traffic.sum(Bucket::failed);
+        let sent = plain_count((traffic.sum(|bucket| bucket.ok) + failed) as usize, "request");
+        let text = format!("{} had got {sent}, of which {failed} failed", path_name(service));
+        let at = traffic.buckets.last().map_or(model.end, |bucket| bucket.at);
+        lines.push(Line { at, text, entry: None, stands_for: Vec::new() });
     }
-}
-
-fn add(sum: &mut Bucket, bucket: &Bucket) {
-    sum.at = bucket.at;
-    sum.ok += bucket.ok;
-    sum.refused += bucket.refused;
-    sum.reset += bucket.reset;
-    sum.timeout += bucket.timeout;
 }

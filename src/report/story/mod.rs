@@ -21,6 +21,7 @@ mod pulls;
 mod waiting;
 mod words;
 
+use clustersim_analysis::model::spans_days;
 use clustersim_base::text::printable;
 use clustersim_base::words::{tenths, thousandths};
 use clustersim_base::{FactId, Order, SortedMap, SortedSet, Time};
@@ -181,7 +182,8 @@ impl Explanation<'_> {
             if number > 0 {
                 text.push('\n');
             }
-            let when = self.at.map_or_else(String::new, |at| format!(", at {} s", tenths(at.since(scenario.start))));
+            let when =
+                self.at.map_or_else(String::new, |at| format!(", at {}", crate::times::instant(self.record, at)));
             let (title, name) = (printable(&story.title), printable(&scenario.name));
             text.push_str(&format!("{title}  ({name}, seed {}{when})\n", scenario.seed));
             for line in &story.conclusion {
@@ -202,14 +204,19 @@ impl Explanation<'_> {
                     let words = words::words(self.record, &entry.fact);
                     let state = words.lasts.map_or(words.happened, |(_, state)| state);
                     let line = facts::sentence(self.record, &story.topic, entry, &state);
-                    let since = tenths(entry.at.since(scenario.start));
-                    text.push_str(&format!("  {}, since {since} s\n", printable(&line)));
+                    let since = crate::times::instant(self.record, entry.at);
+                    text.push_str(&format!("  {}, since {since}\n", printable(&line)));
                     self.write_causes(entry, "    ", &mut shown, &mut text);
                 }
             } else {
                 for line in &story.lines {
-                    let at = thousandths(line.at.since(scenario.start));
-                    text.push_str(&format!("{at:>11} s  {}\n", printable(&line.text)));
+                    let elapsed = line.at.since(scenario.start);
+                    let at = if spans_days(self.record) {
+                        format!("{:>16}.{:03}", crate::times::day_and_time(elapsed), elapsed.as_millis() % 1000)
+                    } else {
+                        format!("{:>11} s", thousandths(elapsed))
+                    };
+                    text.push_str(&format!("{at}  {}\n", printable(&line.text)));
                     let details =
                         |entry: &Entry| [considered::table(&entry.fact.what), pulls::details(self.record, entry)];
                     for row in line.entry.into_iter().flat_map(details).flatten() {

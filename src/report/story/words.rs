@@ -311,22 +311,22 @@ pub fn impersonal(what: &What) -> bool {
 /// A fact as a reason that follows "because": "worker-3 had the taint ... since 49.1 s", "of a
 /// fault: power loss of worker-3, at 120.0 s".
 pub fn reason(record: &Record, entry: &Entry) -> String {
-    let at = tenths(entry.at.since(record.scenario.start));
+    let at = crate::times::instant(record, entry.at);
     let Words { happened, lasts, .. } = words(record, &entry.fact);
     match &entry.fact.what {
-        What::FaultInjected { description, .. } => format!("of a fault: {description}, at {at} s"),
-        What::FaultEnded { description, .. } => format!("of the end of a fault: {description}, at {at} s"),
-        What::StepBegan { description, .. } => format!("of a step: {description}, at {at} s"),
-        What::StepDone { description, .. } => format!("of the end of a step: {description}, at {at} s"),
-        what if impersonal(what) => format!("{happened}, at {at} s"),
+        What::FaultInjected { description, .. } => format!("of a fault: {description}, at {at}"),
+        What::FaultEnded { description, .. } => format!("of the end of a fault: {description}, at {at}"),
+        What::StepBegan { description, .. } => format!("of a step: {description}, at {at}"),
+        What::StepDone { description, .. } => format!("of the end of a step: {description}, at {at}"),
+        what if impersonal(what) => format!("{happened}, at {at}"),
         change @ What::LoadChanged { .. } => {
-            format!("the traffic to {} {change} at {at} s", who(record, &entry.fact.subject))
+            format!("the traffic to {} {change} at {at}", who(record, &entry.fact.subject))
         }
         // For a creation, "was created at" is more informative than "existed since".
-        What::Created { .. } => format!("{} {happened} at {at} s", who(record, &entry.fact.subject)),
+        What::Created { .. } => format!("{} {happened} at {at}", who(record, &entry.fact.subject)),
         _ => match lasts {
-            Some((_, state)) => format!("{} {state} since {at} s", who(record, &entry.fact.subject)),
-            None => format!("{} {happened} at {at} s", who(record, &entry.fact.subject)),
+            Some((_, state)) => format!("{} {state} since {at}", who(record, &entry.fact.subject)),
+            None => format!("{} {happened} at {at}", who(record, &entry.fact.subject)),
         },
     }
 }

@@ -12,6 +12,7 @@ use crate::deciding::FORBIDDEN;
 use crate::jobs::{Job, JobResult, was_forbidden};
 use crate::model::path_name;
 use crate::story::{World, missed_because, never_ran};
+use crate::times::instant;
 
 /// More Jobs than this share one line.
 const FEW: usize = 3;
@@ -74,7 +75,6 @@ fn attempts(job: &Job) -> String {
 /// Adds a line about runs without a Job, and one about Jobs that were created too late.
 fn add_missed(report: &Report, missed: &MissedRuns, lines: &mut Vec<Line>) {
     let name = path_name(&missed.cron_job);
-    let start = report.model.start;
     let job_of = |at: &Time| {
         let is_run = |job: &&Job| job.cron_job == Some(&missed.cron_job) && job.scheduled == Some(*at);
         report.jobs.iter().find(is_run)
@@ -83,13 +83,13 @@ fn add_missed(report: &Report, missed: &MissedRuns, lines: &mut Vec<Line>) {
     for job in &late {
         let Some(scheduled) = job.scheduled else { continue };
         let delay = tenths(job.created.since(scheduled));
-        let text = format!("{name} started its run of {} s late, by {delay} s", tenths(scheduled.since(start)));
+        let text = format!("{name} started its run of {} late, by {delay} s", instant(report.model.record, scheduled));
         lines.push(Line { at: Some(job.created), text, grave: true });
     }
     let lost = missed.runs - late.len() as u64;
     if lost > 0 {
         let times = missed.first.iter().filter(|at| job_of(at).is_none());
-        let mut times: Vec<String> = times.map(|at| format!("{} s", tenths(at.since(start)))).collect();
+        let mut times: Vec<String> = times.map(|at| instant(report.model.record, *at)).collect();
         if lost > times.len() as u64 {
             times.push("...".to_owned());
         }

@@ -9,6 +9,7 @@
 
 pub(crate) mod advice;
 mod autoscalers;
+pub(crate) mod availability;
 mod completeness;
 mod docker;
 mod docker_events;
@@ -35,7 +36,7 @@ mod tests;
 pub(crate) mod trace;
 
 use clustersim_base::text::printable;
-use clustersim_base::words::{count, grouped, span, tenths};
+use clustersim_base::words::{count, grouped, tenths};
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::StepRole;
@@ -43,15 +44,17 @@ use clustersim_simulator::engine::record::ending::NOT_CREATED;
 use clustersim_simulator::engine::record::{Entry, Record, RecordKind, UnfinishedStep, Verdict};
 
 use self::line::{BOLD, FAINT, GREEN, Line, Paint, RED, YELLOW};
-use super::model::{Model, path_name};
+use super::model::{Model, path_name, spans_days};
 use super::{Report, timeline};
-use crate::{deciding, waiting};
+use crate::{deciding, times, waiting};
 
 /// Maximum number of lines about events and problems. If there are more, events in the middle are
 /// omitted.
 const STORY: usize = 12;
 /// Maximum number of lines about settings. `summary.json` has all.
 const SETTINGS: usize = 3;
+/// A long run with more faults has no lines about each of them.
+const FAULTS_OF_LONG_RUN: usize = 3;
 
 /// The whole summary. It ends in `digest <32 hex digits>` and a newline.
 pub fn summary(report: &Report, colours: bool) -> String {
@@ -173,27 +176,35 @@ fn cluster(report: &Report, paint: &Paint) -> String {
     let model = &report.model;
     let record = model.record;
     let scenario = &record.scenario;
+    let is_long = spans_days(record);
+    let faults = if is_long { format!(", {}", count(model.faults().len(), "fault")) } else { String::new() };
     let mut text = format!(
-        "{}  seed {}, {}, {} of virtual time\n",
+        "{}  seed {}, {}, {} of virtual time{faults}\n",
         paint.with(BOLD, &printable(&scenario.name)),
         scenario.seed,
         if report.has_nodes() { crate::size(report) } else { count(scenario.etcd_members.into(), "etcd member") },
-        span(report.duration()),
+        times::length(report.duration()),
     );
     let story = story(report);
-    if !story.has_all_faults {
+    if !story.has_all_faults && !is_long {
         text.push_str(&paint.lines(YELLOW, &timeline::text(record, None)));
     }
+    let availability = availability::lines(report);
+    if !availability.is_empty() {
+        text.push('\n');
+        text.extend(availability.iter().map(|line| format!("{}\n", printable(line))));
+    }
     text.push_str(&format!("\n{}\n", answer(report, paint)));
+    let width = if is_long { "day 365 00:00:00".len() } else { 11 };
     for line in story.lines {
         let words = printable(&line.text);
         let words = if line.grave { paint.with(YELLOW, &words) } else { words.into_owned() };
         match line.at {
-            Some(at) => text.push_str(&format!(
-                "  {}  {words}\n",
-                paint.with(FAINT, &format!("{:>9} s", tenths(at.since(model.start))))
-            )),
-            None => text.push_str(&format!("  {:>11}  {words}\n", "")),
+            Some(at) => {
+                let time = format!("{:>width$}", times::instant(record, at));
+                text.push_str(&format!("  {}  {words}\n", paint.with(FAINT, &time)));
+            }
+            None => text.push_str(&format!("  {:>width$}  {words}\n", "")),
         }
     }
     text
@@ -220,11 +231,35 @@ pub(crate) fn story(report: &Report) -> Story {
     fleet::add(report, &mut lines);
     completeness::add(report, &mut lines);
     images::add(report, &mut lines);
-    notable_facts(model, &mut lines);
+    let tells_faults = !spans_days(model.record) || model.faults().len() <= FAULTS_OF_LONG_RUN;
+    notable_facts(model, tells_faults, &mut lines);
     starved::add(model, &mut lines);
-    nodes_lost(model, &mut lines);
+    if tells_faults {
+        nodes_lost(model, &mut lines);
+    }
     preemptions::add(report, &mut lines);
     refused_pods(model, &mut lines);
+    if tells_faults {
+        replacements(report, &mut lines);
+    }
+    // The sort is stable, so simultaneous lines stay in the order in which they were added. Lines
+    // without a time come first, the grave ones before the others.
+    lines.order_by_key(|line| (line.at, line.at.is_none() && !line.grave));
+    let timed = lines.split_off(lines.partition_point(|line| line.at.is_none()));
+    let room = STORY.saturating_sub(lines.len()).max(STORY / 2);
+    let has_all_faults =
+        timed.len() <= room && model.record.notable_entries().filter(begins_fault).count() == model.faults().len();
+    lines.extend(shortened(timed, room));
+    requests::add(report, &mut lines);
+    let settings =
+        report.answer().settings.iter().filter(|it| !deciding::is_told_in_summary(&it.effect)).take(SETTINGS);
+    lines.extend(settings.map(|it| Line { at: None, text: deciding::sentence(model.record, it), grave: false }));
+    Story { lines: without_repetitions(report, lines), has_all_faults }
+}
+
+/// Adds lines about the pods that each fault has cost, and their replacements.
+fn replacements(report: &Report, lines: &mut Vec<Line>) {
+    let model = &report.model;
     for row in &report.recovery {
         let Some(workload) = row.workload else { continue };
         let is_finite = model.workloads[workload].key.kind().is_finite();
@@ -249,19 +284,6 @@ pub(crate) fn story(report: &Report) -> Story {
         // A Job that is done needs no pods.
         tell(row.ready_again.filter(|_| !is_finite), format!("{workload} is fully available again"));
     }
-    // The sort is stable, so simultaneous lines stay in the order in which they were added. Lines
-    // without a time come first, the grave ones before the others.
-    lines.order_by_key(|line| (line.at, line.at.is_none() && !line.grave));
-    let timed = lines.split_off(lines.partition_point(|line| line.at.is_none()));
-    let room = STORY.saturating_sub(lines.len()).max(STORY / 2);
-    let has_all_faults =
-        timed.len() <= room && model.record.notable_entries().filter(begins_fault).count() == model.faults().len();
-    lines.extend(shortened(timed, room));
-    requests::add(report, &mut lines);
-    let settings =
-        report.answer().settings.iter().filter(|it| !deciding::is_told_in_summary(&it.effect)).take(SETTINGS);
-    lines.extend(settings.map(|it| Line { at: None, text: deciding::sentence(model.record, it), grave: false }));
-    Story { lines: without_repetitions(report, lines), has_all_faults }
 }
 
 fn begins_fault(entry: &&Entry) -> bool {
@@ -313,7 +335,7 @@ fn shortened(lines: Vec<Line>, most: usize) -> Vec<Line> {
 const LONG_STEP: Duration = Duration::from_secs(1);
 
 /// Adds lines about faults, steps and new leaders of etcd.
-fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
+fn notable_facts(model: &Model, tells_faults: bool, lines: &mut Vec<Line>) {
     let ended: SortedMap<u32, Time> = model.record.step_ends().collect();
     let mut began: SortedMap<u32, Time> = SortedMap::new();
     let mut leaders = 0;
@@ -324,6 +346,9 @@ fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
     };
     for entry in model.record.notable_entries() {
         let (text, grave) = match &entry.fact.what {
+            What::FaultInjected { .. } | What::FaultEnded { .. } | What::BecameLeader { .. } if !tells_faults => {
+                continue;
+            }
             What::FaultInjected { fault, description, .. } => (format!("{} began: {description}", name(*fault)), true),
             What::FaultEnded { fault, description, .. } => (format!("{} ended: {description}", name(*fault)), false),
             what @ What::StepFailed { .. } => (what.to_string(), true),

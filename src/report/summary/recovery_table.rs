@@ -1,16 +1,22 @@
 //! The recovery table of the summary: what each fault did, and each step that did harm.
 
+use std::cmp::Reverse;
+
 use clustersim_base::text::{printable, shorten};
 use clustersim_base::words::{grouped, tenths, tenths_of};
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Order, Time};
 
 use super::line::{FAINT, Paint};
 use crate::Report;
+use crate::model::spans_days;
 use crate::origin::Origin;
 use crate::recovery::Recovery;
+use crate::times::DAY;
 
 /// The maximum number of rows. `recovery.csv` and `disruptions.csv` have all of them.
 const MOST_ROWS: usize = 10;
+/// A long run shows only its gravest rows.
+const GRAVEST_ROWS: usize = 5;
 
 /// The columns that name a row. The others hold numbers.
 const NAMES: usize = 2;
@@ -28,10 +34,15 @@ const NONE: &str = "-";
 /// answers from the first moment. So a first line says whose view the columns show.
 pub(crate) fn text(report: &Report, paint: &Paint) -> String {
     let losses = report.losses();
-    let rows: Vec<&Recovery> =
+    let mut rows: Vec<&Recovery> =
         losses.into_iter().filter(|row| row.fault().is_some() || row.origin.is_change()).collect();
     if rows.is_empty() {
         return String::new();
+    }
+    let is_long = spans_days(report.model.record);
+    let most_rows = if is_long { GRAVEST_ROWS } else { MOST_ROWS };
+    if is_long {
+        rows.order_by_key(|row| Reverse((row.down, row.failed_requests(), row.unavailable)));
     }
     let has_steps = rows.iter().any(|row| row.fault().is_none());
     let has_traffic = !report.model.traffic.is_empty();
@@ -48,7 +59,7 @@ pub(crate) fn text(report: &Report, paint: &Paint) -> String {
         "failed requests",
     ];
     let mut cells: Vec<Vec<String>> = vec![header.map(String::from).to_vec()];
-    cells.extend(rows.iter().take(MOST_ROWS).map(|row| cells_of(report, row)));
+    cells.extend(rows.iter().take(most_rows).map(|row| cells_of(report, row)));
     // A column without any value says nothing.
     let columns: Vec<usize> = (0..header.len())
         .filter(|&column| match column {
@@ -80,10 +91,10 @@ pub(crate) fn text(report: &Report, paint: &Paint) -> String {
         let line = if index == 0 { paint.with(FAINT, &line) } else { line };
         text.push_str(&format!("  {line}\n"));
     }
-    if rows.len() > MOST_ROWS {
+    if rows.len() > most_rows {
         text.push_str(&format!(
             "  ... {} more rows in recovery.csv and disruptions.csv\n",
-            grouped((rows.len() - MOST_ROWS) as u64)
+            grouped((rows.len() - most_rows) as u64)
         ));
     }
     text
@@ -96,8 +107,12 @@ fn cells_of(report: &Report, row: &Recovery) -> Vec<String> {
     let after = |at: Option<Time>| at.map_or_else(none, |at| format!("+{} s", tenths(at.since(row.at))));
     let service = row.requests.map(|failed| format!("Service {}", model.service_name(failed.service)));
     let name = row.workload.map(|workload| model.workload_name(workload)).or(service);
+    let mut origin = shorten(&printable(model.description(row.origin)), 36);
+    if spans_days(model.record) {
+        origin.push_str(&format!(", day {}", row.at.since(model.start).as_secs() / DAY));
+    }
     vec![
-        shorten(&printable(model.description(row.origin)), 36),
+        origin,
         shorten(&printable(&name.unwrap_or_else(none)), 28),
         after(row.detected),
         after(row.evicted),

@@ -8,13 +8,13 @@ use clustersim_base::words::{count, grouped, tenths};
 use clustersim_base::{Duration, Order, Time};
 
 use super::line::Line;
-use crate::Report;
 use crate::answer::Verdict;
 use crate::chains::{self, Chain};
 use crate::failures::{self, Failures};
-use crate::model::Model;
+use crate::model::{Model, spans_days};
 use crate::origin::Origin;
 use crate::overload::{Attempts, overload};
+use crate::{Report, times};
 
 /// Adds all lines about requests.
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
@@ -38,7 +38,13 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
         let (ok, refused) = (traffic.sum(|bucket| bucket.ok), traffic.sum(|bucket| bucket.refused));
         let (reset, timeout) = (traffic.sum(|bucket| bucket.reset), traffic.sum(|bucket| bucket.timeout));
         let all = ok + refused + reset + timeout;
-        if all == 0 {
+        let mut reasons = Vec::new();
+        for chain in chains.iter().filter(|chain| chain.entry == traffic.service).take(MOST_CAUSES) {
+            reasons.push(through(model, chain));
+        }
+        reasons.extend(overload(model.record, &attempts, traffic.service));
+        // A long run begins with its failed requests, and their gravest causes.
+        if all == 0 || (spans_days(model.record) && reasons.is_empty()) {
             continue;
         }
         // In hundredths of a per cent, rounded down: 100 % means that no request failed.
@@ -86,25 +92,17 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
             let text = format!("  ... {} in {}", count(more, "more cause"), files.join(" and "));
             lines.push(Line { at: None, text, grave: false });
         }
-        let own = chains.iter().filter(|chain| chain.entry == traffic.service).take(MOST_CAUSES);
-        lines.extend(own.map(|chain| Line { at: None, text: format!("  {}", through(model, chain)), grave: false }));
-        if let Some(text) = overload(model.record, &attempts, traffic.service) {
-            lines.push(Line { at: None, text: format!("  {text}"), grave: false });
-        }
+        lines.extend(reasons.iter().map(|text| Line { at: None, text: format!("  {text}"), grave: false }));
     }
 }
 
 /// `shop fails for 48 s: cart calls db, which has no ready pod (shop -> cart -> db; 950 requests
 /// from 61 s)`
 fn through(model: &Model, chain: &Chain) -> String {
-    let (requests, from) = (grouped(chain.requests), chain.first.since(model.start).as_secs());
+    let (requests, from) = (grouped(chain.requests), times::second(model.record, chain.first));
     let plural = if chain.requests == 1 { "" } else { "s" };
     let Chain { entry, seconds, call, .. } = chain;
-    format!(
-        "{} fails for {seconds} s: {call} ({}; {requests} request{plural} from {from} s)",
-        entry.name(),
-        call.path()
-    )
+    format!("{} fails for {seconds} s: {call} ({}; {requests} request{plural} from {from})", entry.name(), call.path())
 }
 
 /// Adds one line for each optional call that has failed. No client notices those.
@@ -155,11 +153,11 @@ fn because(model: &Model, why: &str, failed: &Failures) -> String {
 
 /// `from 121 s to 162 s, up to 9 in one second`
 fn when(model: &Model, failed: &Failures) -> String {
-    let [from, to] = [failed.first, failed.last].map(|at| at.since(model.start).as_secs());
+    let [from, to] = [failed.first, failed.last].map(|at| times::second(model.record, at));
     if failed.first == failed.last {
-        return format!("at {from} s");
+        return format!("at {from}");
     }
-    format!("from {from} s to {to} s, up to {} in one second", grouped(failed.most))
+    format!("from {from} to {to}, up to {} in one second", grouped(failed.most))
 }
 
 /// Adds one line about all etcd clients.

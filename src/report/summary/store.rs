@@ -3,14 +3,13 @@
 
 use clustersim_analysis::harms::{CONTROLLER_MANAGER, ETCD, Measure, SCHEDULER};
 use clustersim_analysis::metrics::HarmKind;
-use clustersim_base::words::tenths;
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::record::{Record, Role};
 
 use super::line::Line;
-use crate::Report;
 use crate::story::{self, Led};
+use crate::{Report, times};
 
 /// A successor takes a Lease over within 20 s.
 const LONG_FOR_LEASE: Duration = Duration::from_secs(30);
@@ -23,10 +22,10 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     };
     let samples = &model.record.samples;
     let when = |period: &Measure| {
-        let since = tenths(period.from.unwrap_or(model.start).since(model.start));
+        let since = times::instant(model.record, period.from.unwrap_or(model.start));
         match samples.get(samples.partition_point(|sample| Some(sample.at) <= period.until)) {
-            Some(next) => format!("from {since} to {} s", tenths(next.at.since(model.start))),
-            None => format!("from {since} s to the end"),
+            Some(next) => format!("from {} to {}", since.trim_end_matches(" s"), times::instant(model.record, next.at)),
+            None => format!("from {since} to the end"),
         }
     };
     let leaderless = periods(HarmKind::LeaderlessSeconds, ETCD);

@@ -9,6 +9,7 @@
 mod docker;
 mod fleet;
 mod images;
+mod incidents;
 #[cfg(feature = "parquet")]
 pub(crate) mod parquet;
 mod replicas;
@@ -56,10 +57,12 @@ impl Rows {
     }
 }
 
+const TRAFFIC: &str = "traffic.csv";
+
 const LOSSES: &str = "fault,target,at,workload,detected,evicted,evicted_last,replaced,ready_again,unavailable_seconds,\
                       down_seconds,service,failed_requests,first_failed,last_failed,worst_second,failed_in_worst_second";
 
-const TABLES: [Table; 18] = [
+const TABLES: [Table; 19] = [
     Table {
         file: "pods.csv",
         header: "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end,finished,removed,\
@@ -85,6 +88,7 @@ const TABLES: [Table; 18] = [
         applies: |report| report.has_cluster(),
         rows: |report, rows| losses(report, &report.recovery, rows),
     },
+    Table { file: "incidents.csv", header: incidents::HEADER, applies: incidents::applies, rows: incidents::rows },
     Table {
         file: "waits.csv",
         header: "queue,pods,mean,p50,p95,longest",
@@ -118,7 +122,7 @@ const TABLES: [Table; 18] = [
         rows: etcd,
     },
     Table {
-        file: "traffic.csv",
+        file: TRAFFIC,
         header: "time,service,sent,ok,refused,reset,timeout,p50,p99",
         applies: |report| report.has_cluster(),
         rows: traffic,
@@ -200,7 +204,8 @@ impl Exporter for Table {
             [report.window.start, report.window.end].map(|at| at.since(report.model.start).as_secs_f64());
         let times = (report.is_part() && self.begins_with_time()).then_some(from..=until);
         let mut rows = Rows { sheet: Sheet::new(File::create(path)?), times };
-        rows.row(self.header.split(','))?;
+        let length = (self.file == TRAFFIC && has_stretches(report)).then_some("seconds");
+        rows.row(self.header.split(',').chain(length))?;
         (self.rows)(report, &mut rows)?;
         rows.sheet.finish()
     }
@@ -290,21 +295,24 @@ pub fn role_name(role: Role) -> &'static str {
     }
 }
 
+/// Whether a row of `traffic.csv` may stand for more than a second.
+fn has_stretches(report: &Report) -> bool {
+    report.model.traffic.iter().flat_map(|traffic| &traffic.buckets).any(|bucket| bucket.first_second() < bucket.at)
+}
+
 /// One row per second and service. It counts the requests that were sent in the second that ends at
-/// `time`.
+/// `time`. A long run has one row for a stretch without failures, and its length in `seconds`.
 fn traffic(report: &Report, rows: &mut Rows) -> io::Result<()> {
-    let mut buckets: Vec<_> = report
-        .model
-        .traffic
-        .iter()
-        .enumerate()
-        .flat_map(|(source, traffic)| traffic.buckets.iter().map(move |bucket| (bucket, source)))
-        .collect();
-    buckets.order_by_key(|&(bucket, source)| (bucket.at, source));
-    for (bucket, source) in buckets {
+    let has_lengths = has_stretches(report);
+    let mut all = Vec::new();
+    for (source, traffic) in report.model.traffic.iter().enumerate() {
+        all.extend(report.requests_in_window(&traffic.buckets).into_iter().map(|bucket| (bucket, source)));
+    }
+    all.order_by_key(|&(bucket, source)| (bucket.at, source));
+    for (bucket, source) in all {
         let answered = bucket.ok > 0;
         let latency = |duration| if answered { elapsed(duration) } else { String::new() };
-        rows.row([
+        let cells = [
             instant(report, bucket.at),
             path_name(report.model.traffic[source].service),
             bucket.sent.to_string(),
@@ -314,7 +322,8 @@ fn traffic(report: &Report, rows: &mut Rows) -> io::Result<()> {
             bucket.timeout.to_string(),
             latency(bucket.p50),
             latency(bucket.p99),
-        ])?;
+        ];
+        rows.row(cells.into_iter().chain(has_lengths.then(|| bucket.length.as_secs().to_string())))?;
     }
     Ok(())
 }

@@ -33,6 +33,10 @@ pub struct Traffic {
     /// interpolated. The first one also holds before its time, and the last one after it.
     #[serde(default)]
     pub curve: Option<Vec<RatePoint>>,
+    /// With `curve`: the time after which it begins again, such as "24h". No point may be later.
+    /// After its last point, the rate moves towards the first point of the next round.
+    #[serde(default)]
+    pub repeat: Option<Span>,
     /// Instead of `rate`: so many clients that each send a request, wait until it ends, think, and
     /// send the next one. 1 to 100000.
     #[serde(default)]

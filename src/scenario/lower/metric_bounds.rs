@@ -16,7 +16,7 @@ use clustersim_simulator::engine::record::Record;
 
 use super::{Lowering, at};
 use crate::file::{self, metric::MetricValue};
-use crate::units::{parse_duration, parse_percent};
+use crate::units::{parse_duration, parse_percent, parse_probability};
 
 #[derive(Debug)]
 struct Bounds {
@@ -80,6 +80,7 @@ impl Lowering<'_> {
                 Unit::Seconds | Unit::PodSeconds => parse_duration(text).map(|time| time.nanos() / 1_000),
                 Unit::Milliseconds => parse_duration(text).map(|time| time.nanos()),
                 Unit::PerCent => parse_percent(text).map(|per_mille| per_mille.saturating_mul(ONE / 10)),
+                Unit::Uptime => parse_probability(text).map(|share| (share * 1e8).round() as Millionths),
                 Unit::Dollars | Unit::NodeHours | Unit::Count(_) => None,
             },
         };

@@ -15,8 +15,9 @@ use super::{Lowering, at};
 use crate::file;
 use crate::units::{Span, format_duration};
 
-/// How many faults one entry of a scenario can become.
-const MAX_OCCURRENCES: usize = 10_000;
+/// How many faults one entry of a scenario can become. A year of 1,000 nodes that each fail once a
+/// week has 52,000.
+const MAX_OCCURRENCES: usize = 100_000;
 
 /// The shortest time between two faults, and of a fault.
 const SHORTEST: Duration = Duration::from_millis(1);

@@ -100,7 +100,7 @@ fn colour(judgement: Judgement) -> Colour {
 }
 
 fn caption(shift: &Shift) -> String {
-    let unit = if shift.statistic.is_share() || shift.metric.unit() == Unit::PerCent {
+    let unit = if shift.statistic.is_share() || matches!(shift.metric.unit(), Unit::PerCent | Unit::Uptime) {
         "percentage points"
     } else {
         shift.metric.unit().name()

@@ -1,7 +1,7 @@
 //! The sentences and tables about differences over seeds.
 
 use clustersim_analysis::chance::{CONFIDENCE, EXPECTATION, FEWEST_SEEDS, Judgement, Shift, Statistic};
-use clustersim_analysis::metrics::{ONE, Unit};
+use clustersim_analysis::metrics::{ONE, Unit, decimals_for};
 use clustersim_base::SortedSet;
 use clustersim_base::text::{printable, shorten};
 use clustersim_base::words::{count, listed};
@@ -58,6 +58,10 @@ fn digits(shift: &Shift, value: i64) -> String {
     let size = value.unsigned_abs();
     if shift.statistic.is_share() {
         ((size * 100 + ONE / 2) / ONE).to_string()
+    } else if unit == Unit::Uptime {
+        let gap = unit.magnitude(shift.was.min(shift.is).unsigned_abs());
+        let decimals = decimals_for(gap).max(decimals_for(shift.difference.unsigned_abs()));
+        format!("{:.decimals$}", size as f64 / 1e6)
     } else if (1..ONE as i64).contains(&shift.was.max(shift.is)) {
         format!("{:.3}", unit.cut(size, ONE / 1000) as f64 / 1e6)
     } else if (1..ONE).contains(&shift.difference.unsigned_abs()) {
@@ -74,7 +78,7 @@ fn symbol(shift: &Shift) -> &'static str {
         Unit::PodSeconds => " pod-s",
         Unit::Dollars => " $",
         Unit::NodeHours => " h",
-        Unit::PerCent => " %",
+        Unit::PerCent | Unit::Uptime => " %",
         Unit::Count(_) => "",
     }
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use clustersim_analysis::chance::{Judgement, Samples, shifts};
+use clustersim_analysis::metrics::Metric;
 use clustersim_simulator::engine::record::Record;
 use clustersim_whatif::advice::search::cost;
 
@@ -52,7 +53,11 @@ pub(super) fn check(case: &Case, record: Record, baselines: &Path) -> Result<Che
     let Some(baseline) = &case.baseline else { return Ok(Check::Missing) };
     let Some(recorded) = &baseline.samples else { return Ok(check_one_seed(case, baseline, &record, baselines)) };
     let was = recorded.read().expect("the samples were checked when the baseline was read");
-    let first = Outcome::from_record(&record);
+    // A baseline of an earlier version has no figure of these metrics.
+    let knows_incidents = was.series.iter().any(|series| Metric::OF_INCIDENTS.contains(&series.metric));
+    let unknown: &[Metric] = if knows_incidents { &[] } else { &Metric::OF_INCIDENTS };
+    let mut first = Outcome::from_record(&record);
+    first.readings.forget(unknown);
     let mut changes = of_first_seed(case, baseline, Some(&was), &record);
     // The same program gives the same results for the same scenario, so the other seeds are known.
     // A user's policy may have changed, though.
@@ -70,7 +75,9 @@ pub(super) fn check(case: &Case, record: Record, baselines: &Path) -> Result<Che
     changes.violations.extend(violations_of_other_seeds(case, &outcomes));
     changes.violations.retain(|violation| !baseline.violations.contains(violation));
     let compare = |outcomes: &[Outcome]| {
-        let shifts = shifts(&was, &recorded::samples(outcomes), 1, &|series| baseline.tolerance_over_seeds(series));
+        let mut is = recorded::samples(outcomes);
+        is.series.retain(|series| !unknown.contains(&series.metric));
+        let shifts = shifts(&was, &is, 1, &|series| baseline.tolerance_over_seeds(series));
         Differences { labels: ["was", "is"].map(str::to_owned), seeds: was.seeds, shifts }
     };
     let mut differences = compare(&outcomes);

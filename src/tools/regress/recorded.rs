@@ -49,7 +49,7 @@ pub struct RecordedSeries {
 
 /// Keeps four significant digits, and all whole units.
 fn shortened(metric: Metric, value: Millionths) -> Millionths {
-    let step = 10u64.pow(value.checked_ilog10().unwrap_or(0).saturating_sub(3));
+    let step = 10u64.pow(metric.unit().magnitude(value).checked_ilog10().unwrap_or(0).saturating_sub(3));
     metric.unit().cut(value, step.min(ONE))
 }
 
@@ -174,5 +174,6 @@ mod tests {
         for (value, expected) in [(0, 0), (12, 12), (41_267_890, 41_260_000), (123_456_700_000, 123_456_000_000)] {
             assert_eq!(shortened(Metric::Down, value), expected);
         }
+        assert_eq!(shortened(Metric::Availability, 99_995_189), 99_995_189);
     }
 }

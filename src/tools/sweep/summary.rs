@@ -1,7 +1,7 @@
 //! The statistics of a sweep, and `summary.json`. Its `format` is 1; fields are only added, never
 //! removed.
 
-use clustersim_analysis::metrics::{Figure, Source};
+use clustersim_analysis::metrics::{Figure, Source, Unit};
 use clustersim_base::digest::Digester;
 use clustersim_base::{Order, SortedMap, SortedSet, Time};
 use clustersim_scenario::units::format_duration;
@@ -165,14 +165,17 @@ impl SweepSummary {
     }
 
     /// The positions of the figures that the terminal and the picture show, and whether each
-    /// differs between variations. A detail is shown only if it does.
+    /// differs between variations. A detail is shown only if it does, or if it is an availability
+    /// that random faults have lowered.
     pub fn telling_figures(&self) -> Vec<(usize, bool)> {
         let differing =
             SortedSet::from_iter(self.differences.iter().flat_map(Differences::differing).map(|it| &it.name));
+        let has_drawn_faults = self.variations[0].figures.iter().any(|it| matches!(it.of.source, Source::Drawn(_)));
         let mut telling = Vec::new();
         for (position, figure) in self.variations[0].figures.iter().enumerate() {
             let differs = differing.contains(&figure.figure);
-            if differs || !figure.of.metric.is_detail() {
+            let is_lowered = has_drawn_faults && figure.of.metric.unit() == Unit::Uptime && figure.min < Some(100.0);
+            if differs || is_lowered || !figure.of.metric.is_detail() {
                 telling.push((position, differs));
             }
         }

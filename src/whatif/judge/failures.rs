@@ -66,7 +66,7 @@ pub fn judge(run: &ObservedRun, without: &Course, services: &[(&Key, Requests)],
         }
         let own = || failing.workloads.iter().find_map(|workload| why_failing(run, workload));
         let chain = chains.iter().find(|chain| chain.entry == failing.service && chain.last > run.measured.begin);
-        let own = own().filter(|_| chain.is_none_or(|it| it.requests * 2 < u64::from(failing.requests.failed)));
+        let own = own().filter(|_| chain.is_none_or(|it| it.requests * 2 < failing.requests.failed));
         match own.or_else(|| Some(why_call_fails(run, chain?, &mut failing))) {
             Some(Cause::EarlyExit { has_hook: true }) if !run.experiment.has_test_traffic => with_hook.push(failing),
             Some(Cause::EarlyExit { .. }) => without_hook.push(failing),
@@ -81,7 +81,7 @@ pub fn judge(run: &ObservedRun, without: &Course, services: &[(&Key, Requests)],
     }
     let fails_mostly = |all: Requests| all.failed > all.sent / 2;
     let is_unmended = |service: &Key| {
-        run.measured.requests.get(service).is_some_and(|all| fails_mostly(Requests::sum(&all[all.len() / 2..])))
+        run.measured.requests.get(service).is_some_and(|all| fails_mostly(all.within(all.seconds() / 2..all.seconds())))
     };
     found.extend(
         failing_anyway(run, without).filter(|(service, all)| fails_mostly(*all) && is_unmended(service)).map(untested),
@@ -113,7 +113,7 @@ pub fn failing_anyway<'m>(run: &ObservedRun, without: &'m Course) -> impl Iterat
         .requests
         .iter()
         .filter(|_| !run.experiment.has_test_traffic)
-        .map(|(service, seconds)| (service, Requests::sum(seconds)));
+        .map(|(service, seconds)| (service, seconds.total()));
     sums.filter(|(_, all)| all.are_too_many(run.experiment.question.max_failed))
 }
 
@@ -141,8 +141,7 @@ fn blocked(run: &ObservedRun, failing: &Failing) -> Option<Explanation> {
             stopped.push((sent.saturating_sub(*ok), &**blockage));
         }
     }
-    let is_main =
-        stopped.iter().map(|(failed, _)| u64::from(*failed)).sum::<u64>() * 2 >= u64::from(failing.requests.failed);
+    let is_main = stopped.iter().map(|(failed, _)| u64::from(*failed)).sum::<u64>() * 2 >= failing.requests.failed;
     let (_, blockage) = stopped.into_iter().max_by_key(|(failed, _)| *failed).filter(|_| is_main)?;
     let why = Explanation::new(blockage.to_string()).instead(Remedy::of_blockage(blockage));
     if !is_assumed {

@@ -180,8 +180,13 @@ pub(crate) fn target(kind: Kind, level: &Level) -> u64 {
 pub(crate) fn failures(run: &Course) -> Vec<u64> {
     let served = run.requests.iter().filter(|(key, _)| run.gauges.get(*key).is_some_and(|it| it.last().peak > 0));
     let served: Vec<_> = served.map(|(_, seconds)| seconds).collect();
-    let failed = |second: usize| served.iter().filter_map(|all| all.get(second)).map(|it| u64::from(it.failed)).sum();
-    (0..served.iter().map(|all| all.len()).max().unwrap_or(0)).map(failed).collect()
+    let mut failed = vec![0; served.iter().map(|all| all.seconds()).max().unwrap_or(0) as usize];
+    for all in served {
+        for second in all.failing() {
+            failed[second as usize] += all.within(second..second + 1).failed;
+        }
+    }
+    failed
 }
 
 /// Draws the caption and the axes of a panel for values up to `most`. Returns the value at its top.

@@ -49,8 +49,8 @@ pub fn end_after_failures(plan: &mut Plan, with: &Course) {
     }
     // A Service may be slow without the change too.
     for source in plan.traffic.iter_mut().filter(|it| !with.has_harm(HarmKind::SlowSeconds, &it.service)) {
-        let last = with.requests.get(&source.service).and_then(|all| all.iter().rposition(|it| it.failed > 0));
-        source.end = with.begin + Duration::from_secs(last.map_or(0, |last| last as u64 + 62));
+        let last = with.requests.get(&source.service).and_then(|all| all.failing().last());
+        source.end = with.begin + Duration::from_secs(last.map_or(0, |last| last + 62));
     }
 }
 

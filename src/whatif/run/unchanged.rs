@@ -108,7 +108,7 @@ impl Start {
         measured.gauges.extend(with.at_rest().gauges.into_iter().filter(|(key, _)| key.kind() == Kind::Node));
         if has_only_test_traffic(experiment) {
             for source in &plan.traffic {
-                let seconds = source.end.min(with.end).since(with.begin).as_secs() as usize;
+                let seconds = source.end.min(with.end).since(with.begin).as_secs();
                 measured.requests.entry(source.service.clone()).or_default().truncate(seconds);
             }
         }

@@ -105,7 +105,7 @@ pub fn of_calls(items: &Items, edge: &Edge, to_dns: bool) -> Vec<Health> {
 pub fn of_requests(items: &Items, traffic: &Traffic) -> Vec<Health> {
     let periods = traffic.buckets.iter().map(|it| {
         let (sent, failed) = (it.sent.into(), it.sent.saturating_sub(it.ok).into());
-        (items.millis(it.at - Duration::from_secs(1)), Period { sent, failed, ..Period::default() })
+        (items.millis(it.from()), Period { sent, failed, ..Period::default() })
     });
     of_periods(periods.collect())
 }

@@ -1,14 +1,19 @@
 // Times as text.
 
+const DAY = 86_400_000;
+
 /**
- * Truncated to tenths, as in the sentences: `161.2 s`.
+ * Truncated to tenths, as in the sentences: `161.2 s`. After the first day: `day 56 08:05:27`.
  * @param {Millis} at
  */
-export const seconds = (at) => `${(Math.floor(at / 100) / 10).toFixed(1)} s`;
+export function seconds(at) {
+  if (at <= DAY) return `${(Math.floor(at / 100) / 10).toFixed(1)} s`;
+  return `day ${Math.floor(at / DAY)} ${new Date(at % DAY).toISOString().slice(11, 19)}`;
+}
 
 /** @type {[string, number][]} */
 const UNITS = [
-  ["d", 86_400_000],
+  ["d", DAY],
   ["h", 3_600_000],
   ["min", 60_000],
   ["s", 1000],

@@ -1,6 +1,10 @@
 //! The conclusions about faults and steps of the scenario: what they did to the workloads.
 
 use clustersim_base::SortedMap;
+use std::cmp::Reverse;
+
+use clustersim_analysis::model::spans_days;
+use clustersim_base::Order;
 use clustersim_base::words::{plain_count, tenths};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -13,6 +17,9 @@ use crate::model::{Model, path_name};
 use crate::origin::Origin;
 use crate::recovery::{Recoveries, Recovery, recoveries};
 use crate::story::facts::{Begun, caused_by};
+
+/// A long run names only this many causes of failed requests.
+const GRAVEST: usize = 3;
 
 /// More workloads than this are only counted.
 const NAMED: usize = 4;
@@ -84,7 +91,15 @@ pub fn failed_requests(
         let why = if names_cause && !why.is_empty() { format!(", because {why}") } else { String::new() };
         format!("{} to {service} failed {when}{why}", plain_count(failed.requests as usize, "request"))
     };
-    rows.map(line).collect()
+    let mut rows = Vec::from_iter(rows);
+    if !spans_days(record) || rows.len() <= GRAVEST + 1 {
+        return rows.into_iter().map(line).collect();
+    }
+    rows.order_by_key(|(_, failed)| Reverse(failed.requests));
+    let others = rows.split_off(GRAVEST);
+    let requests: u64 = others.iter().map(|(_, failed)| failed.requests).sum();
+    let rest = format!("{} failed at {} other times", plain_count(requests as usize, "more request"), others.len());
+    rows.into_iter().map(line).chain([rest]).collect()
 }
 
 /// `number` counts the steps in the order in which they began, from 0.

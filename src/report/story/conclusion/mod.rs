@@ -18,7 +18,6 @@ mod workload;
 mod world;
 
 use clustersim_base::Time;
-use clustersim_base::words::tenths;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::obstacle::Obstacle;
@@ -119,7 +118,7 @@ fn reason(record: &Record, entry: &Entry) -> String {
 
 /// `30.0 s`, since the start of the run.
 fn since(record: &Record, at: Time) -> String {
-    format!("{} s", tenths(at.since(record.scenario.start)))
+    crate::times::instant(record, at)
 }
 
 /// The text with a capital at its beginning.

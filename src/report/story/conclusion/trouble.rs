@@ -1,6 +1,5 @@
 //! Why a pod doesn't serve, in words that fit all pods in the same situation.
 
-use clustersim_base::words::tenths;
 use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
 use clustersim_objects::{Key, Kind, Object, Phase, PodDisruptionBudget, PodSpec, Quantity};
@@ -232,9 +231,9 @@ pub fn refused(world: &World, workload: &Key, pods: &[&Pod]) -> Vec<String> {
     let why = budget.map_or_else(|| "its PodDisruptionBudget allows no eviction".to_owned(), words);
     let line = |(drain, held): (&str, Vec<(&Entry, &Key)>)| {
         let (entry, pod) = held[0];
-        let since = tenths(entry.at.since(world.record.scenario.start));
+        let since = crate::times::instant(world.record, entry.at);
         let more = if held.len() > 1 { format!(" and {} more", held.len() - 1) } else { String::new() };
-        capital(&format!("{drain} has been waiting since {since} s to evict {}{more}: {why}", pod.name()))
+        capital(&format!("{drain} has been waiting since {since} to evict {}{more}: {why}", pod.name()))
     };
     drains.into_iter().map(line).collect()
 }

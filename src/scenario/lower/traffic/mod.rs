@@ -1,11 +1,13 @@
 //! Lowers `traffic`: the clients of Services.
 
 pub(super) mod calls;
+mod curve;
 pub(super) mod graph;
 pub(super) mod way;
 
 use std::collections::BTreeMap;
 
+use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::service::selects;
 use clustersim_objects::{Key, Kind, Object};
@@ -24,9 +26,6 @@ const BACKOFF: Duration = Duration::from_millis(25);
 
 /// The longest wait before any attempt, in multiples of the first one: Envoy's default.
 const MAX_BACKOFF: u64 = 10;
-
-/// The most steps between two points of a curve.
-const CURVE_STEPS: u64 = 30;
 
 impl Lowering<'_> {
     pub fn traffic(&mut self, written: &[file::Traffic], behaviours: &BTreeMap<Name, Behaviour>) -> Vec<plan::Traffic> {
@@ -62,7 +61,7 @@ impl Lowering<'_> {
                 None => vec![self.client_machine()],
             };
             let retries = traffic.retries.as_ref().map(|retries| self.retries(retries, &at(&path, "retries")));
-            let curve = traffic.curve.as_ref().map(|points| self.curve(points, &path)).unwrap_or_default();
+            let curve = self.curve_of(traffic, &path);
             lowered.push(plan::Traffic {
                 curve,
                 timeout,
@@ -110,15 +109,46 @@ impl Lowering<'_> {
         (u64::try_from(rate).unwrap_or(u64::MAX).max(1), Some(users))
     }
 
-    /// The steps of a curve. Each has the mean rate of its time, so no request is lost.
-    fn curve(&mut self, points: &[file::RatePoint], path: &str) -> Vec<(Time, u64)> {
+    /// The rates of a source over the whole run. Empty without a curve, and after an error.
+    fn curve_of(&mut self, traffic: &file::Traffic, path: &str) -> Vec<(Time, u64)> {
+        let Some(points) = &traffic.curve else {
+            if traffic.repeat.is_some() {
+                self.error(&at(path, "repeat"), "only a curve can repeat".to_owned(), |error| {
+                    error.expecting("\"curve\"")
+                });
+            }
+            return Vec::new();
+        };
+        if !self.check_curve(points, path) {
+            return Vec::new();
+        }
+        let Some(period) = traffic.repeat.map(|span| span.0) else { return curve::once(points, self.start) };
+        let last = points[points.len() - 1].at.0;
+        if period < last.max(Duration::from_secs(1)) {
+            let least = format_duration(last.max(Duration::from_secs(1)));
+            let message = format!("the curve does not fit into {}", format_duration(period));
+            self.error(&at(path, "repeat"), message, |error| error.expecting(format!("at least {least}")));
+            return Vec::new();
+        }
+        let steps = curve::repeated(points, period, self.start, self.duration);
+        if steps.is_none() {
+            let message = format!("the rate would change more than {} times", grouped(curve::MOST_STEPS as u64));
+            self.error(&at(path, "repeat"), message, |error| {
+                error.expecting("a longer time, fewer points or a shorter run")
+            });
+        }
+        steps.unwrap_or_default()
+    }
+
+    /// Returns whether the curve has points, and they are in order.
+    fn check_curve(&mut self, points: &[file::RatePoint], path: &str) -> bool {
         let path = at(path, "curve");
         if points.iter().all(|point| point.rate.0 == 0) {
             self.error(&path, "the curve has no requests".to_owned(), |error| {
                 error.expecting(r#"points such as { "at": "5m", "rate": "100/s" }"#)
             });
         }
-        let mut steps: Vec<_> = points.first().map(|first| (Time::ZERO, first.rate.0)).into_iter().collect();
+        let mut is_valid = !points.is_empty();
         for (index, point) in points.iter().enumerate() {
             let path = format!("{path}[{index}]");
             if point.rate.0 > 0 {
@@ -128,22 +158,10 @@ impl Lowering<'_> {
             if point.at.0 <= before.at.0 {
                 let message = "this point is not later than the one before it".to_owned();
                 self.error(&at(&path, "at"), message, |error| error.expecting("points in ascending order of time"));
-                continue;
+                is_valid = false;
             }
-            let (span, low, high) = (point.at.0.saturating_sub(before.at.0), before.rate.0, point.rate.0);
-            let count = span.as_secs().clamp(1, CURVE_STEPS);
-            for step in 0..count {
-                let rate = low as f64 + (high as f64 - low as f64) * (step as f64 + 0.5) / count as f64;
-                steps.push((self.start + before.at.0 + span.scale(step, count), rate as u64));
-            }
-            steps.push((self.start + point.at.0, high));
         }
-        // If two steps have the same time, the later one holds.
-        steps.reverse();
-        steps.dedup_by_key(|(at, _)| *at);
-        steps.reverse();
-        steps.dedup_by_key(|(_, rate)| *rate);
-        steps
+        is_valid
     }
 
     /// Checks a number of requests in thousandths per second.

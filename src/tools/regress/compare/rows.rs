@@ -1,7 +1,7 @@
 //! The figures of two runs, side by side.
 
 use clustersim_analysis::Analysis;
-use clustersim_analysis::metrics::{self, Better, Metric, Readings, Source, Unit};
+use clustersim_analysis::metrics::{self, Better, Metric, Readings, Source, Unit, decimals_for};
 use clustersim_base::Order;
 use clustersim_simulator::engine::record::Record;
 
@@ -95,13 +95,18 @@ impl ComparedFigure {
     }
 
     /// Both values and their difference for people. Values have one decimal place, or two below 10.
+    /// An availability has as many as its distance from 100 needs.
     /// They get more if they differ and would look the same.
     pub fn cells(&self) -> [String; 3] {
         let [a, b] = self.values.map(Option::flatten);
         let unit = self.metric.unit();
         let rounded = |step: u64| [a, b].map(|value| Some(unit.cut(value?.unsigned_abs(), step) as i64));
         let is_small = a.max(b).is_none_or(|largest| largest < 10_000_000) || unit == Unit::Dollars;
-        let steps = [100_000, 10_000, 1_000, 100, 10].into_iter().skip(usize::from(is_small));
+        let decimals = match unit == Unit::Uptime {
+            true => decimals_for(unit.magnitude(a.min(b).unwrap_or(0).unsigned_abs())),
+            false => 1 + usize::from(is_small),
+        };
+        let steps = [100_000, 10_000, 1_000, 100, 10].into_iter().skip(decimals - 1);
         let [a, b] = steps.map(rounded).find(|[one, other]| (one == other) == (a == b)).unwrap_or([a, b]);
         [figures::shown(a), figures::shown(b), if a == b { String::new() } else { figures::change(a, b) }]
     }
