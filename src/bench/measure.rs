@@ -27,11 +27,16 @@ pub fn peak_memory() -> u64 {
     // On Linux, getrusage includes the peak of the parent process, and VmHWM doesn't.
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next()?.parse().ok());
-    peak.map_or_else(peak_by_getrusage, |kibibytes: u64| kibibytes << 10)
+    peak.map_or_else(|| peak_by_getrusage(UsageWho::RUSAGE_SELF), |kibibytes: u64| kibibytes << 10)
 }
 
-fn peak_by_getrusage() -> u64 {
-    let peak = getrusage(UsageWho::RUSAGE_SELF).expect("a process can read its own usage").max_rss() as u64;
+/// The same for the largest child process that has ended and was waited for.
+pub fn peak_memory_of_children() -> u64 {
+    peak_by_getrusage(UsageWho::RUSAGE_CHILDREN)
+}
+
+fn peak_by_getrusage(who: UsageWho) -> u64 {
+    let peak = getrusage(who).expect("a process can read its own usage").max_rss() as u64;
     // macOS counts bytes, and other systems count kibibytes (getrusage(2)).
     if cfg!(target_os = "macos") { peak } else { peak << 10 }
 }

@@ -50,6 +50,8 @@ pub struct Compare {
     /// Compare the scenarios over these seeds: 0..30 means 0 to 29.
     #[arg(long, value_name = "A..B", conflicts_with = "seed")]
     seeds: Option<String>,
+    #[command(flatten)]
+    exact: super::exact::Exactness,
     /// The folder to write to. Default: output/compare-A-B, where A and B are the names of the
     /// runs.
     #[arg(long, value_name = "DIR")]
@@ -113,6 +115,7 @@ impl Compare {
         for side in sides.iter_mut().filter(|side| names_trace(side.named) || !has_trace) {
             side.sets = self.nodes.sets(side.named).map_err(|errors| print_errors(&errors))?;
         }
+        sides.iter_mut().for_each(|side| side.sets.extend(self.exact.set()));
         let is_simulated = |side: &Side| self.seeds.is_some() || !input::names_record(side.named);
         let is_external = |side: &Side| {
             is_simulated(side) && input::load(side.named, &side.sets).is_ok_and(|it| it.plan.external_policy.is_some())

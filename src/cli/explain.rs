@@ -61,6 +61,8 @@ pub struct Explain {
     /// Change a field of the scenario: faults[0].at=3m, cluster.nodes[0].count=5. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
+    #[command(flatten)]
+    exact: super::exact::Exactness,
     /// Print JSON: every event with all its causes.
     #[arg(long)]
     json: bool,
@@ -95,6 +97,7 @@ impl Explain {
             };
         }
         let mut sets = self.set.clone();
+        sets.extend(self.exact.set());
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let loaded = match project {
             Some(project) => project.load(&sets, &shell_variable),

@@ -16,7 +16,7 @@ use clustersim_report::kubectl::{Instant, World};
 use clustersim_scenario::units::parse_duration;
 use clustersim_scenario::{InputError, Source};
 use clustersim_simulator::engine::Options;
-use clustersim_simulator::engine::run::{Course, Sleepers};
+use clustersim_simulator::engine::run::Course;
 use clustersim_simulator::host::sim;
 
 use super::input::{self, kinds};
@@ -36,6 +36,8 @@ pub struct When {
     /// Change a field of the scenario: faults[0].at=3m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
+    #[command(flatten)]
+    exact: super::exact::Exactness,
 }
 
 impl When {
@@ -86,16 +88,14 @@ impl When {
 
     fn of_run(&self) -> Result<World, Vec<InputError>> {
         let mut sets = self.set.clone();
+        sets.extend(self.exact.set());
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let loaded = input::load(&self.scenario, &sets)?;
         loaded.needs_cluster("look at").map_err(|error| vec![error])?;
         let plan = loaded.plan;
         let now = plan.start + self.span(plan.duration)?;
         let mut run = sim::Run::new(plan, Options::default());
-        // A short run has the same facts either way, and only shows all revisions without sleep.
-        if Sleepers::of(&run.plan, Options::default(), Course::AsPlanned).is_long {
-            run.let_sleep(Course::AsPlanned);
-        }
+        run.let_sleep(Course::AsPlanned);
         run.run_until(now);
         let nodes: Vec<Name> = run.nodes().map(|node| node.shape.name.clone()).collect();
         let mut objects = objects(&run);

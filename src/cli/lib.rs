@@ -21,6 +21,7 @@ mod compose;
 mod crash;
 mod ctl;
 mod describe;
+mod exact;
 mod explain;
 mod files;
 mod get;

@@ -40,6 +40,8 @@ pub struct Minimize {
     /// Change a field of the scenario first: faults[0].at=3m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
+    #[command(flatten)]
+    exact: super::exact::Exactness,
     /// How many runs to do at the same time. Doesn't change the result. Default: the number of
     /// cores.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
@@ -59,6 +61,7 @@ pub struct Minimize {
 impl Minimize {
     pub fn run(self) -> Outcome {
         let mut sets = self.set.clone();
+        sets.extend(self.exact.set());
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let source = match super::input::source(&self.scenario) {
             Ok(source) => source,

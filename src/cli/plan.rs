@@ -98,6 +98,8 @@ pub struct Plan {
     /// Change a field of the scenario: duration=2m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
+    #[command(flatten)]
+    exact: super::exact::Exactness,
     /// Print JSON instead of text.
     #[arg(long)]
     json: bool,
@@ -208,6 +210,7 @@ impl Plan {
 
     fn search(&self, Cluster { source, warnings, manifests, .. }: Cluster) -> Result<Outcome, Vec<InputError>> {
         let mut sets = self.set.clone();
+        sets.extend(self.exact.set());
         let mut loaded = clustersim_scenario::load(&source, &sets)?;
         loaded.needs_cluster("add nodes to").map_err(|error| vec![error])?;
         // An autoscaler would add the nodes that the search counts, and remove the spare ones.

@@ -47,7 +47,7 @@ pub struct Regress {
     #[arg(long, value_name = "DIR", default_value = "tests/baselines")]
     baselines: PathBuf,
     /// Record the results as the new baselines.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "exact")]
     bless: bool,
     /// With --bless: record one seed, with the digest of its whole run. Then any change of the
     /// results counts as a difference, even if no figure changes.
@@ -70,6 +70,8 @@ pub struct Regress {
     /// Change a field of every scenario, to see what it affects: faults[0].at=3m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE", conflicts_with = "bless")]
     set: Vec<String>,
+    #[command(flatten)]
+    exact: super::exact::Exactness,
     /// How many runs to do at the same time. Doesn't change the results. Default: the number of
     /// cores.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
@@ -187,6 +189,7 @@ impl Regress {
         let mut sets =
             self.nodes.sets(other.or(self.scenarios.first()).map_or("a shipped scenario", String::as_str))?;
         sets.extend(self.set.iter().cloned());
+        sets.extend(self.exact.set());
         let external = self.policy.install();
         let mut cases = regress::cases(&self.scenarios, &self.baselines, &sets)?;
         // If no scenario asks for the program, it is meant for all.

@@ -73,11 +73,8 @@ pub struct Run {
     /// every step of a member, and compares the caches of all components with etcd.
     #[arg(long, value_name = "LEVEL", value_parser = ["full", "cheap"], default_value = "cheap")]
     check: String,
-    /// Simulate every heartbeat of a node. By default, those whose effect is known are only
-    /// counted. The digest and all tables are the same; large clusters take longer. With `calls`,
-    /// also simulate the requests that can't fail, which changes the random draws.
-    #[arg(long)]
-    exact: bool,
+    #[command(flatten)]
+    exact: super::exact::Exactness,
     /// For tests of sim: encode and decode every message, as between processes. This must not
     /// change the results.
     #[arg(long, hide = true)]
@@ -95,6 +92,7 @@ pub struct Run {
     #[arg(long, conflicts_with = "out")]
     no_output: bool,
     /// Also write the audit log of the API servers: all writes, as JSON lines of audit.k8s.io/v1.
+    /// Implies --exact.
     #[arg(long, value_name = "FILE")]
     audit_log: Option<PathBuf>,
     #[command(flatten)]
@@ -134,6 +132,7 @@ impl Output<'_> {
 impl Run {
     pub fn run(mut self) -> Outcome {
         self.set.splice(..0, self.policy.install());
+        self.set.extend(self.exact.or(self.audit_log.is_some()).set());
         self.try_run().unwrap_or_else(|outcome| outcome)
     }
 
@@ -287,7 +286,7 @@ impl Run {
             codec: self.codec,
             shuffle_ties: self.shuffle_ties,
             check_full: self.check == "full",
-            exact: self.exact,
+            ..Options::default()
         };
         let length = plan.expected_length.map_or(plan.length(), |it| it.min(plan.length()));
         let display = RunProgress::new(length, !self.quiet && !self.json);

@@ -48,6 +48,8 @@ pub struct Sweep {
     /// Change a field of the scenario in every run: faults[0].at=3m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
+    #[command(flatten)]
+    exact: super::exact::Exactness,
     /// How many runs to do at the same time. Doesn't change the results. Default: the number of
     /// cores.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
@@ -144,6 +146,7 @@ impl Sweep {
             sets.push(set);
         }
         sets.extend(self.set.iter().cloned());
+        sets.extend(self.exact.set());
         let plan = sweep::Sweep::of_source(
             &self.scenario,
             super::input::source(&self.scenario),

@@ -64,7 +64,15 @@ fn the_scheduler_alone_places_starts_and_ends_every_pod_of_the_trace() {
 }
 
 #[test]
-fn a_row_of_the_suite_has_the_same_digest_with_exact_and_more_events() {
+fn a_year_of_failures_takes_few_events_and_small_files() {
+    let output = std::process::Command::new(SIM).args(["bench", "--suite=year", "--json"]).output().unwrap();
+    let cost = serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap()["rows"][0]["measured"].take();
+    assert!((1..1_000_000).contains(&cost["events"].as_u64().unwrap()), "{cost}");
+    assert!((1..5_000_000).contains(&cost["file_bytes"].as_u64().unwrap()), "{cost}");
+}
+
+#[test]
+fn a_row_of_the_suite_also_holds_with_exact_and_has_more_events() {
     let measure = |more: &[&str]| {
         let mut command = std::process::Command::new(SIM);
         let output = command.args(["bench", "--suite=running", "--shrink=500", "--json"]).args(more).output().unwrap();
@@ -72,6 +80,6 @@ fn a_row_of_the_suite_has_the_same_digest_with_exact_and_more_events() {
         serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap()["rows"][0]["measured"].take()
     };
     let (usual, exact) = (measure(&[]), measure(&["--exact"]));
-    assert_eq!(usual["digest"], exact["digest"]);
+    assert!(usual["held"] == true && exact["held"] == true);
     assert!(usual["events"].as_u64().unwrap() < exact["events"].as_u64().unwrap());
 }

@@ -287,6 +287,7 @@ impl Setting {
             start: Time::ZERO,
             duration: Duration::from_secs(600),
             stop_after: None,
+            is_exact: false,
             machines: vec![machine("client"), machine("server")],
             etcd: Vec::new(),
             etcd_initial: 0,

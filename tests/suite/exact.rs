@@ -1,11 +1,12 @@
-//! A short run in which the heartbeats of nodes sleep has the same facts as one that simulates them
-//! all (`--exact`), except for their revisions. `quiet.rs` compares long runs.
+//! A run in which only the heartbeats of nodes sleep has the same facts as one that simulates them
+//! all, except for their revisions. `quiet.rs` compares the runs in which all routines sleep.
 
 use clustersim_base::Duration;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::reach::Reach;
 use clustersim_simulator::engine::plan::{FaultPlan, Plan};
 use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::run::{Course, Sleepers};
 use clustersim_simulator::host::sim;
 use serde_json::Value;
 
@@ -18,12 +19,14 @@ fn plan_of(name: &str, sets: &[&str]) -> Plan {
 
 /// Runs a plan both ways. Returns the number of skipped heartbeats, or the first difference.
 fn compare(plan: Plan) -> Result<u64, String> {
-    let run = |exact| match exact && plan.has_calls() {
-        // `--exact` would also simulate the counted requests, which `counted.rs` compares.
-        true => sim::Run::new(plan.clone(), Options::default()).audited(&mut |_| {}).0,
-        false => sim::run(plan.clone(), Options { exact, ..Options::default() }, &mut |_| {}),
+    let run = |sleepers| {
+        let mut run = sim::Run::new(plan.clone(), Options::default());
+        run.engine.let_sleep(sleepers);
+        run.run_until(run.end());
+        run.finish()
     };
-    let (sleeping, exact) = (run(false), run(true));
+    let nodes = Sleepers::of(&plan, Options::default(), Course::AsPlanned).nodes;
+    let (sleeping, exact) = (run(Sleepers { nodes, ..Sleepers::default() }), run(Sleepers::default()));
     assert_eq!(exact.counts.counted_renewals, 0);
     let skipped = sleeping.counts.counted_renewals;
     let (estimated, real) = (sleeping.counts.revisions, exact.counts.revisions);
@@ -58,8 +61,8 @@ pub fn counted(plan: Plan) -> u64 {
     compare(plan).unwrap_or_else(|difference| panic!("{difference}"))
 }
 
-/// Thirty nodes that renew every second, so that many renewals meet other writes. The log is
-/// truncated and the store compacted several times.
+/// Thirty nodes that renew every second, so that many renewals meet other writes. The store is
+/// compacted several times.
 fn crowded(sets: &[&str]) -> Plan {
     let common = [
         "cluster.nodes[0].count=30",
@@ -70,7 +73,6 @@ fn crowded(sets: &[&str]) -> Plan {
         "cluster.timings.kubelet.nodeLeaseDuration=4s",
     ];
     let mut plan = plan_of("bench-cluster", &[&common[..], sets].concat());
-    plan.timings.etcd.snapshot_count = 1_000;
     plan.timings.apiserver.compaction_interval = Duration::from_secs(30);
     plan
 }

@@ -46,7 +46,7 @@ fn kubelets_wait_between_renewals_that_a_full_etcd_refuses() {
     let counts = |quota: u64| {
         let quota = format!("cluster.timings.etcd.quotaBackendBytes={quota}");
         let sets = ["cluster.nodes[0].count=3", "workload=[]", "faults=[]", "expectations=[]", "duration=4m", &quota];
-        simulate("bench-cluster", 1, &sets, Options::default()).counts
+        simulate("bench-cluster", 1, &sets, Options { exact: true, ..Options::default() }).counts
     };
     let (full, roomy) = (counts(60_000), counts(1 << 30));
     assert!(full.revisions * 2 < roomy.revisions, "{} of {} revisions", full.revisions, roomy.revisions);

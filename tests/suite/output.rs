@@ -142,7 +142,7 @@ fn failed_requests_belong_to_the_step_or_fault_behind_them() {
     assert_eq!(by_drain + by_fault, all, "no other request failed");
     let text = summary(&record);
     assert_has(&text, " failed because of the step \"drain worker-1\", ");
-    assert_has(&text, " failed because of power loss of worker-2, from 181 s to ");
+    assert_has(&text, " failed because of power loss of worker-2, from 180 s to ");
     assert_has(&text, "\n  fault or step ");
 }
 

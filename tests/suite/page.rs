@@ -147,7 +147,7 @@ fn the_same_seed_gives_the_same_small_page_also_from_its_saved_run() {
     sim_with_status(folder, "run node-failure --out run", 0);
     let first = fs::read(&file).unwrap();
     assert!(first.len() < 300_000);
-    sim_with_status(folder, "run node-failure --out run --no-plots --exact", 0);
+    sim_with_status(folder, "run node-failure --out run --no-plots", 0);
     assert!(!file.exists());
     let viewed = sim_with_status(folder, "view run", 0);
     assert!(String::from_utf8_lossy(&viewed.stderr).contains("cannot start no-such-browser"));

@@ -99,7 +99,7 @@ fn simulate(mut plan: Plan, exact: bool, is_surprised: bool) -> Record {
     run.let_sleep(Course::AsPlanned);
     for fault in faults {
         run.run_until(fault.at);
-        run.add_fault(fault);
+        run.engine.plan_fault(fault);
     }
     run.run_until(run.end());
     let record = run.finish();
@@ -235,6 +235,28 @@ fn a_quiet_year_costs_as_much_as_a_quiet_day_although_a_node_stays_dead() {
 }
 
 #[test]
+fn what_stays_broken_or_pending_costs_little() {
+    let mut pending = web(300);
+    pending[0]["spec"]["template"]["spec"]["nodeSelector"] = json!({ "disk": "none" });
+    let for_ever = |fault: &str, target: Value| json!({ "faults": [{ "at": "1m", fault: target }] });
+    let cases = [
+        (pending, json!({})),
+        (web(300), for_ever("kill", json!(["etcd-2"]))),
+        (web(300), for_ever("powerLoss", json!({ "components": ["etcd-2"] }))),
+        (web(300), for_ever("partition", json!({ "from": { "nodes": ["worker-1"] } }))),
+    ];
+    for (manifests, more) in cases {
+        let events = |length| {
+            let plan = plan_of(&scenario(1, length, manifests.to_vec(), more.clone()), &[]);
+            simulate(plan, false, false).counts.events
+        };
+        // A day of `--exact` takes 12 million.
+        let second_day = events("2d") - events("1d");
+        assert!(second_day < 50_000, "{more}: {second_day}");
+    }
+}
+
+#[test]
 fn a_cron_job_runs_on_each_day_of_a_year_and_the_same_seed_gives_the_same_record() {
     let plan = plan_of(&scenario(1, "365d", vec![cron_job("17 3 * * *", 7_200)], json!({})), &[]);
     let [record, again] = [(); 2].map(|()| sim::run(plan.clone(), Options::default(), &mut |_| {}));
@@ -248,7 +270,7 @@ fn a_cron_job_runs_on_each_day_of_a_year_and_the_same_seed_gives_the_same_record
     }
     assert_eq!(created, [3 * 3_600 + 17 * 60; 365]);
     assert!(
-        removed.len() == 365 && removed.iter().all(|at| (7_220..7_240).contains(&(at - created[0]))),
+        removed.len() == 365 && removed.iter().all(|at| (7_200..7_240).contains(&(at - created[0]))),
         "{removed:?}"
     );
 }

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::program::{complaints, printed, sim, status};
 use crate::whatif::{ask, list};
+use crate::whatif_cost::BOTH_WAYS;
 
 fn generated(nodes: &str) -> Value {
     serde_json::from_str(printed(&sim(".", &["bench", "--dump", nodes]))).unwrap()
@@ -141,7 +142,7 @@ fn a_fork_and_its_original_end_in_one_digest() {
 fn a_shared_run_excuses_the_failures_of_the_scenarios_own_traffic() {
     let failing = "--set traffic=[{\"service\":\"web\",\"rate\":\"20/s\"}] --set behaviours.web.exitsAfter=40s";
     let line = format!("small.yaml --set cluster.nodes[0].count=4 {failing}");
-    let [shared, exact] = ["", "--exact"].map(|flag| ask(&format!("{line} --each node {flag}"), &[]));
+    let [shared, exact] = BOTH_WAYS.map(|flag| ask(&format!("{line} --each node {flag}"), &[]));
     assert_eq!(shared["questions"], exact["questions"]);
     assert!(!shared["questions"].to_string().contains("failedRequests"), "{shared:#}");
 }
@@ -154,7 +155,7 @@ fn a_cluster_with_a_dead_node_needs_no_run_without_the_change() {
     let taint = |effect| json!({ "key": "node.kubernetes.io/unreachable", "effect": effect, "timeAdded": "2026-03-04T00:00:00Z" });
     dead["spec"]["taints"] = json!(["NoSchedule", "NoExecute"].map(taint));
     let options = "--complete --seed 1 --no-output --drain node-7";
-    let [short, exact] = ["", "--exact"].map(|flag| answer(&dump, "whatif", &format!("{options} {flag}")));
+    let [short, exact] = BOTH_WAYS.map(|flag| answer(&dump, "whatif", &format!("{options} {flag}")));
     assert_eq!(short, exact);
     assert!(short["unhealthyBefore"].to_string().contains("node-4"), "{short:#}");
     let loss = answer(&dump, "whatif", "--complete --seed 1 --no-output --lose node-7");
@@ -202,11 +203,11 @@ fn an_interrupted_verb_says_what_it_knows_and_gives_no_result() {
         ("plan small.yaml --set duration=24h --seeds 0..1000", "the number of nodes is not known"),
         ("sweep small.yaml --seeds 0..100000", "The same command continues the sweep"),
         ("regress small.yaml --bless --baselines . ", "before all scenarios had ended"),
-        ("minimize small.yaml --set duration=240h -o out.json", "before a smaller scenario was found"),
+        ("minimize small.yaml --set duration=240h --exact -o out.json", "before a smaller scenario was found"),
         ("run node-failure --advise --advise-runs 300", "during --advise"),
     ] {
         let folder = tempfile::tempdir().unwrap();
-        let length = if line.starts_with("regress") { "duration: 240h" } else { "duration: 2m" };
+        let length = if line.starts_with("regress") { "duration: 240h\nexact: true" } else { "duration: 2m" };
         fs::write(
             folder.path().join("small.yaml"),
             fs::read_to_string(&small).unwrap().replace("duration: 2m", length),

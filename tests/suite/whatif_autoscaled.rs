@@ -147,7 +147,8 @@ fn new_nodes_and_their_cost_are_in_every_output_with_the_same_bytes() {
             assert!(output.contains(part), "{output}");
         }
     }
-    assert_eq!(printed(&sim_line(&scale, &["--json"])), printed(&sim_line(&scale, &["--json", "--exact"])));
+    let [usual, exact] = crate::whatif_cost::BOTH_WAYS.map(|flag| sim_line(&format!("{scale} {flag}"), &["--json"]));
+    assert_eq!(printed(&usual), printed(&exact));
     let each = sim_line(&line.replace(EKS, AKS), &["--each", "node"]);
     assert!(printed(&each).contains("vmss000001: fits after 1 new node"), "{}", printed(&each));
 }

@@ -1,17 +1,19 @@
-//! `sim whatif` lets heartbeats sleep, and skips or shares the run without the change. No answer may
-//! depend on that.
+//! `sim whatif` lets heartbeats sleep, and skips or shares the run without the change. No answer
+//! may depend on that.
 
 use std::path::Path;
 
 use clustersim_base::Time;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::FaultPlan;
-use clustersim_simulator::engine::run::Course;
+use clustersim_simulator::engine::run::Sleepers;
 use clustersim_simulator::host::sim::Run;
 
 use crate::program::{complaints, printed, sim};
 use crate::runs::for_each;
 
+/// With and without the shortcuts of a what-if. In both, no routine sleeps, so the draws are equal.
+pub const BOTH_WAYS: [&str; 2] = ["--set exact=true", "--exact"];
 const FAILING: &str = r#"--set behaviours={"web":{"exitsAfter":{"constant":"50s"}}}"#;
 const CRON_JOB: &str = r#"--set workload[3]={"manifest":{"apiVersion":"batch/v1","kind":"CronJob","metadata":{"name":"tidy"},"spec":{"schedule":"@every\u00201m","jobTemplate":{"spec":{"template":{"spec":{"restartPolicy":"Never","containers":[{"name":"a","image":"a:1"}]}}}}}}}"#;
 
@@ -32,14 +34,20 @@ fn answers_equal_those_of_exact_runs() {
         "tiny-dump.yaml --complete --lose node/head".to_owned(),
     ];
     for_each(&questions, |question: &String| {
-        let [usual, exact] = ["", "--exact"].map(|flag| {
+        let [sleeping, usual, exact] = ["", BOTH_WAYS[0], BOTH_WAYS[1]].map(|flag| {
             let line = format!("whatif --json --no-output --seeds 1..=1 --until 7m {question} {flag}");
             let output = sim(Path::new("tests/whatif"), &line.split_whitespace().collect::<Vec<_>>());
             assert!(printed(&output).contains("verdict"), "{line}: {}", complaints(&output));
             printed(&output).to_owned()
         });
         assert_eq!(usual, exact, "{question}");
+        assert_eq!(verdicts(&sleeping), verdicts(&exact), "{question}");
     });
+}
+
+/// The lines of an answer that have a verdict or the class of a finding.
+fn verdicts(answer: &str) -> Vec<&str> {
+    answer.lines().filter(|line| line.contains("\"verdict\": ") || line.contains("\"class\": ")).collect()
 }
 
 #[test]
@@ -50,8 +58,8 @@ fn a_fault_without_a_warning_wakes_its_node_without_changing_a_fact() {
     let fault = plan.faults.remove(0);
     for seconds in [33, 36, 39, 42, 200] {
         let [exact, sleeping] = [true, false].map(|exact| {
-            let mut run = Run::new(plan.clone(), Options { exact, ..Options::default() });
-            run.let_sleep(Course::Open);
+            let mut run = Run::new(plan.clone(), Options::default());
+            run.engine.let_sleep(Sleepers { nodes: !exact, ..Sleepers::default() });
             run.run_until(Time::from_secs(seconds));
             assert_eq!(run.engine.skipped_writes() == 0, exact);
             run.add_fault(FaultPlan { at: run.engine.now(), ..fault.clone() });

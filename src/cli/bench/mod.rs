@@ -10,6 +10,7 @@ mod serve;
 mod serve_docker;
 mod suite;
 mod work;
+mod years;
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -58,7 +59,7 @@ pub struct Bench {
     #[arg(long, value_name = "N", requires = "suite", conflicts_with = "quick")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     shrink: Option<u64>,
-    /// With --suite: simulate every renewal of a Lease, as `sim run --exact` does.
+    /// With --suite: simulate every heartbeat, request and second, as `sim run --exact` does.
     #[arg(long, requires = "suite")]
     exact: bool,
     /// Run with ten times as much of each size, and print the exponent by which the counts of

@@ -5,6 +5,7 @@ use serde::Serialize;
 
 use super::name_of;
 use super::work::{BenchWork, MeasuredCost};
+use super::years::WholeCommand;
 
 /// A row of the suite.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
@@ -32,6 +33,16 @@ pub enum SuiteRow {
     Pools,
     /// the same day under the Cluster Autoscaler
     Groups,
+    /// 6 nodes that each fail once a month, for a year, with reports
+    Year,
+    /// the same, and the machines of the control plane fail as often
+    ControlPlane,
+    /// an HPA follows a daily load curve for 30 days, with reports
+    Month,
+    /// 1,000 nodes that each fail once, 10,000 pods, for a year, with reports
+    LargeYear,
+    /// a sweep of node-failure with 100 seeds, with reports
+    Sweep,
 }
 
 /// CPU time and memory of a release build on two shared cores.
@@ -65,12 +76,18 @@ impl SuiteRow {
             SuiteRow::Huge => BenchWork::brought_up(part(50_000)),
             SuiteRow::Small => BenchWork::shipped("node-failure").with_summary(),
             SuiteRow::Seeds => BenchWork::shipped("etcd-chaos").with_seeds(part(10_000)),
+            SuiteRow::Year => BenchWork::of(WholeCommand::year()),
+            SuiteRow::ControlPlane => BenchWork::of(WholeCommand::year_of_control_plane()),
+            SuiteRow::Month => BenchWork::of(WholeCommand::autoscaled_month()),
+            SuiteRow::LargeYear => BenchWork::of(WholeCommand::large_year(part(1_000))),
+            SuiteRow::Sweep => BenchWork::of(WholeCommand::sweep(part(100))),
         }
     }
 
     /// The figures of the JSON output: `first_release`, then `must` and `aim`. The table shows only
     /// `must`, as the reference.
     fn references(self) -> (Option<Figure>, [Figure; 2]) {
+        let only = |cpu_seconds, gigabytes| (None, [Figure { cpu_seconds, gigabytes }; 2]);
         let figures = match self {
             SuiteRow::Trace => [(274.0, Some(1.1)), (40.0, Some(0.7)), (25.0, Some(0.5))],
             SuiteRow::Idle => [(12.0, None), (0.7, None), (0.2, None)],
@@ -80,7 +97,11 @@ impl SuiteRow {
             SuiteRow::Huge => [(1_150.0, Some(28.0)), (400.0, Some(16.0)), (300.0, None)],
             SuiteRow::Small => [(0.09, None), (0.05, None), (0.02, None)],
             SuiteRow::Seeds => [(690.0, None), (560.0, None), (300.0, None)],
-            SuiteRow::Pools | SuiteRow::Groups => return (None, [Figure { cpu_seconds: 30.0, gigabytes: None }; 2]),
+            SuiteRow::Pools | SuiteRow::Groups => return only(30.0, None),
+            SuiteRow::Year => return only(5.0, Some(0.3)),
+            SuiteRow::ControlPlane | SuiteRow::Month => return only(15.0, None),
+            SuiteRow::LargeYear => return only(60.0, Some(2.0)),
+            SuiteRow::Sweep => return only(3.0, None),
             // The first release could only simulate the whole cluster.
             SuiteRow::Placement => [(274.0, Some(1.1)), (6.0, None), (6.0, None)],
         };
@@ -138,20 +159,23 @@ impl Suite {
     }
 
     pub fn table(&self) -> String {
-        let mut text = "row            CPU s  peak GB  M events      reference\n".to_owned();
+        let mut text = "row                CPU s  peak GB  M events  files MB      reference\n".to_owned();
         for MeasuredRow { row, must: reference, measured, .. } in &self.rows {
             let name = name_of(row);
             let Some(cost) = measured else {
-                text += &format!("{name:<9}  may not fit into memory: `--suite {name}` runs it anyway\n");
+                text += &format!("{name:<13}  may not fit into memory: `--suite {name}` runs it anyway\n");
                 continue;
             };
-            let (seconds, peak, events) = (cost.cpu_seconds, cost.peak_bytes as f64 / 1e9, cost.events as f64 / 1e6);
+            let (seconds, peak) = (cost.cpu_seconds, cost.peak_bytes as f64 / 1e9);
+            let millions = |count: u64| if count == 0 { "-".to_owned() } else { format!("{:.2}", count as f64 / 1e6) };
+            let (events, files) = (millions(cost.events), millions(cost.file_bytes));
             let failure = if cost.held { "" } else { "  the run failed" };
-            text += &format!("{name:<9} {seconds:>10.3} {peak:>8.2} {events:>9.2} {reference:>14}{failure}\n");
+            text +=
+                &format!("{name:<13} {seconds:>10.3} {peak:>8.2} {events:>9} {files:>9} {reference:>14}{failure}\n");
         }
         text.push('\n');
         for MeasuredRow { row, .. } in &self.rows {
-            text += &format!("{:<9} {}\n", name_of(row), row.about());
+            text += &format!("{:<13} {}\n", name_of(row), row.about());
         }
         text += "\nThe reference is a round figure for a release build on two shared cores.\n";
         if self.shrink > 1 {

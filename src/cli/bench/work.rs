@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::cluster::ClusterStart;
+use super::years::WholeCommand;
 
 /// The pods of each Deployment of `bench-cluster`, which has one Deployment per node.
 const PODS_PER_NODE: u64 = 30;
@@ -34,6 +35,8 @@ pub struct BenchWork {
     summarises: bool,
     /// The scenario, if it is not a shipped one.
     text: Option<String>,
+    /// Runs this command instead.
+    command: Option<WholeCommand>,
     pub exact: bool,
 }
 
@@ -42,6 +45,8 @@ pub struct BenchWork {
 pub struct MeasuredCost {
     pub cpu_seconds: f64,
     pub peak_bytes: u64,
+    /// 0 if no reports are written.
+    pub file_bytes: u64,
     pub events: u64,
     pub messages: u64,
     pub revisions: u64,
@@ -61,8 +66,13 @@ impl BenchWork {
             seeds: None,
             summarises: false,
             text: None,
+            command: None,
             exact: false,
         }
+    }
+
+    pub fn of(command: WholeCommand) -> BenchWork {
+        BenchWork { command: Some(command), ..BenchWork::shipped("") }
     }
 
     pub fn set(mut self, path: &str, value: impl std::fmt::Display) -> BenchWork {
@@ -176,6 +186,10 @@ impl BenchWork {
 
     /// Runs the work in this process.
     pub fn simulate(&self) -> Result<MeasuredCost, Vec<InputError>> {
+        if let Some(command) = &self.command {
+            let failure = |error: std::io::Error| vec![InputError::new("the command", None, "", error.to_string())];
+            return command.simulate(self.exact).map_err(failure);
+        }
         let (mut cost, mut result) = (MeasuredCost { held: true, ..MeasuredCost::default() }, Ok(()));
         let cpu_seconds = measure::time(|| {
             result = match self.seeds {

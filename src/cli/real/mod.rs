@@ -83,6 +83,8 @@ pub struct Validate {
     /// Change a field of the scenario: duration=2m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
+    #[command(flatten)]
+    exact: super::exact::Exactness,
     /// The folder to write validation.csv, validation.json, validation.png and the journals of the
     /// last run to. Default: write nothing, or with --kubeconfig output/NAME-validation.
     #[arg(long, value_name = "DIR")]

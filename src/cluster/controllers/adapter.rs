@@ -440,7 +440,9 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
         }
         let successor: Box<dyn Any> = successor;
         let successor = successor.downcast::<Adapter<C>>().expect("the registry has a fixed order").controller;
-        let is_settled = |item: &C::Item| self.queue.contains(item) || self.controller.may_leave(now, item, cache);
+        let rests = |item: &C::Item| self.resting_loop.as_ref().is_some_and(|resting| resting.item == *item);
+        let is_settled =
+            |item: &C::Item| self.queue.contains(item) || rests(item) || self.controller.may_leave(now, item, cache);
         rehearsal::writes(successor, &is_settled, now, cache)
     }
 

@@ -552,6 +552,7 @@ impl Leading {
 
 #[cfg(test)]
 mod tests {
+    use clustersim_base::Revision;
     use clustersim_objects::{Object, ServedKinds};
     use clustersim_protocol::wire::api::{Body, Verb};
     use clustersim_protocol::wire::{ApiResponse, Effect, Message, NetOp, Server};

@@ -396,7 +396,7 @@ impl Running {
             .min(self.reads.deadline())
             .min(self.lease_deadline())
             .min(self.forwards.deadline())
-            .min(self.links.iter().map(PeerLink::deadline).min().unwrap_or(Time::NEVER))
+            .min(self.redial_due())
             .min(self.watch_pass)
             .min(self.heartbeats_due)
             .min(if self.watchers.is_empty() { Time::NEVER } else { self.progress_due().min(self.leaderless_limit()) })

@@ -117,7 +117,7 @@ fn draw_latency(report: &Report, canvas: &mut Canvas, panel: &Panel) {
     ground(report, canvas, panel, "Commit latency, 99th percentile, ms");
     panel.value_axis(canvas, most, milliseconds);
     let is_long = spans_days(report.model.record);
-    // The line has a gap while nothing is committed.
+    // The line has a gap while nothing is committed, or only sleeping heartbeats are.
     let mut points: Vec<(f64, f64)> = Vec::new();
     for (sample, latency) in samples.iter().zip(&seen) {
         match latency {

@@ -164,9 +164,8 @@ struct Counts {
     facts: usize,
     pods: usize,
     nodes: usize,
-    /// Renewals of Leases and unchanged node statuses. Absent if all were simulated.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    counted_renewals: Option<std::num::NonZeroU64>,
+    /// The renewals of Leases and unchanged node statuses that were not simulated.
+    counted_renewals: u64,
 }
 
 /// Writes `summary.json`.
@@ -255,7 +254,7 @@ pub fn json(report: &Report) -> String {
             events: record.counts.events,
             messages: record.counts.messages,
             revisions: record.counts.revisions,
-            counted_renewals: std::num::NonZeroU64::new(record.counts.counted_renewals),
+            counted_renewals: record.counts.counted_renewals,
             facts: record.facts.len(),
             pods: report.study().map_or(model.pods.len(), |study| study.placements.len()),
             nodes: report.study().map_or(model.nodes.len(), |study| study.nodes as usize),

@@ -82,6 +82,10 @@ pub struct Scenario {
     /// `trace` ends with its last pod. At most 100 years.
     #[serde(default)]
     pub duration: Option<Span>,
+    /// Whether to simulate every heartbeat, request and second, even if its outcome is known.
+    /// `--exact` sets it. Default false.
+    #[serde(default)]
+    pub exact: bool,
     /// The machines of the cluster and their settings. Required, unless there is a `docker` host or
     /// a `trace` is placed by the scheduler alone.
     #[serde(default)]

@@ -354,6 +354,7 @@ impl Lowering<'_> {
             start: self.start,
             duration: self.duration,
             stop_after: None,
+            is_exact: scenario.exact,
             machines: std::mem::take(&mut self.topology.machines),
             etcd_initial: self.topology.etcd_initial,
             etcd: std::mem::take(&mut self.topology.etcd),

@@ -69,6 +69,8 @@ pub struct Plan {
     /// If set, the run stops this long after its start, or at its end if that is earlier.
     /// Expectations that are due later are not evaluated.
     pub stop_after: Option<Duration>,
+    /// Turns on [`Options::exact`](super::Options::exact) in each run of this plan.
+    pub is_exact: bool,
     /// All machines, beginning with those of the control plane. A [`MachineId`] is an index into
     /// this list.
     pub machines: Vec<Machine>,
@@ -253,6 +255,7 @@ impl Plan {
             start,
             duration: Duration::ZERO,
             stop_after: None,
+            is_exact: false,
             machines: Vec::new(),
             etcd: Vec::new(),
             etcd_initial: 0,

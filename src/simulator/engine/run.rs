@@ -142,8 +142,8 @@ pub trait Actors {
     }
 }
 
-/// Options of a run. They must not change the outcome, except for `shuffle_ties`: with it, the
-/// outcome may differ, but all checks must still succeed.
+/// Options of a run. They must not change the outcome, except for `shuffle_ties` and `exact`: with
+/// these, the outcome may differ by chance, but all checks must still succeed.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
     /// Encode and decode every message, as between real processes.
@@ -153,9 +153,8 @@ pub struct Options {
     pub shuffle_ties: Option<u64>,
     /// Also run the expensive checks, which compare caches with the store.
     pub check_full: bool,
-    /// Simulate every heartbeat, request and second, even if its outcome is known. That changes the
-    /// random draws of a run with calls, and of one that is longer than an hour. `check_full` and
-    /// `shuffle_ties` imply it for heartbeats and seconds.
+    /// Simulate every heartbeat, request and second, even if its outcome is known. That changes
+    /// some random draws. `shuffle_ties` implies it for heartbeats and seconds.
     pub exact: bool,
 }
 

@@ -67,6 +67,29 @@ impl Distribution {
         Duration::from_secs_f64(seconds)
     }
 
+    /// The mean of the squares of the draws, in seconds squared.
+    pub fn mean_square(&self) -> f64 {
+        let between = |low: Duration, high: Duration| {
+            let (low, high) = (low.as_secs_f64(), high.as_secs_f64());
+            (low * low + low * high + high * high) / 3.0
+        };
+        let mean = self.mean().as_secs_f64();
+        match self {
+            Distribution::Constant(_) => mean * mean,
+            Distribution::Uniform { low, high } => between(*low, *high),
+            Distribution::Normal { deviation, .. } => mean * mean + between(*deviation, *deviation),
+            Distribution::LogNormal { sigma, .. } => mean * mean * maths::exp(sigma * sigma),
+            Distribution::Exponential { .. } => 2.0 * mean * mean,
+            Distribution::Empirical(samples) if samples.len() < 2 => mean * mean,
+            Distribution::Empirical(all) => {
+                all.windows(2).map(|pair| between(pair[0], pair[1])).sum::<f64>() / (all.len() - 1) as f64
+            }
+            Distribution::Mixture { weight, first, second } => {
+                first.mean_square() * weight + second.mean_square() * (1.0 - weight)
+            }
+        }
+    }
+
     /// A duration that at most about one draw in ten million exceeds.
     pub fn rare_high(&self) -> Duration {
         const DEVIATIONS: f64 = 5.2;
@@ -144,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_chance_to_exceed_a_limit_is_the_share_of_such_draws() {
+    fn the_chance_to_exceed_a_limit_and_the_mean_square_are_those_of_the_draws() {
         let millis = Duration::from_millis;
         let exponential = Distribution::Exponential { mean: millis(40) };
         let uniform = Distribution::Uniform { low: millis(20), high: millis(70) };
@@ -158,6 +181,9 @@ mod tests {
             let mut stream = Seed(1).stream("tails");
             let longer = (0..20_000).filter(|_| distribution.sample(&mut stream) > millis(60)).count();
             assert!((longer as f64 / 20_000.0 - distribution.exceeds(0.06)).abs() < 0.01, "{distribution:?}");
+            let draws = (0..100_000).map(|_| distribution.sample(&mut stream).as_secs_f64());
+            let mean_square = draws.map(|draw| draw * draw).sum::<f64>() / 100_000.0;
+            assert!((mean_square / distribution.mean_square() - 1.0).abs() < 0.05, "{distribution:?}");
         }
     }
 }

@@ -131,7 +131,7 @@ mod tests {
         for (old, new, expected) in [
             (rolling(json!({ "maxSurge": 0, "maxUnavailable": 1 })), surge(), None),
             (rolling(json!({})), surge(), None),
-            (rolling(json!({})), recreate(), None),
+            (workload("Deployment", json!({}), json!({})), recreate(), None),
             (surge(), recreate(), breaks),
             (rolling(json!({ "maxSurge": 0 })), surge(), breaks),
             (rolling(json!({ "maxSurge": 0, "maxUnavailable": "25%" })), surge(), breaks),

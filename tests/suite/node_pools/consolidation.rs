@@ -120,9 +120,9 @@ fn a_settled_cluster_never_wakes_karpenter() {
         let more = with(running(1, "s", false), json!({"duration": duration, "autoscaling": {"use": used}}));
         run(&[pool("main", json!({})), web(1, "1"), app("big", 1, ["99", "1Gi"], json!({}))], more).0.counts.events
     };
-    let [with, without] = ["all", "none"].map(|used| events(used, "70m") - events(used, "10m"));
-    // Each loop that polls would add 360 events. Those that remain renew the watches.
-    assert!(with < without + 360, "{with} and {without}");
+    let [with, without] = ["all", "none"].map(|used| events(used, "60m") - events(used, "10m"));
+    // Each loop that polls would add 300 events. Those that remain renew the watches.
+    assert!(with < without + 300, "{with} and {without}");
 }
 
 #[test]

@@ -18,7 +18,8 @@ use crate::real::{Calibrate, DEFAULT_PROFILE, Validate};
 use crate::{Outcome, print_errors, print_out};
 
 impl Validate {
-    pub fn run(self) -> Outcome {
+    pub fn run(mut self) -> Outcome {
+        self.set.extend(self.exact.set());
         if let (Some(kubeconfig), Some(context)) = (&self.cluster.kubeconfig, &self.cluster.context) {
             return self.on_cluster(kubeconfig, context).unwrap_or_else(|outcome| outcome);
         }

@@ -126,6 +126,12 @@ impl Running {
         }
     }
 
+    /// While Raft sleeps, a member that has refused a connection stays down.
+    pub(super) fn redial_due(&self) -> Time {
+        let rests = |link: &PeerLink| self.raft.is_asleep() && matches!(link.state, State::Lost { refused: true, .. });
+        self.links.iter().filter(|link| !rests(link)).map(PeerLink::deadline).min().unwrap_or(Time::NEVER)
+    }
+
     pub(super) fn redial(&mut self, out: &mut Outbox) {
         for link in self.links.iter_mut().filter(|link| link.deadline() <= self.now) {
             link.dial(out);

@@ -118,9 +118,9 @@ pub struct Cluster {
     pub(super) is_long: bool,
     /// What the samples add for the writes of sleeping routines.
     pub(super) skipped: super::quiet::Totals,
-    /// The nodes whose Leases were changed or deleted other than by a renewal, since the last
-    /// second.
-    pub(super) changed_leases: Vec<Name>,
+    /// The nodes that were deleted since the last second, or whose Leases were changed other than
+    /// by a renewal.
+    pub(super) changed_nodes: Vec<Name>,
     /// See [`Manager::report_recounts`].
     pub(crate) reports_recounts: bool,
     /// The objects that a running start lacks, because admission has refused them.
@@ -217,7 +217,7 @@ impl Cluster {
             next_sample: plan.start,
             is_long: false,
             skipped: Default::default(),
-            changed_leases: Vec::new(),
+            changed_nodes: Vec::new(),
             reports_recounts: false,
             refused_at_start: Default::default(),
             plan,
@@ -530,9 +530,12 @@ impl Actors for Cluster {
                 let Some(key) = Key::from_path(&event.kv.key) else { continue };
                 if key.kind() == Kind::Lease {
                     if key.namespace() == NODE_LEASES && (event.deleted || event.kv.version > 1) {
-                        self.changed_leases.push(Name::new(key.name()));
+                        self.changed_nodes.push(Name::new(key.name()));
                     }
                     continue;
+                }
+                if key.kind() == Kind::Node && event.deleted {
+                    self.changed_nodes.push(Name::new(key.name()));
                 }
                 let old = self.observer.get(&key).map(|stored| &*stored.object);
                 let new = event.kv.value.as_object().filter(|_| !event.deleted).map(|object| &**object);
@@ -592,7 +595,7 @@ impl Actors for Cluster {
         }
         self.expectations.advance(now, &self.observer, recorder);
         self.take_sample(now, up, recorder);
-        self.changed_leases.clear();
+        self.changed_nodes.clear();
         self.check_orders(now, recorder);
         if self.policy.is_some() && self.policy().has_failed() {
             recorder.violations.push(crate::engine::checks::Breach { check: STOPPED, message: STOPPED.to_owned() });

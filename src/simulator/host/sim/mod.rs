@@ -400,10 +400,14 @@ impl SimHost {
                 self.setbacks.last_pods.insert(ip, container.pod.clone());
                 self.stop_counting(now, Disturbed::Pod(ip), queue);
             }
-            if let ContainerEvent::Started { container, result: Ok(()) } = &event
-                && self.workloads.has_calls()
-            {
-                self.begin_checks(now, id, container, queue);
+            if let ContainerEvent::Started { container, result: Ok(()) } = &event {
+                // Only now may it be known that nothing listens on a port.
+                if let Some(ip) = self.runtimes[&id].address(&container.pod) {
+                    self.stop_counting(now, Disturbed::Pod(ip), queue);
+                }
+                if self.workloads.has_calls() {
+                    self.begin_checks(now, id, container, queue);
+                }
             }
             if self.shells.are_used {
                 self.follow_container(now, id, &event, queue);

@@ -82,7 +82,11 @@ pub struct Run {
 
 impl Run {
     pub fn new(mut plan: Plan, options: Options) -> Run {
+        let options = Options { exact: options.exact || plan.is_exact, ..options };
         let (outside, service_ips) = prepare::prepare(&mut plan);
+        if !options.exact {
+            super::requests::counted::separate_draws(&mut plan);
+        }
         plan.timings.scheduler.external =
             plan.external_policy.as_ref().map(|_| RunStart { at: plan.start, seed: plan.seed });
         let plan = Arc::new(plan);

@@ -33,20 +33,21 @@ pub struct Sleepers {
 
 impl Sleepers {
     pub fn of(plan: &Plan, options: Options, course: Course) -> Sleepers {
-        let sees_every_message = options.exact || options.check_full || options.shuffle_ties.is_some();
+        let sees_every_message = options.exact || options.shuffle_ties.is_some();
         let uses_etcd = !plan.etcd_load.is_empty() || !plan.etcd_steps.is_empty();
         if sees_every_message || uses_etcd || plan.served.is_some() || plan.api_servers.is_empty() {
             return Sleepers::default();
         }
         // Saved decisions of a policy match their turns by the nanosecond.
-        let is_long = course == Course::AsPlanned && plan.duration > SHORT && plan.external_policy.is_none();
+        let may_shift = plan.external_policy.is_none();
+        let is_long = may_shift && course == Course::AsPlanned && plan.duration > SHORT;
         let writes_succeed = !has_webhook_for_heartbeats(plan) && plan.machines.iter().all(|it| it.stalls.is_none());
         let grace = plan.timings.controllers.node_monitor_grace_period;
         let are_nodes_safe =
             plan.heartbeats == Heartbeats::Light && grace >= Rhythm::longest(&plan.timings.kubelet) * 2;
         Sleepers {
             nodes: writes_succeed && are_nodes_safe,
-            control_plane: writes_succeed && is_long && has_slack(plan),
+            control_plane: writes_succeed && may_shift && has_slack(plan),
             is_long,
         }
     }

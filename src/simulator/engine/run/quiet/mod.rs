@@ -7,9 +7,9 @@
 //! | routine | file | sleeps in |
 //! | --- | --- | --- |
 //! | one node's renewals, statuses and bookmarks | `nodes.rs` | all runs |
-//! | Raft's heartbeats, the leaders' Leases, watches with compaction | `control_plane.rs` | long runs |
-//! | one client's requests | `requests.rs` | long runs; others if they have calls or test traffic |
-//! | the work of each second | `seconds.rs` | long runs |
+//! | Raft's heartbeats, the leaders' Leases, watches with compaction | `control_plane.rs` | all runs |
+//! | one client's requests | `requests.rs` | all runs |
+//! | the work of each second | `seconds.rs` | runs of more than an hour |
 //!
 //! A fault wakes the routines within its [`Reach`] when it begins and ends, and a little earlier if
 //! it is planned. So does a process that stops, starts, freezes or thaws. They sleep again when the
@@ -31,6 +31,8 @@ mod skipped;
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Order, SortedSet, Time};
+use clustersim_clients::operator::Action;
+use clustersim_objects::Kind;
 use clustersim_protocol::wire::{Address, NodeId};
 pub use conditions::{Course, Sleepers};
 use control_plane::Routine;
@@ -83,6 +85,12 @@ impl<A: Actors, H: Host> Engine<A, H> {
             let reach = Arc::new(Reach::ahead(fault, plan));
             edges.extend([Some(fault.at), end_of(fault)].into_iter().flatten().map(|at| (at, reach.clone())));
         }
+        for step in plan.steps.iter().filter(|step| step.at != Time::NEVER) {
+            // The next heartbeat of its kubelet will fail.
+            if matches!(&step.action, Action::Delete { key, .. } if key.kind() == Kind::Node) {
+                edges.push((step.at, Arc::new(Reach::AnyWorker)));
+            }
+        }
         edges.order_by_key(|(at, _)| std::cmp::Reverse(*at));
         let longest = clustersim_kubelet::Rhythm::longest(&plan.timings.kubelet);
         let lead = plan.timings.apiserver.bookmark_period.max(longest) * 2;
@@ -102,9 +110,10 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
         let soon = self.now + self.quiet.lead;
         while let Some((at, reach)) = self.quiet.edges.pop_if(|(at, _)| *at <= soon) {
-            self.wake(&reach, at + SETTLING);
+            // The fault itself keeps those awake that it really reaches.
+            self.wake(&reach, at + Duration::from_secs(2));
         }
-        self.wake_nodes_with_changed_leases();
+        self.wake_changed_nodes();
         self.check_quota();
         let has_settled = self.now >= self.quiet.awake_until && self.quiet.lasting_faults.is_empty();
         if has_settled && self.cluster().is_control_plane_healthy() {

@@ -69,7 +69,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         if self.host.heartbeat_peer(conn).is_none() {
             return false;
         }
-        let keeps_watches = self.quiet.sleepers.is_long;
+        let keeps_watches = self.quiet.sleepers.control_plane;
         let cluster = self.cluster();
         let (rhythm, sizes) = cluster.kubelet(node).expect("the kubelet runs").sleep();
         let config = &cluster.plan().timings.kubelet;
@@ -111,9 +111,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
     }
 
-    /// The next renewal of a Lease that another client has changed or deleted will fail.
-    pub(super) fn wake_nodes_with_changed_leases(&mut self) {
-        for name in std::mem::take(&mut self.cluster().changed_leases) {
+    /// The next heartbeat will fail if another client has changed the Lease, or deleted the Node.
+    pub(super) fn wake_changed_nodes(&mut self) {
+        for name in std::mem::take(&mut self.cluster().changed_nodes) {
             let number = self.cluster().cloud.table.nodes().position(|node| node.shape.name == name);
             if let Some(number) = number {
                 self.wake_node(NodeId(number as u32), self.now + SETTLING);

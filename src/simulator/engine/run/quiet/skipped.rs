@@ -1,5 +1,5 @@
-//! Estimates the writes that sleeping routines have left out, from their mean rates. A node corrects
-//! its part when it wakes.
+//! Estimates the writes that sleeping routines have left out, from their mean rates. A node
+//! corrects its part when it wakes.
 
 use std::ops::Add;
 

@@ -5,9 +5,8 @@
 //! earlier if that is known in advance. Clients that reach pods with a capacity affect each other,
 //! so they are counted all together or not at all.
 //!
-//! In a short run, only the test traffic of `sim whatif` and the traffic of runs with calls is
-//! countable. Other clients share their random draws, which the digests of released scenarios
-//! cover. `long_runs.rs` has what differs in a long run.
+//! In a run without calls, each request has random draws of its own. So the same requests fail,
+//! whether or not the others were counted. `long_runs.rs` has what differs in a long run.
 
 mod long_runs;
 
@@ -31,6 +30,7 @@ use crate::engine::plan::{Network, Plan, Predicate};
 use crate::engine::run::event::HostEvent;
 use crate::engine::run::host::RequestCounter;
 use crate::host::sim::SimHost;
+use crate::models::workload::Behaviour;
 
 /// Counting ends at least a second before a planned fault, step or exit, so that the requests that
 /// it hits are under way. The decision is made once a second.
@@ -101,6 +101,17 @@ pub(in crate::host::sim) struct Counter {
     pub is_long: bool,
     has_calls: bool,
     stream: Stream,
+}
+
+/// Gives each request of the plan's clients its own draws, so that a short run can count them.
+/// Calls share their draws, and journals and saved decisions depend on the shared ones. The time in
+/// the queue of a pod could only be estimated.
+pub(in crate::host::sim) fn separate_draws(plan: &mut Plan) {
+    let is_replayable = plan.served.is_some() || plan.external_policy.is_some();
+    let has_queues = plan.all_behaviours().any(Behaviour::has_limits);
+    if !is_replayable && !has_queues && !plan.has_calls() {
+        plan.traffic.iter_mut().for_each(|source| source.is_countable = true);
+    }
 }
 
 impl Counter {

@@ -3,7 +3,7 @@
 //!
 //! A request *can't fail* if every way is clear, every pod serves on an undisturbed machine, and
 //! the chance of a timeout or a full queue is below about one in ten million. Slots are treated as
-//! M/M/c queues, and CPU limits as processor sharing. Both must be far from their capacity, where
+//! M/G/c queues, and CPU limits as processor sharing. Both must be far from their capacity, where
 //! these estimates are good.
 //!
 //! Anything new that can fail a request needs a check here or in `clear_way`, and must call
@@ -264,11 +264,14 @@ impl Station {
         // Erlang's B, and from it Erlang's C.
         let lost = (1..=slots as u32).fold(1.0, |lost, slot| busy * lost / (f64::from(slot) + busy * lost));
         let (chance, mean) = (lost / (1.0 - busy / slots * (1.0 - lost)), time.mean / (slots - busy));
-        let longest = mean * maths::ln((chance / NEGLIGIBLE).max(1.0));
+        // Even service times halve the wait, and uneven ones lengthen it (Allen and Cunneen).
+        let own = self.service_time.mean().as_secs_f64();
+        let unevenness = if self.legs.is_empty() { self.service_time.mean_square() / (2.0 * own * own) } else { 1.0 };
+        let longest = mean * unevenness.max(1.0) * maths::ln((chance / NEGLIGIBLE).max(1.0));
         self.is_clear &= chance * maths::pow(busy / slots, f64::from(capacity.serving.queue)) < NEGLIGIBLE
             && (longest < PROBE_TIMEOUT || !capacity.serving.queues_probes);
-        self.wait = (chance, mean);
-        time.mean += chance * mean;
+        self.wait = (chance, mean * unevenness);
+        time.mean += chance * mean * unevenness;
         time.spread = maths::sqrt(time.spread * time.spread + longest * longest);
     }
 }

@@ -16,6 +16,7 @@ use super::{Helper, Log, Shell};
 use crate::engine::Queue;
 use crate::engine::run::event::HostEvent;
 use crate::host::sim::SimHost;
+use crate::host::sim::requests::counted::Disturbed;
 use crate::models::container_engine::Probe;
 use crate::models::script::termination_message;
 
@@ -63,6 +64,7 @@ impl SimHost {
     ) {
         let Some(mut shell) = self.shells.all.remove(id) else { return };
         let clock = shell.clock(now);
+        let listeners = self.runtimes[&shell.machine].listeners_version;
         self.shells.current = Some(id.clone());
         let before = self.shells.volumes.extent(&shell.mounts);
         let outline = self.outline_for_sites(&shell.mounts);
@@ -94,6 +96,9 @@ impl SimHost {
         }
         self.shells.current = None;
         let machine = shell.machine;
+        if self.runtimes[&machine].listeners_version != listeners {
+            self.stop_counting(now, Disturbed::Machine(machine), queue);
+        }
         if self.runtimes[&machine].running_container(id).is_some() {
             let next = shell.began + shell.sandbox.deadline().since(Time::ZERO);
             self.plan_shell(
