@@ -137,7 +137,7 @@ impl Autoscaler {
             && matches!(&input, Input::Data(_, response) if matches!(response.body, Body::Watch(_)));
         let mut outputs = Vec::new();
         self.session.step(now, input, out, &mut outputs);
-        // A heartbeat may be counted instead of simulated, so it must have no effect.
+        // A heartbeat may be left out, so it must have no effect.
         outputs.retain(|output| !(is_heartbeat && matches!(output, SessionOutput::Change(_))));
         // The cache has all changes of this step, so its indexes get them before any policy does.
         for output in &outputs {

@@ -97,7 +97,7 @@ impl Context<'_> {
 
     /// Reports an event for `kubectl get events`.
     pub fn event(&mut self, mut event: ObjectEvent) {
-        // The version of a Node depends on whether its heartbeats are counted.
+        // The version of a Node depends on whether its heartbeats sleep.
         event.about.revision = clustersim_base::Revision::ZERO;
         self.out.event(self.component, event);
     }

@@ -11,11 +11,6 @@ pub struct Exactness {
 }
 
 impl Exactness {
-    /// The option, as if it were given whenever another one implies it.
-    pub fn or(&self, is_implied: bool) -> Exactness {
-        Exactness { exact: self.exact || is_implied }
-    }
-
     /// The option as a setting of the scenario. So it is saved with a run, and applies whenever
     /// that is simulated again.
     pub fn set(&self) -> Option<String> {

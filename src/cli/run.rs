@@ -92,7 +92,6 @@ pub struct Run {
     #[arg(long, conflicts_with = "out")]
     no_output: bool,
     /// Also write the audit log of the API servers: all writes, as JSON lines of audit.k8s.io/v1.
-    /// Implies --exact.
     #[arg(long, value_name = "FILE")]
     audit_log: Option<PathBuf>,
     #[command(flatten)]
@@ -132,7 +131,7 @@ impl Output<'_> {
 impl Run {
     pub fn run(mut self) -> Outcome {
         self.set.splice(..0, self.policy.install());
-        self.set.extend(self.exact.or(self.audit_log.is_some()).set());
+        self.set.extend(self.exact.set());
         self.try_run().unwrap_or_else(|outcome| outcome)
     }
 

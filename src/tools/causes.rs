@@ -1,17 +1,19 @@
 //! Repeats a run without some of its faults and steps, to measure the causes of its harms.
 //! [`clustersim_analysis::causes::inquiry`] chooses the repetitions.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
 use clustersim_analysis::Analysis;
 use clustersim_analysis::causes::inquiry::{self, Twin};
 use clustersim_analysis::harms::Measures;
 use clustersim_analysis::model::spans_days;
 use clustersim_base::{Duration, Time};
+use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::attribution::{Attribution, Suspect};
 use clustersim_simulator::engine::record::{Record, RecordKind};
+use clustersim_simulator::host::sim;
 use rayon::prelude::*;
-
-use crate::sweep;
 
 /// The events that all repetitions together may have, if each has as many as the run.
 const BUDGET: u64 = 4_000_000;
@@ -34,10 +36,13 @@ pub fn measure(plan: &Plan, record: &Record, jobs: usize) -> Vec<Attribution> {
     }
     let limit = if spans_days(record) { MOST_LONG_RUNS } else { MOST_RUNS };
     let most_runs = (BUDGET / record.counts.events.max(1)).min(limit) as usize;
+    // Without one of its faults, a quiet run may be busy until its end.
+    let most_events = BUDGET.max(2 * record.counts.events);
     let pool = std::cell::LazyCell::new(|| clustersim_whatif::threads(jobs));
     let simulate = |twins: &[Twin], original: &Measures| {
         let measured = |twin: &Twin| {
-            let record = sweep::simulate(plan_of(twin, plan)).ok()?;
+            let run = || sim::run_up_to(most_events, plan_of(twin, plan), Options::default(), &mut |_| {});
+            let record = catch_unwind(AssertUnwindSafe(run)).ok().filter(|it| it.counts.events <= most_events)?;
             Some(Measures::new(&Analysis::new(&record), Some(original)))
         };
         pool.install(|| twins.par_iter().with_max_len(1).map(measured).collect())

@@ -12,7 +12,7 @@ const LONGEST: usize = 1200;
 pub fn command_suffix(plan: &Plan) -> String {
     match &plan.external_policy {
         Some(ExternalPolicy::Program(launcher)) => format!(" -- {}", launcher.command()),
-        Some(ExternalPolicy::Saved(_)) | None => String::new(),
+        Some(ExternalPolicy::Saved(..)) | None => String::new(),
     }
 }
 

@@ -236,7 +236,7 @@ fn the_setting_that_decided_is_named_and_no_other() {
                 "steps[1].at=50s".to_owned(),
             ],
         ),
-        ("readinessProbe None", vec![format!("{CONTAINER}.readinessProbe=null")]),
+        ("readinessProbe None", vec![format!("{CONTAINER}.readinessProbe=null"), "traffic[0].rate=20/s".to_owned()]),
         ("strategy Some(\"Recreate\")", vec![format!("{strategy}={{\"type\": \"Recreate\"}}")]),
         ("maxUnavailable Some(\"2\")", vec![format!("{strategy}={{\"rollingUpdate\": {{\"maxUnavailable\": 2}}}}")]),
         ("tolerationSeconds Some(\"20\")", vec![loss.clone(), format!("{POD}.tolerations={toleration}")]),
@@ -336,7 +336,8 @@ fn the_request_of_a_client_is_a_cause() {
 fn whatif_names_the_healthy_nodes_that_the_control_plane_did_not_hear() {
     let answer = |seed: u64| {
         let zones = r#"cluster.controlPlane.zones=["a","b","c"]"#;
-        let line = format!("whatif three-zones.yaml --nodes 6 --set {zones} --lose zone/a --no-output --seed {seed}");
+        let line =
+            format!("whatif three-zones.yaml --nodes 6 --set {zones} --lose zone/a --no-output --exact --seed {seed}");
         printed(&sim("tests/whatif", &Vec::from_iter(line.split(' ')))).to_owned()
     };
     // Two zones are left, so only nodes that go unheard can leave the Service without endpoints.

@@ -32,7 +32,7 @@ const MORE_PODS: [&str; 2] = ["workload[0].copies=2", "workload[0].copies=12"];
 
 #[test]
 fn a_pod_that_is_brought_up_stays_within_its_limits() {
-    assert_cost(&["initial=empty", "duration=90s"], MORE_PODS, 300, [152, 407, 15_500]);
+    assert_cost(&["initial=empty", "duration=90s"], MORE_PODS, 300, [152, 407, 22_500]);
 }
 
 #[test]

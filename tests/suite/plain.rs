@@ -41,7 +41,7 @@ fn a_file_standard_input_and_the_saved_scenario_give_the_same_run() {
 }
 
 #[test]
-fn the_audit_log_has_each_write_once_in_order_and_is_that_of_an_exact_run() {
+fn the_audit_log_has_each_write_once_in_order_and_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("audit.log");
     let run = ["shop/app.yaml", "--no-output", "--lose", "node/worker-1@2m"];
@@ -50,7 +50,7 @@ fn the_audit_log_has_each_write_once_in_order_and_is_that_of_an_exact_run() {
         (digest, fs::read_to_string(&file).unwrap())
     };
     let (_, log) = logged();
-    assert!(logged() == (digest(&[&run[..], &["--exact"]].concat()), log.clone()));
+    assert!(logged() == (digest(&run), log.clone()));
 
     let events: Vec<Value> = log.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let texts = |field: &'static str| events.iter().map(move |event| event[field].as_str().unwrap());

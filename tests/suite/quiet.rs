@@ -1,7 +1,8 @@
-//! In a long run, all routines sleep. That changes its random draws, but no verdict, and no figure
-//! by more than chance.
+//! Routines that sleep change the random draws of a run, but no verdict, and no figure by more than
+//! chance.
 
 use clustersim_analysis::Analysis;
+use clustersim_base::histogram::Histogram;
 use clustersim_base::{Duration, SortedMap, Time};
 use clustersim_objects::Kind;
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -13,10 +14,28 @@ use clustersim_simulator::host::sim::{self, Run};
 use serde_json::{Value, json};
 
 use crate::convergence::generator::Dice;
-use crate::runs::{effort, for_seeds, load_source};
+use crate::runs::{effort, for_each, for_seeds, load, load_source, sample};
 
 /// The planted bugs that only the comparison finds.
 pub const BUGS: [&str; 2] = ["wake-up-unseen", "phase-restarts"];
+
+/// Settings with further routines, or with other ways for requests.
+const FEATURES: [&[&str]; 7] = [
+    &[r#"networking.loadBalancers=[{"service":"web"}]"#],
+    &[r#"networking.loadBalancers=[{"service":"web"}]"#, "workload[1].manifest.spec.type=LoadBalancer", LOCAL_POLICY],
+    &[r#"networking.loadBalancers=[{"service":"web","targets":"pods"}]"#],
+    &[INGRESS, "traffic[0].url=shop.example.com/cart"],
+    &[r#"cluster.diskStalls={"meanInterval":"1h"}"#],
+    &[NEEDY_POD, r#"behaviours.needy={"needs":[{"host":"web","exitsAfter":"1s"}]}"#],
+    &[NEEDY_POD, NEEDY_PROBE, r#"behaviours.needy={"needs":[{"host":"web"}]}"#],
+];
+const LOCAL_POLICY: &str = "workload[1].manifest.spec.externalTrafficPolicy=Local";
+const INGRESS: &str = r#"workload[+]={"manifest":{"apiVersion":"networking.k8s.io/v1","kind":"Ingress",
+    "metadata":{"name":"web"},"spec":{"defaultBackend":{"service":{"name":"web","port":{"number":80}}}}}}"#;
+const NEEDY_PROBE: &str = r#"workload[pod/needy].spec.containers[0].readinessProbe={"httpGet":{"port":80},
+    "periodSeconds":2,"failureThreshold":1}"#;
+const NEEDY_POD: &str = r#"workload[+]={"manifest":{"apiVersion":"v1","kind":"Pod","metadata":{"name":"needy"},
+    "spec":{"nodeName":"worker-4","containers":[{"name":"main","image":"needy:1"}]}}}"#;
 
 fn web(tolerates: u64) -> [Value; 2] {
     let labels = json!({ "app": "web" });
@@ -71,6 +90,7 @@ fn drawn(seed: u64) -> Value {
             json!({ "for": "30s", "pause": ["apiserver-1"] }),
             json!({ "for": "11m", "powerLoss": { "components": ["etcd-2"] } }),
             json!({ "for": "15s", "kill": ["etcd-1", "etcd-2"] }),
+            json!({ "for": "2m", "powerLoss": { "components": ["apiserver-1"] } }),
         ];
         let mut fault = if spares_workers {
             dice.pick(&of_control_plane[..2])
@@ -111,7 +131,10 @@ fn simulate(mut plan: Plan, exact: bool, is_surprised: bool) -> Record {
 fn requests(record: &Record) -> (u64, u64) {
     let (mut all, mut failed) = (0, 0);
     for entry in &record.facts {
-        if let What::Traffic { sent, ok, .. } = entry.fact.what {
+        // An exact run does not record its last second.
+        if let What::Traffic { sent, ok, until, .. } = entry.fact.what
+            && until < record.scenario.end
+        {
             all += u64::from(sent);
             failed += u64::from(sent - ok);
         } else if let What::TrafficSpan(span) = &entry.fact.what {
@@ -142,6 +165,8 @@ fn figures(record: &Record) -> SortedMap<(&'static str, usize), f64> {
             What::BecameLeader { .. } => ["election", "elections"],
             What::Leading => ["takeover", "takeovers"],
             What::DeletionMarked { .. } => ["eviction", "evictions"],
+            What::PodReady { ready: false, .. } => ["unready", "unready pods"],
+            What::Hindered { .. } => ["hindrance", "hindrances"],
             _ => continue,
         };
         *all.entry((name[1], 0)).or_default() += 1.0;
@@ -198,6 +223,101 @@ fn faults_without_a_warning_have_the_same_effects_after_a_sleep() {
 }
 
 #[test]
+fn a_short_run_has_the_same_effects_after_a_sleep() {
+    assert_eq!(differences(effort(8, 24), false, &["duration=59m", "faults[5].at=55m"]), [] as [&str; 0]);
+}
+
+#[test]
+fn balancers_routes_stalls_and_needs_have_the_same_effects_after_a_sleep() {
+    for sets in sample(&FEATURES, 3) {
+        assert_eq!(differences(effort(6, 12), true, sets), [] as [&str; 0], "{sets:?}");
+    }
+}
+
+#[test]
+fn balancers_routes_stalls_and_needs_are_quiet() {
+    for_each(&FEATURES, |sets| {
+        let more = json!({ "traffic": [{ "service": "web", "rate": "100/s" }] });
+        let sets = Vec::from_iter(sets.iter().map(|set| set.replace("\"1h\"", "\"2d\"")));
+        let plan = plan_of(&scenario(1, "2d", web(300).into(), more), &Vec::from_iter(sets.iter().map(String::as_str)));
+        let record = simulate(plan, false, false);
+        let (sent, failed) = requests(&record);
+        assert!(record.counts.events < 200_000, "{sets:?}: {} events", record.counts.events);
+        assert!(sent > 17_000_000 && failed < 1_000, "{sets:?}: {failed} of {sent}");
+    });
+}
+
+#[test]
+fn shipped_scenarios_have_the_same_verdicts_with_and_without_sleep() {
+    let is_quick =
+        |plan: &Plan| !plan.nodes.is_empty() && plan.nodes.len() < 50 && plan.duration <= Duration::from_secs(3_600);
+    let plans = clustersim_scenario::shipped().iter().map(|shipped| load(shipped.name, &[]).plan);
+    for_each(&sample(&Vec::from_iter(plans.filter(is_quick)), 8), |plan| {
+        let [sleeping, exact] = [false, true].map(|exact| {
+            let run =
+                |seed| sim::run(Plan { seed, ..(*plan).clone() }, Options { exact, ..Options::default() }, &mut |_| {});
+            let has_harm = |record: &Record| !Analysis::new(record).answer().harms.is_empty();
+            // One seed may be lucky.
+            let first = run(plan.seed);
+            (first.held(), has_harm(&first) || has_harm(&run(plan.seed + 1)))
+        });
+        assert_eq!(sleeping, exact, "{}", plan.name);
+    });
+}
+
+#[test]
+fn counted_requests_take_as_long_as_simulated_ones() {
+    let more = json!({ "traffic": [{ "service": "web", "rate": "100/s" }], "behaviours": { "web": { "serviceTime": { "constant": "2ms" } } } });
+    let zones = r#"cluster.nodes[0].zones=["a","b","c"]"#;
+    let plan = plan_of(&scenario(1, "5m", web(300).into(), more), &[zones]);
+    let [counted, exact] = [false, true].map(|exact| {
+        let mut sums = [0.0, 0.0];
+        for entry in &simulate(plan.clone(), exact, false).facts {
+            if let What::Traffic { p50, p99, .. } = entry.fact.what {
+                sums = [sums[0] + p50.as_secs_f64(), sums[1] + p99.as_secs_f64()];
+            }
+        }
+        sums
+    });
+    assert!((0..2).all(|nth| (counted[nth] / exact[nth] - 1.0).abs() < 0.02), "{counted:?} and {exact:?}");
+}
+
+#[test]
+fn the_wait_for_a_slot_is_as_long_as_if_each_request_is_simulated() {
+    let more = json!({ "traffic": [{ "service": "web", "rate": "100/s", "timeout": "20s" }],
+        "behaviours": { "web": { "serviceTime": { "constant": "20ms" }, "serving": { "concurrency": 1, "queue": 100 } } },
+        "expectations": [{ "atEnd": true, "slo": { "service": "web", "availability": "0%" } }] });
+    let plan = plan_of(&scenario(1, "61m", web(300).into(), more), &[]);
+    let [sleeping, exact] = [false, true].map(|exact| {
+        let (record, mut all) = (simulate(plan.clone(), exact, false), Histogram::default());
+        for entry in &record.facts {
+            match &entry.fact.what {
+                What::ResponseTimes { times, .. } => all.join(times),
+                What::TrafficSpan(span) => all.join(&span.times),
+                _ => {}
+            }
+        }
+        (all.total_nanos() as f64 / all.count() as f64, record.counts.events)
+    });
+    assert!(sleeping.1 * 4 < exact.1 && (sleeping.0 / exact.0 - 1.0).abs() < 0.05, "{sleeping:?} and {exact:?}");
+}
+
+/// With its zone, the manager may lose its API server. It hears no node until its keep-alive gives
+/// up, which counts from the last event of a Lease. `--exact` has this in 55 of 1,000 seeds.
+#[test]
+fn a_fault_without_a_warning_leaves_healthy_nodes_unheard_as_often_as_in_exact_runs() {
+    let zones = r#"cluster.controlPlane.zones=["a","b","c"]"#;
+    let line =
+        format!("whatif three-zones.yaml --nodes 6 --set {zones} --lose zone/a --no-output --json --seeds 0..200");
+    let output = crate::program::sim("tests/whatif", &Vec::from_iter(line.split(' ')));
+    let answer: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let mut findings = answer["findings"].as_array().unwrap().iter();
+    let unheard = findings.find(|it| it["name"] == "below-budget:PodDisruptionBudget/default/web");
+    let seeds = unheard.map_or(0, |it| it["seeds"].as_array().unwrap().len());
+    assert!((3..=23).contains(&seeds), "{seeds}");
+}
+
+#[test]
 #[cfg(feature = "planted-bugs")]
 fn wrong_wake_ups_are_found() {
     for bug in BUGS {
@@ -241,6 +361,11 @@ fn what_stays_broken_or_pending_costs_little() {
     let for_ever = |fault: &str, target: Value| json!({ "faults": [{ "at": "1m", fault: target }] });
     let cases = [
         (pending, json!({})),
+        (
+            web(300),
+            json!({ "faults": [{ "at": "1m", "powerLoss": { "nodes": ["worker-1"] } }],
+            "steps": [{ "at": "2m", "delete": { "kind": "Node", "name": "worker-1" } }] }),
+        ),
         (web(300), for_ever("kill", json!(["etcd-2"]))),
         (web(300), for_ever("powerLoss", json!({ "components": ["etcd-2"] }))),
         (web(300), for_ever("partition", json!({ "from": { "nodes": ["worker-1"] } }))),
@@ -252,7 +377,10 @@ fn what_stays_broken_or_pending_costs_little() {
         };
         // A day of `--exact` takes 12 million.
         let second_day = events("2d") - events("1d");
-        assert!(second_day < 50_000, "{more}: {second_day}");
+        assert!(
+            second_day < if more.to_string().contains("partition") { 50_000 } else { 5_000 },
+            "{more}: {second_day}"
+        );
     }
 }
 

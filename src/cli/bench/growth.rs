@@ -149,7 +149,7 @@ pub fn applications(copies: u64) -> Value {
 struct Exponents {
     size: Dimension,
     base: u64,
-    /// Includes counted renewals.
+    /// Includes the renewals that have slept.
     events: Option<f64>,
     messages: Option<f64>,
     /// Also `None` unless the base value doubles the time. A smaller difference may be noise.

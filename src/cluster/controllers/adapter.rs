@@ -382,7 +382,8 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
 
     fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<ManagerCommand>) {
         loop {
-            let mut requests = Requests { planted: self.planted, ..Requests::default() };
+            let mut requests =
+                Requests { planted: self.planted, may_loops_rest: self.may_loops_rest, ..Requests::default() };
             requests.recounts.are_reported = self.reports_recounts;
             if !self.ready.is_empty() {
                 let worker = self.ready.remove(0);

@@ -409,6 +409,8 @@ pub struct Requests<I> {
     pub items: Items<I>,
     /// See [`Requests::repeat`].
     idle_loop: Option<(I, Duration)>,
+    /// Whether the run is a long one, in which idle loops rest.
+    pub may_loops_rest: bool,
     pub recounts: Recounts,
     /// A bug, for tests of the checks.
     pub planted: Planted,
@@ -423,6 +425,7 @@ impl<I> Default for Requests<I> {
             work: None,
             items: Items::default(),
             idle_loop: None,
+            may_loops_rest: false,
             recounts: Recounts::default(),
             planted: Planted::default(),
         }

@@ -24,7 +24,7 @@ use clustersim_protocol::client::{
 use clustersim_protocol::wire::api::{Body, Scope};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::user::ControllerAccount;
-use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, Outbox, Replica, WorkId};
+use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Conn, Input, Outbox, Replica, WorkId};
 
 use super::adapter::{CommandCause, ErasedController, ManagerCommand};
 use super::{Config, LostWakeUp, registry};
@@ -208,9 +208,14 @@ impl Manager {
         self.may_loops_rest = true;
     }
 
-    /// `None` before the manager has booted.
-    pub fn elector(&mut self) -> Option<&mut LeaderElector> {
-        self.process.as_mut().map(|process| &mut process.elector)
+    /// The elector and its connection. `None` before the manager has booted.
+    pub fn elector(&mut self) -> Option<(&mut LeaderElector, Option<Conn>)> {
+        self.process.as_mut().map(|process| (&mut process.elector, process.election.connection()))
+    }
+
+    /// The connection on which the controllers watch.
+    pub fn watch_connection(&self) -> Option<Conn> {
+        self.process.as_ref()?.leading.as_ref()?.session.connection()
     }
 
     fn subject(&self) -> Subject {

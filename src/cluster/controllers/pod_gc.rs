@@ -278,6 +278,10 @@ impl Controller for PodGarbageCollector {
                 let gone =
                     nodes.into_iter().enumerate().filter(|(number, _)| answers.failed_with(*number, Reason::NotFound));
                 let gone: Vec<Name> = gone.map(|(_, node)| node).collect();
+                if out.may_loops_rest {
+                    // Other runs go on reading these nodes, and their journals depend on that.
+                    self.absent.retain(|node, _| self.bound.contains_key(node));
+                }
                 self.remove(now, self.collect(&gone, cache), cache, out)
             }
             PodGcWait::Failing(pods) => self.delete(pods, cache, out),

@@ -21,7 +21,7 @@ use clustersim_protocol::client::{
 use clustersim_protocol::wire::api::{Part, Patch, Scope, Verb};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{
-    Actor, Address, ApiError, ClientMessage, Input, ObjectEvent, Outbox, Replica, Work, WorkId,
+    Actor, Address, ApiError, ClientMessage, Conn, Input, ObjectEvent, Outbox, Replica, Work, WorkId,
 };
 
 use super::decide::{Decision, Failure, Nominated, Sampling, decide};
@@ -157,9 +157,9 @@ impl Scheduler {
         self.booted && self.elector.is_leading()
     }
 
-    /// `None` before the scheduler has booted.
-    pub fn elector(&mut self) -> Option<&mut LeaderElector> {
-        self.booted.then_some(&mut self.elector)
+    /// The elector and its connection. `None` before the scheduler has booted.
+    pub fn elector(&mut self) -> Option<(&mut LeaderElector, Option<Conn>)> {
+        self.booted.then_some((&mut self.elector, self.session.connection()))
     }
 
     /// A pod that waits for a node and that this replica will never try to place, for invariant

@@ -108,11 +108,6 @@ pub(super) fn network_probe(container: &Spec) -> Option<(u16, NetworkProbe)> {
 
 /// Returns the command of a container's exec probe of this kind.
 fn command(container: &Spec, kind: ProbeKind) -> Option<Vec<String>> {
-    let probe = match kind {
-        ProbeKind::Liveness => &container.liveness_probe,
-        ProbeKind::Readiness => &container.readiness_probe,
-        ProbeKind::Startup => &container.startup_probe,
-    };
-    let words = probe.as_ref()?.exec.as_ref()?.get("command")?.as_array()?;
+    let words = kind.of(container)?.exec.as_ref()?.get("command")?.as_array()?;
     Some(words.iter().filter_map(|word| word.as_str().map(str::to_owned)).collect())
 }

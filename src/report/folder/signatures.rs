@@ -8,7 +8,7 @@ use std::io::Read;
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 
-use clustersim_simulator::engine::external_policy::{DECISIONS_FILE, DECISIONS_HEADER};
+use clustersim_simulator::engine::external_policy::{DECISIONS_FILE, Timing};
 use serde_json::Value;
 
 use super::{EXPLANATION, MARKER, entries};
@@ -90,7 +90,7 @@ pub fn recognised(dir: &Path) -> Vec<String> {
     if (results.contains(&saved::FILE) || is_working_file(dir, JOURNAL)) && is_scenario_of_run(dir) {
         found.push(SCENARIO_FILE.to_owned());
     }
-    if results.contains(&saved::FILE) && head(&dir.join(DECISIONS_FILE)).starts_with(DECISIONS_HEADER) {
+    if results.contains(&saved::FILE) && Timing::read(&head(&dir.join(DECISIONS_FILE))).is_some() {
         found.push(DECISIONS_FILE.to_owned());
     }
     if results.contains(&"whatif.json") {

@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use clustersim_simulator::engine::external_policy::{DECISIONS_FILE, DECISIONS_HEADER, ExternalPolicy, Launcher};
+use clustersim_simulator::engine::external_policy::{DECISIONS_FILE, ExternalPolicy, Launcher, Timing};
 
 use super::Lowering;
 
@@ -38,9 +38,9 @@ impl Lowering<'_> {
             return Err(format!("{shown} fits only the unchanged scenario and seed, so this run needs the program"));
         }
         let text = std::fs::read_to_string(path).map_err(|error| format!("{shown} cannot be read: {error}"))?;
-        let lines =
-            text.strip_prefix(DECISIONS_HEADER).ok_or(format!("{shown} does not begin with {DECISIONS_HEADER}"))?;
+        let (timing, lines) =
+            Timing::read(&text).ok_or(format!("{shown} does not begin with {}", Timing::Quiet.header()))?;
         self.assume("policy", format!("the decisions are repeated from {shown}"));
-        Ok(ExternalPolicy::Saved(lines.trim_start().into()))
+        Ok(ExternalPolicy::Saved(timing, lines.trim_start().into()))
     }
 }

@@ -1,7 +1,7 @@
 //! Connects the schedulers of a run to an external policy: a program, or its saved decisions.
 //!
-//! The decisions are lines of JSON. The first is `{"format":1}`, and each further one has the time
-//! and the response of one turn. They lack the events, so that those can get new fields.
+//! The decisions are lines of JSON. The first is a [`Timing::header`], and each further one has the
+//! time and the response of one turn. They lack the events, so that those can get new fields.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,9 +15,31 @@ use super::record::Record;
 
 /// The name of the saved decisions in the folder of a run.
 pub const DECISIONS_FILE: &str = "decisions.jsonl";
-pub const DECISIONS_HEADER: &str = "{\"format\":1}";
 /// The violation of a run that its policy has stopped. [`Record::policy_failure`] has the details.
 pub const STOPPED: &str = "the external policy has failed";
+
+/// How the run of some decisions has passed its quiet time. They match their turns by the
+/// nanosecond, so a replay must do the same.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Timing {
+    /// As version 0.6.0 did, in which no routine slept.
+    Awake,
+    Quiet,
+}
+
+impl Timing {
+    pub fn header(self) -> &'static str {
+        match self {
+            Timing::Awake => r#"{"format":1}"#,
+            Timing::Quiet => r#"{"format":1,"quiet":true}"#,
+        }
+    }
+
+    /// Reads the header of [`DECISIONS_FILE`]. Also returns the rest of the text.
+    pub fn read(text: &str) -> Option<(Timing, &str)> {
+        [Timing::Awake, Timing::Quiet].into_iter().find_map(|it| Some((it, text.strip_prefix(it.header())?)))
+    }
+}
 
 /// Starts processes of the program. The simulator has no I/O, so the caller provides this.
 pub trait Launcher: Send + Sync {
@@ -40,7 +62,16 @@ pub trait Program: Send {
 pub enum ExternalPolicy {
     Program(Arc<dyn Launcher>),
     /// The lines of [`DECISIONS_FILE`] after its header.
-    Saved(Arc<str>),
+    Saved(Timing, Arc<str>),
+}
+
+impl ExternalPolicy {
+    pub fn timing(&self) -> Timing {
+        match self {
+            ExternalPolicy::Program(_) => Timing::Quiet,
+            ExternalPolicy::Saved(timing, _) => *timing,
+        }
+    }
 }
 
 impl fmt::Debug for ExternalPolicy {
@@ -74,11 +105,11 @@ pub(crate) struct PolicyLink {
 impl PolicyLink {
     pub fn new(policy: ExternalPolicy) -> PolicyLink {
         PolicyLink {
+            decisions: format!("{}\n", policy.timing().header()),
             policy,
             programs: SortedMap::new(),
             replica: Replica(1),
             used: 0,
-            decisions: format!("{DECISIONS_HEADER}\n"),
             last: PolicyFailure::default(),
         }
     }
@@ -128,7 +159,7 @@ impl Peer for PolicyLink {
                 }
                 self.programs.get_mut(&self.replica).expect("the first turn starts it").exchange(sent, received)?;
             }
-            ExternalPolicy::Saved(lines) => {
+            ExternalPolicy::Saved(_, lines) => {
                 let line = lines[self.used..].split_inclusive('\n').next().unwrap_or_default();
                 self.used += line.len();
                 let saved = line.trim_end().strip_prefix(&beginning).and_then(|rest| rest.strip_suffix('}'));

@@ -51,7 +51,7 @@ pub use super::plan::way::{Balancer, Dns, Networking, Url};
 pub use super::record::service_level::quantile_name;
 pub use crate::docker::DockerPlan;
 pub use crate::models::container_engine::RuntimeTimes as Runtime;
-use crate::models::disk::StallPattern;
+use crate::models::disk::{StallPattern, Stalls};
 use crate::models::distribution::Distribution;
 pub use crate::models::images::ImageCatalog as Images;
 pub use crate::models::network::{Network, Unreliable};
@@ -154,6 +154,13 @@ pub struct Machine {
     pub bandwidth: u64,
 }
 
+impl Machine {
+    /// The stalls of its disk in a run. They don't depend on what happens in it.
+    pub fn disk_stalls(&self, start: Time, seed: Seed) -> Option<Stalls> {
+        Some(Stalls::new(self.stalls.clone()?, start, seed.stream(&format!("disk stalls {}", self.name))))
+    }
+}
+
 /// Whether the heartbeats of nodes take the time of others. Heartbeats are renewals of node Leases,
 /// and node statuses in which only the times are new.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -207,6 +214,12 @@ pub enum PlanKind<'p> {
 }
 
 impl Plan {
+    /// Whether a journal or saved decisions need the times of a run in which nothing sleeps.
+    pub fn must_stay_awake(&self) -> bool {
+        let timing = self.external_policy.as_ref().map(|policy| policy.timing());
+        self.served.is_some() || timing == Some(super::external_policy::Timing::Awake)
+    }
+
     pub fn kind(&self) -> PlanKind<'_> {
         if let Some(study) = &self.study {
             PlanKind::Study(study)

@@ -8,6 +8,7 @@
 //! Invariant: syncs end in the order in which they were requested.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use clustersim_base::{Duration, Stream, Time};
 
@@ -38,7 +39,7 @@ pub struct StallPattern {
 
 /// Stalls as a Poisson process. Each stall is drawn when the disk reaches it.
 #[derive(Clone)]
-struct Stalls {
+pub struct Stalls {
     pattern: StallPattern,
     stream: Stream,
     next: Time,
@@ -57,12 +58,8 @@ impl Disk {
         }
     }
 
-    /// Adds stalls from `start` on. They have their own `stream`, so that they don't change other
-    /// draws.
-    pub fn with_stalls(mut self, pattern: StallPattern, start: Time, mut stream: Stream) -> Disk {
-        let next = start + exponential(pattern.mean_interval, &mut stream);
-        self.stalls = Some(Stalls { pattern, stream, next });
-        self
+    pub fn with_stalls(self, stalls: Option<Stalls>) -> Disk {
+        Disk { stalls, ..self }
     }
 
     /// Queues a sync and returns when it will be done.
@@ -122,15 +119,32 @@ impl Disk {
 }
 
 impl Stalls {
+    /// The stalls from `start` on. They have their own `stream`, so that they don't change other
+    /// draws.
+    pub fn new(pattern: StallPattern, start: Time, mut stream: Stream) -> Stalls {
+        let next = start + exponential(pattern.mean_interval, &mut stream);
+        Stalls { pattern, stream, next }
+    }
+
+    pub fn next_begins(&self) -> Time {
+        self.next
+    }
+
+    /// Draws the next stall.
+    pub fn take_next(&mut self) -> Range<Time> {
+        let stall = self.next..self.next + self.pattern.lasts.sample(&mut self.stream);
+        self.next = stall.end + exponential(self.pattern.mean_interval, &mut self.stream);
+        stall
+    }
+
     /// Returns when work that begins at `begins` and takes `takes` is done, including the stalls
     /// during that time.
     fn stretch(&mut self, begins: Time, takes: Duration) -> Time {
         let mut ends = begins + takes;
         while self.next < ends {
-            let lasts = self.pattern.lasts.sample(&mut self.stream);
+            let stall = self.take_next();
             // The stall may have begun while the disk was idle, so part of it may already be over.
-            ends += lasts.saturating_sub(begins.since(self.next));
-            self.next = self.next + lasts + exponential(self.pattern.mean_interval, &mut self.stream);
+            ends += stall.end.since(begins.max(stall.start));
         }
         ends
     }
@@ -220,7 +234,7 @@ mod tests {
     #[test]
     fn stalls_occur_about_once_a_day_and_delay_syncs() {
         let pattern = StallPattern { mean_interval: presets::DISK_STALL_INTERVAL, lasts: presets::disk_stall() };
-        let mut disk = constant(1).with_stalls(pattern, Time::ZERO, Seed(3).stream("stalls"));
+        let mut disk = constant(1).with_stalls(Some(Stalls::new(pattern, Time::ZERO, Seed(3).stream("stalls"))));
         // One sync every 100 ms for 20 days.
         let late = (0..20 * 864_000u64).filter(|n| {
             let now = Time::from_millis(n * 100);

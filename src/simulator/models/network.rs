@@ -253,6 +253,11 @@ impl Links {
         self.means[distance(&self.places, from, to)]
     }
 
+    /// The distribution of these draws on an undisturbed link, if no segment is lost.
+    pub fn latency(&self, from: MachineId, to: MachineId) -> &Distribution {
+        Route::of(&self.network, &self.places, from, to).latency
+    }
+
     /// Draws the delay of a heartbeat of a node on its way to an API server or back.
     pub fn heartbeat_delay(&mut self, from: MachineId, to: MachineId) -> Duration {
         let new = || Box::new(stream_of(self.seed, "heartbeats", from, to));

@@ -224,8 +224,9 @@ impl LeaderElector {
     }
 
     /// Goes on at a random point of its period, as if all attempts so far had been made.
-    pub fn wake_up(&mut self, now: Time) {
-        let (State::Asleep, Some(observed)) = (self.state, &mut self.observed) else { return };
+    /// Returns the time of the last one.
+    pub fn wake_up(&mut self, now: Time) -> Option<Time> {
+        let (State::Asleep, Some(observed)) = (self.state, &mut self.observed) else { return None };
         let period = self.config.timings.retry_period;
         let wait = if self.leading { period } else { self.stream.jitter(period, JITTER_PER_MILLE) };
         let next = self.stream.instant(now, wait);
@@ -233,6 +234,7 @@ impl LeaderElector {
         let has_seen_last = self.leading || self.stream.instant(now - period, period) < next - wait;
         observed.at = if has_seen_last { next - wait } else { next };
         self.state = State::Waiting(next);
+        Some(next - wait)
     }
 
     /// Begins an attempt. A leader whose lease is valid renews it at once; all others read it

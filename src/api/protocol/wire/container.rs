@@ -287,6 +287,17 @@ pub enum ProbeKind {
     Startup,
 }
 
+impl ProbeKind {
+    /// The container's probe of this kind.
+    pub fn of(self, container: &clustersim_objects::Container) -> Option<&clustersim_objects::Probe> {
+        match self {
+            ProbeKind::Liveness => container.liveness_probe.as_ref(),
+            ProbeKind::Readiness => container.readiness_probe.as_ref(),
+            ProbeKind::Startup => container.startup_probe.as_ref(),
+        }
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum HookKind {
     PostStart,

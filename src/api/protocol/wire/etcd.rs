@@ -722,8 +722,8 @@ pub enum Mutation {
     /// The requested change, so that the member which proposed it can answer. Raft applies the
     /// change that the entry itself carries.
     Membership(Arc<ConfigurationChange>),
-    /// Stands for a heartbeat of a node that is counted and not simulated: it takes a revision and
-    /// so much space, but changes no key.
+    /// Stands for a write that a sleeping routine has left out: it takes a revision and so much
+    /// space, but changes no key.
     Counted {
         bytes: u64,
     },

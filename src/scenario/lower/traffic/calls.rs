@@ -6,7 +6,7 @@ use std::sync::Arc;
 use clustersim_base::{Duration, Name};
 use clustersim_containers::docker::program;
 use clustersim_manifest::{Concern, suggestion};
-use clustersim_objects::{Container, Key, Kind, Object};
+use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::container::ProbeKind;
 use clustersim_simulator::engine::plan::{self, NeedUse, Needed, service_of_host};
 use clustersim_simulator::models::distribution::Distribution;
@@ -177,7 +177,7 @@ impl Lowering<'_> {
             }
             for used in uses_of(need, is_init) {
                 if let NeedUse::Probe(kind) = used
-                    && !own().any(|it| has_probe(it, kind))
+                    && !own().any(|it| kind.of(it).is_some())
                 {
                     let probe = format!("{kind:?}").to_lowercase();
                     self.warn(
@@ -194,14 +194,6 @@ impl Lowering<'_> {
     fn service_at(&self, host: &str, namespace: &str) -> Option<Key> {
         let exists = |key: &Key| self.objects.contains_key(key);
         service_of_host(host, namespace, &exists).map(|(service, _)| service).filter(exists)
-    }
-}
-
-fn has_probe(container: &Container, kind: ProbeKind) -> bool {
-    match kind {
-        ProbeKind::Liveness => container.liveness_probe.is_some(),
-        ProbeKind::Readiness => container.readiness_probe.is_some(),
-        ProbeKind::Startup => container.startup_probe.is_some(),
     }
 }
 

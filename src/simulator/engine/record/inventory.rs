@@ -69,8 +69,8 @@ fn is_listed(kind: Kind) -> bool {
     kind.is_workload() || others.contains(&kind)
 }
 
-/// A stored Node has old times if its heartbeats were counted, and a record must not show whether
-/// they were.
+/// A stored Node has old times if its heartbeats have slept, and a record must not show whether
+/// they have.
 fn without_heartbeats(stored: &Stored) -> FinalObject {
     let mut object = Arc::clone(&stored.object);
     if stored.key.kind() == Kind::Node

@@ -81,6 +81,9 @@ pub trait Host {
     /// A connection has carried a message in each direction at this time, which was not simulated.
     fn carried(&mut self, _conn: Conn, _at: Time) {}
 
+    /// The same for all connections of the members of etcd.
+    fn carried_by_etcd(&mut self, _at: Time) {}
+
     /// When the last thing so far ends that a heartbeat could queue behind: a message to or from an
     /// etcd member or to a controller manager, or a disk sync.
     fn control_plane_busy_until(&self) -> Time {

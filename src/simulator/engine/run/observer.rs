@@ -231,7 +231,7 @@ impl Observer {
         self.touched.iter().map(|number| &self.workloads[*number as usize].key)
     }
 
-    /// Accounts for revisions of heartbeats that are not simulated. Returns the last one.
+    /// Takes revisions for writes in a run without etcd. Returns the last one.
     pub fn count_revisions(&mut self, count: u64) -> Revision {
         self.revision = Revision(self.revision.0 + count);
         self.revision

@@ -46,7 +46,7 @@ use nodes::processes::Processes;
 use nodes::storage::Storage;
 use requests::counted::Disturbed;
 pub use run::Run;
-pub use run::{Progress, run, run_with};
+pub use run::{Progress, run, run_up_to, run_with};
 use transport::connections::{Connections, EndState};
 #[doc(hidden)]
 pub use way::visits::Door;
@@ -681,6 +681,14 @@ impl Host for SimHost {
     fn carried(&mut self, conn: Conn, at: Time) {
         for end in self.connections.get(conn).into_iter().flat_map(|connection| &mut connection.ends) {
             end.last_arrival = end.last_arrival.max(at);
+        }
+    }
+
+    fn carried_by_etcd(&mut self, at: Time) {
+        for (machine, number) in self.plan.clone().etcd.iter().zip(1..) {
+            for (conn, _) in self.connections.owned_by(Address::Etcd(Member(number)), *machine) {
+                self.carried(conn, at);
+            }
         }
     }
 

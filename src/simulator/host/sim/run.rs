@@ -33,6 +33,11 @@ pub struct Progress {
 ///
 /// If an invariant is violated, the run stops, and [`Record::violations`] describes the violation.
 pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> Record {
+    run_up_to(u64::MAX, plan, options, progress)
+}
+
+/// Like [`run`], but a cluster stops early once it has had more than `most_events`.
+pub fn run_up_to(most_events: u64, plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> Record {
     match plan.kind() {
         PlanKind::Study(study) => return crate::study::simulate(&plan, study),
         PlanKind::Docker(docker) => return crate::docker::simulate(&plan, docker),
@@ -41,7 +46,7 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     }
     let mut run = Run::new(plan, options);
     run.let_sleep(Course::AsPlanned);
-    run.run_to_end(progress);
+    run.run_to_end(most_events, progress);
     run.finish()
 }
 
@@ -157,7 +162,8 @@ impl Run {
     pub fn audited(mut self, progress: &mut dyn FnMut(Progress)) -> (Record, Audit) {
         let initial = self.engine.actors.observer().objects().values().cloned().collect();
         self.engine.audit = Some(Audit::new(initial));
-        self.run_to_end(progress);
+        self.let_sleep(Course::AsPlanned);
+        self.run_to_end(u64::MAX, progress);
         let audit = self.engine.audit.take().unwrap_or_default();
         (self.finish(), audit)
     }
@@ -201,10 +207,10 @@ impl Run {
     }
 
     /// Runs to the end, or to a broken invariant.
-    fn run_to_end(&mut self, progress: &mut dyn FnMut(Progress)) {
+    fn run_to_end(&mut self, most_events: u64, progress: &mut dyn FnMut(Progress)) {
         let (mut at, end) = (self.plan.start, self.end());
         let mut trace = TraceEnd::of(&self.plan);
-        while at < end && self.engine.recorder.violations.is_empty() {
+        while at < end && self.engine.recorder.violations.is_empty() && self.engine.events() <= most_events {
             at += SECOND;
             if trace.is_none() {
                 at = at.max(self.engine.next_event().min(end).next_tick(self.plan.start, SECOND));

@@ -27,6 +27,8 @@ pub struct Probe {
     pub turn: Option<Turn>,
     /// Set if the result depends on something that the container needs.
     pub needs: Option<Result<(), Box<FailedCall>>>,
+    /// Whether the host will call [`ContainerEngine::end_promise`] before a need can fail.
+    pub are_needs_certain: bool,
     /// Set if a shell of the host has run its command.
     pub result: Option<bool>,
     /// When the container runtime has accepted it.
@@ -42,6 +44,7 @@ impl Probe {
             is_request: turn.is_some(),
             turn,
             needs: None,
+            are_needs_certain: false,
             result: None,
             began: Time::ZERO,
         }
@@ -85,6 +88,13 @@ impl ContainerEngine {
         let takes = (self.stretch(takes) + waits).min(probe.timeout);
         probe.began = now;
         self.push(now, now + takes, Pending::Probe(Requester { incarnation: asked, cause }, Box::new(probe)));
+    }
+
+    /// Lets the kubelet probe a container again from this time on.
+    pub fn end_promise(&mut self, now: Time, at: Time, id: &ContainerId) {
+        if let Some(container) = self.containers.get(id) {
+            self.push(now, at, Pending::ProbesChanged(id.clone(), container.cause));
+        }
     }
 
     /// A container as the receiver of requests, and the address of its pod.
@@ -146,7 +156,7 @@ impl ContainerEngine {
     }
 
     fn answer_probe(&self, now: Time, probe: Probe, workloads: &Workloads) -> ContainerEvent {
-        let Probe { container, kind, timeout, is_request, turn, needs, result, began: _ } = probe;
+        let Probe { container, kind, timeout, is_request, turn, needs, are_needs_certain, result, began: _ } = probe;
         let (mut success, mut holds_until, mut hindrance) = self.health(now, &container, kind, result);
         let is_unready = || self.sandboxes.get(&container.pod).is_some_and(|it| workloads.is_unready(&it.identity));
         if kind == ProbeKind::Readiness && !workloads.unready.is_empty() && is_unready() {
@@ -181,8 +191,10 @@ impl ContainerEngine {
             (success, holds_until) = (hindrance.is_none(), Time::ZERO);
         }
         if let Some(needs) = needs {
-            // The next result depends on other pods.
-            holds_until = Time::ZERO;
+            if !are_needs_certain {
+                // The next result depends on other pods.
+                holds_until = Time::ZERO;
+            }
             if let Err(call) = needs
                 && (success || self.is_waiting(&container))
             {

@@ -10,6 +10,8 @@ use crate::engine::plan::{Heartbeats, Network, Plan};
 
 /// A run of up to this length keeps a row for each second.
 const SHORT: Duration = Duration::from_secs(3_600);
+/// The shortest mean time between the stalls of a disk in which a sleep pays.
+const RARE_STALLS: Duration = Duration::from_secs(600);
 /// The shortest timeouts that no message on a good network comes near. It would have to be lost
 /// three times in a row for an election, and five times for a Lease.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
@@ -35,21 +37,17 @@ impl Sleepers {
     pub fn of(plan: &Plan, options: Options, course: Course) -> Sleepers {
         let sees_every_message = options.exact || options.shuffle_ties.is_some();
         let uses_etcd = !plan.etcd_load.is_empty() || !plan.etcd_steps.is_empty();
-        if sees_every_message || uses_etcd || plan.served.is_some() || plan.api_servers.is_empty() {
+        if sees_every_message || uses_etcd || plan.must_stay_awake() || plan.api_servers.is_empty() {
             return Sleepers::default();
         }
-        // Saved decisions of a policy match their turns by the nanosecond.
-        let may_shift = plan.external_policy.is_none();
-        let is_long = may_shift && course == Course::AsPlanned && plan.duration > SHORT;
-        let writes_succeed = !has_webhook_for_heartbeats(plan) && plan.machines.iter().all(|it| it.stalls.is_none());
+        let is_long = course == Course::AsPlanned && plan.duration > SHORT;
+        let mut stalls = plan.machines.iter().filter_map(|machine| machine.stalls.as_ref());
+        let are_stalls_rare = stalls.all(|pattern| pattern.mean_interval >= RARE_STALLS);
+        let writes_succeed = !has_webhook_for_heartbeats(plan) && are_stalls_rare;
         let grace = plan.timings.controllers.node_monitor_grace_period;
         let are_nodes_safe =
             plan.heartbeats == Heartbeats::Light && grace >= Rhythm::longest(&plan.timings.kubelet) * 2;
-        Sleepers {
-            nodes: writes_succeed && are_nodes_safe,
-            control_plane: writes_succeed && may_shift && has_slack(plan),
-            is_long,
-        }
+        Sleepers { nodes: writes_succeed && are_nodes_safe, control_plane: writes_succeed && has_slack(plan), is_long }
     }
 }
 

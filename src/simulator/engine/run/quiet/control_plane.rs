@@ -5,7 +5,7 @@ use clustersim_base::{Cause, Time};
 use clustersim_etcd::raft::RaftRole;
 use clustersim_etcd::store::Rewrites;
 use clustersim_protocol::client::LeaderElector;
-use clustersim_protocol::wire::{Address, Member, Replica, Server};
+use clustersim_protocol::wire::{Address, Conn, Member, Replica, Server};
 
 use super::skipped::Rate;
 use super::{Actors, Cluster, Engine, Host, Reach};
@@ -38,8 +38,9 @@ impl Cluster {
         self.servers.iter_mut().flatten().for_each(|server| server.let_watches_sleep(client, keeps_watches));
     }
 
-    /// The electors of the running managers, and those of the running schedulers.
-    fn electors(&mut self) -> [Vec<&mut LeaderElector>; 2] {
+    /// The electors of the running managers, and those of the running schedulers, each with its
+    /// connection.
+    fn electors(&mut self) -> [Vec<(&mut LeaderElector, Option<Conn>)>; 2] {
         let of_managers = self.managers.iter_mut().flatten().filter_map(|manager| manager.elector());
         let of_schedulers = self.schedulers.iter_mut().flatten().filter_map(|scheduler| scheduler.elector());
         [of_managers.collect(), of_schedulers.collect()]
@@ -72,8 +73,8 @@ impl Routine {
                 views.iter().all(|view| *view == views[0])
             }
             Routine::Leaders => cluster.electors().iter().all(|candidates| {
-                let leaders = candidates.iter().filter(|elector| elector.is_leading()).count();
-                candidates.iter().all(|elector| elector.may_sleep()) && (leaders == 1 || candidates.is_empty())
+                let leaders = candidates.iter().filter(|(elector, _)| elector.is_leading()).count();
+                candidates.iter().all(|(elector, _)| elector.may_sleep()) && (leaders == 1 || candidates.is_empty())
             }),
             Routine::Watches => true,
         }
@@ -82,7 +83,7 @@ impl Routine {
     fn sleep(self, cluster: &mut Cluster, now: Time) {
         match self {
             Routine::Raft => cluster.etcd.iter_mut().flatten().for_each(|member| member.sleep()),
-            Routine::Leaders => cluster.electors().into_iter().flatten().for_each(LeaderElector::sleep),
+            Routine::Leaders => cluster.electors().into_iter().flatten().for_each(|(elector, _)| elector.sleep()),
             Routine::Watches => {
                 for client in cluster.watching_clients() {
                     cluster.let_watches_sleep(client, true);
@@ -114,12 +115,11 @@ impl<A: Actors, H: Host> Engine<A, H> {
         for routine in std::mem::take(&mut self.quiet.asleep) {
             let cluster = self.cluster();
             match routine {
-                Routine::Raft => cluster.etcd.iter_mut().flatten().for_each(|member| member.wake_up(now)),
-                Routine::Leaders => {
-                    cluster.electors().into_iter().flatten().for_each(|elector| elector.wake_up(now));
-                    let rate = cluster.rate_of_leaders();
-                    self.quiet.skipped.end(now, rate);
+                Routine::Raft => {
+                    cluster.etcd.iter_mut().flatten().for_each(|member| member.wake_up(now));
+                    self.host.carried_by_etcd(now);
                 }
+                Routine::Leaders => self.wake_leaders(),
                 Routine::Watches => {
                     cluster.servers.iter_mut().flatten().for_each(|server| server.let_compaction_rest(now, false));
                     for client in cluster.watching_clients() {
@@ -134,6 +134,22 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 self.arm(index);
             }
         }
+    }
+
+    fn wake_leaders(&mut self) {
+        let (now, mut attempts) = (self.now, Vec::new());
+        // The controllers watch all Leases, so they have heard of each renewal.
+        let watch = self.cluster().managers.iter().flatten().find_map(|manager| manager.watch_connection());
+        for (elector, conn) in self.cluster().electors().into_iter().flatten() {
+            let last = elector.wake_up(now);
+            attempts.extend(conn.zip(last));
+            attempts.extend(watch.zip(last).filter(|_| elector.is_leading()));
+        }
+        for (conn, at) in attempts {
+            self.host.carried(conn, at);
+        }
+        let rate = self.cluster().rate_of_leaders();
+        self.quiet.skipped.end(now, rate);
     }
 
     /// Whether the stored Leases of the leaders are older than they would be.

@@ -12,8 +12,9 @@
 //! | the work of each second | `seconds.rs` | runs of more than an hour |
 //!
 //! A fault wakes the routines within its [`Reach`] when it begins and ends, and a little earlier if
-//! it is planned. So does a process that stops, starts, freezes or thaws. They sleep again when the
-//! cluster has settled, also if a machine stays dead. Ordinary writes wake nothing.
+//! it is planned. So does a process that stops, starts, freezes or thaws, and a disk that stalls.
+//! They sleep again when the cluster has settled, also if a machine stays dead. Ordinary writes
+//! wake nothing.
 //!
 //! Invariant: waking is right without a warning. The lead before a planned fault only lets the
 //! stored Leases and the keep-alives of connections catch up.
@@ -30,6 +31,7 @@ mod skipped;
 
 use std::sync::Arc;
 
+use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Order, SortedSet, Time};
 use clustersim_clients::operator::Action;
 use clustersim_objects::Kind;
@@ -46,10 +48,15 @@ use super::{Actors, Engine};
 use crate::engine::plan::faults::Ends;
 use crate::engine::plan::reach::Reach;
 use crate::engine::plan::{Fault, FaultPlan};
+use crate::models::disk::Stalls;
 
 /// How long after a fault there may still be dead connections. The slowest keep-alive gives up
 /// after 150 s, and TCP retransmits at least every 120 s.
 const SETTLING: Duration = Duration::from_secs(300);
+
+/// How long before and after the stall of a disk all routines are awake. If it costs a leader its
+/// role, they stay awake for longer.
+const AROUND_STALL: Duration = Duration::from_secs(10);
 
 /// Which routines may sleep, and which do.
 #[derive(Clone, Default)]
@@ -59,6 +66,8 @@ pub struct Quiet {
     edges: Vec<(Time, Arc<Reach>)>,
     /// How long before such an edge its routines wake.
     lead: Duration,
+    /// The coming stalls of the disks of etcd.
+    stalls: Vec<Stalls>,
     /// By the number of the node.
     nodes: Vec<nodes::NodeState>,
     /// The routines of the control plane that sleep.
@@ -95,7 +104,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
         let longest = clustersim_kubelet::Rhythm::longest(&plan.timings.kubelet);
         let lead = plan.timings.apiserver.bookmark_period.max(longest) * 2;
         let skipped = skipped::Skipped::new(plan);
-        self.quiet = Quiet { sleepers, edges, lead, skipped, ..Quiet::default() };
+        let disks = plan.etcd.iter().map(|machine| &plan.machines[machine.0 as usize]);
+        let stalls = disks.filter_map(|machine| machine.disk_stalls(plan.start, Seed(plan.seed))).collect();
+        self.quiet = Quiet { sleepers, edges, lead, stalls, skipped, ..Quiet::default() };
     }
 
     fn cluster(&mut self) -> &mut Cluster {
@@ -113,6 +124,11 @@ impl<A: Actors, H: Host> Engine<A, H> {
             // The fault itself keeps those awake that it really reaches.
             self.wake(&reach, at + Duration::from_secs(2));
         }
+        let soon = self.now + AROUND_STALL;
+        while let Some(stalls) = self.quiet.stalls.iter_mut().find(|it| it.next_begins() <= soon) {
+            let stall = stalls.take_next();
+            self.wake(&Reach::Everything, stall.end + AROUND_STALL);
+        }
         self.wake_changed_nodes();
         self.check_quota();
         let has_settled = self.now >= self.quiet.awake_until && self.quiet.lasting_faults.is_empty();
@@ -128,8 +144,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
     /// The latest time for the next review, if nothing happens before.
     fn next_review(&self) -> Time {
         let next_edge = self.quiet.edges.last().map_or(Time::NEVER, |(at, _)| *at - self.quiet.lead);
+        let next_stall = self.quiet.stalls.iter().map(|it| it.next_begins() - AROUND_STALL).min();
         // Awake routines cause events, and so reviews.
-        if self.quiet.is_calm { next_edge } else { Time::NEVER }
+        if self.quiet.is_calm { next_edge.min(next_stall.unwrap_or(Time::NEVER)) } else { Time::NEVER }
     }
 
     /// Wakes the routines within a reach, and keeps them awake until a time.

@@ -173,6 +173,10 @@ impl<A: Actors, H: Host> Engine<A, H> {
         for number in 0..self.cluster().managers.len() {
             if let Some(manager) = &mut self.cluster().managers[number] {
                 manager.heartbeats_changed(now, &name, heartbeats);
+                // The keep-alive of this connection counts from the event of the Lease.
+                if let (Some(conn), Heartbeats::Awake { arrived, .. }) = (manager.watch_connection(), heartbeats) {
+                    self.host.carried(conn, arrived);
+                }
                 self.rearm(Address::Manager(Replica(number as u16 + 1)));
             }
         }

@@ -65,10 +65,8 @@ impl SimMachine {
     }
 
     pub(in crate::host::sim) fn new(machine: &plan::Machine, start: Time, seed: Seed) -> SimMachine {
-        let mut disk = Disk::new(machine.fsync.clone(), seed.stream(&format!("disk {}", machine.name)));
-        if let Some(pattern) = &machine.stalls {
-            disk = disk.with_stalls(pattern.clone(), start, seed.stream(&format!("disk stalls {}", machine.name)));
-        }
+        let disk = Disk::new(machine.fsync.clone(), seed.stream(&format!("disk {}", machine.name)))
+            .with_stalls(machine.disk_stalls(start, seed));
         SimMachine {
             powered: true,
             shut_down: false,

@@ -4,7 +4,7 @@
 //! lasts for a drawn time, or until the containers use less. Then the kernel kills a container for
 //! lack of memory. Nothing is killed for lack of CPU: the kubelet only gets a [`RESPITE`].
 //!
-//! Starvation is no fault of the plan, so it makes a run void that counts heartbeats.
+//! Starvation is no fault of the plan, so it wakes the heartbeats of its node without a warning.
 
 use clustersim_base::random::Seed;
 use clustersim_base::words::span;

@@ -8,6 +8,7 @@
 //! In a run without calls, each request has random draws of its own. So the same requests fail,
 //! whether or not the others were counted. `long_runs.rs` has what differs in a long run.
 
+mod checks;
 mod long_runs;
 
 use std::ops::Range;
@@ -98,18 +99,17 @@ pub(in crate::host::sim) struct Counter {
     gone: Set<Key>,
     /// The times of the plan's faults and steps, in order, each with what it may disturb.
     planned: Vec<(Time, Reach)>,
+    resting: SortedMap<checks::Asker, checks::Rest>,
     pub is_long: bool,
     has_calls: bool,
     stream: Stream,
 }
 
 /// Gives each request of the plan's clients its own draws, so that a short run can count them.
-/// Calls share their draws, and journals and saved decisions depend on the shared ones. The time in
-/// the queue of a pod could only be estimated.
+/// Calls share their draws, and the time in the queue of a pod could only be estimated.
 pub(in crate::host::sim) fn separate_draws(plan: &mut Plan) {
-    let is_replayable = plan.served.is_some() || plan.external_policy.is_some();
     let has_queues = plan.all_behaviours().any(Behaviour::has_limits);
-    if !is_replayable && !has_queues && !plan.has_calls() {
+    if !plan.must_stay_awake() && !has_queues && !plan.has_calls() {
         plan.traffic.iter_mut().for_each(|source| source.is_countable = true);
     }
 }
@@ -133,6 +133,7 @@ impl Counter {
             changes: Default::default(),
             gone: Set::default(),
             planned,
+            resting: SortedMap::new(),
             is_long,
             has_calls,
             stream: Seed(plan.seed).stream("counted requests"),
@@ -161,6 +162,10 @@ impl Counter {
         }
     }
 
+    fn disturb_all(&mut self, now: Time) {
+        (0..self.clients.len() as u32).for_each(|client| self.disturb(now, client));
+    }
+
     fn disturb_service(&mut self, now: Time, service: &Key) {
         self.watchers.remove(service).into_iter().flatten().for_each(|client| self.disturb(now, client));
     }
@@ -173,13 +178,20 @@ impl Counter {
 impl SimHost {
     /// Lets the clients send their requests again that a change may concern.
     pub(in crate::host) fn stop_counting(&mut self, now: Time, what: Disturbed<'_>, queue: &mut Queue) {
+        if !self.counter.resting.is_empty() {
+            self.resume_checks(now, queue);
+        }
         let counter = &mut self.counter;
         if counter.watchers.is_empty() {
             return;
         }
         let is_first = counter.disturbed.is_empty();
         match what {
-            Disturbed::Everything => (0..counter.clients.len() as u32).for_each(|it| counter.disturb(now, it)),
+            Disturbed::Everything => counter.disturb_all(now),
+            // A machine without pods may still be the target of a load balancer.
+            Disturbed::Machine(_) if counter.is_long && !self.plan.networking.balancers.is_empty() => {
+                counter.disturb_all(now);
+            }
             Disturbed::Machine(machine) => {
                 let pods = self.runtimes.get(&machine).into_iter().flat_map(|runtime| runtime.addresses());
                 pods.for_each(|pod| counter.disturb_pod(now, pod));
@@ -211,7 +223,7 @@ impl SimHost {
     }
 
     pub(in crate::host::sim) fn endpoints_changed(&mut self, now: Time, change: &EndpointChange, queue: &mut Queue) {
-        if self.counter.clients.is_empty() {
+        if self.counter.clients.is_empty() && !(self.counter.is_long && self.counter.has_calls) {
             return;
         }
         let service = match change {
@@ -456,6 +468,9 @@ impl RequestCounter for SimHost {
     }
 
     fn end_second(&mut self, now: Time, is_last: bool) {
+        if is_last {
+            self.count_resting_calls(now);
+        }
         self.edges.end_second(now, is_last, &mut self.facts);
     }
 

@@ -54,6 +54,8 @@ pub(in crate::host::sim) struct Leg {
     caution: f64,
     /// The positions of the stations, each with its share.
     targets: Vec<(usize, f64)>,
+    /// The delay of one message on the link to each target.
+    latencies: Vec<Distribution>,
     /// The Services whose changes may let requests fail.
     pub services: Vec<Key>,
     pub keeps_connections: bool,
@@ -104,6 +106,7 @@ impl SimHost {
             retransmission: if self.plan.network.loss > 0.0 { RETRANSMISSION.as_secs_f64() } else { 0.0 },
             caution: survey.caution,
             targets: Vec::new(),
+            latencies: Vec::new(),
             services: to.callee.service().into_iter().cloned().collect(),
             keeps_connections: client.keeps_connections,
             is_clear: self.runs(here)
@@ -125,11 +128,10 @@ impl SimHost {
             let connections = kept.iter().filter(|peer| **peer == Some(*pod)).count();
             let share = if kept.is_empty() { 1.0 / pods.len() as f64 } else { connections as f64 / kept.len() as f64 };
             let there = survey.stations[position].machine;
-            // A new connection takes another round trip.
-            let messages = if leg.keeps_connections { 2.0 } else { 4.0 };
-            leg.network += share * messages * self.links.mean_delay(here, there).as_secs_f64();
+            leg.network += share * f64::from(leg.messages()) * self.links.mean_delay(here, there).as_secs_f64();
             leg.is_clear &= self.links.is_prompt(here, there);
             leg.targets.push((position, share));
+            leg.latencies.push(self.links.latency(here, there).clone());
         }
         leg
     }
@@ -277,6 +279,11 @@ impl Station {
 }
 
 impl Leg {
+    /// The messages of one request. A new connection takes another round trip.
+    fn messages(&self) -> u32 {
+        if self.keeps_connections { 2 } else { 4 }
+    }
+
     pub fn estimate(&self, stations: &[Station]) -> Estimate {
         let times = || self.targets.iter().map(|(position, share)| (stations[*position].time, share));
         let mean: f64 = times().map(|(time, share)| time.mean * share).sum();
@@ -295,7 +302,7 @@ impl Leg {
     /// The chance that a request times out, through a slow answer or up to two lost segments.
     /// `None` if it may wait for a slot or for calls.
     pub fn chance_of_timeout(&self, stations: &[Station], loss: f64) -> Option<f64> {
-        let messages = if self.keeps_connections { 2.0 } else { 4.0 };
+        let messages = f64::from(self.messages());
         // TCP doubles its wait if it loses the same segment again.
         let losses = [
             (1.0, 0.0),
@@ -336,13 +343,16 @@ impl Leg {
     /// Draws the seconds that a request takes.
     pub fn draw(&self, stations: &[Station], stream: &mut Stream) -> f64 {
         let mut left = stream.unit();
-        let target = self.targets.iter().find(|(_, share)| {
+        let target = self.targets.iter().position(|(_, share)| {
             left -= share;
             left < 0.0
         });
-        let Some((position, _)) = target.or(self.targets.last()) else { return self.network };
-        let station = &stations[*position];
-        let mut time = self.network + station.service_time.sample(stream).as_secs_f64() * station.stretch;
+        let Some(target) = target.or(self.targets.len().checked_sub(1)) else { return self.network };
+        let station = &stations[self.targets[target].0];
+        let mut time = station.service_time.sample(stream).as_secs_f64() * station.stretch;
+        for _ in 0..self.messages() {
+            time += self.latencies[target].sample(stream).as_secs_f64();
+        }
         if station.wait.0 > 0.0 && stream.chance(station.wait.0) {
             time += station.wait.1 * stream.exponential();
         }

@@ -70,7 +70,7 @@ pub(in crate::host::sim) enum Purpose {
 pub(in crate::host::sim) struct Job {
     pub owner: Owner,
     pub purpose: Purpose,
-    calls: Arc<[Arc<Call>]>,
+    pub(super) calls: Arc<[Arc<Call>]>,
     /// The number of `calls` that have begun, and how often the last of them is still to be made.
     begun: usize,
     repeats: u64,

@@ -21,7 +21,10 @@ use crate::host::sim::SimHost;
 use crate::models::container_engine::Probe;
 
 /// The pause between two checks of a need (our choice).
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+pub(super) const CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// After this many answers, a check looks whether it can rest.
+const REST_AFTER: u32 = 8;
 
 /// In this first time of a run, the proxies may not have listed the Services yet. Probes and
 /// checks then ask nothing.
@@ -46,6 +49,7 @@ pub(in crate::host::sim) struct Check {
     asked_at: Time,
     /// When the first of the unanswered questions began, and why it failed.
     missing_since: Option<(Time, Cause)>,
+    answers: u32,
 }
 
 fn call_of(need: &Need) -> Option<Arc<Call>> {
@@ -113,8 +117,11 @@ impl SimHost {
         queue: &mut Queue,
     ) {
         let Some(job) = self.jobs.all.remove(&id) else { return };
-        let (machine, Purpose::Probe(waiting)) = (job.owner.machine, job.purpose) else { return };
-        let WaitingProbe { asked, cause, mut probe } = *waiting;
+        let (machine, Purpose::Probe(waiting)) = (job.owner.machine, &job.purpose) else { return };
+        let WaitingProbe { asked, cause, mut probe } = (**waiting).clone();
+        probe.are_needs_certain = failure.is_none()
+            && now >= self.plan.start + FIRST_LIST * 2
+            && self.let_probe_rest(now, &job, (&probe.container, probe.kind, probe.timeout));
         let (deepest, call) = failure.unzip();
         probe.needs = Some(call.map_or(Ok(()), Err));
         if let Some(runtime) = self.runtimes.get_mut(&machine) {
@@ -171,10 +178,18 @@ impl SimHost {
     ) {
         let Some(owner) = self.owner(machine, id) else { return };
         let (calls, at) = (call_of(&need).into_iter().collect(), now.max(self.plan.start + FIRST_LIST));
-        let check = Check { container: id.clone(), need, then, asked_at: at, missing_since: None };
+        let check = Check { container: id.clone(), need, then, asked_at: at, missing_since: None, answers: 0 };
         // The callee only has to answer by itself, as for `nc -z`.
         let job = self.jobs.add(Job::new(owner, Purpose::Check(Box::new(check)), calls, Trail::almost_full()));
         SimHost::push_host(queue, at, HostEvent::Job(job.0), Cause::NONE);
+    }
+
+    /// A check that has rested asks next at this time.
+    pub(super) fn resume_check(&mut self, id: JobId, at: Time, queue: &mut Queue) {
+        if let Some(Purpose::Check(check)) = self.jobs.all.get_mut(&id).map(|job| &mut job.purpose) {
+            check.asked_at = at;
+            SimHost::push_host(queue, at, HostEvent::Job(id.0), Cause::NONE);
+        }
     }
 
     /// Checks on a container of the same pod.
@@ -214,15 +229,20 @@ impl SimHost {
         };
         let (machine, container) = (owner.machine, check.container.clone());
         let asked_at = std::mem::replace(&mut check.asked_at, now + CHECK_EVERY);
-        SimHost::push_host(queue, now + CHECK_EVERY, HostEvent::Job(id.0), Cause::NONE);
+        let ask_again =
+            |queue: &mut Queue| SimHost::push_host(queue, now + CHECK_EVERY, HostEvent::Job(id.0), Cause::NONE);
         let Some((cause, call)) = failure else {
-            check.missing_since = None;
+            (check.missing_since, check.answers) = (None, (check.answers + 1) % REST_AFTER);
+            let may_rest = check.answers == 0;
             if let Some(then) = check.then.take() {
                 self.jobs.all.remove(&id);
                 self.wait_for(now, machine, &container, then, queue);
+            } else if !(may_rest && self.let_check_rest(now, id)) {
+                ask_again(queue);
             }
             return;
         };
+        ask_again(queue);
         let Some(runtime) = self.runtimes.get_mut(&machine) else { return };
         let is_new = check.missing_since.is_none();
         let (since, first_cause) = *check.missing_since.get_or_insert((asked_at, cause));

@@ -303,6 +303,7 @@ impl SimHost {
     /// The services whose pods got much more load during the run although their capacity is
     /// unknown, each as a sentence.
     pub(in crate::host::sim) fn unknown_capacities(&self, end: Time) -> Vec<Name> {
+        const DAY: u64 = 86_400;
         let mut services: SortedMap<Key, Vec<&Traffic>> = SortedMap::new();
         for source in self.plan.traffic.iter().filter(|source| !source.has_capacity) {
             services.entry(source.service.clone()).or_default().push(source);
@@ -310,11 +311,13 @@ impl SimHost {
         let sizes = self.log.sizes(&services.keys().cloned().collect());
         let more = services.iter().filter_map(|(service, sources)| {
             let Growth { at, load_milli, factor_milli } = growth(sizes.get(service)?, sources, end)?;
-            let at = at.since(self.plan.start).as_secs();
+            let seconds = at.since(self.plan.start).as_secs();
+            let spans_days = end.since(self.plan.start).as_secs() > DAY;
+            let when = if spans_days { format!("on day {}", seconds / DAY) } else { format!("at {seconds} s") };
             let (load, factor) = (decimal(load_milli), decimal(factor_milli));
             let (namespace, name) = (service.namespace(), service.name());
             Some(Name::from(format!(
-                "{namespace}/{name}: up to {load} requests/s per pod (at {at} s), {factor} times as many as before; \
+                "{namespace}/{name}: up to {load} requests/s per pod ({when}), {factor} times as many as before; \
                  the pods' capacity is unknown (describe it with `serving` in behaviours)"
             )))
         });

@@ -59,7 +59,7 @@ impl SimHost {
         self.runtimes.iter().find(|(_, runtime)| runtime.running_container(id).is_some()).map(|(machine, _)| machine)
     }
 
-    pub(super) fn spec_of(&self, machine: MachineId, id: &ContainerId) -> Option<(&Pod, Container)> {
+    pub(in crate::host::sim) fn spec_of(&self, machine: MachineId, id: &ContainerId) -> Option<(&Pod, Container)> {
         let pod = self.way.pod(self.runtimes[&machine].running_container(id)?.pod)?;
         Some((pod, pod.spec.all_containers().into_iter().nth(id.index.into())?))
     }

@@ -10,7 +10,7 @@ use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::reasons::Setback;
 
-use super::service::{Arrival, Entrance};
+use super::service::{Arrival, Dialled, Entrance};
 use super::{Progress, Sender, SimHost, Stop, Walk};
 use crate::engine::Queue;
 use crate::engine::plan::Balancer;
@@ -169,6 +169,39 @@ impl Walk<'_> {
     pub(super) fn balancer(&self, from: Sender, service: &Key) -> Option<usize> {
         let is_outside = from.pod.is_none() && self.host.machines[from.machine.0 as usize].kubelet.is_none();
         self.host.plan.networking.balancers.keys().position(|it| is_outside && it == service)
+    }
+
+    /// The pods that get the connections of a balancer, if none is lost on the way to them. Only a
+    /// long run asks, in which each fault ends the counting of requests.
+    pub(super) fn behind_balancer(&mut self, from: Sender, number: usize, to: &Dialled) -> Option<Vec<PodIp>> {
+        let (host, targets) = (self.host, &self.host.way.targets[number]);
+        if !host.counter.is_long || !targets.are_settled(self.now) {
+            return None;
+        }
+        let mut shares = SortedMap::<PodIp, usize>::new();
+        for target in targets.usable(self.now) {
+            match target {
+                Target::Pod(pod) => {
+                    self.reach(from.machine, pod, host.pod(pod)?.1).ok()?;
+                    shares.insert(pod, 1);
+                }
+                Target::Node(node) => {
+                    self.reach_machine(from.machine, node, None).ok()?;
+                    let has_old_rules =
+                        host.proxy_stall(node).is_some() || host.machines[node.0 as usize].lost_api_at.is_some();
+                    let (pods, _) = self.endpoints(node, to, Entrance::NodePort);
+                    if has_old_rules || pods.is_empty() {
+                        return None;
+                    }
+                    // The pods of a node share its connections.
+                    let share = if to.is_external_local { pods.len() } else { 1 };
+                    shares.extend(pods.iter().map(|pod| (*pod, share)));
+                }
+            }
+        }
+        // Uneven shares only matter to pods with a capacity.
+        let are_even = shares.values().min() == shares.values().max();
+        (are_even || !host.workloads.has_limits()).then(|| shares.keys().copied().collect())
     }
 
     /// Sends a connection to a target. Its repeated SYNs go to the same one.

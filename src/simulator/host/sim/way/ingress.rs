@@ -2,8 +2,9 @@
 //! pods, so it needs neither DNS nor the Service's traffic policy.
 
 use clustersim_clients::network::ports::Protocol;
-use clustersim_clients::network::routes::{Route, choose};
+use clustersim_clients::network::routes::{Backend, Route, choose};
 use clustersim_objects::int_or_string::IntOrString;
+use clustersim_objects::{Key, Service};
 use clustersim_protocol::wire::blockage::Blockage;
 use clustersim_protocol::wire::reasons::Setback;
 
@@ -12,7 +13,25 @@ use super::service::{Arrival, Entrance};
 use super::{Progress, Sender, Stop, Walk};
 use crate::engine::plan::Url;
 
+/// The number of the Service's port that a backend names.
+fn port_of(service: &Service, backend: &Backend) -> Option<u16> {
+    let port = service.spec.ports.iter().find(|it| match &backend.port {
+        Some(IntOrString::Int(number)) => i64::from(it.port) == *number,
+        Some(IntOrString::String(name)) => it.name == *name,
+        None => true,
+    });
+    port.map(|it| it.port)
+}
+
 impl Walk<'_> {
+    /// The Service and its port, if all requests for a URL go there.
+    pub(super) fn only_backend(&self, url: &Url) -> Option<(Key, u16)> {
+        let objects = &self.host.way.objects;
+        let (_, backends) = choose(&objects.routes, &url.host, &url.path)?;
+        let [backend] = &backends[..] else { return None };
+        Some((backend.service.clone(), port_of(objects.service(&backend.service)?, backend)?))
+    }
+
     pub(super) fn follow_route(&mut self, from: Sender, url: &Url, progress: &mut Progress) -> Result<Arrival, Stop> {
         let host = self.host;
         self.follow_among(&host.way.objects.routes, from, url, progress)
@@ -43,12 +62,7 @@ impl Walk<'_> {
         let backend = backend.expect("the draw is less than the sum of the weights");
         self.backend = Some(backend.service.clone());
         let service = objects.service(&backend.service);
-        let port = service.into_iter().flat_map(|it| &it.spec.ports).find(|it| match &backend.port {
-            Some(IntOrString::Int(number)) => i64::from(it.port) == *number,
-            Some(IntOrString::String(name)) => it.name == *name,
-            None => true,
-        });
-        let Some(port) = port.map(|it| it.port) else {
+        let Some(port) = service.and_then(|service| port_of(service, backend)) else {
             let cause = latest([&route.object, &backend.service].map(|key| objects.change_of(key)));
             let port = backend.port.as_ref().filter(|_| service.is_some()).map(|it| it.to_string().into());
             let (route, service) = (route.object.clone(), backend.service.clone());

@@ -335,17 +335,28 @@ impl Walk<'_> {
             return None;
         }
         match self.end(from, to) {
-            End::Service(service) if self.balancer(from, service).is_none() => {
-                let dialled = self.dialled(service, to.port, Protocol::Tcp);
-                let (pods, cause) = self.endpoints(from.machine, &dialled, Entrance::ClusterIp);
-                let is_clear = !pods.is_empty()
-                    && dialled.missing.is_none()
-                    && pods.iter().all(|pod| self.arrive(from, &dialled, *pod, cause).is_ok());
-                is_clear.then(|| pods.to_vec())
+            End::Service(service) => self.clear_service(from, service, to.port, Entrance::ClusterIp),
+            End::Route(url) if from.pod.is_none() && self.host.counter.is_long => {
+                let (service, port) = self.only_backend(url).filter(|(it, _)| Some(it) == to.callee.service())?;
+                self.clear_service(Sender { is_external: true, ..from }, &service, Some(port), Entrance::Direct)
             }
             End::Outside => self.denial_outside(from, to.port).is_none().then(Vec::new),
-            End::Service(_) | End::Route(_) | End::Nothing => None,
+            End::Route(_) | End::Nothing => None,
         }
+    }
+
+    fn clear_service(&mut self, from: Sender, service: &Key, port: Option<u16>, by: Entrance) -> Option<Vec<PodIp>> {
+        let dialled = self.dialled(service, port, Protocol::Tcp);
+        if dialled.missing.is_some() {
+            return None;
+        }
+        let (from, pods) = match self.balancer(from, service) {
+            Some(number) => (Sender { is_external: true, ..from }, self.behind_balancer(from, number, &dialled)?),
+            None => (from, self.endpoints(from.machine, &dialled, by).0.to_vec()),
+        };
+        let is_clear =
+            !pods.is_empty() && pods.iter().all(|pod| self.arrive(from, &dialled, *pod, Cause::NONE).is_ok());
+        is_clear.then_some(pods)
     }
 
     fn end<'d>(&self, from: Sender, to: &'d Destination) -> End<'d> {
