@@ -81,6 +81,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn many_durations_are_spread_evenly_over_their_sample() {
+        let (sample, mut histogram) = ([1, 10, 100].map(Duration::from_millis), Histogram::default());
+        histogram.add_like(&sample, 30_000_000_001);
+        let counts = Vec::from_iter(histogram.buckets().map(|(_, count)| count));
+        assert_eq!(counts, [10_000_000_001, 10_000_000_000, 10_000_000_000]);
+    }
+
+    #[test]
     fn a_duration_is_known_to_less_than_half_a_per_cent() {
         let mut nanos = 1u64;
         while nanos < u64::MAX / 2 {

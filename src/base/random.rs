@@ -142,6 +142,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn poisson_draws_have_their_mean_as_their_variance() {
+        let mut stream = Seed(1).stream("poisson");
+        for mean in [0.2, 7.0, 99.0, 100.0, 6e9] {
+            let gaps = Vec::from_iter((0..20_000).map(|_| (stream.poisson(mean) as f64 - mean) / maths::sqrt(mean)));
+            let bias = gaps.iter().sum::<f64>() / 20_000.0;
+            let variance = gaps.iter().map(|gap| gap * gap).sum::<f64>() / 20_000.0;
+            assert!(bias.abs() < 0.03 && (variance - 1.0).abs() < 0.08, "{mean}: {bias} and {variance}");
+        }
+        assert_eq!(stream.poisson(0.0), 0);
+    }
+
+    #[test]
     fn draws_match_known_values() {
         let mut stream = Seed(42).stream("known answer");
         let draws: Vec<u64> = (0..4).map(|_| stream.below(1000)).collect();
