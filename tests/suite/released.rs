@@ -40,26 +40,43 @@ impl Release {
         text.lines().map(str::to_owned).collect()
     }
 
-    /// Runs `sim` in the folder of the released scenarios. It gets neither the user's cache nor the
-    /// user's Docker.
+    /// A copy of the release's folder. Some of the listed commands write into `output/`, which two
+    /// tests can't share.
+    fn copy(self) -> tempfile::TempDir {
+        let copy = tempfile::tempdir().unwrap();
+        assert!(Command::new("cp").arg("-R").arg(self.path(".")).arg(copy.path()).status().unwrap().success());
+        copy
+    }
+
+    /// Runs `sim` in the folder of the released scenarios.
     fn sim<'a>(self, arguments: impl IntoIterator<Item = &'a str>) -> Output {
-        let private = tempfile::tempdir().unwrap();
-        Command::new(env!("CARGO_BIN_EXE_sim"))
-            .args(arguments)
-            .current_dir(self.path("scenarios"))
-            .env("XDG_CACHE_HOME", private.path())
-            .env("DOCKER_HOST", format!("unix://{}/absent", path(private.path())))
-            .output()
-            .unwrap()
+        sim_in(&self.path("."), arguments)
     }
 
     /// Runs `sim`, checks its exit status, and returns its standard output.
     fn expect(self, status: i32, arguments: &[&str]) -> String {
-        let output = self.sim(arguments.iter().copied());
+        self.expect_in(&self.path("."), status, arguments)
+    }
+
+    fn expect_in(self, folder: &Path, status: i32, arguments: &[&str]) -> String {
+        let output = sim_in(folder, arguments.iter().copied());
         let command = arguments.join(" ");
         assert_eq!(output.status.code(), Some(status), "{self:?}: sim {command}: {}", text(&output.stderr));
         text(&output.stdout).to_owned()
     }
+}
+
+/// Runs `sim` among the scenarios of a release's folder. It gets neither the user's cache nor the
+/// user's Docker.
+fn sim_in<'a>(folder: &Path, arguments: impl IntoIterator<Item = &'a str>) -> Output {
+    let private = tempfile::tempdir().unwrap();
+    Command::new(env!("CARGO_BIN_EXE_sim"))
+        .args(arguments)
+        .current_dir(folder.join("scenarios"))
+        .env("XDG_CACHE_HOME", private.path())
+        .env("DOCKER_HOST", format!("unix://{}/absent", path(private.path())))
+        .output()
+        .unwrap()
 }
 
 fn text(bytes: &[u8]) -> &str {
@@ -88,6 +105,7 @@ fn exit_statuses_mean_the_same() {
     let mut changes = changed_statuses();
     for release in INTERFACES {
         let out = tempfile::tempdir().unwrap();
+        let copy = release.copy();
         for line in release.listed("exit-statuses.txt") {
             let (status, command) = line.split_once(' ').unwrap();
             let status: i32 = status.parse().unwrap();
@@ -95,7 +113,7 @@ fn exit_statuses_mean_the_same() {
                 changes.iter().position(|it| it.release == release.0 && it.command == command && it.was == status);
             let status = change.map_or(status, |position| changes.remove(position).is);
             let command = command.replace("OUT", path(out.path()));
-            release.expect(status, &command.split(' ').collect::<Vec<_>>());
+            release.expect_in(copy.path(), status, &command.split(' ').collect::<Vec<_>>());
         }
     }
     assert!(changes.is_empty(), "no release has these commands: {changes:?}");
@@ -150,11 +168,12 @@ impl Outputs {
     /// Runs commands (`label: command && command`), and checks that they still have their outputs.
     fn check(&self, commands: &[String]) {
         let mut wrong = Vec::new();
+        let copy = self.release.copy();
         for line in commands {
             let (label, commands) = line.split_once(": ").unwrap();
             let (out, mut printed) = (tempfile::tempdir().unwrap(), String::new());
             for command in commands.split(" && ") {
-                let output = self.release.sim(command.replace("OUT", path(out.path())).split(' '));
+                let output = sim_in(copy.path(), command.replace("OUT", path(out.path())).split(' '));
                 assert!(matches!(output.status.code(), Some(0 | 1 | 4)), "sim {command}: {}", text(&output.stderr));
                 printed = text(&output.stdout).to_owned();
             }
