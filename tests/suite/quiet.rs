@@ -198,7 +198,10 @@ fn differences(seeds: u64, is_surprised: bool, sets: &[&str]) -> Vec<String> {
             }
         }
     }
-    assert!(gaps["detection"].len() >= pairs.len() || !sets.is_empty(), "{gaps:?}");
+    let detected = gaps.get("detection").map_or(0, Vec::len);
+    if detected < pairs.len() {
+        found.push(format!("detection: only {detected} faults are detected both ways"));
+    }
     for (name, gaps) in gaps.iter().filter(|(_, gaps)| gaps.len() >= 6) {
         let count = gaps.len() as f64;
         let mean = gaps.iter().sum::<f64>() / count;
