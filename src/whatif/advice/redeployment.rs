@@ -26,7 +26,7 @@ impl fmt::Display for Hazard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Hazard::Immutable => "an existing object can't be changed in this way",
-            Hazard::BreaksDeployment => "the next deployment of the old manifest would fail",
+            Hazard::BreaksDeployment => "the next deployment of the old manifest may fail",
         })
     }
 }
@@ -131,7 +131,8 @@ mod tests {
         for (old, new, expected) in [
             (rolling(json!({ "maxSurge": 0, "maxUnavailable": 1 })), surge(), None),
             (rolling(json!({})), surge(), None),
-            (workload("Deployment", json!({}), json!({})), recreate(), None),
+            // Its manifest may have the default `rollingUpdate` and no `type`.
+            (workload("Deployment", json!({}), json!({})), recreate(), breaks),
             (surge(), recreate(), breaks),
             (rolling(json!({ "maxSurge": 0 })), surge(), breaks),
             (rolling(json!({ "maxSurge": 0, "maxUnavailable": "25%" })), surge(), breaks),
