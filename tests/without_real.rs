@@ -1,8 +1,8 @@
 //! A build without the real host. This is a program of its own, so that such a build can be checked
-//! without compiling the suite again: `cargo test -p clustersim --no-default-features --test
-//! without_real`.
+//! without compiling the suite again: `cargo test -p clustersim --no-default-features --features cli
+//! --test without_real`.
 
-#![cfg(not(all(feature = "real", target_os = "linux")))]
+#![cfg(all(feature = "cli", not(all(feature = "real", target_os = "linux"))))]
 
 use std::process::{Command, Output};
 
