@@ -1,7 +1,6 @@
 //! The timed loops of `sim bench`. They are a crate of their own because they must be optimised,
-//! and the command line is not. [`dump`] generates the input of whole commands.
+//! and the command line is not.
 
-pub mod dump;
 pub mod engine;
 pub mod measure;
 pub mod queue;

@@ -229,7 +229,8 @@ pub fn command() -> Command {
 }
 
 fn run(words: &[OsString]) -> Outcome {
-    let matches = command().try_get_matches_from(words);
+    // Laying out the headings takes longer than most commands, and only the help needs them.
+    let matches = Arguments::command().try_get_matches_from(words).or_else(|_| command().try_get_matches_from(words));
     let (arguments, matches) = match matches.and_then(|it| Ok((Arguments::from_arg_matches(&it)?, it))) {
         Ok(parsed) => parsed,
         Err(error) => {

@@ -123,8 +123,8 @@ impl<K, V> SortedMap<K, V> {
     fn split(&mut self, (number, index): Place) -> Place {
         // Keys that come in ascending order leave full chunks behind.
         let kept = if (number, index) == self.end() { index } else { Self::CHUNK / 2 };
-        let mut second = Vec::with_capacity(Self::CHUNK);
-        second.append(&mut self.chunks_mut()[number].split_off(kept));
+        let mut second = self.chunks_mut()[number].split_off(kept);
+        second.reserve_exact(kept);
         match &mut self.0 {
             Chunks::One(first) => self.0 = Chunks::Many(Box::new((vec![mem::take(first), second], Self::CHUNK))),
             Chunks::Many(many) => many.0.insert(number + 1, second),

@@ -8,11 +8,11 @@ use std::process::{Command, Stdio};
 use std::{fs, io};
 
 use clap::ValueEnum;
-use clustersim_bench::dump;
 use clustersim_bench::measure::time_of_children;
 use serde::Serialize;
 use serde_json::json;
 
+use super::dump;
 use super::growth::{FACTOR, applications, exponent};
 
 /// The largest exponent that passes: 25 times the time for ten times the cluster.

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod commands;
+mod dump;
 mod etcd;
 mod growth;
 mod picture;
@@ -18,7 +19,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use cluster::ClusterStart;
 use clustersim_base::Duration;
-use clustersim_bench::{dump, engine, measure, queue, scheduling};
+use clustersim_bench::{engine, measure, queue, scheduling};
 use clustersim_report::files::write_whole;
 use clustersim_simulator::models::distribution::Distribution;
 use serde::Serialize;
