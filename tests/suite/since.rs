@@ -33,7 +33,7 @@ impl Repository {
         let repository = Repository(tempfile::tempdir().unwrap());
         let bin = repository.beside("bin");
         fs::create_dir(&bin).unwrap();
-        let tools = ["git", "bash", "sh", "cat", "mktemp", "od", "tr", "touch"];
+        let tools = ["git", "bash", "sh", "cat", "mktemp", "od", "tr", "touch", "find", "sort"];
         for (variable, name) in
             tools.map(|it| ("PATH", it)).into_iter().chain(renderers.iter().map(|it| ("SIM_RENDERERS", *it)))
         {
@@ -324,6 +324,39 @@ fn the_action_fetches_the_base_and_writes_the_summary() {
     inputs.push(("INPUT_ACCEPT_FILE", "the accepted.yaml"));
     let (output, summary, _) = action(&repository, &inputs);
     assert!(status(&output) == 0 && summary.contains("It is night"), "{output:?}");
+}
+
+#[test]
+fn the_action_builds_the_program_once_for_each_commit() {
+    let repository = Repository::new(&[]);
+    let (folder, log) = (repository.file(ACTION), repository.beside("log"));
+    fs::create_dir_all(&folder).unwrap();
+    let step = |script: &str| {
+        fs::write(&log, "").unwrap();
+        let mut bash = repository.command("bash");
+        bash.env("GITHUB_ACTION_PATH", &folder).env("RUNNER_TEMP", repository.0.path());
+        bash.env("GITHUB_OUTPUT", &log).env("GITHUB_PATH", &log).env("RUNNER_OS", "Linux").env("RUNNER_ARCH", "X64");
+        let output = bash.arg(std::path::absolute(ACTION).unwrap().join(script)).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        fs::read_to_string(&log).unwrap()
+    };
+    assert_eq!(step("cache-key"), "", "sim is on the PATH");
+
+    fs::remove_file(repository.beside("bin/sim")).unwrap();
+    let key = step("cache-key");
+    assert!(key.starts_with("key=clustersim-Linux-X64-"), "{key}");
+    repository.write("target/release/sim", "");
+    assert_eq!(step("cache-key"), key);
+    repository.edit(WEB, "web:1", "web:2");
+    assert_ne!(step("cache-key"), key);
+
+    let (cargo, programs) = (repository.beside("bin/cargo"), repository.beside("clustersim/bin"));
+    fs::write(&cargo, "#!/bin/sh\necho \"built $5\" >>\"$GITHUB_OUTPUT\"\n").unwrap();
+    fs::set_permissions(&cargo, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    assert_eq!(step("install"), format!("built .\n{}\n", programs.display()));
+    fs::create_dir_all(&programs).unwrap();
+    symlink(SIM, programs.join("sim")).unwrap();
+    assert_eq!(step("install"), format!("{}\n", programs.display()));
 }
 
 #[test]

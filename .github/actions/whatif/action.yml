@@ -44,6 +44,24 @@ outputs:
 runs:
   using: composite
   steps:
+    - id: program
+      shell: bash
+      run: bash "$GITHUB_ACTION_PATH/cache-key"
+    - id: cache
+      if: steps.program.outputs.key != ''
+      uses: actions/cache/restore@v5
+      with:
+        key: ${{ steps.program.outputs.key }}
+        path: ${{ runner.temp }}/clustersim/bin
+    - if: steps.program.outputs.key != ''
+      shell: bash
+      run: bash "$GITHUB_ACTION_PATH/install"
+    # The program is saved before anything of the pull request runs, and whatever the verdict will be.
+    - if: steps.program.outputs.key != '' && steps.cache.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v5
+      with:
+        key: ${{ steps.program.outputs.key }}
+        path: ${{ runner.temp }}/clustersim/bin
     - id: whatif
       shell: bash
       # The inputs reach the script as variables, so the shell never reads them as code.
