@@ -76,6 +76,8 @@ struct Pod<'r> {
 #[derive(Default)]
 struct Workload {
     created: usize,
+    /// The top-level workload that it was created for.
+    owner: Option<Key>,
     template: Link,
     former_template: Link,
     /// The latest template whose program has failed by itself, and the first of such a row.
@@ -339,8 +341,9 @@ impl<'r> Tracer<'r> {
             (&What::Replicas { wanted, current, ready, available, .. }, _) => {
                 return self.of_counts(at, key, (wanted, ready, available), current, recorded);
             }
-            (What::Created { .. }, _) if key.kind().is_workload() => {
+            (What::Created { owner, .. }, _) if key.kind().is_workload() => {
                 let workload = self.workloads.entry(key).or_default();
+                workload.owner.clone_from(owner);
                 (workload.created, workload.template, workload.gone) = (at, Some(at), None);
             }
             (What::Created { .. }, _) if key.kind() == Kind::Namespace => _ = self.namespaces.remove(key.name()),
@@ -363,6 +366,7 @@ impl<'r> Tracer<'r> {
                 if namespace.is_some() && !self.is_requested(recorded, namespace) {
                     return self.settle(recorded, &[namespace]);
                 }
+                return self.unseen_end_of_owner(key, recorded).or(recorded);
             }
             _ => {}
         }

@@ -32,6 +32,12 @@ pub enum Excuse {
     SurgeOnNodeWithPressure,
     /// A DaemonSet has left a pod behind that is meant for a node which is gone.
     OrphanForRemovedNode,
+    /// A pod that its workload has released waits for a node, and its anti-affinity keeps it from
+    /// all, because each has a pod that has replaced it.
+    OrphanRepelledByReplacements,
+    /// A delayed write has registered a Node again after its machine was removed. Without a cloud,
+    /// nothing deletes it, and the pods of DaemonSets stay on it.
+    NodeOfRemovedMachine,
     /// The only active ReplicaSet of a Deployment has the right size, but notes another one. The
     /// controller takes that for a scaling, finds nothing to scale, and begins no rollout.
     OutdatedDesiredReplicas,
@@ -57,7 +63,11 @@ impl Excuse {
             Some(Excuse::SurgeOnNodeWithPressure)
         } else if object["kind"] == "Pod" && is_orphan_for_removed_node(object, objects) {
             Some(Excuse::OrphanForRemovedNode)
-        } else if object["kind"] == "Deployment" && has_outdated_desired_replicas(object, objects) {
+        } else if object["kind"] == "Pod" && is_orphan_repelled_by_all_nodes(object, objects) {
+            Some(Excuse::OrphanRepelledByReplacements)
+        } else if needs_removed_machine(object, objects, facts) {
+            Some(Excuse::NodeOfRemovedMachine)
+        } else if deployment_of(object, objects).is_some_and(|it| has_outdated_desired_replicas(it, objects)) {
             Some(Excuse::OutdatedDesiredReplicas)
         } else {
             None
@@ -86,9 +96,22 @@ impl Excuse {
             let words = format!("{:?}", entry.fact.what);
             words.contains(&of_own_pod) || (words.contains("patch Node") && harm.object.name().starts_with("dae"))
         };
-        let has_changed = shortly_before(takeover.at, WITHOUT_WATCH, facts).any(changes_labels);
+        let has_changed = shortly_before(takeover.at, time_without_leader(takeover, facts), facts).any(changes_labels);
         has_changed.then_some(Excuse::LabelsChangedWithoutLeader)
     }
+}
+
+/// How long no manager may have led before a takeover. If that has waited for the end of a fault,
+/// the time counts from the fault's beginning.
+fn time_without_leader(takeover: &Entry, facts: &[Entry]) -> Duration {
+    let is_end = |entry: &&Entry| matches!(entry.fact.what, What::FaultEnded { .. });
+    let mut longest = WITHOUT_WATCH;
+    for end in shortly_before(takeover.at, WITHOUT_WATCH, facts).filter(is_end) {
+        if let Some(beginning) = facts.iter().find(|entry| Some(entry.id) == end.cause) {
+            longest = longest.max(takeover.at.since(beginning.at));
+        }
+    }
+    longest
 }
 
 fn shortly_before(end: Time, span: Duration, facts: &[Entry]) -> impl Iterator<Item = &Entry> {
@@ -117,6 +140,51 @@ fn is_orphan_for_removed_node(pod: &Value, objects: &Objects) -> bool {
     let node = text(required, "/nodeSelectorTerms/0/matchFields/0/values/0");
     let waits_for_node = !node.is_empty() && text(pod, "/spec/nodeName").is_empty();
     waits_for_node && objects.owner(pod).is_none() && objects.find("Node", "", node).is_none()
+}
+
+fn is_orphan_repelled_by_all_nodes(pod: &Value, objects: &Objects) -> bool {
+    let terms = &pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    let app = text(terms, "/0/labelSelector/matchLabels/app");
+    let repels = |node: &Value| {
+        let mut on_node = objects.all("Pod").filter(|other| text(other, "/spec/nodeName") == name(node));
+        on_node.any(|other| text(other, "/metadata/labels/app") == app && !has_ended(other))
+    };
+    let is_waiting_orphan = text(pod, "/spec/nodeName").is_empty() && objects.owner(pod).is_none();
+    is_waiting_orphan && !app.is_empty() && objects.all("Node").all(repels)
+}
+
+/// Whether this is the Node of a removed machine, a pod of a DaemonSet on it, or the DaemonSet or
+/// the Service of such a pod.
+fn needs_removed_machine(object: &Value, objects: &Objects, facts: &[Entry]) -> bool {
+    let Some(node) = objects.all("Node").find(|node| was_registered_by_a_delayed_write(node, facts)) else {
+        return false;
+    };
+    for pod in objects.all("Pod").filter(|pod| text(pod, "/spec/nodeName") == name(node)) {
+        let Some(set) = objects.owner(pod).filter(|owner| owner["kind"] == "DaemonSet") else { continue };
+        let service = objects.find("Service", namespace(set), name(set));
+        if object == pod || object == set || Some(object) == service {
+            return true;
+        }
+    }
+    object == node
+}
+
+/// Whether a Node without a cloud was stored after the removal of the one before it, although its
+/// kubelet had sent it earlier.
+fn was_registered_by_a_delayed_write(node: &Value, facts: &[Entry]) -> bool {
+    let is_removal = |entry: &&Entry| {
+        matches!(entry.fact.what, What::Removed { .. })
+            && key_of(entry).is_some_and(|key| key.kind() == Kind::Node && key.name() == name(node))
+    };
+    let Some(removal) = facts.iter().rfind(is_removal) else { return false };
+    let heartbeat = Time::from_rfc3339(text(node, "/status/conditions/0/lastHeartbeatTime"));
+    let is_of_cloud = node["metadata"]["labels"]["node.kubernetes.io/instance-type"].is_string();
+    !is_of_cloud && heartbeat.is_some_and(|sent| sent < removal.at)
+}
+
+/// The object itself if it is a Deployment, or the Deployment above it.
+fn deployment_of<'a>(object: &'a Value, objects: &'a Objects) -> Option<&'a Value> {
+    std::iter::successors(Some(object), |it| objects.owner(it)).find(|it| it["kind"] == "Deployment")
 }
 
 fn has_outdated_desired_replicas(deployment: &Value, objects: &Objects) -> bool {

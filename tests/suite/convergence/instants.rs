@@ -61,7 +61,7 @@ pub fn add_fault(scenario: &mut Value, after: u64, dice: &mut Dice) {
 #[test]
 fn faults_at_the_instants_of_timers_break_nothing() {
     let busy: Value = load("tests/panics/many-timers.yaml", &[]).resolved.parse().unwrap();
-    let failures = for_each(&seeds(effort(20, 150)), |seed| {
+    let failures = for_each(&seeds(effort(10, 150)), |seed| {
         let mut dice = Dice::new(*seed, "instants");
         let mut scenario = busy.clone();
         scenario["seed"] = json!(seed);

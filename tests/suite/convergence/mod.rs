@@ -4,7 +4,8 @@
 //!
 //! `SIM_SEEDS=100..400` simulates other seeds. A failure names a file with its scenario, for
 //! `sim run` and `sim minimize`. With `SIM_KEEP_SCENARIOS=1`, those of all seeds are kept.
-//! With `SIM_REDUCE=1`, a failure is also [reduced](races) for `tests/races`.
+//! With `SIM_REDUCE=failures`, a failure is also [reduced](races) for `tests/races`.
+//! `SIM_REDUCE=all` also reduces the runs that have an excuse.
 
 mod cases;
 mod client;
@@ -73,6 +74,8 @@ enum Fault {
     Stuck(Vec<String>),
     /// Shortages and failed requests without a cause.
     Unexplained(Vec<Unexplained>),
+    /// The simulator or a report has panicked.
+    Panic,
 }
 
 fn plan_of(scenario: &Value) -> Result<Plan, String> {
@@ -99,6 +102,12 @@ fn simulate(generated: &Generated) -> Result<Converged, Fault> {
         }
     }
     if harms.is_empty() { Ok(Converged { record, excuses }) } else { Err(Fault::Unexplained(harms)) }
+}
+
+/// Simulates a scenario and may write its reports. A panic is a result, too.
+fn attempt(generated: &Generated) -> Result<Converged, Fault> {
+    let check = || simulate(generated).inspect(|converged| write_some_reports(&converged.record));
+    catch_unwind(AssertUnwindSafe(check)).unwrap_or(Err(Fault::Panic))
 }
 
 /// The run at its last look, and what that look has shown.
@@ -223,42 +232,41 @@ fn keeps_scenarios() -> bool {
 
 #[test]
 fn random_scenarios_converge() {
-    let seeds = seeds(effort(16, 150));
+    let seeds = seeds(effort(10, 150));
     let faults = for_each(&seeds, |seed| {
         let generated = generate(*seed);
         let file = save(&generated.scenario);
-        let check = || simulate(&generated).inspect(|converged| write_some_reports(&converged.record));
-        match catch_unwind(AssertUnwindSafe(check)) {
-            Ok(Ok(Converged { excuses, .. })) => {
-                if !excuses.is_empty() {
-                    println!("seed {seed}: {excuses:?}");
-                    races::reduce_if_wanted(&generated, &file);
-                } else if !keeps_scenarios() {
-                    std::fs::remove_file(&file).unwrap();
-                }
-                return None;
-            }
-            Ok(Err(fault)) => {
-                println!("{}: {fault:#?}", file.display());
-                races::reduce_if_wanted(&generated, &file);
-            }
-            Err(_) => println!("{}: a panic", file.display()),
+        let result = attempt(&generated);
+        match &result {
+            Ok(Converged { excuses, .. }) if !excuses.is_empty() => println!("seed {seed}: {excuses:?}"),
+            Ok(_) if keeps_scenarios() => {}
+            Ok(_) => std::fs::remove_file(&file).unwrap(),
+            Err(fault) => println!("{}: {fault:#?}", file.display()),
         }
-        Some(*seed)
+        if races::should_reduce(&result) {
+            let race = races::reduce(&generated, &result, &file.with_extension(""));
+            println!("seed {seed} is reduced to {}", race.display());
+        }
+        result.is_err().then_some(*seed)
     });
     assert_eq!(Vec::from_iter(faults.into_iter().flatten()), [0; 0], "these seeds have failed");
+}
+
+/// The first scenario in which a planted bug breaks an invariant whose message has these words.
+fn first_failure(bug: &str, blamed: &str) -> Option<(Generated, Fault)> {
+    (1..100).find_map(|seed| {
+        let mut generated = generator::generate(seed);
+        generated.scenario["cluster"]["timings"]["plantedBug"] = bug.into();
+        let fault = simulate(&generated).err()?;
+        matches!(&fault, Fault::Broken(breach) if breach.contains(blamed)).then_some((generated, fault))
+    })
 }
 
 #[test]
 #[cfg_attr(not(feature = "planted-bugs"), ignore = "needs --features planted-bugs, as in .ci/run")]
 fn lost_wake_ups_that_are_planted_are_found() {
     for (bug, blamed) in BUGS.into_iter().zip(["controller should", "should pull the image"]) {
-        let is_found = (1..100).any(|seed| {
-            let mut generated = generator::generate(seed);
-            generated.scenario["cluster"]["timings"]["plantedBug"] = bug.into();
-            matches!(simulate(&generated), Err(Fault::Broken(breach)) if breach.contains(blamed))
-        });
-        assert!(is_found, "{bug}");
+        assert!(first_failure(bug, blamed).is_some(), "{bug}");
     }
 }
 

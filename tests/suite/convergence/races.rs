@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
 
 use clustersim_analysis::model::Model;
 use clustersim_base::Time;
@@ -13,7 +14,7 @@ use serde_json::Value;
 
 use super::excuses::Excuse;
 use super::generator::Generated;
-use super::{Converged, Fault, run, simulate};
+use super::{Converged, Fault, attempt, run, simulate};
 use crate::runs::{for_each, sample};
 
 #[derive(Serialize, Deserialize)]
@@ -31,6 +32,7 @@ fn symptom(result: &Result<Converged, Fault>) -> String {
         Err(Fault::Broken(breach)) => breach.chars().take(20).collect(),
         Err(Fault::Stuck(complaints)) => complaints[0].split(['-', ':']).take(1).collect(),
         Err(Fault::Unexplained(harms)) => format!("no cause for {}", harms[0].object),
+        Err(Fault::Panic) => "a panic".to_owned(),
     }
 }
 
@@ -51,7 +53,7 @@ fn reduce_list(generated: &mut Generated, list: &str, wanted: &str) {
             let start = end.saturating_sub(piece);
             let mut smaller = generated.clone();
             smaller.scenario[list].as_array_mut().unwrap().drain(start..end);
-            if symptom(&simulate(&smaller)) == wanted {
+            if symptom(&attempt(&smaller)) == wanted {
                 *generated = smaller;
             }
             end = start;
@@ -60,22 +62,47 @@ fn reduce_list(generated: &mut Generated, list: &str, wanted: &str) {
     }
 }
 
-/// With `SIM_REDUCE`, writes the reduced race and its run into a folder beside the scenario's file.
 #[expect(clippy::disallowed_methods, reason = "the reduction takes minutes, so a variable asks for it")]
-pub fn reduce_if_wanted(generated: &Generated, file: &Path) {
-    if std::env::var_os("SIM_REDUCE").is_none() {
-        return;
+pub fn should_reduce(result: &Result<Converged, Fault>) -> bool {
+    match std::env::var("SIM_REDUCE").as_deref() {
+        Err(_) => false,
+        Ok("failures") => result.is_err(),
+        Ok("all") => !result.as_ref().is_ok_and(|converged| converged.excuses.is_empty()),
+        Ok(other) => panic!("SIM_REDUCE={other} is neither `failures` nor `all`"),
     }
-    let result = simulate(generated);
+}
+
+/// Writes a smaller scenario with the same result into a folder, and the files of its run. Returns
+/// the file for `tests/races`.
+pub fn reduce(generated: &Generated, result: &Result<Converged, Fault>, folder: &Path) -> PathBuf {
     let mut generated = generated.clone();
     for list in ["faults", "steps", "traffic"] {
-        reduce_list(&mut generated, list, &symptom(&result));
+        reduce_list(&mut generated, list, &symptom(result));
     }
-    let folder = file.with_extension("");
-    let record = run(&generated).unwrap().0.finish();
-    clustersim_report::write_all(&record, &generated.scenario.to_string(), &folder, false).unwrap();
-    let race = Race { excuses: result.map(|converged| converged.excuses).unwrap_or_default(), generated };
-    fs::write(folder.join("race.json"), serde_json::to_string(&race).unwrap() + "\n").unwrap();
+    let scenario = generated.scenario.to_string();
+    let write_run = || {
+        let record = run(&generated).unwrap().0.finish();
+        clustersim_report::write_all(&record, &scenario, folder, false).unwrap();
+    };
+    if catch_unwind(AssertUnwindSafe(write_run)).is_err() {
+        fs::create_dir_all(folder).unwrap();
+        fs::write(folder.join("scenario.json"), &scenario).unwrap();
+    }
+    let excuses = result.as_ref().map(|converged| converged.excuses.clone()).unwrap_or_default();
+    let file = folder.join("race.json");
+    fs::write(&file, serde_json::to_string(&Race { excuses, generated }).unwrap() + "\n").unwrap();
+    file
+}
+
+#[test]
+#[cfg_attr(not(feature = "planted-bugs"), ignore = "needs --features planted-bugs, as in .ci/run")]
+fn a_failure_is_reduced_to_a_smaller_scenario_that_fails_alike() {
+    let (generated, failure) = super::first_failure(super::BUGS[0], "controller should").unwrap();
+    let (result, folder) = (Err(failure), tempfile::tempdir().unwrap());
+    let race: Race = serde_json::from_slice(&fs::read(reduce(&generated, &result, folder.path())).unwrap()).unwrap();
+    assert_eq!(symptom(&simulate(&race.generated)), symptom(&result));
+    let steps = |generated: &Generated| generated.scenario["steps"].as_array().unwrap().len();
+    assert!(steps(&race.generated) < steps(&generated) && folder.path().join("scenario.json").exists());
 }
 
 #[test]
@@ -102,6 +129,7 @@ fn the_effects_that_come_late_have_the_right_origin() {
         ("a-delayed-deletion-hits-a-pod-on-a-tainted-node", deleted, 132, "scale ReplicaSet default/rep1 to 4"),
         ("a-delayed-write-gives-a-node-a-second-pod-of-a-daemonset", deleted, 400, "pause of etcd-3"),
         ("a-new-manager-creates-a-pod-for-an-emptied-replicaset", "Removed", 171, "apply Deployment default/dep1"),
+        ("a-new-manager-collects-the-replicaset-of-a-former-deployment", "Removed", 123, "delete Deployment"),
         ("a-pod-is-deleted-before-its-slice-shows-it-ready", "Traffic", 76, "restart StatefulSet shop/sta1"),
     ];
     for_each(&cases, |(name, kind, second, expected)| {

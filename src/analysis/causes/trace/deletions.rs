@@ -88,6 +88,15 @@ impl Tracer<'_> {
         controller.removed.filter(|it| *it > pod.created).or(emptied)
     }
 
+    /// The removal of a workload's owner before the controller manager took over. Its garbage
+    /// collector finds only that the owner is missing, so it names the workload's last write.
+    pub(super) fn unseen_end_of_owner(&self, key: &Key, recorded: Link) -> Link {
+        let workload = self.workloads.get(key)?;
+        let removed = self.workloads.get(workload.owner.as_ref()?)?.removed;
+        let was_unseen = Some(workload.created) < removed && removed < self.takeover;
+        removed.filter(|_| was_unseen && self.source(recorded) == Source::Unknown)
+    }
+
     /// The change of the template, if the trigger of a deletion is the progress of a pod since
     /// then. A roll-out also replaces the old pods that were created during it.
     fn rollout_behind(&self, workload: &Workload, trigger: Link) -> Link {
