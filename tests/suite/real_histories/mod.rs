@@ -9,6 +9,7 @@ mod replay;
 mod requests;
 mod snapshot;
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 
@@ -38,6 +39,11 @@ struct History {
 fn recordings() -> Vec<History> {
     let file = MultiGzDecoder::new(File::open(format!("{FOLDER}/generated.jsonl.gz")).unwrap());
     BufReader::new(file).lines().map(|line| serde_json::from_str(&line.unwrap()).unwrap()).collect()
+}
+
+/// The reason for each history that differs, by its seed.
+fn accepted() -> BTreeMap<String, String> {
+    clustersim_test_support::upstream_cases::exceptions(format!("{FOLDER}/accepted.txt").as_ref())
 }
 
 /// Describes the first step after which the simulation differs from all real runs.
@@ -79,11 +85,11 @@ fn compare(histories: &[&History], kubectl: Option<RunKubectl>) -> Vec<Result<u6
 
 #[test]
 fn the_histories_agree_with_their_recordings() {
-    let accepted = clustersim_test_support::upstream_cases::exceptions(format!("{FOLDER}/accepted.txt").as_ref());
+    let accepted = accepted();
     let mut all = recordings();
     let seeds = crate::runs::seeds(all.last().unwrap().seed);
     all.retain(|history| seeds.contains(&history.seed));
-    let histories = sample(&all, 12);
+    let histories = sample(&all, 24);
     let mut wrong = String::new();
     for (history, result) in histories.iter().zip(compare(&histories, None)) {
         match (result, accepted.contains_key(&history.seed.to_string())) {

@@ -265,22 +265,23 @@ fn save(histories: &[History], file: &Path) {
 
 #[test]
 #[ignore = "real-histories: needs .ci/cluster"]
-fn drawn_histories_agree_with_a_real_cluster() {
+fn drawn_histories_agree_with_a_real_cluster_or_have_a_named_difference() {
     let (kubectl, folder) = crate::real_pods::recorder::real_cluster();
     let mut histories = Vec::from_iter(crate::runs::seeds(25).into_iter().map(generator::draw));
     record(&kubectl, &mut histories);
+    let accepted = super::accepted();
+    let needs_to_agree = |history: &History| !accepted.contains_key(&history.seed.to_string());
 
     // A second run can only remove differences, so a history that agrees needs none.
     let mut results = compare(&Vec::from_iter(&histories), Some(run_against_served)).into_iter();
-    let mut differing = Vec::from_iter(histories.extract_if(.., |_| results.next().unwrap().is_err()));
+    let differs = |history: &mut History| results.next().unwrap().is_err() && needs_to_agree(history);
+    let mut differing = Vec::from_iter(histories.extract_if(.., differs));
     record(&kubectl, &mut differing);
     let results = compare(&Vec::from_iter(&differing), Some(run_against_served));
 
     histories.extend(differing);
     histories.sort_by_key(|history| history.seed);
     save(&histories, &folder.join("generated.jsonl.gz"));
-    let wrong = Vec::from_iter(results.into_iter().filter_map(Result::err));
-    println!("{}", wrong.concat());
-    // Two real runs can meet the same race or timer, and a new seed can't have a named difference.
-    assert!(wrong.len() <= histories.len().div_ceil(20), "{} histories differ", wrong.len());
+    let wrong = String::from_iter(results.into_iter().filter_map(Result::err));
+    assert!(wrong.is_empty(), "{wrong}Mend each of these, or give its reason in {}/accepted.txt", super::FOLDER);
 }
