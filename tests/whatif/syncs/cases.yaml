@@ -317,6 +317,10 @@ order:
     expect: [4, "removed:Deployment/blog/blog"]
   a Service is created again as a hook:
     change: [[blog/blog.yaml, "{ name: blog }", "{ name: blog, annotations: { helm.sh/hook: post-install } }"]]
+    expect: [1, "Argo CD deletes Service blog/blog, and creates it again"]
+  a Service without pods is created again as a hook:
+    before: [[blog/blog.yaml, "replicas: 2", "replicas: 0"]]
+    change: [[blog/blog.yaml, "{ name: blog }", "{ name: blog, annotations: { helm.sh/hook: post-install } }"]]
     expect: [4, another address]
   a Kustomization waits for a Secret of its dependant:
     before: [[cluster/web.yaml, "  wait: true"], [cluster/late.yaml, "  targetNamespace: shop"]]
