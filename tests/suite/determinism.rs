@@ -68,7 +68,7 @@ fn lengths() -> Vec<(&'static str, String)> {
 
 #[test]
 fn every_shipped_scenario_gives_the_same_bytes_in_two_processes_one_with_the_codec() {
-    for_each(&sample(&lengths(), 6), |(name, length)| {
+    for_each(&sample(&lengths(), 12), |(name, length)| {
         let plain = run(SIM, &[name, "--until", length]);
         // The scheduler alone and a Docker host have files of their own.
         let result = match ["allocation.csv", "docker-events.csv"].map(|file| plain.files.contains_key(file)) {

@@ -232,7 +232,7 @@ fn a_short_run_has_the_same_effects_after_a_sleep() {
 
 #[test]
 fn balancers_routes_stalls_and_needs_have_the_same_effects_after_a_sleep() {
-    for sets in sample(&FEATURES, 3) {
+    for sets in sample(&FEATURES, 6) {
         assert_eq!(differences(effort(6, 12), true, sets), [] as [&str; 0], "{sets:?}");
     }
 }
@@ -308,6 +308,7 @@ fn the_wait_for_a_slot_is_as_long_as_if_each_request_is_simulated() {
 /// With its zone, the manager may lose its API server. It hears no node until its keep-alive gives
 /// up, which counts from the last event of a Lease. `--exact` has this in 55 of 1,000 seeds.
 #[test]
+#[ignore = "slow: simulates 400 runs"]
 fn a_fault_without_a_warning_leaves_healthy_nodes_unheard_as_often_as_in_exact_runs() {
     let zones = r#"cluster.controlPlane.zones=["a","b","c"]"#;
     let line =

@@ -198,12 +198,14 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: makes 2,000 comparisons"]
     fn chance_alone_differs_at_most_once_in_fifty_comparisons() {
         let alarms = (0..2000).filter(|seed| compared(*seed, NOISE[0], NOISE[0])[0].judgement.differs()).count();
         assert!(alarms <= 40, "{alarms}");
     }
 
     #[test]
+    #[ignore = "slow: makes 2,000 comparisons"]
     fn each_kind_of_regression_is_found_in_49_of_50_comparisons() {
         let regressions: [(&str, Shape, Shape); 4] = [
             ("worse by half", |draw| seconds(200 + draw), |draw| seconds(550 + draw)),

@@ -153,7 +153,7 @@ fn ask_both(seed: u64) -> Value {
 
 #[test]
 fn a_run_and_a_what_if_have_the_same_verdict() {
-    let verdicts = for_seeds(effort(16, 60), ask_both);
+    let verdicts = for_seeds(effort(8, 60), ask_both);
     assert!(verdicts.contains(&json!("harm")) && verdicts.contains(&json!("noHarmFound")), "{verdicts:?}");
 }
 

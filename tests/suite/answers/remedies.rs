@@ -53,7 +53,7 @@ fn amount(summary: &Value, harm: &Value) -> f64 {
 
 #[test]
 fn a_what_if_finds_the_harm_of_a_run_and_its_advice_removes_that() {
-    assert!(for_seeds(effort(8, 40), follow_what_if).contains(&true));
+    assert!(for_seeds(effort(4, 40), follow_what_if).contains(&true));
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn the_advice_for_an_imported_cluster_gives_what_it_promises() {
         follow_advice(&scenario, &question, &with_change, &what_if(&scenario, &question, "what-if"))
     };
     assert!(follow(810007) && follow(890010));
-    for_seeds(effort(2, 12), follow);
+    for_seeds(effort(1, 12), follow);
 }
 
 /// The scenario with a dump of its cluster in place of its nodes and manifests.

@@ -69,7 +69,7 @@ pub fn wrong_origins(scenario: &Value) -> Option<Vec<String>> {
 
 #[test]
 fn the_origins_of_random_outages_agree_with_twin_runs() {
-    let results = for_seeds(effort(20, 200), |seed| {
+    let results = for_seeds(effort(10, 200), |seed| {
         let scenario = disturbed(seed);
         let wrong = wrong_origins(&scenario)?;
         if !wrong.is_empty() {

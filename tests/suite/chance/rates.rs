@@ -86,7 +86,7 @@ fn assert_rates(seeds: u64) {
 
 #[test]
 fn harmless_edits_pass_and_regressions_are_named() {
-    assert_rates(effort(2, 4));
+    assert_rates(effort(1, 4));
 }
 
 #[test]

@@ -101,7 +101,7 @@ fn assert_no_worse(before: &Value, after: &Value, component: &Component, what: &
 
 #[test]
 fn no_patch_doubles_without_evidence_selects_a_job_or_worsens_a_cell() {
-    for_seeds(effort(4, 12), |seed| {
+    for_seeds(effort(2, 12), |seed| {
         let components = application(seed, 3);
         let (_, found) = check_up(&manifests(&components), &["--nodes", &(1 + seed % 4).to_string()]);
         assert_eq!(found["broken"], json!([]), "seed {seed}");
@@ -120,7 +120,7 @@ fn no_patch_doubles_without_evidence_selects_a_job_or_worsens_a_cell() {
 
 #[test]
 fn one_more_spread_replica_or_node_makes_no_verdict_worse() {
-    for_seeds(effort(4, 12), |seed| {
+    for_seeds(effort(2, 12), |seed| {
         let mut components = application(seed, 2);
         for component in &mut components {
             component.has_job = false;

@@ -154,7 +154,7 @@ fn the_tutorial_works() {
 
 #[test]
 fn the_guides_work() {
-    check_pages(|path| path.starts_with("docs/guides"), Pace::Quick, 2);
+    check_pages(|path| path.starts_with("docs/guides"), Pace::Quick, 4);
 }
 
 #[test]
