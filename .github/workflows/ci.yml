@@ -26,6 +26,11 @@ env:
 
 jobs:
   linux:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The parts of .ci/run.
+        part: [lints, tests, slow, clients, page, real-runs]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
@@ -33,10 +38,17 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      # This keeps the compiled dependencies. All parts but the lints have the same ones.
+      - uses: Swatinem/rust-cache@v2
+        with:
+          shared-key: ${{ matrix.part == 'lints' && 'lints' || 'checked' }}
+          workspaces: . -> ${{ matrix.part == 'lints' && 'target' || 'target/checked' }}
+          save-if: ${{ github.ref == 'refs/heads/main' }}
       - uses: mamba-org/setup-micromamba@v2
+        if: matrix.part == 'clients'
         with:
           init-shell: none
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.part }}
         env:
           # These need root.
           SIM_ALLOWED_SKIPS: docker-engine namespaces netem
@@ -50,6 +62,9 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - uses: Swatinem/rust-cache@v2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
       - run: cargo test --release --locked --no-fail-fast
 
   archives:

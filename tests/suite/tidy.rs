@@ -155,6 +155,9 @@ fn the_last_line_of_a_script_names_what_failed_and_what_was_skipped() {
         ("skip helm why", 0, "passed; SKIPPED: helm"),
         ("CI=true; skip helm why", 1, "FAILED: helm is not in SIM_ALLOWED_SKIPS; SKIPPED: helm"),
         ("CI=true SIM_ALLOWED_SKIPS='a helm'; skip helm why", 0, "passed; SKIPPED: helm"),
+        ("part_a() { check true; }; start_beside a; check await_beside", 0, "all passed"),
+        ("part_a() { check false; skip b c; }; start_beside a; check await_beside", 1, "FAILED: false; SKIPPED: b"),
+        ("part_a() { step false; check true; }; start_beside a; check await_beside", 1, "FAILED: await_beside"),
         ("check ignored no-such-group", 1, "FAILED: ignored no-such-group"),
     ] {
         let mut bash = Command::new("bash");
@@ -162,6 +165,16 @@ fn the_last_line_of_a_script_names_what_failed_and_what_was_skipped() {
         let output = bash.env_remove("CI").env_remove("SIM_ALLOWED_SKIPS").output().unwrap();
         assert_eq!(crate::program::printed(&output).lines().last(), Some(last_line), "{script}");
         assert_eq!(output.status.code(), Some(status), "{script}");
+    }
+}
+
+#[test]
+fn the_workflow_has_a_job_for_each_part_and_other_names_are_refused() {
+    let run = |argument| Command::new("bash").args([".ci/run", argument]).output().unwrap();
+    let parts = Vec::from_iter(crate::program::printed(&run("--list")).lines().map(str::to_owned)).join(", ");
+    assert!(read(".github/workflows/ci.yml").contains(&format!("part: [{parts}]")), "{parts}");
+    for wrong in ["test", "lints tests"] {
+        assert_eq!(run(wrong).status.code(), Some(2), "{wrong}");
     }
 }
 
