@@ -32,8 +32,11 @@ run sim whatif --context "$context" --out "$out" --no-plots
 has '3 of 3 workloads are ok'
 refused test -e "$out/fixes/apply.sh"
 
-# The way back outlives the next check-up.
-for folder in "${folders[@]}"; do run sh "$folder"/undo-*.sh --context "$context"; done
+# The way back outlives the next check-up. Each apply.sh that ran in another second has made a copy.
+for folder in "${folders[@]}"; do
+    copies=("$folder"/undo-*.sh)
+    run sh "${copies[0]}" --context "$context"
+done
 run diff <(printf %s "$before") <(specs)
 
 # Kustomize takes the patches, too, also in an overlay that changes the names.
