@@ -8,7 +8,8 @@
 //!
 //! Heartbeats of nodes (Lease renewals, and statuses in which only the times are new) have the
 //! cause `Cause::HEARTBEAT`. Nothing waits for them, and they take no draws from streams that
-//! others use. So one more heartbeat rarely changes more than revisions (`tests/suite/exact.rs`).
+//! others use. So one more heartbeat rarely changes more than revisions
+//! (`tests/suite/heartbeats.rs`). `tests/suite/exact.rs` names the exceptions.
 
 use clustersim_base::{Cause, Duration, Order, SortedMap, Time};
 use clustersim_protocol::wire::api::Verb;
