@@ -47,7 +47,7 @@ use crate::answer::Verdict;
 use crate::change::experiment::Experiment;
 use crate::change::made;
 use crate::judge::Finding;
-use crate::run::state;
+use crate::state;
 
 /// The seconds of a preStop sleep. Endpoints usually reach all clients within a few seconds.
 pub const SLEEP: u64 = 5;

@@ -1,12 +1,10 @@
-//! A condition that a result takes for granted, and its check against the inputs.
+//! A condition that a result takes for granted.
 
 use clustersim_base::SortedSet;
 use clustersim_base::words::some_of;
 
-use crate::judge::Finding;
-
 /// A sentence with a list of names in it. The names may differ between seeds.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Assumption {
     before: String,
     names: SortedSet<String>,
@@ -41,30 +39,5 @@ impl Assumption {
 impl From<String> for Assumption {
     fn from(sentence: String) -> Assumption {
         Assumption { before: sentence, ..Assumption::default() }
-    }
-}
-
-/// An assumption after its check against the dump and the old manifests.
-#[derive(Default)]
-pub(crate) struct Premise {
-    /// It names only the objects against which nothing speaks.
-    pub assumption: Option<Assumption>,
-    pub against: Vec<Finding>,
-}
-
-impl Premise {
-    /// Each case has a name for the template, and the facts that contradict the assumption for it.
-    pub fn checked(template: &str, cases: impl IntoIterator<Item = (impl ToString, Vec<Finding>)>) -> Premise {
-        let (mut names, mut refuted, mut against) = (SortedSet::new(), SortedSet::new(), Vec::new());
-        for (name, found) in cases {
-            if found.is_empty() { &mut names } else { &mut refuted }.insert(name.to_string());
-            against.extend(found);
-        }
-        Premise { assumption: Assumption::naming(template, names.difference(&refuted)), against }
-    }
-
-    /// An assumption about which the inputs show nothing, or which a judge has checked.
-    pub fn given(assumption: impl Into<Option<Assumption>>) -> Premise {
-        Premise { assumption: assumption.into(), against: Vec::new() }
     }
 }

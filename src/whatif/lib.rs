@@ -7,8 +7,8 @@
 //!    changes are steps and faults without a time.
 //! 2. `run` simulates each seed twice. It begins each change when the cluster is steady, follows
 //!    its effects through the causes of facts, and passes both records to the analysis.
-//! 3. [`judge`] words the difference of the two analyses, and checks the inputs. Some judges
-//!    simulate a variant of the experiment, to learn what the next pod or drain would meet.
+//! 3. [`judge`] finds what is wrong: by rules about the objects before and after, and from the
+//!    difference of the two analyses. It then merges these findings.
 //! 4. [`mod@answer`] joins the findings of all seeds into a verdict, and [`advice`] tries their
 //!    remedies in further trials. [`each`] asks many questions, and ranks the answers.
 //!    [`check_up`] joins several surveys, and tries their fixes. [`savings`] tries measures that
@@ -33,6 +33,7 @@ pub mod answer;
 mod assumption;
 pub mod change;
 pub mod check_up;
+mod coverage;
 pub mod each;
 pub mod judge;
 pub mod output;
@@ -40,7 +41,8 @@ pub mod progress;
 pub mod room;
 mod run;
 pub mod savings;
+mod state;
 
 pub use assumption::Assumption;
-pub use run::state::covers;
 pub use run::{NoAnswer, STACK, answer, record, threads};
+pub use state::covers;

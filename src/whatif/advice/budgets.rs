@@ -4,7 +4,7 @@ use clustersim_base::SortedMap;
 use clustersim_objects::{Kind, Object};
 use serde_json::Value;
 
-use crate::run::state;
+use crate::state;
 
 /// Whether a manifest is a source of pods, and is not made from the template of a workload.
 pub(crate) fn is_source_of_pods(object: &Object) -> bool {

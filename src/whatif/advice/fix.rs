@@ -10,7 +10,7 @@ use super::safety::Review;
 use super::site::{self, Edit};
 use super::table::{self, RowName};
 use crate::change::made;
-use crate::run::state;
+use crate::state;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Fix {

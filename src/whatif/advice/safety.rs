@@ -4,7 +4,7 @@
 use clustersim_objects::{Container, Kind, Object};
 use serde::Deserialize;
 
-use crate::run::state;
+use crate::state;
 
 /// The annotation of a workload with the user's word: any other value than `"true"` is a no.
 pub const RUNS_TWICE: &str = "clustersim.io/can-run-twice";

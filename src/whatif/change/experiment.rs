@@ -16,7 +16,7 @@ use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_scenario::units::{format_duration, parse_duration};
 use clustersim_scenario::{Loaded, Source};
 use clustersim_simulator::engine::plan::imported::Knowledge;
-use clustersim_simulator::engine::plan::{Action, Drain, FaultPlan, Plan, Step};
+use clustersim_simulator::engine::plan::{Action, Behaviour, Drain, FaultPlan, Plan, Step, behaviour_of};
 use serde_json::{Value, json};
 
 use super::arrival::Arrival;
@@ -25,7 +25,8 @@ use super::input::{Faults, Input};
 use super::inputs::Inputs;
 use super::{Change, find, nodes, wrong};
 use crate::accept::Acceptance;
-use crate::judge::{About, KnownGraph};
+use crate::answer::Verdict;
+use crate::judge::{About, Finding, KnownGraph, Standard};
 use crate::progress::Progress;
 use crate::run::alone::Alone;
 use crate::run::requests;
@@ -189,10 +190,8 @@ pub struct Experiment {
     pub(crate) shared_plan: Option<SharedPlan>,
     /// If it has entries, all changes begin at once: the description of the one for each workload.
     pub(crate) side_by_side: SortedMap<Key, String>,
-    /// Whether a broken budget counts as a smaller dip. The check-up sets it for losses.
-    pub(crate) excuses_budgets: bool,
-    /// Whether a workload may lack pods within its budget, and a StatefulSet needs its majority.
-    pub(crate) is_check_up: bool,
+    /// The merging rules that its kind of question adds to the common ones.
+    pub(crate) standard: &'static Standard,
     /// Whether it has the fixes of a check-up, so that its findings are not those of the cluster.
     pub(crate) has_fixes: bool,
     pub(crate) has_test_traffic: bool,
@@ -309,8 +308,7 @@ impl Experiment {
             shortest: SHORTEST,
             shared_plan: None,
             side_by_side: SortedMap::new(),
-            excuses_budgets: false,
-            is_check_up: false,
+            standard: &Standard::QUESTION,
             has_fixes: false,
             has_test_traffic,
             ready_at,
@@ -354,6 +352,21 @@ impl Experiment {
 
     pub(crate) fn action(&self, step: u32) -> &Action {
         &self.plan.steps[step as usize].action
+    }
+
+    /// How the containers of a workload behave, if the scenario says so.
+    pub(crate) fn behaviour(&self, workload: &Key) -> Option<&Behaviour> {
+        behaviour_of(&self.plan.behaviours, workload.namespace(), workload.name())
+    }
+
+    /// Whether the user has accepted a finding.
+    pub(crate) fn accepts(&self, finding: &Finding) -> bool {
+        self.question.accepted.iter().any(|acceptance| acceptance.covers(finding))
+    }
+
+    /// Whether a finding is harm that the user has not accepted. Only such harm may stand for others.
+    pub(crate) fn is_open_harm(&self, finding: &Finding) -> bool {
+        finding.class.verdict() <= Verdict::Harm && !self.accepts(finding)
     }
 
     pub(crate) fn consolidates(&self) -> bool {

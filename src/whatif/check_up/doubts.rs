@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::advice::safety::{declared, must_run_alone};
 use crate::advice::table::RowName;
-use crate::run::state;
+use crate::state;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]

@@ -20,7 +20,7 @@ use crate::change::experiment::Experiment;
 use crate::change::{made, managed};
 use crate::each::By;
 use crate::judge::{Class, Finding};
-use crate::run::state;
+use crate::state;
 
 /// The default of a Deployment. A smaller surge would slow down each of its later roll-outs.
 const SURGE: Setting = Setting::Text("25%");

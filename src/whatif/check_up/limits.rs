@@ -11,7 +11,7 @@ use super::{Round, Topic};
 use crate::advice::safety::is_store_without_claim;
 use crate::answer::Verdict;
 use crate::change::managed;
-use crate::run::state;
+use crate::state;
 
 /// Each list has workloads, as `NAMESPACE/NAME`.
 #[derive(Default, Serialize)]

@@ -20,6 +20,7 @@ mod questions;
 mod reach;
 mod round;
 mod rows;
+mod standard;
 mod verdicts;
 
 use std::sync::Arc;

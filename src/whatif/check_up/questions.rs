@@ -12,7 +12,7 @@ use super::patches::{self, Patch};
 use super::rows::Proposals;
 use crate::advice::fix::Fix;
 use crate::advice::table::RowName;
-use crate::run::state;
+use crate::state;
 
 /// The folder with the folders of all questions.
 pub const QUESTIONS: &str = "questions";

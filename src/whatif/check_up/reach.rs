@@ -13,7 +13,7 @@ use crate::change::experiment::Experiment;
 use crate::each::{LEAST_NODES, Survey};
 use crate::judge::Finding;
 use crate::run::simulation::Simulation;
-use crate::run::state;
+use crate::state;
 
 #[derive(Default)]
 pub(super) struct Reach {

@@ -5,6 +5,7 @@ use clustersim_objects::Key;
 use serde::Serialize;
 
 use super::reach::Reach;
+use super::standard;
 use super::verdicts::{self, WorkloadRow};
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
@@ -47,11 +48,10 @@ impl Topic {
     /// `None` if the cluster has no nodes, zones or workloads.
     pub(super) fn survey(self, cluster: &Experiment) -> Option<Survey> {
         let mut common = cluster.clone();
-        common.is_check_up = true;
+        common.standard = &standard::OF_CHANGES;
         if self.by() == By::Loss {
-            // Each loss fails requests until it is noticed, and ignores budgets. No manifest helps.
             requests::end_needless(cluster, &mut common.plan);
-            common.excuses_budgets = true;
+            common.standard = &standard::OF_LOSSES;
         }
         let has_default_limit = cluster.question.autoscaled_limit.is_some();
         if self == Topic::Restart && has_default_limit {

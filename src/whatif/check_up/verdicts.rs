@@ -12,7 +12,7 @@ use super::{Round, Topic};
 use crate::answer::Verdict;
 use crate::change::experiment::Experiment;
 use crate::judge::{About, Class, FOR_GOOD, Finding, Remainder, Risk};
-use crate::run::state;
+use crate::state;
 
 /// The name of the row for harm that belongs to no workload, such as a stopped control plane.
 pub const CLUSTER: &str = "(the cluster)";

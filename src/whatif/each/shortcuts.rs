@@ -24,7 +24,8 @@ use crate::change::experiment::PlannedChange;
 use crate::judge::{About, Class, Finding};
 use crate::room::Room;
 use crate::run::simulation::Simulation;
-use crate::run::{ObservedRun, SharedSeeds, state};
+use crate::run::{ObservedRun, SharedSeeds};
+use crate::state;
 
 /// With fewer nodes, each gets runs of its own.
 pub(crate) const LEAST_NODES: usize = 21;

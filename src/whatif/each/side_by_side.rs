@@ -236,7 +236,7 @@ impl Footprint {
         }
         self.goes_alone |= shortcuts::depends_on_others(pod, run.get(workload));
         // Where only outages and lasting harm count, a large Deployment can lose several pods.
-        let may_share = run.experiment.excuses_budgets
+        let may_share = run.experiment.standard.ignores_passing_harm
             && workload.kind() == Kind::Deployment
             && !pod.spec.topology_spread_constraints.iter().any(shortcuts::is_hard);
         let most = if may_share { (run.tally(workload).ready / PODS_PER_NODE).max(1) } else { 1 };

@@ -12,6 +12,7 @@ use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
+use super::rules::calls::CutCall;
 use super::{FailedEntry, FindingName, Remainder, Risk};
 use crate::answer::Verdict;
 use crate::change::inputs::Location;
@@ -104,6 +105,23 @@ pub struct Finding {
     /// In a check-up, the pods that its workload has left.
     #[serde(skip)]
     pub(crate) remainder: Option<Remainder>,
+    #[serde(skip)]
+    pub(crate) cut: Option<CutCall>,
+    #[serde(skip)]
+    pub(crate) gives_way: Option<GivesWay>,
+}
+
+/// When a finding says nothing new. Merging then drops it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum GivesWay {
+    /// Another finding about its subject has this risk.
+    ToRisk(Risk),
+    /// Its subject is down permanently.
+    ToLastingOutage,
+    /// Its subject has harm in the run that the user has not accepted.
+    ToOpenHarm,
+    /// There is any other finding about its subject.
+    ToAny,
 }
 
 /// Longer than any run.
@@ -147,6 +165,8 @@ impl Finding {
             gauges: Vec::new(),
             outage: Duration::ZERO,
             remainder: None,
+            cut: None,
+            gives_way: None,
         }
     }
 
@@ -211,6 +231,10 @@ impl Finding {
     pub(crate) fn affecting(self, key: &Key, workloads: &[&Key]) -> Finding {
         let workloads = workloads.iter().copied().chain(workloads.is_empty().then_some(key));
         Finding { gauges: vec![key.clone()], workloads: workloads.map(path_name).collect(), ..self }
+    }
+
+    pub(crate) fn giving_way(self, when: GivesWay) -> Finding {
+        Finding { gives_way: Some(when), ..self }
     }
 
     /// Sets the label of an unknown.

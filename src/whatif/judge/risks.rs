@@ -6,7 +6,8 @@ use super::Class;
 macro_rules! risks {
     ($($(#[doc = $doc:literal])* $risk:ident $word:literal,)*) => {
         /// Which harm or unknown a finding is about.
-        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        /// Among equally grave findings, that with the earlier risk comes first.
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
         pub enum Risk {
             /// The finding has no closer name than that of its class.
             Of(Class),

@@ -16,9 +16,10 @@ use super::observed::Touched;
 use super::simulation::Simulation;
 use super::unchanged::is_idle;
 use super::watch::{Drains, Move, Watch, group_of, pool_of};
-use super::{ObservedRun, requests, state};
+use super::{ObservedRun, requests};
 use crate::NoAnswer;
 use crate::change::experiment::Experiment;
+use crate::state;
 
 /// A cluster that is not idle is left alone at least this long. Few changes take longer to settle.
 const WATCHED: Duration = Duration::from_secs(1800);

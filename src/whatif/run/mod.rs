@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `simulation`, `motion`, `ageing` | begins each change when the cluster is steady, and ends the run |
 //! | `warm_up` | the steady cluster that the questions of a survey share |
-//! | `observed`, `state`, `coverage`, `troubles` | the objects of a run, and the effects of the changes on them |
+//! | `observed`, `troubles` | the objects of a run, and the effects of the changes on them |
 //! | `requests`, `drains` | test traffic, and the pods that drains have to evict |
 //! | `unchanged`, `variants` | the run without the changes, and variants of an experiment |
 //! | `watch`, `alone`, `fleet` | what node autoscalers do, with and without the changes |
@@ -14,7 +14,6 @@
 pub(crate) mod after;
 mod ageing;
 pub(crate) mod alone;
-pub(crate) mod coverage;
 pub(crate) mod drains;
 pub(crate) mod fleet;
 pub(crate) mod keepers;
@@ -22,7 +21,6 @@ mod motion;
 mod observed;
 pub(crate) mod requests;
 pub(crate) mod simulation;
-pub(crate) mod state;
 pub(crate) mod sync;
 pub(crate) mod troubles;
 mod unchanged;
@@ -47,7 +45,7 @@ use unchanged::SharedRun;
 
 use crate::answer::{Answer, SeedResult};
 use crate::change::experiment::Experiment;
-use crate::judge;
+use crate::judge::{self, Ruling};
 
 /// Why there is no answer.
 #[derive(Clone, Debug)]
@@ -121,7 +119,7 @@ fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<See
 }
 
 fn judged(with: ObservedRun, without: Course, alone: Option<&Alone>) -> SeedResult {
-    let (findings, assumptions) = judge::judge(&with, &without, alone);
+    let Ruling { findings, assumptions } = judge::judge(&with, &without, alone);
     let mut unhealthy = with.unhealthy.clone();
     for (service, all) in judge::failing_anyway(&with, &without) {
         unhealthy.push(format!("the Service {} ({} of {} requests fail)", path_name(service), all.failed, all.sent));
@@ -129,7 +127,7 @@ fn judged(with: ObservedRun, without: Course, alone: Option<&Alone>) -> SeedResu
     SeedResult {
         seed: with.seed(),
         findings,
-        effects: judge::effects::describe(&with),
+        effects: judge::describe(&with),
         nodes: fleet::due_to_changes(&with, alone),
         left_alone: alone.and_then(|alone| alone.change.clone()),
         unhealthy,

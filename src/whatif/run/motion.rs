@@ -10,7 +10,7 @@ use clustersim_objects::{
 use clustersim_simulator::engine::obstacle::claim_holder;
 use clustersim_simulator::engine::run::observer::{Changes, Observer};
 
-use super::state;
+use crate::state;
 
 /// Below this limit in bytes, a runtime with default settings creates no sandbox.
 const LEAST_MEMORY: i64 = 6 << 20;
@@ -66,7 +66,7 @@ impl Restless {
             return known;
         }
         self.pods = state::pods(observer).map(|(key, _)| key.clone()).collect();
-        self.workloads = state::workloads(observer).map(|(key, _)| key.clone()).collect();
+        self.workloads = state::workloads(observer.objects()).map(|(key, _)| key.clone()).collect();
         let nodes = state::all(observer, Kind::Node);
         self.nodes = nodes.filter_map(|(key, it)| Some((key.clone(), state_of(it.as_node()?)))).collect();
         self.is_complete = true;

@@ -22,12 +22,14 @@ use clustersim_simulator::engine::run::observer::{Observer, Tally};
 use clustersim_simulator::host::sim::Run;
 
 use super::alone::Release;
-use super::coverage::Coverage;
 use super::fleet::{self, Moved};
 use super::troubles::Troubles;
 use super::watch::Watch;
-use super::{StepFailure, drains, state};
+use super::{StepFailure, drains};
 use crate::change::experiment::{Experiment, PlannedChange};
+use crate::coverage::Coverage;
+use crate::judge::{Edit, Indexes};
+use crate::state;
 
 /// The pods of one workload that the changes have touched.
 #[derive(Clone, Default, PartialEq)]
@@ -97,12 +99,12 @@ pub struct ObservedRun<'e> {
     /// The decisions of the real control plane that the simulated one has taken in another way.
     /// Set at the end.
     pub contradicted: Vec<&'e Symptom>,
-    coverage: OnceCell<Coverage>,
+    /// The numbers in `steps`, once the run has ended.
+    ended_steps: OnceCell<Vec<u32>>,
+    indexes: Indexes,
     troubles: OnceCell<Troubles>,
     record: OnceCell<Record>,
-    /// The cache of `judge/masked.rs`.
-    pub restored: OnceCell<SortedMap<Key, Object>>,
-    /// The cache of `judge/growth.rs`.
+    /// The cache of `judge/effects/growth.rs`.
     pub helped_by_growth: OnceCell<SortedSet<Key>>,
     /// How many copies of each node would make room for the Pending pods.
     pub nodes_to_add: OnceCell<SortedMap<Name, usize>>,
@@ -142,11 +144,11 @@ impl<'e> ObservedRun<'e> {
             release: None,
             moved: Vec::new(),
             excused: SortedSet::new(),
-            coverage: OnceCell::new(),
+            ended_steps: OnceCell::new(),
+            indexes: Indexes::default(),
             troubles: OnceCell::new(),
             record: OnceCell::new(),
             helped_by_growth: OnceCell::new(),
-            restored: OnceCell::new(),
         }
     }
 
@@ -204,7 +206,7 @@ impl<'e> ObservedRun<'e> {
     }
 
     pub fn workloads(&self) -> impl Iterator<Item = (&Key, &Object)> {
-        state::workloads(self.observer())
+        state::workloads(self.observer().objects())
     }
 
     pub fn node(&self, name: &str) -> Option<&Node> {
@@ -219,10 +221,9 @@ impl<'e> ObservedRun<'e> {
         self.observer().tally(workload)
     }
 
-    /// The manifests that the changes have begun to apply.
+    /// The manifests that the changes have begun to apply. Only for a run that has ended.
     pub fn applied(&self) -> impl Iterator<Item = &Object> {
-        let objects = |action: &'e Action| if let Action::Apply(objects) = action { &objects[..] } else { &[] };
-        self.actions().flat_map(objects).map(|object| &**object)
+        self.edit().applied()
     }
 
     /// The workloads that have created pods because of the changes.
@@ -245,24 +246,34 @@ impl<'e> ObservedRun<'e> {
         self.experiment.consolidates() || self.written.iter().any(|key| key.kind().is_read_by_karpenter())
     }
 
-    /// How the containers of a workload behave, if the scenario says so.
     pub fn behaviour(&self, key: &Key) -> Option<&Behaviour> {
-        let all = &self.experiment.plan.behaviours;
-        all.get(path_name(key).as_str()).or_else(|| all.get(key.name()))
+        self.experiment.behaviour(key)
     }
 
-    /// Only for a run that has ended.
+    /// The objects before and after the changes. Only for a run that has ended.
+    pub fn edit(&self) -> Edit<'_> {
+        Edit {
+            experiment: self.experiment,
+            before: &self.before,
+            after: self.observer().objects(),
+            written: &self.written,
+            owners: &self.owners,
+            steps: self.ended_steps.get_or_init(|| self.steps.keys().copied().collect()),
+            now: self.now(),
+            indexes: &self.indexes,
+        }
+    }
+
     pub fn coverage(&self) -> &Coverage {
-        self.coverage.get_or_init(|| Coverage::new(self))
+        self.edit().coverage()
     }
 
-    /// The workloads, and pods without one, that a Service or a budget selects or has selected.
     pub fn behind(&self, key: &Key) -> Vec<&Key> {
-        self.coverage().behind(self.get(key).into_iter().chain(self.old(key)))
+        self.edit().behind(key)
     }
 
     pub fn has_budget(&self, workload: &Object) -> bool {
-        self.coverage().has(Kind::PodDisruptionBudget, workload)
+        self.edit().has_budget(workload)
     }
 
     pub fn finder(&self) -> Finder<'_> {
@@ -301,7 +312,7 @@ impl<'e> ObservedRun<'e> {
         let nodes =
             state::all(observer, Kind::Node).filter(|(_, it)| it.as_node().is_some_and(|node| !node.is_ready()));
         self.unhealthy = nodes.map(|(key, _)| format!("node {} (not Ready)", key.name())).collect();
-        for (key, object) in state::workloads(observer) {
+        for (key, object) in state::workloads(observer.objects()) {
             let tally = observer.tally(key);
             if tally.ready < tally.wanted || state::is_rolling(object) {
                 self.unsettled.push(key.clone());

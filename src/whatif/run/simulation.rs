@@ -16,10 +16,11 @@ use super::alone::Release;
 use super::motion::{self, Motion, Restless};
 use super::observed::Touched;
 use super::warm_up::{self, Observations, WarmUpKey};
-use super::{ObservedRun, ageing, state};
+use super::{ObservedRun, ageing};
 use crate::NoAnswer;
 use crate::change::control_plane;
 use crate::change::experiment::{Experiment, PlannedChange, targets};
+use crate::state;
 
 /// The longest wait for a steady cluster before the first change.
 pub const WARM_UP: Duration = Duration::from_secs(600);
@@ -375,8 +376,9 @@ impl<'e> Simulation<'e> {
                 self.run.last_motion = self.run.last_motion.max(now);
             }
             // The autoscalers of a dump have no metrics.
-            let is_scaled =
-                |key: &Key| self.run.experiment.plan.imported.is_none() && state::autoscaler(observer, key).is_some();
+            let is_scaled = |key: &Key| {
+                self.run.experiment.plan.imported.is_none() && state::autoscaler(observer.objects(), key).is_some()
+            };
             let may_change = |key: &Key| !has_its_pods(observer, key, now) || is_scaled(key);
             // A lost node needs no pod of a DaemonSet.
             let touched = || self.run.touched.keys().filter(|key| !key.kind().has_pod_per_node());

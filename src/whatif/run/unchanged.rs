@@ -21,9 +21,10 @@ use clustersim_simulator::engine::plan::{Behaviour, Network, Plan};
 use super::alone::Alone;
 use super::motion::{self, Motion};
 use super::simulation::{CALM, Simulation};
-use super::{ObservedRun, requests, state};
+use super::{ObservedRun, requests};
 use crate::NoAnswer;
 use crate::change::experiment::Experiment;
+use crate::state;
 
 /// A shared run and its traffic last this long after the first change would begin, or twice as long
 /// as often as a question needs. This covers the failures of a drain, and the minute after them.

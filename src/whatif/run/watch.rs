@@ -9,7 +9,7 @@ use clustersim_protocol::wire::scaling::{NoNode, Owner, Refusal, Removal, Scalin
 use clustersim_simulator::engine::cloud::ledger::Ledger;
 use clustersim_simulator::engine::run::observer::Observer;
 
-use super::state;
+use crate::state;
 
 /// An autoscaler has settled after this time without an action. The Cluster Autoscaler looks at an
 /// unremovable node again after five minutes, and Karpenter checks for drift as often.

@@ -1,0 +1,337 @@
+//! Finds why a workload lacks pods, at the end or for a while, and what to do instead.
+
+use clustersim_analysis::causes::causes;
+use clustersim_analysis::model::path_name;
+use clustersim_base::words::{count, some_of};
+use clustersim_base::{Duration, Time};
+use clustersim_objects::{Key, Kind, Object, Phase, Pod, RolloutState};
+use clustersim_protocol::wire::Hindrance;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_report::{story, waiting};
+use clustersim_scheduler::Unfit;
+use clustersim_simulator::engine::obstacle::{Obstacle, Refuser};
+use clustersim_simulator::engine::record::Entry;
+use clustersim_simulator::engine::remedy::Remedy;
+
+use super::Explanation;
+use super::autoscaled::no_node::without_new_node;
+use super::growth::helped_by_growth;
+use super::inputs::{NO_DUMP, may_exist};
+use crate::change::experiment::PlannedChange;
+use crate::judge::finding::is_assumed_from_dump;
+use crate::run::ObservedRun;
+use crate::run::troubles::unheard_node;
+use crate::state;
+
+const LACKS_VOLUMES: &str = "the dump lacks PersistentVolumeClaims or StorageClasses";
+
+/// Why a workload lacks pods at the end. `None` if no pod is known to wait for anything.
+pub fn why_missing(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
+    let pods = || run.pods(workload).filter(|pod| !pod.status.phase.is_terminal());
+    // Only a StatefulSet waits for the end of a pod before it creates the next one.
+    let holds = |pod: &&Pod| workload.kind().has_stable_identity() && run.is_on_lost_node(pod);
+    let pending: Vec<&Pod> = pods().filter(|pod| pod.node.is_none()).collect();
+    if let Some(why) = pods().filter(holds).chain(pending.iter().copied()).find_map(|pod| tied_by_volume(run, pod)) {
+        return Some(why);
+    }
+    if let Some(pod) = pods().find(holds) {
+        let cause = format!("a StatefulSet does not replace {} while its lost Node exists", path_name(&pod.key()));
+        return Some(Explanation::new(cause).instead(Remedy::DeleteNode { node: pod.node.clone()? }));
+    }
+    let waits = run.troubles().waiting.get(workload).map_or(&[][..], Vec::as_slice);
+    let groups = Vec::from_iter(waits.iter().map(|(group, _)| group));
+    if !pending.is_empty() && !groups.iter().any(|group| group.is_outdated) {
+        return Some(why_pending(run, workload, &pending, &run.finder().of_pod(&pending[0].key(), pending[0])?));
+    }
+    // A roll-out may lack a pod although all old ones are available.
+    let lacks_pod = groups.iter().any(|it| it.first.is_none()) || run.object(workload).is_some_and(state::is_rolling);
+    let of_workload = lacks_pod.then(|| run.troubles().of_workloads.get(workload).cloned());
+    if let Some(Some(obstacle @ Obstacle::Refused { .. })) = &of_workload {
+        return Some(why_refused(run, workload, obstacle));
+    }
+    if let Some(Some(obstacle)) = of_workload.as_ref().filter(|_| groups.is_empty()) {
+        return Some(Explanation::new(obstacle.to_string()).due_to(obstacle, workload));
+    }
+    if let Some(why) = why_rejected(run, workload).filter(|_| !matches!(of_workload, Some(Some(_)))) {
+        return Some(why);
+    }
+    let of_pods = waits.iter().filter_map(|(_, obstacle)| obstacle.clone());
+    let obstacles = of_workload.flatten().into_iter().chain(of_pods);
+    let obstacle =
+        obstacles.min_by_key(|it| (!is_assumed_from_dump(it), it.remedy(workload).is_none(), it.may_pass()))?;
+    let why = Explanation::new(waiting::words(groups.iter().copied(), run.measured.begin)).due_to(&obstacle, workload);
+    Some(match obstacle {
+        Obstacle::VolumeInUse { holder: Some(holder), .. } => without_overlap(run, workload, &holder, why),
+        _ if run.edit().lacks_dump() && run.unsettled.contains(workload) => {
+            why.unsure("the old pods don't get ready in the assumed cluster either")
+        }
+        _ if run.edit().lacks_dump() && super::commands::may_await_the_cluster(run, workload) => {
+            why.unsure(super::commands::NEEDS_THE_CLUSTER)
+        }
+        _ => why,
+    })
+}
+
+/// `None` unless kubelets have refused several new pods of a workload, and none of its new pods
+/// has run.
+fn why_rejected(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
+    let new: Vec<&Pod> = run.pods(workload).filter(|pod| run.old(&pod.key()).is_none()).collect();
+    let rejected: Vec<_> = new.iter().filter(|pod| pod.status.phase == Phase::Failed).collect();
+    let status = &rejected.get(1).filter(|_| new.iter().all(|pod| pod.status.pod_ip.is_none()))?.status;
+    let cause =
+        format!("kubelets have refused {} ({}): {}", count(rejected.len(), "pod"), status.reason, status.message);
+    Some(Explanation { is_lasting: true, ..Explanation::new(cause) })
+}
+
+/// Whether a workload's roll-out has passed its deadline.
+pub fn has_given_up(run: &ObservedRun, workload: &Key) -> bool {
+    run.get(workload).and_then(Object::rollout).is_some_and(|it| it.state == RolloutState::Failed)
+}
+
+/// Explains the choice for a new pod whose volume the pod that it replaces still uses. Recreate is
+/// no remedy, since it creates a harm.
+fn without_overlap(run: &ObservedRun, workload: &Key, holder: &Key, why: Explanation) -> Explanation {
+    let is_own = workload.kind() == Kind::Deployment && run.observer().workload_of_pod(holder) == Some(workload);
+    let helps = is_own && run.tally(workload).wanted == 1;
+    let choice = "no rollout of it finishes without an outage: if you accept a short one, use the strategy Recreate";
+    if helps { Explanation { cause: format!("{}; {choice}", why.cause), instead: None, ..why } } else { why }
+}
+
+/// `None` unless the pod is deleted, and something keeps it from ending.
+pub fn why_terminating(run: &ObservedRun, pod: &Pod) -> Option<Explanation> {
+    let key = pod.meta.is_deleting().then(|| pod.key())?;
+    let obstacle = run.finder().of_pod(&key, pod).filter(|it| *it != Obstacle::Ending)?;
+    let cause = format!("{} stays Terminating: {}", path_name(&key), obstacle.brief());
+    Some(Explanation::new(cause).due_to(&obstacle, &key))
+}
+
+/// `None` unless the pod has a volume that no usable node can reach, and no new one either.
+fn tied_by_volume(run: &ObservedRun, pod: &Pod) -> Option<Explanation> {
+    let key = pod.key();
+    let place = pod.claims().find_map(|used| {
+        let claim = run.get(&pod.claim_key(&used.name))?.as_persistent_volume_claim()?;
+        let volume = Key::new(Kind::PersistentVolume, "", &claim.spec.volume_name);
+        let volume = run.get(&volume)?.as_persistent_volume()?;
+        let nodes = run.all(Kind::Node).filter_map(|(_, object)| object.as_node());
+        let mut usable = nodes.filter(|node| node.is_ready() && !node.spec.unschedulable);
+        let terms = &volume.spec.node_affinity.as_ref()?.required.as_ref()?.node_selector_terms;
+        let places = terms.iter().flat_map(|term| &term.match_expressions).flat_map(|it| &it.values);
+        (!usable.any(|node| volume.is_reachable_from(&node.meta.labels)))
+            .then(|| some_of(places.map(ToString::to_string)))
+    })?;
+    let cause = format!("{} does not come back: its volume is in {place}, where no node can take it", path_name(&key));
+    Some(unless_pool_grows(run, run.observer().workload_of_pod(&key).unwrap_or(&key), Explanation::new(cause)))
+}
+
+/// `obstacle` is that of the first pod.
+fn why_pending(run: &ObservedRun, workload: &Key, pending: &[&Pod], obstacle: &Obstacle) -> Explanation {
+    let (pod, stay) = (pending[0], if pending.len() == 1 { "stays" } else { "stay" });
+    let subject = format!("{} of {} {stay} Pending", count(pending.len(), "pod"), path_name(workload));
+    let mut why = Explanation::new(format!("{subject}: {obstacle}")).due_to(obstacle, workload);
+    let lacks_volumes = ["PersistentVolumeClaim", "StorageClass"].iter().any(|kind| run.experiment.lacks(kind));
+    let is_about_claim = |reason: &Unfit| matches!(reason, Unfit::UnboundClaim | Unfit::NoClaim(_));
+    let reasons = match obstacle {
+        _ if may_exist(run, pod, obstacle) => return why.unsure(NO_DUMP),
+        _ if run.experiment.lacks("Node") => return why.unsure("the nodes are not known"),
+        Obstacle::Gated(_) => return why.unsure("the controller that removes the gates is not modelled"),
+        Obstacle::Untried { scheduler: Some(other) } => {
+            return Explanation::new(subject).unsure(&format!("the scheduler {other} is not modelled"));
+        }
+        Obstacle::NoStorageClass(_) if lacks_volumes => return why.unsure(LACKS_VOLUMES),
+        Obstacle::Unschedulable { why: reasons, .. } => reasons,
+        _ => return why,
+    };
+    if lacks_volumes && reasons.any(is_about_claim) {
+        return why.unsure(LACKS_VOLUMES);
+    }
+    let apart = pod.spec.affinity.as_ref().and_then(|it| it.pod_anti_affinity.as_ref()?.required.first());
+    let is_anti_affinity = |reason: &Unfit| matches!(reason, Unfit::AntiAffinity | Unfit::AntiAffinityOfOthers);
+    if let Some(term) = apart.filter(|_| reasons.any(is_anti_affinity)) {
+        let detail = Some(format!("its anti-affinity allows one pod per {}", term.topology_key));
+        why.cause = format!("{subject}: {}", Obstacle::Unschedulable { why: reasons.clone(), detail });
+    }
+    let why = unless_pool_grows(run, workload, why);
+    if reasons.any(Unfit::is_due_to_pods) { without_surge(run, workload, why) } else { why }
+}
+
+fn unless_pool_grows(run: &ObservedRun, workload: &Key, mut why: Explanation) -> Explanation {
+    let knowledge = &run.experiment.knowledge;
+    if run.experiment.plan.is_autoscaled() {
+        return without_new_node(run, workload, why);
+    }
+    if !helped_by_growth(run).contains(workload) {
+        return why;
+    }
+    if knowledge.node_autoscaler.is_some() || knowledge.managed_by.is_some() {
+        why.cause.push_str(", unless this node pool grows");
+    }
+    match &knowledge.node_autoscaler {
+        Some(autoscaler) => why.unsure(&format!("the limits of {autoscaler} are not known")),
+        None => why.instead(super::growth::more_nodes(run)),
+    }
+}
+
+/// Adds the remedy for a roll-out that has no room for an additional pod like the old ones.
+fn without_surge(run: &ObservedRun, workload: &Key, why: Explanation) -> Explanation {
+    let Some((old, new)) = run.old(workload).zip(run.get(workload)) else { return why };
+    let needs = |it: &Object| it.pod_spec().map(|it| (it.requests(), it.affinity.clone(), it.node_selector.clone()));
+    let tally = run.tally(workload);
+    let is_full = tally.ready >= tally.wanted && state::max_unavailable(new, tally.wanted) == 0;
+    if is_full && needs(old) == needs(new) {
+        why.instead(Remedy::MaxUnavailable { workload: workload.clone(), n: 1 })
+    } else {
+        why
+    }
+}
+
+fn why_refused(run: &ObservedRun, workload: &Key, obstacle: &Obstacle) -> Explanation {
+    let (namespace, refused) = (workload.namespace(), format!("new pods of {} are refused", path_name(workload)));
+    let why = |cause: String| Explanation::new(format!("{refused}{cause}")).due_to(obstacle, workload);
+    let plain = why(format!(": {}", obstacle.brief()));
+    let Obstacle::Refused { by, message } = obstacle else { return plain };
+    match by {
+        Refuser::Quota { name, requested, used, limited } => {
+            let cause =
+                format!(": the quota {namespace}/{name} allows {limited} (requested: {requested}, used: {used})");
+            without_surge(run, workload, why(cause))
+        }
+        Refuser::LimitRange => {
+            let ranges = run.all(Kind::LimitRange).filter(|(key, _)| key.namespace() == namespace);
+            why(format!(" by the LimitRange {}: {message}", some_of(ranges.map(|(key, _)| path_name(key)))))
+        }
+        Refuser::PriorityClass(_) if run.experiment.lacks("PriorityClass") => {
+            plain.unsure("the dump has no PriorityClasses")
+        }
+        Refuser::PriorityClass(name)
+            if run.edit().lacks_dump() && run.old(&Key::new(Kind::PriorityClass, "", name)).is_none() =>
+        {
+            plain.unsure(NO_DUMP)
+        }
+        Refuser::Plugin(_) | Refuser::PriorityClass(_) | Refuser::Other => plain,
+    }
+}
+
+/// The causes of the loss that left a workload with the fewest ready pods, as the reports have
+/// them. Empty if a single change explains every loss.
+fn behind_worst_loss<'r>(run: &'r ObservedRun, workload: &Key) -> Vec<&'r Entry> {
+    let troubles = run.troubles();
+    let are_chained = run.begun.len() > 1 && run.experiment.side_by_side.is_empty();
+    let is_open = are_chained || troubles.has_new_unheard || run.experiment.plan.has_calls();
+    let worst = troubles.worst_losses.get(workload).filter(|_| is_open);
+    worst.map_or_else(Vec::new, |(_, position)| causes(run.record(), &run.recorder().facts()[*position]))
+}
+
+/// How the changes took pods from a workload. `None` if they took none.
+pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
+    let (chain, name) = (behind_worst_loss(run, workload), path_name(workload));
+    if chain.iter().any(|entry| unheard_node(run, entry).is_some()) {
+        let nodes = some_of(run.troubles().unheard.iter().cloned());
+        let why = story::reason(run.record(), chain.last()?);
+        return Some(Explanation::new(format!(
+            "the simulated control plane did not hear the healthy nodes {nodes}, and marked their pods as not ready, because {why}"
+        )));
+    }
+    let has_pod = |pod: &Key| run.pods(workload).any(|it| it.key() == *pod);
+    let is_own = |entry: &&&Entry| matches!(&entry.fact.subject, Subject::Object(pod) if has_pod(pod));
+    let mut hindrances = chain.iter().filter(is_own).filter_map(|entry| Obstacle::of_fact(&run.record().facts, entry));
+    if let Some(need) = hindrances.find(|it| matches!(it, Obstacle::Hindered(Hindrance::Needs(_)))) {
+        return Some(Explanation::new(format!("a pod of {name}: {need}")));
+    }
+    let touched = run.touched.get(workload).filter(|touched| !touched.ended.is_empty())?;
+    let is_root = |change: &&&PlannedChange| match chain.last().map(|root| &root.fact.what) {
+        Some(What::StepBegan { step, .. }) => change.steps.contains(step),
+        _ => false,
+    };
+    let has_lost_pods = run.ended_pods(workload).any(|pod| run.is_on_lost_node(pod));
+    let losses = Vec::from_iter(run.begun.iter().filter(|change| change.loss.is_some()));
+    let only_loss = losses.first().copied().filter(|_| has_lost_pods && losses.len() == 1);
+    let root = run.begun.iter().find(is_root).or(only_loss);
+    let by = root.map_or(touched.by.as_str(), |change| &change.description);
+    if let Some(pod) = &touched.preempted_for {
+        return Some(Explanation::new(format!("the scheduler preempts {name} to make room for {}", path_name(pod))));
+    }
+    if let Some(why) = why_moved(run, workload) {
+        return Some(why);
+    }
+    if workload.kind() == Kind::Pod {
+        return Some(Explanation::new(format!("\"{by}\" ends {name}, and no controller creates it again")));
+    }
+    let Some(new) = run.get(workload) else {
+        return Some(Explanation::new(format!("{workload} is deleted, and its pods with it")));
+    };
+    let old = run.old(workload).unwrap_or(new);
+    if old.pods() > 1 && loses_replicas_field(run, workload) {
+        let cause = format!(
+            "the manifest of {name} that was applied before had `replicas` and the new one has not, so apply resets it to 1"
+        );
+        return Some(Explanation::new(cause).instead("first remove the field with kubectl apply edit-last-applied"));
+    }
+
+    let is_updated = !state::same_template(old, new);
+    let has_shrunk = new.pods() < old.pods() && workload.kind().is_scalable();
+    let is_hit = touched.is_evicted || has_lost_pods;
+    Some(if has_shrunk && (new.pods() == 0 || !is_hit) {
+        Explanation::new(format!("{name} is scaled from {} to {}", old.pods(), new.pods()))
+    } else if is_updated && state::recreates(new) {
+        Explanation::new(format!("the strategy Recreate ends all pods of {name} before it starts new ones"))
+            .instead(Remedy::RollingUpdate { workload: workload.clone() })
+    } else if old.pods() == 1 || (has_shrunk && new.pods() == 1) {
+        let why = Explanation::new(format!("\"{by}\" ends the only pod of {name} before another one is ready"));
+        if is_updated && workload.kind() == Kind::Deployment && state::max_unavailable(new, 1) > 0 {
+            why.instead(Remedy::SurgeFirst { workload: workload.clone() })
+        } else {
+            why.instead(Remedy::TwoReplicas { workload: workload.clone() })
+        }
+    } else if is_updated {
+        let release = run.experiment.plan.timings.kubelet.version;
+        let most = count(state::max_unavailable_in(release, new, new.pods()) as usize, "pod");
+        Explanation::new(format!("the rollout of {name} takes up to {most} at a time, and asks no PodDisruptionBudget"))
+    } else {
+        let pods = count(touched.ended.len(), "pod");
+        let may_be_shared = run.begun.len() > 1 && run.experiment.side_by_side.is_empty() && touched.ended.len() > 1;
+        let why = Explanation::new(if may_be_shared {
+            format!("the changes end {pods} of {name}, and it has the fewest after \"{by}\"")
+        } else {
+            format!("\"{by}\" ends {pods} of {name}")
+        });
+        if touched.is_evicted && !run.has_budget(new) {
+            why.instead(Remedy::AddBudget { workload: workload.clone() })
+        } else {
+            why
+        }
+    })
+}
+
+/// `None` unless a workload has the fewest pods after an autoscaler has evicted one.
+fn why_moved(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
+    let moves = run.watch.moves.get(workload).filter(|_| !run.excused.contains(workload))?;
+    // The gauge may fall before the autoscaler has the answer to its eviction.
+    let lowest = run.measured.gauges.get(workload).map(|it| it.lowest_since(Time::ZERO).0 + Duration::from_secs(1));
+    let last = moves.iter().rfind(|it| lowest.is_none_or(|lowest| it.at <= lowest))?;
+    let (object, name, workload) = (run.object(workload)?, path_name(workload), workload.clone());
+    let evicts =
+        |pods: String| Explanation::new(format!("the autoscaler evicts {pods} from {}: {}", last.node, last.why));
+    Some(if !last.is_eviction {
+        Explanation::new(format!("the autoscaler turns {} off with a pod of {name} on it: {}", last.node, last.why))
+            .instead("don't let it tolerate the autoscaler's taint")
+    } else if workload.kind() == Kind::Pod {
+        evicts(format!("{name}, which has no controller,"))
+    } else if object.pods() == 1 {
+        evicts(format!("the only pod of {name}")).instead(Remedy::TwoReplicas { workload })
+    } else if run.has_budget(object) {
+        evicts(format!("pods of {name}"))
+    } else {
+        evicts(format!("pods of {name}")).instead(Remedy::AddBudget { workload })
+    })
+}
+
+/// Whether a manifest without `replicas` was applied, and the workload then wanted one pod.
+fn loses_replicas_field(run: &ObservedRun, workload: &Key) -> bool {
+    let lacks_field = |object: &Object| object.key() == *workload && object.to_json()["spec"]["replicas"].is_null();
+
+    let subject = Subject::Object(workload.clone());
+    let mut facts = run.recorder().facts().iter().filter(|entry| entry.at >= run.measured.begin);
+    workload.kind().is_scalable()
+        && run.applied().any(lacks_field)
+        && facts.any(|it| matches!(it.fact.what, What::Replicas { wanted: 1, .. }) && it.fact.subject == subject)
+}

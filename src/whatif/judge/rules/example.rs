@@ -1,0 +1,1 @@
+//! Builds an [`Edit`](super::Edit) from manifests, without a simulation.
