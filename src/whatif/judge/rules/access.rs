@@ -8,15 +8,12 @@ use serde_json::Value;
 
 use super::fields::{is_only_described, is_surely_new, is_unknown_annotation};
 use super::selections::isolates_old_pods;
-use super::{ONLY_READ, doubt};
-use crate::judge::Edit;
-use crate::judge::Ruling;
-use crate::judge::{Finding, Risk};
+use super::{Edit, Finding, ONLY_READ, Risk, Ruling, doubt};
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 const TOKEN: &str = "automountServiceAccountToken";
 
-/// Whether the changes of this kind are judged here.
+/// Whether [`only_wider`] covers the changes of this kind.
 pub fn has_rule(kind: Kind) -> bool {
     !kind.is_custom() && (kind.group() == RBAC || kind.name() == "NetworkPolicy")
 }
@@ -160,4 +157,29 @@ fn other_account(edit: &Edit, key: &Key, old: &Object, new: &Object) -> Option<F
     let (lost, _) = had.into_iter().find(|it| !has.contains(it))?;
     let cause = format!("its pods ran as {} and now run as {}", before.name(), after.name());
     Some(doubt(Risk::Permissions, key, format!("{} loses {lost} of its ServiceAccount", path_name(key)), cause))
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::Example;
+
+    const ACCOUNT: &str = "
+        apiVersion: v1
+        kind: ServiceAccount
+        metadata: { name: web }
+        automountServiceAccountToken: true";
+
+    const ROLE: &str = "
+        apiVersion: rbac.authorization.k8s.io/v1
+        kind: Role
+        metadata: { name: web }
+        rules: [{ apiGroups: [''], resources: [configmaps], verbs: [get, update] }]";
+
+    pub fn accounts() -> Example {
+        Example::new(&[ACCOUNT]).replacing("true", "false").finds("permissions:ServiceAccount/default/web")
+    }
+
+    pub fn only_wider() -> Example {
+        Example::new(&[ROLE]).replacing("[get, update]", "[get]").finds("permissions:Role/default/web")
+    }
 }

@@ -4,7 +4,7 @@ use clustersim_base::SortedSet;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::graph::hosts::{Host, Sign, hosts};
 
-use crate::judge::Edit;
+use super::Edit;
 
 /// A word of a value that may be the address of a Service, or of a pod behind it.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]

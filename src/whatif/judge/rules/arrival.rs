@@ -4,10 +4,9 @@ use clustersim_analysis::model::path_name;
 use clustersim_base::words::some_of;
 use clustersim_objects::{Key, Kind};
 
-use super::{Explanation, Finding, Risk};
+use super::{Edit, Explanation, Finding, Risk};
 use crate::Assumption;
 use crate::change::experiment::{Experiment, Gap};
-use crate::judge::Edit;
 
 pub fn skipped_files(edit: &Edit) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -62,4 +61,34 @@ pub fn missing_pods(edit: &Edit) -> Vec<Finding> {
         Finding::unknown(Risk::Skipped, gap.name.as_str(), gap.summary.clone(), why)
     };
     edit.experiment.gaps.iter().map(finding).collect()
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::change::experiment::Gap;
+    use crate::judge::rules::example::{Example, WEB, annotated};
+
+    pub fn derived_manifests() -> Example {
+        Example::new(&[&annotated(WEB, "meta.helm.sh/release-name: shop")])
+            .in_dump()
+            .replacing("web:1", "web:2")
+            .assumes("Helm has set all fields of default/web, and removes those that the manifests lack (--base tells)")
+    }
+
+    pub fn missing_pods() -> Example {
+        Example::new(&[WEB]).with_gap(Gap::of_kind("Worker.example.com")).finds("skipped:Input/Worker.example.com")
+    }
+
+    pub fn skipped_files() -> Example {
+        Example::new(&[WEB]).skipping("needs/secret.yaml").finds("skipped:Input/needs/secret.yaml")
+    }
+
+    pub fn wrong_namespaces() -> Example {
+        let namespace = "{ apiVersion: v1, kind: Namespace, metadata: { name: shop } }";
+        let web = WEB.replace("{ name: web }", "{ name: web, namespace: shop }");
+        Example::new(&[namespace, &web])
+            .in_dump()
+            .replacing(", namespace: shop", "")
+            .finds("namespace:Deployment/default/web")
+    }
 }

@@ -4,8 +4,7 @@
 use clustersim_objects::{Key, Object};
 use clustersim_simulator::engine::plan::imported::PRIORITIES;
 
-use super::{Class, Explanation, Finding, Risk};
-use crate::judge::Edit;
+use super::{Class, Edit, Explanation, Finding, Risk};
 
 pub fn changed_autoscalers(edit: &Edit) -> Vec<Finding> {
     edit.written.iter().filter_map(|key| changed_settings(edit, key)).collect()
@@ -33,4 +32,19 @@ fn changed_settings(edit: &Edit, key: &Key) -> Option<Finding> {
     (key.name() == PRIORITIES || (runs_one && variables(old) != variables(new))).then(|| {
         Finding::unknown(Risk::NodeAutoscaler, key, format!("what the change of {key} does is not known"), why)
     })
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::Class;
+    use crate::judge::rules::example::{Example, WEB};
+
+    pub fn changed_autoscalers() -> Example {
+        let scenario = "autoscaling:
+            clusterAutoscaler: { groups: { worker: { min: 2, max: 5 } }, deployment: default/scaler }";
+        Example::new(&[&WEB.replace("web", "scaler")])
+            .with_scenario(scenario)
+            .replacing("replicas: 2", "replicas: 0")
+            .finds_as(Class::Latent, "no-growth:Deployment/default/scaler")
+    }
 }

@@ -5,8 +5,7 @@ use clustersim_base::words::some_of;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::remedy::Remedy;
 
-use super::{Class, Explanation, Finding, Risk};
-use crate::judge::Edit;
+use super::{Class, Edit, Explanation, Finding, Risk};
 use crate::state;
 
 /// Whether a budget allows no eviction, although all its pods are healthy.
@@ -86,4 +85,24 @@ pub fn why_uncounted(edit: &Edit, key: &Key) -> Option<Explanation> {
         Explanation::new(cause)
             .instead("give these pods other labels, or give the budget a whole number in minAvailable"),
     )
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::Class;
+    use crate::judge::rules::example::{Example, WEB};
+
+    const BUDGET: &str = "
+        apiVersion: policy/v1
+        kind: PodDisruptionBudget
+        metadata: { name: web }
+        spec: { maxUnavailable: 1, selector: { matchLabels: { app: web } } }
+        status: { expectedPods: 2, currentHealthy: 2, desiredHealthy: 1 }";
+
+    pub fn blocking_budgets() -> Example {
+        Example::new(&[WEB, BUDGET])
+            .replacing("maxUnavailable: 1", "maxUnavailable: 0")
+            .replacing("desiredHealthy: 1", "desiredHealthy: 2")
+            .finds_as(Class::Latent, "blocked-drains:PodDisruptionBudget/default/web")
+    }
 }

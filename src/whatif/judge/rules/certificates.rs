@@ -7,8 +7,7 @@ use clustersim_objects::{Key, Kind};
 use serde_json::Value;
 
 use super::references::needs;
-use super::{Class, Finding, Risk};
-use crate::judge::Edit;
+use super::{Class, Edit, Finding, Risk};
 use crate::state::Objects;
 
 const GROUP: &str = "cert-manager.io";
@@ -58,4 +57,16 @@ fn has_authority(objects: &Objects, namespace: &str, reference: &Value) -> bool 
     };
     let Some((_, issuer)) = objects.iter().find(|(key, _)| is_issuer(key)) else { return false };
     ["ca", "selfSigned", "vault"].iter().any(|field| issuer.object.to_json()["spec"].get(field).is_some())
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{ACME_ISSUER, CERTIFICATE, Example, web_with};
+
+    pub fn missing_authorities() -> Example {
+        let web = web_with("env: [{ name: TRUSTED, valueFrom: { secretKeyRef: { name: web-tls, key: tls.crt } } }]");
+        Example::new(&[&web, CERTIFICATE, ACME_ISSUER])
+            .replacing("tls.crt", "ca.crt")
+            .finds("controller-rule:Deployment/default/web")
+    }
 }

@@ -2,15 +2,14 @@
 //! not start them at all: a CronJob is not due, or an import has masked the old command.
 
 use clustersim_analysis::model::path_name;
+use clustersim_base::SortedSet;
 use clustersim_objects::images::Rejection;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::{Container, Key, Object};
 use clustersim_simulator::models::listeners;
 use clustersim_simulator::models::script::{Duty, Script, duties};
 
-use super::{Class, Explanation, Finding, GivesWay, Risk};
-use crate::judge::Edit;
-use clustersim_base::SortedSet;
+use super::{Class, Edit, Explanation, Finding, GivesWay, Risk};
 
 /// Why the pods of an object cannot work.
 pub struct Trouble {
@@ -152,4 +151,16 @@ pub fn has_live_command(object: &Object) -> bool {
     let Some(spec) = object.pod_spec() else { return false };
     let mut commands = duties(spec).filter_map(|(container, _)| spec.commands(container, Instance::AllOf(object)));
     commands.any(|it| Script::read(&it).is_live)
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::Class;
+    use crate::judge::rules::example::{Example, WEB};
+
+    pub fn failing_commands() -> Example {
+        Example::new(&[WEB])
+            .replacing("image: web:1", "image: web:1, command: [sh, -c, 'sleep 900; exit 1']")
+            .finds_as(Class::Latent, "failing-command:Deployment/default/web")
+    }
 }

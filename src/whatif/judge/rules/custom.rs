@@ -1,4 +1,4 @@
-//! What the table of custom kinds says about the custom objects of a run.
+//! What the table of custom kinds says about the custom objects of a change.
 
 use clustersim_autoscalers::karpenter::NodeClass;
 use clustersim_base::SortedSet;
@@ -11,9 +11,8 @@ use clustersim_scenario::custom_kinds::{
 use serde_json::Value;
 
 use super::removals::may_be_pruned;
-use super::{Class, Finding, Risk, fields, references};
+use super::{Class, Edit, Finding, Risk, fields, references};
 use crate::change::removal::Fate;
-use crate::judge::Edit;
 
 /// The kinds that custom objects usually refer to.
 const NAMED: [&str; 5] = ["ConfigMap", "Secret", "Service", "ServiceAccount", "PersistentVolumeClaim"];
@@ -225,4 +224,29 @@ fn has_definition(edit: &Edit, kind: Kind) -> bool {
     definitions
         .map(|(_, stored)| stored.object.to_json())
         .any(|it| it.text("spec.group") == kind.group() && it.text("spec.names.kind") == kind.name())
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{CERTIFICATE, Example};
+
+    const LOGIN: &str = "{ apiVersion: v1, kind: Secret, metadata: { name: login } }";
+
+    const DATABASE: &str = "
+        apiVersion: example.com/v1
+        kind: Database
+        metadata: { name: db }
+        spec: { size: small, credentials: login }";
+
+    pub fn misspelled_fields() -> Example {
+        Example::new(&[CERTIFICATE]).replacing("dnsNames", "dnsName").finds("unknown-field:Certificate/default/web")
+    }
+
+    pub fn naming_removed() -> Example {
+        Example::new(&[DATABASE, LOGIN]).removing(LOGIN).pruning().finds("still-needed:Secret/default/login")
+    }
+
+    pub fn unexplained_changes() -> Example {
+        Example::new(&[DATABASE]).replacing("small", "large").finds("custom-resource:Database/default/db")
+    }
 }

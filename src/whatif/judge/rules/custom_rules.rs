@@ -7,8 +7,7 @@ use clustersim_scenario::custom_kinds::{CustomReference, Row};
 use serde_json::Value;
 
 use super::removals::may_be_pruned;
-use super::{Class, Explanation, Finding, Risk};
-use crate::judge::Edit;
+use super::{Class, Edit, Explanation, Finding, Risk};
 
 /// An object whose kind has a row.
 struct Described<'r> {
@@ -119,4 +118,21 @@ fn missing(edit: &Edit, user: &Key, reference: &CustomReference, used: &SortedSe
         Finding::contradiction(Class::Unknown, risk, user, summary, "its controller can't serve it without that")
             .detailed(name),
     )
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::Example;
+
+    const SEALED_SECRET: &str = "
+        apiVersion: bitnami.com/v1alpha1
+        kind: SealedSecret
+        metadata: { name: login }
+        spec: { encryptedData: { password: AgB= } }";
+
+    pub fn broken_rules() -> Example {
+        Example::new(&[SEALED_SECRET])
+            .replacing("name: login", "name: login-2")
+            .finds("controller-rule.scope:SealedSecret/default/login-2")
+    }
 }

@@ -7,8 +7,7 @@ use clustersim_objects::{Key, Kind, Stored};
 use serde_json::{Value, json};
 
 use super::removals::may_be_pruned;
-use super::{Class, Finding, Risk};
-use crate::judge::Edit;
+use super::{Class, Edit, Finding, Risk};
 
 const GROUP: &str = "gateway.networking.k8s.io";
 
@@ -170,5 +169,31 @@ mod tests {
     fn a_wildcard_covers_names_of_any_depth_below_it() {
         assert!(overlap("*.example", "a.b.example") && overlap("a.example", "*.example") && overlap("", "a.example"));
         assert!(!overlap("*.a.example", "a.example") && !overlap("a.example", "b.example"));
+    }
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::Class;
+    use crate::judge::rules::example::{Example, WEB, WEB_SERVICE};
+
+    const GATEWAY: &str = "
+        apiVersion: gateway.networking.k8s.io/v1
+        kind: Gateway
+        metadata: { name: public }
+        spec: { gatewayClassName: proxy, listeners: [{ name: plain, port: 80, protocol: HTTP }] }";
+
+    const ROUTE: &str = "
+        apiVersion: gateway.networking.k8s.io/v1
+        kind: HTTPRoute
+        metadata: { name: web }
+        spec:
+          parentRefs: [{ name: public, sectionName: plain }]
+          rules: [{ backendRefs: [{ name: web, port: 80 }] }]";
+
+    pub fn lost_permissions() -> Example {
+        Example::new(&[GATEWAY, ROUTE, WEB, WEB_SERVICE])
+            .replacing("{ name: plain", "{ name: insecure")
+            .finds_as(Class::Latent, "route.permission:HTTPRoute/default/web")
     }
 }

@@ -6,10 +6,7 @@ use clustersim_base::words::count;
 use clustersim_objects::kinds::horizontal_pod_autoscaler::{HorizontalPodAutoscaler as Autoscaler, SelectPolicy};
 use clustersim_objects::{Key, Kind, Object};
 
-use super::{doubt, harm};
-use crate::judge::Edit;
-use crate::judge::Ruling;
-use crate::judge::{Explanation, Finding, Risk};
+use super::{Edit, Explanation, Finding, Risk, Ruling, doubt, harm};
 use crate::state;
 
 /// An autoscaler acts if a metric is more than a tenth above its target (the default of
@@ -225,4 +222,38 @@ fn other_rules(edit: &Edit, key: &Key, old: Option<&Autoscaler>, new: &Autoscale
     };
     let field = [("metrics", !is_predicted), ("behavior", up(old) != up(new))].into_iter().find(|it| it.1)?.0;
     unknown(format!("spec.{field} is changed, and a dump has no load")).filter(|_| is_dump)
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::Class;
+    use crate::judge::rules::example::{Example, web_with};
+
+    const REQUEST: &str = "resources: { requests: { cpu: 500m } }";
+
+    const AUTOSCALER: &str = "
+        apiVersion: autoscaling/v2
+        kind: HorizontalPodAutoscaler
+        metadata: { name: web }
+        spec:
+          scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: web }
+          maxReplicas: 10
+          metrics: [{ type: Resource, resource: { name: cpu, target: { type: Utilization, averageUtilization: 70 } } }]
+        status:
+          currentReplicas: 8
+          desiredReplicas: 8
+          currentMetrics: [{ type: Resource, resource: { name: cpu, current: { averageUtilization: 68 } } }]";
+
+    pub fn autoscalers() -> Example {
+        Example::new(&[&web_with(REQUEST), AUTOSCALER])
+            .replacing(REQUEST, "resources: {}")
+            .finds_as(Class::Latent, "no-scaling:HorizontalPodAutoscaler/default/web")
+    }
+
+    pub fn overloads() -> Example {
+        Example::new(&[&web_with(REQUEST).replace("replicas: 2", "replicas: 8"), AUTOSCALER])
+            .in_dump()
+            .replacing("maxReplicas: 10", "maxReplicas: 6")
+            .finds("overload:Deployment/default/web")
+    }
 }

@@ -12,9 +12,8 @@ use clustersim_simulator::engine::plan::Action;
 use serde_json::Value;
 
 use super::fields::is_unknown_annotation;
-use super::{Explanation, Finding, Risk};
+use super::{Edit, Explanation, Finding, Risk};
 use crate::Assumption;
-use crate::judge::Edit;
 use crate::state;
 
 pub const UNMASK: &str = "give the old manifests with --base, or use the dump itself";
@@ -125,4 +124,19 @@ pub fn equal_values(edit: &Edit) -> Option<Assumption> {
     let masked = masked_objects(edit).into_iter().chain(masked_annotations(edit).into_iter().map(|(key, _)| key));
     let template = "masked values in {} equal those of the manifests (--base shows changes)";
     Assumption::naming(template, masked.map(|key| path_name(&key)))
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{Example, web_with};
+
+    pub fn equal_values() -> Example {
+        Example::new(&[&web_with("env: [{ name: MODE, value: quick }]")])
+            .in_dump_masking("quick")
+            .assumes("masked values in default/web equal those of the manifests (--base shows changes)")
+    }
+
+    pub fn unknown_values() -> Example {
+        Example::new(&[&web_with("command: [serve]")]).in_dump_masking("serve").finds("masked.commands:Cluster")
+    }
 }

@@ -1,4 +1,4 @@
-//! The judges that read only the objects before and after the changes.
+//! The first stage of judging: rules that read only the objects before and after the changes.
 //!
 //! A rule is a function from an [`Edit`] to findings, assumptions, or both. It sees no run and no
 //! other finding. The module `examples` of its file has a function of the same name, which gives
@@ -38,8 +38,8 @@ mod system;
 
 use clustersim_base::Order;
 use clustersim_objects::Key;
-pub use edit::{Edit, Indexes};
 
+pub use self::edit::{Edit, Indexes};
 use super::{Class, Explanation, FOR_GOOD, Finding, GivesWay, Risk, Ruling};
 
 #[derive(Clone, Copy)]
@@ -57,7 +57,7 @@ macro_rules! rules {
         pub const RULES: &[Rule] = &[$(Rule {
             apply: |edit| $module::$rule(edit).into(),
             #[cfg(test)]
-            name: stringify!($module::$rule),
+            name: concat!(stringify!($module), "::", stringify!($rule)),
             #[cfg(test)]
             example: $module::examples::$rule,
         },)*];

@@ -7,9 +7,8 @@ use clustersim_objects::{Key, Object};
 use clustersim_scenario::beyond;
 use clustersim_scenario::undecided::{is_about_placement, words_for};
 
-use super::{Class, Finding, Risk};
+use super::{Class, Edit, Finding, Risk};
 use crate::change::input::Document;
-use crate::judge::Edit;
 
 pub fn later_releases(edit: &Edit) -> Vec<Finding> {
     let has_base = edit.experiment.question.base.is_some();
@@ -66,4 +65,15 @@ fn finding(edit: &Edit, document: &Document, field: &str, cause: String) -> Opti
     let key = edit.applied().map(Object::key).find(is_it)?;
     let summary = format!("{key} needs a recent release of Kubernetes");
     Some(Finding::contradiction(Class::Unknown, Risk::UnknownField, &key, summary, cause).detailed(field))
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{Example, WEB};
+
+    pub fn later_releases() -> Example {
+        Example::new(&[WEB])
+            .replacing("containers:", "volumes: [{ name: cache, emptyDir: { mode: 448 } }], containers:")
+            .finds("unknown-field.mode:Deployment/default/web")
+    }
 }

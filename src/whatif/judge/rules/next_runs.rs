@@ -7,10 +7,7 @@ use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object};
 use serde_json::Value;
 
-use super::{doubt, harm};
-use crate::judge::Edit;
-use crate::judge::Ruling;
-use crate::judge::{Explanation, Finding, Risk};
+use super::{Edit, Explanation, Finding, Risk, Ruling, doubt, harm};
 use crate::state;
 
 /// The controller looks at its CronJobs this often, so it may miss a shorter deadline
@@ -130,4 +127,19 @@ pub fn roll_outs(edit: &Edit) -> Ruling {
         (!found.is_empty() || is_changed).then(|| (path_name(key), found))
     });
     Ruling::checked("the new strategy of {} suits its later rollouts", cases)
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{BACKUP, Example, WEB};
+
+    pub fn jobs() -> Example {
+        Example::new(&[BACKUP]).replacing("0 3 * * *", "'* 3 * * *'").finds("schedule:CronJob/default/backup")
+    }
+
+    pub fn roll_outs() -> Example {
+        Example::new(&[&WEB.replace("replicas: 2", "strategy: { type: RollingUpdate }")])
+            .replacing("RollingUpdate", "Recreate")
+            .finds("next-roll-out:Deployment/default/web")
+    }
 }

@@ -8,8 +8,7 @@ use clustersim_apiserver::{Premises, Standard};
 use clustersim_base::SortedSet;
 use clustersim_objects::{Key, Kind, Object, Stored};
 
-use super::{Class, Explanation, Finding, Risk};
-use crate::judge::Edit;
+use super::{Class, Edit, Explanation, Finding, Risk};
 
 fn premises<'r>(edit: &'r Edit) -> &'r Premises {
     &edit.experiment.plan.timings.apiserver.admission
@@ -136,4 +135,36 @@ fn unknown_standard(edit: &Edit, key: &Key) -> Option<Finding> {
     let why = Explanation::new(format!("the dump lacks the labels of its Namespace, which may forbid {added}"));
     let summary = format!("Pod Security may refuse new pods of {}", path_name(key));
     Some(Finding::unknown(Risk::Admission, key, summary, why.instead("add the Namespaces to the dump")))
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::Class;
+    use crate::judge::rules::example::{Example, WEB};
+
+    const POLICY: &str = "
+        apiVersion: admissionregistration.k8s.io/v1
+        kind: ValidatingAdmissionPolicy
+        metadata: { name: teams }
+        spec:
+          matchConstraints:
+            resourceRules: [{ apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [pods] }]
+          validations: [{ expression: has(object.metadata.labels.team) }]";
+
+    const BINDING: &str = "
+        apiVersion: admissionregistration.k8s.io/v1
+        kind: ValidatingAdmissionPolicyBinding
+        metadata: { name: teams }
+        spec: { policyName: teams, validationActions: [Deny] }";
+
+    pub fn later_refusals() -> Example {
+        Example::new(&[WEB]).adding(POLICY).adding(BINDING).finds_as(Class::Latent, "next-pod:Deployment/default/web")
+    }
+
+    pub fn unknown_standards() -> Example {
+        Example::new(&[WEB])
+            .in_dump_without("Namespace")
+            .replacing("image: web:1", "image: web:1, securityContext: { privileged: true }")
+            .finds("admission:Deployment/default/web")
+    }
 }

@@ -5,8 +5,7 @@ use clustersim_manifest::selection::missing_port;
 use clustersim_objects::service::ServicePort;
 use clustersim_objects::{Key, Kind, Object};
 
-use super::{Class, Explanation, FOR_GOOD, Finding, GivesWay};
-use crate::judge::Edit;
+use super::{Class, Edit, Explanation, FOR_GOOD, Finding, GivesWay};
 
 pub fn missing_ports(edit: &Edit) -> Vec<Finding> {
     edit.all(Kind::Service).filter_map(|(key, _)| without_port(edit, key)).collect()
@@ -38,4 +37,16 @@ fn was_missing(edit: &Edit, key: &Key, port: &ServicePort) -> bool {
     // A workload may have had no pods.
     missing_port(&earlier, old().filter(|it| it.kind() == Kind::Pod)).is_some()
         || missing_port(&earlier, old().filter(|it| it.kind().has_rollouts())).is_some()
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::Class;
+    use crate::judge::rules::example::{Example, WEB, WEB_SERVICE};
+
+    pub fn missing_ports() -> Example {
+        Example::new(&[WEB, WEB_SERVICE])
+            .replacing("name: http", "name: public")
+            .finds_as(Class::NoEndpoint, "no-endpoint:Service/default/web")
+    }
 }

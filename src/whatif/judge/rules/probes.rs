@@ -4,9 +4,8 @@ use clustersim_analysis::model::path_name;
 use clustersim_base::Duration;
 use clustersim_objects::{Container, Key, Probe};
 
-use super::{Class, Finding, Risk};
+use super::{Class, Edit, Finding, Risk};
 use crate::Assumption;
-use crate::judge::Edit;
 
 /// The containers of a workload before and after the changes.
 pub fn containers<'r>(edit: &Edit<'r>, key: &Key) -> impl Iterator<Item = (&'r Container, &'r Container)> + use<'r> {
@@ -59,4 +58,23 @@ pub fn less_patience(edit: &Edit) -> Vec<Finding> {
         }
     }
     found
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{Example, web_with};
+
+    const PROBE: &str = "livenessProbe: { tcpSocket: { port: http }, initialDelaySeconds: 90, timeoutSeconds: 5 }";
+
+    pub fn less_patience() -> Example {
+        Example::new(&[&web_with(PROBE)])
+            .replacing("initialDelaySeconds: 90", "initialDelaySeconds: 10")
+            .finds("limit.start-up:Deployment/default/web")
+    }
+
+    pub fn shorter_timeouts() -> Example {
+        Example::new(&[&web_with(PROBE)])
+            .replacing("timeoutSeconds: 5", "timeoutSeconds: 1")
+            .assumes("the probes of default/web are answered within their shorter timeoutSeconds")
+    }
 }

@@ -9,10 +9,8 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::custom_kinds::STANDS_FOR;
 use serde_json::Value;
 
-use super::custom;
 use super::removals::may_be_pruned;
-use super::{Class, Explanation, Finding, Risk};
-use crate::judge::Edit;
+use super::{Class, Edit, Explanation, Finding, Risk, custom};
 use crate::state;
 
 /// An object that another one needs, or one of its keys or ports.
@@ -214,4 +212,15 @@ fn missing_reference(
     let risk = if replaces { Risk::BrokenReference } else { Risk::UnseenObject };
     let summary = format!("{name} needs {what}, which {fate}");
     Some(Finding::unknown(risk, user, summary, why.instead(instead)).named(path_name(needed)))
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{Example, READS_SETTINGS, SETTINGS, web_with};
+
+    pub fn missing_references() -> Example {
+        Example::new(&[&web_with(READS_SETTINGS), SETTINGS])
+            .replacing("configMapRef: { name: settings }", "configMapRef: { name: setings }")
+            .finds("broken-reference:ConfigMap/default/setings")
+    }
 }

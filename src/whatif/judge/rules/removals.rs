@@ -1,12 +1,11 @@
-//! Judges the objects that a change removes. None passes without being named.
+//! Names each object that a change removes, in a finding or in an assumption.
 
 use clustersim_objects::Key;
 
-use super::{Class, Explanation, Finding, GivesWay, Risk};
+use super::{Class, Edit, Explanation, Finding, GivesWay, Risk};
 use crate::Assumption;
 use crate::change::object_name;
 use crate::change::removal::{Fate, Removal};
-use crate::judge::Edit;
 
 /// Kinds that matter only through the objects that name them. `references` finds those.
 pub const ONLY_NAMED: [&str; 3] = ["ConfigMap", "Secret", "ServiceAccount"];
@@ -68,4 +67,20 @@ pub fn assumptions(edit: &Edit) -> Vec<Assumption> {
         Assumption::naming("the Helm chart still has {}", alone),
     ];
     all.into_iter().flatten().collect()
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{BACKUP, Example, SETTINGS, WEB};
+
+    pub fn assumptions() -> Example {
+        Example::new(&[WEB, SETTINGS])
+            .removing(SETTINGS)
+            .pruning()
+            .assumes("no program reads the deleted ConfigMap default/settings through the API")
+    }
+
+    pub fn removed_objects() -> Example {
+        Example::new(&[WEB, BACKUP]).removing(BACKUP).finds("removed:CronJob/default/backup")
+    }
 }

@@ -5,10 +5,7 @@ use clustersim_base::SortedMap;
 use clustersim_objects::{Key, Stored};
 use clustersim_simulator::network::routes::{INGRESS, Route, has_routes, routes_of};
 
-use super::{ONLY_READ, doubt, harm};
-use crate::judge::Edit;
-use crate::judge::Ruling;
-use crate::judge::{Finding, Risk};
+use super::{Edit, Finding, ONLY_READ, Risk, Ruling, doubt, harm};
 
 /// The Service to which a route of an Ingress leads.
 fn service(route: &Route) -> String {
@@ -74,4 +71,26 @@ fn taken_route(new: &Route, after: &[Route]) -> Option<Finding> {
     let rival = after.iter().filter(is_rival).find(|it| service(it) != service(new))?;
     let cause = format!("{} leads it to the Service {}, and only one can win", rival.object, service(rival));
     Some(doubt(Risk::Route, &new.object, format!("{} has two routes", new.address()), cause))
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{Example, WEB, WEB_SERVICE};
+
+    const INGRESS: &str = "
+        apiVersion: networking.k8s.io/v1
+        kind: Ingress
+        metadata: { name: web }
+        spec:
+          tls: [{ hosts: [shop.example] }]
+          rules:
+            - host: shop.example
+              http:
+                paths: [{ path: /, pathType: Prefix, backend: { service: { name: web, port: { number: 80 } } } }]";
+
+    pub fn served() -> Example {
+        Example::new(&[WEB, WEB_SERVICE, INGRESS])
+            .replacing("tls: [{ hosts: [shop.example] }]", "")
+            .finds("route:Ingress/default/web")
+    }
 }

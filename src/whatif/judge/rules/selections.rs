@@ -1,4 +1,4 @@
-//! Labels that something selects or acts on. Services have judges of their own.
+//! Labels that something selects or acts on. Services have rules of their own.
 
 use clustersim_analysis::model::path_name;
 use clustersim_base::SortedSet;
@@ -6,11 +6,8 @@ use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, LabelSelector, Labels, Object};
 use serde_json::Value;
 
-use super::doubt;
 use super::fields::{changed_keys, is_chart_label};
-use crate::judge::Edit;
-use crate::judge::Ruling;
-use crate::judge::{Finding, Risk};
+use super::{Edit, Finding, Risk, Ruling, doubt};
 use crate::state::{self, Objects};
 
 /// Parts of the labels that injectors, load balancers and the aggregation of roles act on.
@@ -171,4 +168,23 @@ pub fn relabelled(edit: &Edit) -> Ruling {
         }
     }
     Ruling::checked("only objects in the inputs select the former labels of {}", cases)
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{DB, Example, WEB};
+
+    const POLICY: &str = "
+        apiVersion: networking.k8s.io/v1
+        kind: NetworkPolicy
+        metadata: { name: db }
+        spec:
+          podSelector: { matchLabels: { app: db } }
+          ingress: [{ from: [{ podSelector: { matchLabels: { tier: front } } }] }]";
+
+    pub fn relabelled() -> Example {
+        Example::new(&[WEB, DB, POLICY])
+            .replacing("app: web, tier: front", "app: web, tier: edge")
+            .finds("selection:NetworkPolicy/default/db")
+    }
 }

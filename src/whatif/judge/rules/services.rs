@@ -6,8 +6,7 @@ use clustersim_base::words::some_of;
 use clustersim_manifest::selection::missing_port;
 use clustersim_objects::{Key, Kind, Object, image_reference};
 
-use super::{Class, Explanation, Finding, Risk};
-use crate::judge::Edit;
+use super::{Class, Edit, Explanation, Finding, Risk};
 use crate::state;
 
 const STRANGERS: &str = "whether these pods serve its clients is not known";
@@ -61,4 +60,15 @@ fn joined_service(edit: &Edit, key: &Key, old: Option<&Object>, new: &Object) ->
         let summary = format!("the Service {} now also leads to {}", path_name(name), path_name(key));
         Some(Finding::unknown(Risk::Selection, name, summary, cause))
     })
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{DB, Example, WEB, WEB_SERVICE};
+
+    pub fn redirected_services() -> Example {
+        Example::new(&[WEB, WEB_SERVICE, DB])
+            .replacing("selector: { app: web }", "selector: { app: db }")
+            .finds("selection:Service/default/web")
+    }
 }

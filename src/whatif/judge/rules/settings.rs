@@ -11,12 +11,8 @@ use clustersim_objects::{Key, Kind, Object, image_reference};
 use serde_json::Value;
 
 use super::addresses::{led_to_service, lost_service, names_service};
-use super::references;
 use super::removals::may_be_pruned;
-use super::{ONLY_READ, doubt};
-use crate::judge::Edit;
-use crate::judge::Ruling;
-use crate::judge::{Finding, Risk};
+use super::{Edit, Finding, ONLY_READ, Risk, Ruling, doubt, references};
 use crate::state;
 
 /// What Go's templates print for a value that is missing.
@@ -251,4 +247,34 @@ pub fn images(edit: &Edit) -> Ruling {
         }
     }
     Ruling::checked("each new image exists, and starts as fast as the old one: {}", cases)
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{CALLS_DB, DB, DB_SERVICE, Example, SETTINGS, WEB, web_with};
+
+    pub fn images() -> Example {
+        Example::new(&[WEB, DB])
+            .replacing("web:1", "api:1")
+            .replacing("db:1", "db:2")
+            .finds("other-image:Deployment/default/web")
+            .assumes("each new image exists, and starts as fast as the old one: db:2")
+    }
+
+    pub fn of_files() -> Example {
+        Example::new(&[SETTINGS]).replacing("4 }", "4, }").finds("setting.app.json:ConfigMap/default/settings")
+    }
+
+    pub fn of_workloads() -> Example {
+        Example::new(&[&web_with("env: [{ name: PORT, value: '8080' }]")])
+            .replacing("'8080'", "'9090'")
+            .finds("setting.PORT:Deployment/default/web")
+    }
+
+    pub fn removed_services() -> Example {
+        Example::new(&[&web_with(CALLS_DB), DB, DB_SERVICE])
+            .removing(DB_SERVICE)
+            .pruning()
+            .finds("still-needed:Service/default/db")
+    }
 }

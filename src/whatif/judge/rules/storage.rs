@@ -4,10 +4,7 @@ use clustersim_analysis::model::path_name;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object};
 
-use super::{doubt, harm};
-use crate::judge::Edit;
-use crate::judge::Ruling;
-use crate::judge::{Class, Explanation, Finding, Risk};
+use super::{Class, Edit, Explanation, Finding, Risk, Ruling, doubt, harm};
 use crate::state;
 
 /// Contradicted by a volume that is deleted with its claim.
@@ -134,4 +131,68 @@ fn refused_growth(edit: &Edit, key: &Key) -> Option<Finding> {
     let why =
         if stored.is_none() && !class.name().is_empty() { why.unsure(&format!("{class} is not known")) } else { why };
     Some(Finding::new(Class::Blocked, key, format!("the growth of {key} is refused"), why))
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::Class;
+    use crate::judge::rules::example::{Example, WEB};
+
+    const CLASS: &str = "
+        apiVersion: storage.k8s.io/v1
+        kind: StorageClass
+        metadata: { name: disks }
+        provisioner: disks.example.com";
+
+    const VOLUME: &str = "
+        apiVersion: v1
+        kind: PersistentVolume
+        metadata: { name: disk }
+        spec:
+          accessModes: [ReadWriteOnce]
+          capacity: { storage: 1Gi }
+          csi: { driver: disks.example.com, volumeHandle: disk }
+          persistentVolumeReclaimPolicy: Delete
+          storageClassName: disks";
+
+    const CLAIM: &str = "
+        apiVersion: v1
+        kind: PersistentVolumeClaim
+        metadata: { name: data }
+        spec:
+          accessModes: [ReadWriteOnce]
+          resources: { requests: { storage: 1Gi } }
+          storageClassName: disks
+          volumeName: disk
+        status: { phase: Bound }";
+
+    fn web_with_claim() -> String {
+        WEB.replace("containers:", "volumes: [{ name: data, persistentVolumeClaim: { claimName: data } }], containers:")
+    }
+
+    pub fn deleted_claims() -> Example {
+        Example::new(&[CLASS, VOLUME, CLAIM])
+            .removing(CLAIM)
+            .pruning()
+            .finds_as(Class::Latent, "lost-data:PersistentVolumeClaim/default/data")
+    }
+
+    pub fn lucky_attachments() -> Example {
+        Example::new(&[CLASS, VOLUME, CLAIM, &web_with_claim().replace("replicas: 2", "replicas: 1")])
+            .replacing("web:1", "web:2")
+            .finds("shared-claim.roll-out:Deployment/default/web")
+    }
+
+    pub fn refused_growths() -> Example {
+        Example::new(&[CLASS, VOLUME, CLAIM])
+            .replacing("requests: { storage: 1Gi }", "requests: { storage: 2Gi }")
+            .finds_as(Class::Blocked, "blocked:PersistentVolumeClaim/default/data")
+    }
+
+    pub fn uses() -> Example {
+        let web = web_with_claim().replace("replicas: 2", "strategy: { type: Recreate }\n      replicas: 1");
+        Example::new(&[CLASS, VOLUME, CLAIM, &web])
+            .replacing("replicas: 1", "replicas: 3")
+            .finds("shared-claim:Deployment/default/web")
+    }
 }

@@ -6,12 +6,11 @@ use clustersim_objects::{Key, Kind, Object};
 
 use super::references::{Need, has_entry, is_needed_by, needs};
 use super::settings::setting_with_address;
-use super::{Class, Explanation, Finding, GivesWay, Risk, Ruling, custom};
+use super::{Class, Edit, Explanation, Finding, GivesWay, Risk, Ruling, custom};
 use crate::Assumption;
 use crate::change::inputs::Location;
 use crate::change::schedule::Stage;
 use crate::change::sync::{ARGO_HOOK, Application, HELM_HOOK, Manager, Objection, Phase, Replacement};
-use crate::judge::Edit;
 
 /// What the deploying tool has against the changes, and what it had against the old manifests too.
 pub fn objections(edit: &Edit) -> Ruling {
@@ -201,4 +200,75 @@ pub fn replaced_objects(edit: &Edit) -> Vec<Finding> {
         found.push(finding.giving_way(GivesWay::ToRisk(graver)));
     }
     found
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::change::sync::Objection;
+    use crate::judge::Class;
+    use crate::judge::rules::example::{
+        ACME_ISSUER, CERTIFICATE, DB, DB_SERVICE, Example, READS_SETTINGS, SETTINGS, WEB, WEB_SERVICE, annotated,
+        web_with,
+    };
+
+    const LATER_WAVE: &str = "argocd.argoproj.io/sync-wave: '1'";
+
+    const MIGRATION: &str = "
+        apiVersion: batch/v1
+        kind: Job
+        metadata: { name: migrate }
+        spec:
+          template:
+            spec:
+              restartPolicy: Never
+              containers: [{ name: migrate, image: migrate:1, env: [{ name: DB_HOST, value: 'db:5432' }] }]";
+
+    pub fn deleted_hooks() -> Example {
+        let hook = "helm.sh/hook: pre-upgrade, helm.sh/hook-delete-policy: hook-succeeded";
+        Example::new(&[&web_with(READS_SETTINGS), SETTINGS])
+            .replacing(SETTINGS, &annotated(SETTINGS, hook))
+            .finds("still-needed:ConfigMap/default/settings")
+    }
+
+    pub fn late_custom_references() -> Example {
+        Example::new(&[WEB])
+            .adding(CERTIFICATE)
+            .adding(&annotated(ACME_ISSUER, LATER_WAVE))
+            .synced()
+            .finds("maybe-sync.order:Certificate/default/web")
+    }
+
+    pub fn late_references() -> Example {
+        Example::new(&[WEB])
+            .replacing(WEB, &web_with(READS_SETTINGS))
+            .adding(&annotated(SETTINGS, LATER_WAVE))
+            .synced()
+            .finds_as(Class::Blocked, "sync.order:Deployment/default/web")
+    }
+
+    pub fn late_services() -> Example {
+        Example::new(&[DB])
+            .adding(MIGRATION)
+            .adding(&annotated(DB_SERVICE, LATER_WAVE))
+            .synced()
+            .finds("maybe-sync.order:Job/default/migrate")
+    }
+
+    pub fn objections() -> Example {
+        let objection = Objection {
+            about: "Kustomization/flux-system/apps".to_owned(),
+            rule: "namespace",
+            summary: "Flux refuses the Deployment web".to_owned(),
+            cause: "it has no namespace".to_owned(),
+            is_certain: true,
+            file: "apps.yaml".to_owned(),
+        };
+        Example::new(&[WEB])
+            .with_objection(objection)
+            .finds_as(Class::Blocked, "sync.namespace:Input/Kustomization/flux-system/apps")
+    }
+
+    pub fn replaced_objects() -> Example {
+        Example::new(&[WEB, WEB_SERVICE]).synced_by_force().finds("removed:Service/default/web")
+    }
 }

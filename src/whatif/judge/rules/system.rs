@@ -5,8 +5,7 @@ use clustersim_objects::{Key, Object};
 use clustersim_simulator::engine::plan::SystemPart;
 
 use super::masked::masked_objects;
-use super::{Finding, Risk};
-use crate::judge::Edit;
+use super::{Edit, Finding, Risk};
 use crate::state;
 
 /// Whether a workload is the Service proxy, the network plugin or DNS.
@@ -35,4 +34,14 @@ fn reconfigured_component(edit: &Edit, key: &Key, old: &Object) -> Option<Findin
         summary,
         format!("a mistake in it is not found, and {effect}"),
     ))
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{Example, READS_SETTINGS, SETTINGS, web_with};
+
+    pub fn reconfigured_components() -> Example {
+        let dns = web_with(READS_SETTINGS).replace("web", "coredns");
+        Example::new(&[&dns, SETTINGS]).replacing("4 }", "8 }").finds("system-settings:ConfigMap/default/settings")
+    }
 }

@@ -23,9 +23,8 @@ use clustersim_simulator::network::policy::{Denial, NETWORK_POLICY, Peer, Polici
 use clustersim_simulator::network::ports::{Protocol, target_port};
 
 use super::{ChangedCalls, CutCall, before};
-use crate::judge::Edit;
 use crate::judge::rules::commands::answer_of_server;
-use crate::judge::{Class, Explanation, FOR_GOOD, Finding, Risk};
+use crate::judge::{Class, Edit, Explanation, FOR_GOOD, Finding, Risk};
 use crate::state;
 
 const CONFIG_MAP: Kind = Kind::of_data("ConfigMap");

@@ -9,8 +9,7 @@ use clustersim_analysis::model::path_name;
 use clustersim_objects::{Key, Kind};
 use clustersim_scenario::graph::{Application, Cycle, Graph};
 
-use super::{Class, Explanation, Finding, Risk};
-use crate::judge::Edit;
+use super::{Class, Edit, Explanation, Finding, Risk};
 
 /// The graph before the changes. All runs of an experiment share it.
 #[derive(Debug, Default)]
@@ -112,4 +111,25 @@ pub fn cold_start(cycle: &Cycle) -> Finding {
     let why = if cycle.is_certain { why } else { why.unsure("whether they wait for ever is not known") };
     let finding = Finding::contradiction(Class::Latent, Risk::ColdStart, workloads[0], summary, why);
     finding.affecting(workloads[0], &workloads)
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::Class;
+    use crate::judge::rules::example::{CALLS_DB, DB, DB_SERVICE, Example, WEB_SERVICE, web_with};
+
+    pub fn cut_calls() -> Example {
+        Example::new(&[&web_with(CALLS_DB), DB, DB_SERVICE])
+            .with_scenario("graph: { assume: required }")
+            .replacing("port: 5432", "port: 5433")
+            .finds_as(Class::CutCall, "cut-call.db:Deployment/default/web")
+    }
+
+    pub fn new_cycles() -> Example {
+        let web = web_with("env: [{ name: WAIT_HOSTS, value: 'db:5432' }]");
+        Example::new(&[&web, WEB_SERVICE, DB, DB_SERVICE])
+            .with_scenario("graph: { assume: required }")
+            .replacing("image: db:1", "image: db:1, env: [{ name: WAIT_HOSTS, value: 'web:80' }]")
+            .finds_as(Class::Latent, "cold-start:Deployment/default/db")
+    }
 }

@@ -5,8 +5,7 @@ use clustersim_objects::pod::{ResourceList, Resources};
 use clustersim_objects::{Key, Object, Quantity};
 
 use super::containers;
-use crate::judge::Edit;
-use crate::judge::{Finding, Risk};
+use crate::judge::{Edit, Finding, Risk};
 
 /// A limit that is lower than before, or new.
 struct Lowered<'o> {

@@ -11,14 +11,12 @@ use clustersim_objects::intake::Intake;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Labels, Object};
 use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
-use difference::Changed;
-use limits::{doubtful_default, doubtful_limits, has_untested_limit};
 
-use super::access;
-use super::{Class, Explanation, Finding, Risk, system};
+use self::difference::Changed;
+use self::limits::{doubtful_default, doubtful_limits, has_untested_limit};
+use super::{Class, Edit, Explanation, Finding, Risk, access, system};
 use crate::Assumption;
 use crate::change::sync::{ARGO_HOOK, HELM_HOOK, SYNC_OPTIONS};
-use crate::judge::Edit;
 use crate::state::{self, containers};
 
 /// Kinds without behaviour that matter only through the objects that name them.
@@ -126,7 +124,7 @@ pub fn assumptions(edit: &Edit) -> Vec<Assumption> {
     let [mut settings, mut annotations, mut limits, mut unused] = std::array::from_fn(|_| SortedSet::new());
     for (key, old, new) in edit.altered() {
         for field in changed(old, new) {
-            // `premises::settings` names the variables and arguments.
+            // `settings::of_workloads` names the variables and arguments.
             let is_named = field.path.contains("].env") || ["args", "command"].contains(&field.name.as_str());
             match (field.is_assumed, field.is_annotation) {
                 (true, true) => annotations.insert(field.name),
@@ -301,4 +299,21 @@ fn unlisted_probe_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<
     let summary = format!("the {probe} of {} asks the port {port}, which no container lists", path_name(key));
     let why = Explanation::new(format!("unless {container} listens there, the probe never succeeds"));
     Some(Finding::unknown(Risk::Port, key, summary, why).detailed(probe).named(format!("{probe}.port")))
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use crate::judge::rules::example::{Example, WEB, annotated, web_with};
+
+    pub fn assumptions() -> Example {
+        Example::new(&[&annotated(WEB, "team: red")])
+            .replacing("team: red", "team: blue")
+            .assumes("no program acts on the annotations team")
+    }
+
+    pub fn unknown_fields() -> Example {
+        Example::new(&[&web_with("args: [--log-level=info]")])
+            .replacing("--log-level", "--log-levle")
+            .finds("field.args:Deployment/default/web")
+    }
 }

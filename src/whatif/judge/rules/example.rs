@@ -1,1 +1,0 @@
-//! Builds an [`Edit`](super::Edit) from manifests, without a simulation.
