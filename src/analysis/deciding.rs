@@ -8,7 +8,7 @@ mod effect;
 mod workloads;
 
 use clustersim_base::{Map, Order, Time};
-use clustersim_objects::{Key, Kind, Object};
+use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::Decision;
 use clustersim_simulator::engine::obstacle::Refusal;
@@ -17,6 +17,7 @@ use clustersim_simulator::engine::record::Entry;
 pub use effect::Effect;
 
 use crate::jobs::was_forbidden;
+use crate::mechanisms::Finder;
 use crate::model::{Model, Pod};
 
 /// A setting, and what it did.
@@ -43,8 +44,7 @@ impl Setting {
 
 /// Each setting once. The most specific ones come first.
 pub fn all(model: &Model) -> Vec<Setting> {
-    let objects = model.record.objects.iter().map(|object| (object.0.key(), &*object.0)).collect();
-    let mut search = Search { model, objects, found: Vec::new(), known: Map::default() };
+    let mut search = Search { model, finder: Finder::new(model), found: Vec::new(), known: Map::default() };
     search.in_facts();
     search.in_workloads();
     search.in_requests();
@@ -68,7 +68,7 @@ pub fn all(model: &Model) -> Vec<Setting> {
 
 struct Search<'m, 'r> {
     model: &'m Model<'r>,
-    objects: Map<Key, &'r Object>,
+    finder: Finder<'m, 'r>,
     found: Vec<Setting>,
     /// The position in `found` of each field of each object.
     known: Map<(Key, &'static str), usize>,
@@ -87,14 +87,6 @@ impl<'m, 'r> Search<'m, 'r> {
     /// The workload of a pod, or else the pod.
     fn owner(&self, pod: &Pod<'r>) -> &'r Key {
         pod.workload.map_or(pod.key, |workload| self.model.workloads[workload].key)
-    }
-
-    fn budget_of(&self, workload: &Key) -> Option<&'r Object> {
-        let labels = self.objects.get(workload)?.pod_labels()?;
-        self.model.record.objects.iter().map(|object| &*object.0).find(|object| {
-            object.meta().namespace == *workload.namespace()
-                && object.as_pod_disruption_budget().is_some_and(|budget| budget.selects(labels))
-        })
     }
 
     /// The settings that single facts show.
@@ -131,7 +123,7 @@ impl<'m, 'r> Search<'m, 'r> {
                     let Some(workload) = pod_at(key, entry.at).filter(stays).map(|pod| self.owner(pod)) else {
                         continue;
                     };
-                    let Some(object) = self.budget_of(workload) else { continue };
+                    let Some(object) = self.finder.budget_of(workload) else { continue };
                     let Some(spec) = object.as_pod_disruption_budget().map(|budget| &budget.spec) else { continue };
                     let value = spec.min_available.as_ref().or(spec.max_unavailable.as_ref()).map(ToString::to_string);
                     let effect =
@@ -149,7 +141,7 @@ impl<'m, 'r> Search<'m, 'r> {
     /// The PriorityClass that a pod names, or the default that it got.
     fn of_preemption(&mut self, (pod, victim): (&Pod<'r>, &Pod<'r>), at: Time) -> Option<()> {
         let (owner, harmed) = (self.owner(pod), self.owner(victim));
-        let name = &self.objects.get(owner)?.pod_spec()?.priority_class_name;
+        let name = &self.finder.object(owner)?.pod_spec()?.priority_class_name;
         if !name.is_empty() {
             self.add(owner, Some(name.to_string()), Effect::Preempts(harmed.clone()), at, &[harmed]);
             return None;
@@ -163,14 +155,14 @@ impl<'m, 'r> Search<'m, 'r> {
 
     fn of_job(&mut self, job: &Key, reason: &str, entry: &Entry) -> Option<()> {
         let cron_job = || Key::new(Kind::CronJob, job.namespace(), job.name().rsplit_once('-').map_or("", |it| it.0));
-        let (key, object) = self.objects.get_key_value(job).or_else(|| self.objects.get_key_value(&cron_job()))?;
+        let object = self.finder.object(job).or_else(|| self.finder.object(&cron_job()))?;
         let spec = object.as_job().map(|it| &it.spec).or(object.as_cron_job().map(|it| &it.spec.job_template.spec))?;
         let (value, effect) = match reason {
             "BackoffLimitExceeded" => (spec.backoff_limit?, Effect::EndsRetries),
             "DeadlineExceeded" => (spec.active_deadline_seconds?, Effect::EndsJob),
             _ => return None,
         };
-        self.add(&key.clone(), Some(value.to_string()), effect, entry.at, &[]);
+        self.add(&object.key(), Some(value.to_string()), effect, entry.at, &[]);
         None
     }
 
@@ -181,7 +173,7 @@ impl<'m, 'r> Search<'m, 'r> {
         // The controller reports a run that it skips for this deadline, and nothing else.
         let is_report = |it: &Entry| matches!((&it.fact.subject, &it.fact.what), (Subject::Object(of), What::Decided { .. }) if of == key);
         let was_late = self.model.record.facts.iter().any(is_report);
-        let deadline = self.objects.get(key).and_then(|object| object.as_cron_job()?.spec.starting_deadline_seconds);
+        let deadline = self.finder.object(key).and_then(|object| object.as_cron_job()?.spec.starting_deadline_seconds);
         if let Some(seconds) = deadline.filter(|_| was_late) {
             self.add(key, Some(seconds.to_string()), Effect::DropsLateRuns, at, &[]);
         }

@@ -17,12 +17,14 @@
 //! | [`metrics`] | the figures of a run, from one table |
 //! | [`harms`] | the verdict, and the harms in their order |
 //! | [`causes`], [`origin`], [`chains`] | the chain of causes of a fact, and its beginning |
+//! | [`members`] | whether the pods that a workload has left are enough |
+//! | [`mechanisms`] | why a fault or a step has hurt |
 //! | [`deciding`] | the settings that decided about a harm |
 //! | [`difference`] | the harms of one run that another run lacks |
 //! | [`chance`] | the metrics that differ between two sets of runs, beyond chance |
 //!
-//! The crate has no sentences, files or pictures: `report` makes those. It only names faults, steps
-//! and objects.
+//! The crate has no files or pictures, and `report` words its results. Only a mechanism has its
+//! sentence beside its rule.
 
 pub mod availability;
 pub mod batch;
@@ -41,6 +43,8 @@ pub mod incidents;
 pub mod jobs;
 mod late_pulls;
 pub mod levels;
+pub mod mechanisms;
+pub mod members;
 pub mod metrics;
 pub mod model;
 pub mod origin;

@@ -21,6 +21,8 @@ pub enum Sign {
     Lost,
     /// A step or an autoscaler has evicted pods.
     Drain,
+    /// A node autoscaler removes a node because of its age.
+    Expiry,
     Budget,
     /// A pod template has changed.
     Update,

@@ -33,7 +33,7 @@ The nodes of a dump form pools, by the provider's labels or else by size, labels
 spread over the zones of their pool. Plain manifests start with three nodes.
 
 If an expectation fails although everything fits, the search goes on, up to four times the nodes. If more nodes don't \
-help, it tries other changes: servers that sleep before they end (preStop), and one more replica where a \
+help, it tries the remedies for the cause of the failure, such as a preStop sleep, or one more replica where a \
 PodDisruptionBudget blocks a drain.
 
 Exit status: 0 with this number of nodes everything fits and all expectations hold; 1 there is no such number; 2 the \
@@ -353,14 +353,25 @@ impl Plan {
                 true => "no other workload needs more nodes\n".to_owned(),
                 false => format!("for the other workloads:\n{}", needed()),
             };
-            text.push_str(&format!("more nodes don't help {names}; {rest}"));
+            text.push_str(&match found.answer {
+                Answer::Enough { .. } => {
+                    format!(
+                        "no node can take the lost pods of {names}, but the other pods are within budget and majority\n"
+                    )
+                }
+                Answer::TooFew { .. } | Answer::OnlyFits { .. } => format!("more nodes don't help {names}; {rest}"),
+            });
         }
         if let (Some(lose), Some(_)) = (self.lose, found.answer.more_to_fit()) {
             let trial = found.trials.iter().find(|trial| trial.added == found.added && trial.fixes.is_empty());
             let lost = trial.map(|trial| trial.lost.iter().cloned().collect::<Vec<_>>().join(", "));
             let lost =
                 lost.filter(|lost| !lost.is_empty()).unwrap_or_else(|| "none, since no node has a pod".to_owned());
-            text.push_str(&format!("everything also fits after the loss of {} (tried: {lost})\n", lose.words()));
+            let others = if found.beyond_help.is_empty() { "" } else { " else" };
+            text.push_str(&format!(
+                "everything{others} also fits after the loss of {} (tried: {lost})\n",
+                lose.words()
+            ));
         }
         if let Answer::OnlyFits { best, .. } = found.answer {
             text.push_str(&helps(found, best));

@@ -13,8 +13,11 @@ use crate::story::{self, name_of};
 /// Why a CronJob did not start a run, if `jobs::was_forbidden` holds.
 pub(crate) const FORBIDDEN: &str = "an earlier Job was still running, and concurrencyPolicy is Forbid";
 
-/// `Deployment web has strategy Recreate, so all its pods ended before new ones started`
+/// `Job backup has backoffLimit 0, so failed pods were not tried again`
 pub fn sentence(record: &Record, setting: &Setting) -> String {
+    if let Some(mechanism) = setting.effect.mechanism() {
+        return mechanism.words.clone();
+    }
     let (who, field) = (story::who(record, &setting.of), setting.effect.field());
     let has = match (&setting.value, &setting.effect) {
         (Some(value), _) => format!("{field} {value}"),
@@ -65,22 +68,15 @@ fn consequence(record: &Record, effect: &Effect) -> String {
                 time(until)
             )
         }
-        Recreates => "all its pods ended before new ones started".to_owned(),
-        EndsOldPodsFirst => "old pods ended before new ones were ready".to_owned(),
         Tolerates { node, waited } => {
             format!("its pods stayed on {node} for {} s after it was tainted", tenths(*waited))
         }
         WaitsForExit => "the replacement of a pod that did not exit had to wait that long".to_owned(),
-        KillsAfterGrace => "pods were killed before they had finished their shutdown".to_owned(),
         Restarts { container, after, .. } => {
             let after = after.map(|it| format!(" {} s after its start", tenths(it))).unwrap_or_default();
             format!("the kubelet ended the container {container}{after}")
         }
-        EndsEarly => "old pods ended before clients stopped sending to them".to_owned(),
-        GetsRequestsEarly => "new pods got requests before they served".to_owned(),
-        HasOnePod => "the loss of one pod left it without any".to_owned(),
-        LacksBudget => "a drain evicted all its pods at once".to_owned(),
-        SharesNode(node) => format!("all its pods were lost with {node}"),
+        Of(mechanism) => mechanism.words.clone(),
     }
 }
 

@@ -1,15 +1,14 @@
 //! Words why requests failed, and lists the harms that have no cause.
 
 pub use clustersim_analysis::failures::{ByOrigin, Failures, by_origin};
-use clustersim_analysis::failures::{blamed, due_to, has_restarted, summed};
+use clustersim_analysis::failures::{blamed, due_to, summed};
+use clustersim_analysis::mechanisms::means;
 use clustersim_base::{SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::blockage::Blockage;
-use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_protocol::wire::reasons::{Decision, Setback};
-use clustersim_simulator::engine::obstacle::Obstacle;
-use clustersim_simulator::engine::obstacle::Refusal;
+use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::reasons::Setback;
 use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::causes::{self, chain};
@@ -58,62 +57,8 @@ pub fn reasons(model: &Model, origin: Origin, failed: Failures) -> Vec<(String, 
 }
 
 /// The nearest trouble of a pod behind failed requests.
-pub(crate) fn trouble(model: &Model, failed: &Entry) -> Option<String> {
-    // Further back, the facts are about other pods.
-    let mut near = chain(model.record, failed).take(5).peekable();
-    match (near.peek(), failed.fact.setback().map(Setback::deepest)) {
-        (_, Some(Setback::QueueFull | Setback::TimedOut { is_busy: true, .. })) => return None,
-        (None, Some(Setback::NotListening { .. })) => return Some("pods got requests before they served".to_owned()),
-        (None, Some(Setback::TimedOut { .. } | Setback::Slow { .. })) => {
-            return Some("responses took longer than the clients wait".to_owned());
-        }
-        (None, Some(Setback::Errors { .. })) => return Some("pods responded with errors".to_owned()),
-        (None, Some(Setback::UnknownHost)) => return Some("a host does not exist".to_owned()),
-        _ => {}
-    }
-    first_trouble(model, near)
-}
-
-/// The first trouble of a pod in a chain of causes. Behind a starvation, the chain tells the past
-/// of the pod that took the memory, which did not harm the others.
-pub(crate) fn first_trouble<'r>(model: &Model, chain: impl Iterator<Item = &'r Entry>) -> Option<String> {
-    let mut own = chain.take_while(|entry| !matches!(entry.fact.what, What::Starved { .. }));
-    own.find_map(|entry| trouble_of_pod(model, entry))
-}
-
-/// The webhook whose refusals have led to a fact.
-pub(crate) fn refusal(model: &Model, entry: &Entry) -> Option<String> {
-    chain(model.record, entry).find_map(|cause| {
-        let Decision::Webhook { refusal, .. } = cause.fact.decision() else { return None };
-        Some(format!("the API server refused writes while {}", Refusal::parse(refusal)?.cause()))
-    })
-}
-
-/// The trouble of a pod that a fact reports.
-pub(crate) fn trouble_of_pod(model: &Model, entry: &Entry) -> Option<String> {
-    match (&entry.fact.subject, &entry.fact.what, entry.fact.decision()) {
-        (_, _, Decision::Evicted(why)) => Some(format!("a kubelet evicted a pod ({why})")),
-        (_, What::Nominated { .. }, _) if !model.record.decisions.is_empty() => {
-            Some("the policy preempted a pod".to_owned())
-        }
-        (_, What::Nominated { .. }, _) => Some("a pod with a higher priority preempted one".to_owned()),
-        (Subject::Object(pod), ..) => {
-            let is_stopped = |cause: &Entry| cause.fact.subject == entry.fact.subject;
-            Some(match Obstacle::of_fact(&model.record.facts, entry)? {
-                Obstacle::Exits { .. } if chain(model.record, entry).take(1).any(is_stopped) => return None,
-                ended @ (Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. }) if has_restarted(model, pod) => {
-                    format!("{ended}, and restarts after a back-off")
-                }
-                // The length of the queue differs each time.
-                Obstacle::Probe { container, probe, by: Some(Hindrance::ProbeTimedOut { .. }) } => {
-                    format!("the {probe} probe of {container} times out in the queue")
-                }
-                waiting @ Obstacle::Unschedulable { .. } => format!("a pod gets no node ({waiting})"),
-                other => other.to_string(),
-            })
-        }
-        _ => None,
-    }
+fn trouble(model: &Model, failed: &Entry) -> Option<String> {
+    means::trouble(model, failed).map(|trouble| crate::answer::trouble_words(model, &trouble))
 }
 
 /// A harm without a cause.

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use clustersim_analysis::members::NEEDS_MAJORITY;
 use clustersim_base::KubernetesVersion;
 use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_manifest::{Concern, InputError, Node, Syntax, Warning};
@@ -142,7 +143,11 @@ impl Plain<'_> {
             let duration = parse_duration(scenario["duration"].as_str().unwrap_or_default()).unwrap_or_default();
             scenario["duration"] = format_duration(duration + Duration::from_secs(work.as_secs() / 30 * 30)).into();
         }
-        append(&mut scenario, "expectations", applied.into_values().flat_map(|it| expectations(it, &mut notes)));
+        let budgets = Vec::from_iter(checked.manifests().filter(|it| it.kind() == Kind::PodDisruptionBudget));
+        for object in applied.into_values() {
+            let may_spare_pods = !self.losses.is_empty() && has_members(object, &budgets);
+            append(&mut scenario, "expectations", expectations(object, may_spare_pods, &mut notes));
+        }
         if !self.losses.is_empty() {
             let description = "at the end: etcd has a leader, without which the state of workloads is unknown";
             append(
@@ -436,8 +441,18 @@ pub fn missing_classes(files: &[ManifestFile], notes: &mut Vec<String>) -> Vec<V
     missing.into_iter().map(entry).collect()
 }
 
+/// Whether a budget or a majority may say that a workload can do without some of its pods.
+fn has_members(workload: &Object, budgets: &[&Object]) -> bool {
+    let selects = |budget: &&Object| {
+        let both = budget.as_pod_disruption_budget().zip(workload.pod_labels());
+        budget.meta().namespace == workload.meta().namespace && both.is_some_and(|(it, labels)| it.selects(labels))
+    };
+    let is_member_set = workload.kind().has_stable_identity() || workload.meta().annotation(NEEDS_MAJORITY).is_some();
+    workload.kind().is_scalable() && workload.pods() > 1 && (is_member_set || budgets.iter().any(selects))
+}
+
 /// The implied expectations about an object. None if it runs no pods of its own.
-fn expectations(object: &Object, notes: &mut Vec<String>) -> Vec<Value> {
+fn expectations(object: &Object, may_spare_pods: bool, notes: &mut Vec<String>) -> Vec<Value> {
     let (kind, meta) = (object.kind(), object.meta());
     let runs_pods = kind.is_workload() || kind == Kind::Pod;
     if !runs_pods || meta.controller().is_some() || object.to_json()["spec"]["suspend"] == true {
@@ -458,7 +473,10 @@ fn expectations(object: &Object, notes: &mut Vec<String>) -> Vec<Value> {
     } else if kind.is_finite() {
         vec![json!({ "atEnd": true, "jobs": { "workload": workload } })]
     } else {
-        let available = json!({ "atEnd": true, "available": { "workload": workload } });
+        let mut available = json!({ "atEnd": true, "available": { "workload": workload } });
+        if may_spare_pods {
+            available["available"]["maySparePods"] = true.into();
+        }
         [available].into_iter().chain(has_flaw(object).then_some(no_restart)).collect()
     }
 }

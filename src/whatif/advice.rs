@@ -1,6 +1,6 @@
 //! Simulates advice before it is given. Advice that does not help is removed.
 //!
-//! This file applies the [`Remedy`] of a judge, and `foreseen` tries it. The other modules search
+//! This file applies the advice of a finding, and `foreseen` tries it. The other modules search
 //! for remedies that no judge has foreseen, for "Instead" and for `sim run --advise`:
 //!
 //! | module | job |
@@ -9,6 +9,7 @@
 //! | [`table`] | the settings that may help against such trouble, from `table.yaml` |
 //! | [`safety`] | the conditions that its rows name |
 //! | [`fix`] | one of its rows, applied to one object |
+//! | [`instead`] | the rows that answer a mechanism |
 //! | [`site`] | the manifests and settings of an input, and changes of them as `--set` |
 //! | `patch` | such changes as text; [`redeployment`] says whether a live object can take them |
 //! | [`search`] | which changes are simulated, within a budget |
@@ -17,6 +18,7 @@
 pub(crate) mod budgets;
 pub mod fix;
 mod foreseen;
+pub mod instead;
 pub(crate) mod patch;
 pub(crate) mod question;
 pub mod redeployment;
@@ -36,11 +38,11 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
-use fix::Fix;
+use fix::{Fix, RowName};
 pub use foreseen::{try_all, try_first};
+use instead::Instead;
 use safety::Review;
 use serde_json::json;
-use table::RowName;
 pub use unforeseen::try_table;
 
 use crate::answer::Verdict;
@@ -78,9 +80,10 @@ pub(crate) fn is_small(experiment: &Experiment) -> bool {
 
 /// The manifests that these remedies have changed or added. Empty if a trial only stands for one of
 /// them, as a quota without limits does for a higher one.
-fn patch(before: &Plan, after: &Plan, remedies: &[Remedy]) -> String {
-    let is_vague = |remedy: &Remedy| {
-        matches!(remedy, Remedy::RaiseQuota { .. } | Remedy::RaiseLimits { .. } | Remedy::CreateStorageClass { .. })
+fn patch(before: &Plan, after: &Plan, remedies: &[Instead]) -> String {
+    let is_vague = |instead: &Instead| {
+        use Remedy::{CreateStorageClass, RaiseLimits, RaiseQuota};
+        matches!(instead, Instead::Remedy(RaiseQuota { .. } | RaiseLimits { .. } | CreateStorageClass { .. }))
     };
     if remedies.iter().any(is_vague) {
         return String::new();
@@ -94,18 +97,27 @@ fn patch(before: &Plan, after: &Plan, remedies: &[Remedy]) -> String {
 }
 
 /// Changes an experiment as the advice says. Returns false if it can't be simulated.
-fn follow(trial: &mut Experiment, remedy: &Remedy) -> bool {
+fn follow(trial: &mut Experiment, instead: &Instead) -> bool {
+    match instead {
+        Instead::Fix(fix, _) => {
+            let has_changed = edit(&mut trial.plan, fix);
+            let adds_budget = [RowName::ADD_BUDGET, RowName::TWO_REPLICAS].contains(&fix.row);
+            if adds_budget { add_budget(trial, &fix.object) } else { has_changed }
+        }
+        Instead::Caveat(_) => false,
+        Instead::Remedy(remedy) => follow_remedy(trial, remedy),
+    }
+}
+
+fn follow_remedy(trial: &mut Experiment, remedy: &Remedy) -> bool {
     match remedy {
         Remedy::RaiseMaximum { group } => {
             let configs = trial.plan.cloud.iter_mut().flat_map(|cloud| &mut Arc::make_mut(cloud).autoscalers.groups);
             let groups = configs.flat_map(|config| &mut config.groups);
             groups.filter(|it| it.name == *group).for_each(|it| it.max += MORE_NODES);
         }
-
-        Remedy::AddBudget { workload } => return add_budget(trial, workload),
-        Remedy::TwoReplicas { workload } => {
-            edit(&mut trial.plan, remedy);
-            return add_budget(trial, workload);
+        Remedy::RaiseQuota { quota: key } | Remedy::RaiseLimits { pool: key } => {
+            return edit(&mut trial.plan, &Fix::new(RowName::NO_LIMITS, key, 0));
         }
         Remedy::CreateStorageClass { class } => {
             let class = json!({ "metadata": { "name": class }, "provisioner": "disk.example.com", "volumeBindingMode": "WaitForFirstConsumer" });
@@ -117,9 +129,8 @@ fn follow(trial: &mut Experiment, remedy: &Remedy) -> bool {
                 Action::Delete { key: Key::node(node), grace_seconds: None, propagation: Propagation::Background };
             trial.insert(trial.changes.len(), "delete the Node", vec![delete]);
         }
-        // Advice that edits no object is not simulated. The advice to add nodes is only given after
-        // the scheduler has placed the pod on one.
-        other => return edit(&mut trial.plan, other),
+        // The advice to add nodes is only given after the scheduler has placed the pod on one.
+        Remedy::AddNodes | Remedy::DrainForce | Remedy::MoreTime | Remedy::Other(_) => return false,
     }
     true
 }
@@ -134,18 +145,20 @@ pub(crate) fn objects_mut(plan: &mut Plan) -> impl Iterator<Item = &mut Arc<Obje
     imported.chain(&mut plan.workload).chain(applied.flatten())
 }
 
-/// The fix for a remedy. That of a budget depends on the number of its pods.
-fn fix_in(plan: &Plan, remedy: &Remedy) -> Option<Fix> {
-    let Remedy::RelaxBudget { budget } = remedy else { return Fix::of(remedy) };
+/// The fix of a budget depends on the number of pods in the manifests.
+fn fix_in(plan: &Plan, fix: &Fix) -> Option<Fix> {
+    if fix.row != RowName::RELAX_BUDGET {
+        return Some(fix.clone());
+    }
     let manifests = Vec::from_iter(plan.manifests());
-    let last = manifests.iter().rfind(|object| object.key() == *budget)?;
-    Some(Fix::new(RowName::RelaxBudget, budget, budgets::pods_of(last, &manifests)))
+    let last = manifests.iter().rfind(|object| object.key() == fix.object)?;
+    Some(Fix::new(fix.row, &fix.object, budgets::pods_of(last, &manifests)))
 }
 
-/// Makes the edits of a remedy in the cluster, and in each manifest. Returns whether any object
+/// Makes the edits of a fix in the cluster, and in each manifest. Returns whether any object
 /// changes.
-pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
-    let Some(fix) = fix_in(plan, remedy) else { return false };
+pub(crate) fn edit(plan: &mut Plan, fix: &Fix) -> bool {
+    let Some(fix) = fix_in(plan, fix) else { return false };
     let mut has_changed = false;
     for object in objects_mut(plan) {
         let of_autoscaler = fix.for_autoscaler(object);
@@ -158,8 +171,8 @@ pub(crate) fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
 }
 
 /// Whether a remedy is not safe for its object, or an API server would refuse the object with it.
-fn is_refused(plan: &mut Plan, remedy: &Remedy) -> bool {
-    let Some(fix) = fix_in(plan, remedy) else { return false };
+fn is_refused(plan: &mut Plan, instead: &Instead) -> bool {
+    let Some(fix) = instead.fix().and_then(|fix| fix_in(plan, fix)) else { return false };
     // An operator writes its autoscaler back.
     let undoes_it = |object: &Object| {
         fix.for_autoscaler(object)

@@ -3,7 +3,6 @@
 use std::ops::Bound;
 
 use clustersim_base::SortedMap;
-use clustersim_objects::image_reference::repository;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::selects;
 use clustersim_objects::{Container, Key, Kind, Node, Object, Pod, RolloutState, Stored};
@@ -94,12 +93,6 @@ pub fn has_other_strategy(old: &Object, new: &Object) -> bool {
 /// Whether a workload ends all its old pods before it starts new ones.
 pub fn recreates(workload: &Object) -> bool {
     workload.as_deployment().is_some_and(|it| it.spec.strategy.kind == StrategyKind::Recreate)
-}
-
-/// Whether a container of a workload has an image with one of these names, from any registry.
-pub fn runs_any_of(workload: &Object, names: &[&str]) -> bool {
-    let mut containers = workload.pod_spec().into_iter().flat_map(|spec| &spec.containers);
-    containers.any(|it| repository(&it.image).rsplit('/').next().is_some_and(|name| names.contains(&name)))
 }
 
 /// Whether an object is the HorizontalPodAutoscaler of a workload.

@@ -1,5 +1,5 @@
 # A roll-out sends requests to pods that are still starting.
-# explain svc/shop: has no readinessProbe
+# explain svc/shop: have no readinessProbe
 version: 1
 name: no-readiness-probe
 duration: 5m

@@ -194,7 +194,7 @@ pub fn all_knobs(loaded: &Loaded) -> (Vec<Site>, Vec<Knob>) {
     let signs = |it: &Value| serde_json::from_value::<Vec<Sign>>(it["row"]["when"].clone()).unwrap_or_default();
     let signs = Vec::from_iter(rows().iter().flat_map(signs));
     let harmed = Vec::from_iter(loaded.plan.manifests().filter(|it| it.kind().is_workload()).map(|it| it.key()));
-    let suspects = Suspects::new(&Report::new(&record).model, &loaded.plan, &harmed, &signs);
+    let suspects = Suspects::new(&Report::new(&record), &loaded.plan, &harmed, &signs);
     let sites = Site::of_scenario(&loaded.resolved);
     let knobs = table::knobs(&sites, &suspects);
     (sites, knobs)

@@ -240,7 +240,7 @@ fn the_setting_that_decided_is_named_and_no_other() {
         ("strategy Some(\"Recreate\")", vec![format!("{strategy}={{\"type\": \"Recreate\"}}")]),
         ("maxUnavailable Some(\"2\")", vec![format!("{strategy}={{\"rollingUpdate\": {{\"maxUnavailable\": 2}}}}")]),
         ("tolerationSeconds Some(\"20\")", vec![loss.clone(), format!("{POD}.tolerations={toleration}")]),
-        ("topologySpreadConstraints None", vec![loss, pinned("worker-1")]),
+        ("nodeSelector Some(\"worker-1\")", vec![loss, pinned("worker-1")]),
         ("PodDisruptionBudget None", vec![step(json!({ "drain": "worker-1" })), pinned("worker-1")]),
         (
             "livenessProbe Some(\"{periodSeconds: 5, failureThreshold: 3}\")",
@@ -342,5 +342,5 @@ fn whatif_names_the_healthy_nodes_that_the_control_plane_did_not_hear() {
     };
     // Two zones are left, so only nodes that go unheard can leave the Service without endpoints.
     let outage = (1..=20).map(answer).find(|text| text.contains("has no ready endpoint")).unwrap();
-    assert!(outage.lines().nth(1).unwrap().contains("did not hear the healthy nodes"), "{outage}");
+    assert!(outage.lines().nth(1).unwrap().contains("does not hear healthy nodes"), "{outage}");
 }

@@ -291,7 +291,10 @@ fn plan_finds_what_helps_where_more_nodes_do_not() {
     let text = printed(&told);
     assert!(text.starts_with("+0 (3 nodes): everything fits; 1 failed"), "{text}");
     assert!(text.contains("worker: everything fits with the 3 nodes; more nodes don't help"), "{text}");
-    assert!(text.contains("what helps: preStop.sleep of 5 s in deployment/shop; then all expectations hold"), "{text}");
+    assert!(
+        text.contains("what helps: a preStop sleep of 5 s for deployment/shop; then all expectations hold"),
+        "{text}"
+    );
     // The settings that it prints help.
     let set = text.lines().find_map(|line| line.strip_prefix("  --set ")).unwrap().trim_matches('\'');
     let better = sim(folder.path(), &["plan", "drains.yaml", "--set", set]);

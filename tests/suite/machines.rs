@@ -54,7 +54,11 @@ fn the_node_class_gives_new_nodes_their_size() {
 #[test]
 fn a_changed_node_class_replaces_its_nodes() {
     let line = "node-class.json --apply new-image.yaml";
-    check(line, 1, &["HARM", "evicts the only pod of shop/web", "(drifted)", "EC2NodeClass default changed"]);
+    check(
+        line,
+        1,
+        &["HARM", "the autoscaler empties n1", "the only pod of shop/web", "(drifted)", "EC2NodeClass default changed"],
+    );
     check_edited(line, &[("v20261201", "v20260101")], 0, &[]);
     check_edited(line, &[NO_CLASS], 4, &["lacks the present version of the class"]);
 }

@@ -183,7 +183,7 @@ fn manifests_are_not_blamed_for_the_assumed_control_plane_or_nodes() {
     let (status, text) = ask(&WEB.manifests("web"), "whatif all.json");
     assert_eq!(status, 0, "{text}");
 
-    let mut members = Application { kind: "StatefulSet", replicas: 3, has_own_nodes: true, ..WEB }.manifests("db");
+    let mut members = Application { kind: "StatefulSet", replicas: 2, has_own_nodes: true, ..WEB }.manifests("db");
     let claim = json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } } });
     members[0]["spec"]["volumeClaimTemplates"] = json!([{ "metadata": { "name": "data" }, "spec": claim }]);
     for (nodes, expected) in [("", 0), (" --nodes 3", 1)] {

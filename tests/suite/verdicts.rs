@@ -141,8 +141,8 @@ fn advice_that_does_not_help_is_not_given() {
     assert_eq!(helped["findings"][0]["verdictWithAdvice"], "noHarmFound", "{helped:#}");
     // A second replica of db gets no volume, so "run two replicas" is no help.
     let stuck = ask_stored("--restart sts/db");
-    assert_first(&stuck, "noReadyPod", "ends the only pod");
-    assert!(stuck["findings"][0]["instead"].is_null(), "{stuck:#}");
+    assert_first(&stuck, "noReadyPod", "if the program can replicate its data");
+    assert!(stuck["findings"][0]["patch"].is_null() && !stuck.to_string().contains("two replicas"), "{stuck:#}");
 }
 
 #[test]

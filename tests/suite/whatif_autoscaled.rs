@@ -196,7 +196,7 @@ fn consolidation_gives_the_same_answer_whether_or_not_the_pool_consolidates_toda
     let answers =
         [&[][..], &[WHEN_EMPTY]].map(|it| ask(&imported(&dump(POOLS, it), false).to_string(), "--consolidate"));
     for answer in &answers {
-        assert_first(answer, "noEndpoint", "the autoscaler evicts the only pod of shop/search");
+        assert_first(answer, "noEndpoint", "underutilized): the only pod of shop/search ends");
         assert!(moved(answer).contains(&"shop/reports") && !moved(answer).contains(&"shop/ledger"));
         assert_has(&answer["nodes"]["staying"], "karpenter.sh/do-not-disrupt");
         assert_has(&answer["nodes"]["summary"], "saves $");
@@ -221,7 +221,7 @@ fn a_change_is_not_blamed_for_the_shrinking_of_the_cluster() {
 fn the_shrinking_of_the_cluster_hides_no_harm() {
     let drain = ask(&dump(POOLS, &[]), "--drain ip-10-0-1-16.ec2.internal");
     assert_has(&drain["leftAlone"]["moved"], "shop/search");
-    assert_first(&drain, "noEndpoint", "ends the only pod of shop/search");
+    assert_first(&drain, "noEndpoint", "\\\": the only pod of shop/search ends");
     // Left alone, the autoscaler moves pods of this workload too, but others keep serving.
     let single = ask(&dump(POOLS, &[("karpenter.sh/do-not-disrupt", "note")]), "--scale deployment/shop/api=1");
     assert_has(&single["harmed"], "shop/api");

@@ -6,6 +6,7 @@ use clustersim_objects::Key;
 use crate::Analysis;
 use crate::harms::{Measure, Measures, RequestSeconds, Scope};
 use crate::levels::Gauge;
+use crate::members::Margin;
 use crate::metrics::HarmKind;
 use crate::model::path_name;
 
@@ -51,6 +52,11 @@ impl Course {
 
     pub fn has_harm(&self, kind: HarmKind, object: &Key) -> bool {
         self.harms.get(&(kind, path_name(object))).is_some_and(Measure::is_felt)
+    }
+
+    /// What the rule for missing members says about a workload.
+    pub fn margin(&self, workload: &Key) -> Margin {
+        self.harms.get(&(HarmKind::MissingPodSeconds, path_name(workload))).map(|it| it.margin).unwrap_or_default()
     }
 
     /// The course of a cluster that stays as it was at the beginning of this one.

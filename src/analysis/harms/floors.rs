@@ -7,6 +7,7 @@ use clustersim_objects::{Key, Kind};
 use super::pod_facts::PodFacts;
 use super::{Measure, Measures};
 use crate::levels::{Floor, TracedGauge};
+use crate::members::selects_one_member;
 use crate::metrics::HarmKind::{self, *};
 use crate::model::{Model, path_name};
 use crate::origin::Origin;
@@ -50,7 +51,13 @@ impl Measures {
         let is_taken_back = facts.removals.contains_key(service) && is_brought_by_step(model, traced);
         // The pods of a Job are meant to end.
         let is_of_jobs = !owners.is_empty() && owners.iter().all(|owner| owner.kind().is_finite());
-        if is_taken_back || is_of_jobs || matches!(measure.origin(model), Origin::Client(_)) {
+        let keeps_pods =
+            |owner: &&Key| !self.all.get(&self.place_of(SecondsWithoutPods, owner)).is_some_and(|it| it.is_harm);
+        let is_of_one_member =
+            facts.objects().get(service).and_then(|it| it.as_service()).is_some_and(selects_one_member)
+                && !measure.has_never_served
+                && owners.iter().any(keeps_pods);
+        if is_taken_back || is_of_jobs || is_of_one_member || matches!(measure.origin(model), Origin::Client(_)) {
             measure.make_dip();
         }
         *self.count_of(SecondsWithoutEndpoints, service, 0.0) = measure;

@@ -5,6 +5,7 @@ use clustersim_objects::Key;
 use clustersim_simulator::engine::record::advice::Amount;
 
 use super::hold_ups::HoldUp;
+use crate::members::Margin;
 use crate::metrics::{HarmKind, Unit};
 use crate::model::Model;
 use crate::origin::Origin;
@@ -28,6 +29,8 @@ pub struct Measure {
     pub is_unmet_growth: bool,
     /// The pods that are missing at the end are placeholders, or daemons of lost nodes.
     pub is_spare_at_end: bool,
+    /// For missing pods: whether those that were left were enough.
+    pub margin: Margin,
     pub object: Option<Key>,
     pub from: Option<Time>,
     /// When its last period ended. `None` if it has no periods.

@@ -6,7 +6,7 @@
 //! | `measures` | counts everything that can be harm, with `pods`, `floors`, `sizes`, `work`, `requests`, `control_plane` and `docker` |
 //! | `measure` | the size of one harm, and its episodes |
 //! | `hold_ups` | what has kept pods and roll-outs waiting |
-//! | `minutes`, `installation`, `tolerance` | when failed requests, slow starts and missing pods are harm |
+//! | `minutes`, `installation`, `tolerance`, `margin` | when failed requests, slow starts and missing pods are harm |
 //! | `gravity`, `class` | the verdicts, the order of harms, and their classes in a what-if |
 
 mod class;
@@ -16,6 +16,7 @@ mod floors;
 mod gravity;
 mod hold_ups;
 mod installation;
+mod margin;
 mod measure;
 mod measures;
 mod minutes;

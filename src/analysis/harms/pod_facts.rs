@@ -23,6 +23,8 @@ pub(super) struct PodFacts<'m> {
     pub model: &'m Model<'m>,
     /// The fact that deletes each workload and Service that is gone at the end.
     pub removals: Map<&'m Key, usize>,
+    /// When a Node object was last deleted.
+    pub last_node_removal: Option<Time>,
     /// For each workload or bare pod, the facts that kept its pods from serving.
     obstacles: Map<&'m Key, Vec<usize>>,
     hold_ups: Map<&'m Key, Vec<(Time, HoldUp)>>,
@@ -36,6 +38,7 @@ impl<'m> PodFacts<'m> {
         let mut all = PodFacts {
             model,
             removals: Map::default(),
+            last_node_removal: None,
             obstacles: Map::default(),
             hold_ups: Map::default(),
             template_changes: Map::default(),
@@ -47,6 +50,9 @@ impl<'m> PodFacts<'m> {
             match (&entry.fact.what, &entry.fact.subject) {
                 (What::Removed { .. } | What::DeletionMarked { .. }, Subject::Object(key)) if may_be_missed(key) => {
                     all.removals.entry(key).or_insert(fact);
+                }
+                (What::Removed { .. }, Subject::Object(key)) if key.kind() == Kind::Node => {
+                    all.last_node_removal = Some(entry.at);
                 }
                 (What::Created { .. }, Subject::Object(key)) if may_be_missed(key) => _ = all.removals.remove(key),
                 (What::Changed { .. }, Subject::Object(key)) if *entry.fact.change() == Change::Template => {

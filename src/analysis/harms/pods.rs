@@ -3,13 +3,14 @@
 use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_objects::Key;
 
-use super::Measure;
 use super::hold_ups::{HoldUp, holding_fault};
 use super::installation::{installed_at, is_undisturbed};
 use super::measures::{BRIEF, Measures};
 use super::pod_facts::PodFacts;
 use super::tolerance::{Notice, is_overdue, is_spare_at_end, lacks_only_needless_pods, notice};
+use super::{Measure, margin};
 use crate::availability::{SLOW, Shortage, Span, length, shares, shortages};
+use crate::members::Margin;
 use crate::metrics::HarmKind::{MissingPodSeconds, SecondsWithoutPods, WantedPods};
 use crate::model::{Model, path_name};
 use crate::origin::Origin;
@@ -158,6 +159,16 @@ impl Lack {
             is_passing && !is_overdue(model, workload, all, missing.fact) && !(is_blocked && all.iter().any(is_long));
         let noticed = drops().map(|span| notice(facts, workload, span, series.origin(span, model)));
         let noticed = if is_mild { noticed.max().unwrap_or(Notice::Nothing) } else { Notice::Lack };
+        let is_hindered =
+            missing.obstacle.is_some_and(|fact| !margin::is_matter_of_place(&model.record.facts[fact].fact.what))
+                || matches!(missing.hold_up, Some(HoldUp::Refused(_) | HoldUp::Pull { .. }));
+        let is_held_up = is_delayed || (is_hindered && all.iter().any(|it| it.until.is_some() && is_long(it)));
+        missing.margin = margin::of(facts, workload, all, &|span| series.facts[span.index], is_held_up);
+        let noticed = match missing.margin {
+            Margin { has_lost_majority: true, .. } => Notice::Lack,
+            Margin { is_enough: true, .. } => Notice::Nothing,
+            Margin { .. } => noticed,
+        };
         let has_given_way = is_harm && !is_open && empty.is_empty() && facts.is_expendable(key);
         missing.is_dip = is_needless || has_given_way || noticed == Notice::Nothing;
         missing.stands_for_requests = noticed == Notice::FailedRequests;

@@ -11,7 +11,8 @@ use clustersim_objects::{Key, Kind};
 use clustersim_simulator::engine::record::statuses::{PodCounts, Version};
 pub use gauge::{Dip, Floor, Gauge, Level};
 use selections::Selections;
-use stops::{Stop, Stops};
+pub(crate) use stops::Stop;
+use stops::Stops;
 
 use crate::model::{Model, Pod, PodState, Replicas};
 

@@ -1,59 +1,35 @@
 //! Words the cause of a harm: what began it, and by which means.
 
-use clustersim_analysis::availability::SLOW;
 use clustersim_analysis::causes::evidence::Evidence;
 use clustersim_analysis::harms::HoldUp;
+use clustersim_analysis::mechanisms::means::{Means, Search, Trouble};
 use clustersim_analysis::metrics::HarmKind;
-use clustersim_analysis::symptoms;
 use clustersim_base::words::at_most;
 use clustersim_containers::docker::host::UpResult;
-use clustersim_objects::Key;
+use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::What;
-use clustersim_protocol::wire::reasons::Setback;
+use clustersim_protocol::wire::reasons::{Decision, Setback};
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::Entry;
 
 use super::{Answer, Harm};
-use crate::causes::{chain, ran_for};
-use crate::deciding::{self, Effect, Setting};
+use crate::deciding::{self};
 use crate::model::Model;
-use crate::model::path_name;
 use crate::origin::Origin;
-use crate::{Report, chains, failures, overload, story, waiting};
+use crate::{Report, chains, overload, story, waiting};
 
-/// The most facts between a missing pod and its own trouble.
-const NEAR: usize = 6;
-
-/// The outage behind failed requests. It has their origin, and the name of their deepest
-/// callee.
-fn outage_behind<'a>(model: &Model, answer: &'a Answer, requests: &Harm) -> Option<&'a Harm> {
-    let setback = model.record.facts[requests.measure.fact?].fact.setback()?;
-    let callee = setback.call().and_then(|call| call.deepest()?.callee.service());
-    let name = callee.map_or(requests.subject.clone(), path_name);
-    answer.harms.iter().find(|other| {
-        other.kind == HarmKind::SecondsWithoutPods && other.subject == name && other.origin == requests.origin
-    })
-}
-
-/// The trouble of a harm's own pods, or else a setting that decided. A probe that kills comes
-/// before the back-off that follows.
-fn means(report: &Report, answer: &Answer, harm: &Harm) -> Option<String> {
-    let is_own = |setting: &&Setting| {
-        setting.concerns().any(|key| Some(key) == harm.measure.object.as_ref()) && setting.effect.can_explain(harm.kind)
-    };
-    let own = || answer.settings.iter().filter(is_own).filter(|setting| fits(&report.model, setting, harm.origin));
-    let words = |setting: &Setting| deciding::sentence(report.model.record, setting);
-    let probe = own().find(|setting| matches!(setting.effect, Effect::Restarts { .. }));
-    let shared_node = own().find(|setting| matches!(setting.effect, Effect::SharesNode(_)));
-    let probe = if harm.kind != HarmKind::FailedRequests && harm.measure.obstacle.is_none() { probe } else { None };
-    probe.map(words).or_else(|| own_means(report, harm)).or_else(|| shared_node.or(own().next()).map(words))
+/// Why a harm has happened, and then why it has lasted.
+pub fn means(report: &Report, answer: &Answer, harm: &Harm) -> Vec<Means> {
+    Search::new(report, answer).of(harm)
 }
 
 /// `None` if the record does not tell.
 pub fn cause(report: &Report, answer: &Answer, harm: &Harm) -> Option<String> {
     let model = &report.model;
-    let outage = outage_behind(model, answer, harm);
-    let means = means(report, answer, harm).or_else(|| means(report, answer, outage?));
+    let outage = answer.outage_behind(model, harm);
+    let parts = Vec::from_iter(means(report, answer, harm).iter().map(|means| words(report, harm, means)));
+    let means = Some(parts.join("; ")).filter(|words| !words.is_empty());
     let means = match (delay(model, harm), means) {
         (Some(delay), Some(means)) => Some(format!("{delay}; {means}")),
         (delay, means) => delay.or(means),
@@ -137,110 +113,96 @@ pub fn origin_words(report: &Report, harm: &Harm) -> Option<String> {
     named(&report.model, harm.origin).filter(|_| !harm.is_failure_of(harm.origin))
 }
 
-/// What happened to a Docker container between the origin of its harm and its failure.
-fn of_container(report: &Report, harm: &Harm) -> Option<String> {
-    let story = &report.docker()?.record.story;
-    let note = harm.measure.note?;
-    // The nearest cause is often just the exit, and the one before it says why.
-    let is_own = |cause: &usize| story.notes[*cause].container == story.notes[note].container;
-    let means = story.causes(note).take(2).take_while(is_own).last()?;
-    // A cause without a cause is the origin, which is named already.
-    story.causes(means).next()?;
-    Some(format!("{} {}", story.notes[means].container, story.notes[means].text))
-}
-
-/// How its origin has led to it.
-fn own_means(report: &Report, harm: &Harm) -> Option<String> {
-    use HarmKind::*;
+fn words(report: &Report, harm: &Harm, means: &Means) -> String {
     let model = &report.model;
     let record = model.record;
-    if let Some(means) = of_container(report, harm) {
-        return Some(means);
-    }
-    let entry = harm.measure.fact.map(|fact| &record.facts[fact]);
-    match harm.kind {
-        FailedRequests => of_requests(model, harm, entry?),
-        FailedStep => {
-            let step = record.failed_steps.iter().chain(&record.unfinished).find(|it| *it.description == *harm.subject);
-            step.map(|step| step.reason.to_string()).or_else(|| of_up(&report.docker()?.record.up))
+    match means {
+        Means::Mechanism(mechanism) => mechanism.words.clone(),
+        Means::Setting(setting) => deciding::sentence(record, setting),
+        Means::Waiting(workload) => waiting::of_workload(record, workload),
+        Means::Trouble(trouble) => trouble_words(model, trouble),
+        Means::Leak(kill, ran) => {
+            format!(
+                "{}; it reached the limit only after {} s, as with a leak",
+                words(report, harm, kill),
+                ran.as_secs()
+            )
         }
-        FailedExpectation => {
-            let verdict = record.expectations.iter().find(|it| *it.description == *harm.subject && !it.seen.is_empty());
-            verdict.map(|verdict| verdict.seen.to_string())
+        Means::HoldUp(hold_up) => of_hold_up(hold_up),
+        Means::InDump(symptom) => symptom.to_string(),
+        Means::StarvedNode(fact) => starvation(model, &record.facts[*fact]),
+        Means::WebhookDown(refusal) => format!("the API server refused writes while {}", refusal.cause()),
+        Means::FullStore { by_clients } => {
+            let how =
+                if *by_clients { "the clients in etcdClients filled the database" } else { "the database was full" };
+            format!("{how}, so etcd refused all writes with \"database space exceeded\"")
         }
-        MissingPodSeconds | SecondsWithoutPods | StalledSeconds | UnfinishedRollout | UnfinishedJobs | JobSeconds
-        | WaitingPodSeconds | LostPods | Restarts | Evictions | Preemptions => of_pods(model, harm, entry),
-        OomKills => Some(of_pods(model, harm, entry)? + &growth(model, harm).unwrap_or_default()),
-        DeniedCalls => {
-            let call =
-                record.ending.denied_calls.iter().find(|it| it.caller == harm.measure.object && !it.is_optional)?;
-            Some(format!("a new connection to {} is dropped, because {}", call.host, call.blockage))
+        Means::Requests(fact, behind) => {
+            let behind = behind.as_ref().map(|behind| words(report, harm, behind));
+            of_requests(model, harm, &record.facts[*fact], behind)
         }
-        SecondsWithoutEndpoints if harm.measure.has_never_served => Some("it selects no ready pod".to_owned()),
-        SecondsWithoutEndpoints | DeadEndpointSeconds | BelowBudgetSeconds | BelowStrategySeconds => None,
-        LeaderlessSeconds => failures::refusal(model, entry?),
-        SlowSeconds | MissedRuns | LateRuns | LeaderChanges | FullSeconds | PendingPods | WantedPods | Nodes
-        | Dollars | StepSeconds | DeletedPods | NeedlessPods => None,
+        Means::DeniedCall(position) => {
+            let call = &record.ending.denied_calls[*position];
+            format!("a new connection to {} is dropped, because {}", call.host, call.blockage)
+        }
+        Means::NoReadyPod => "it selects no ready pod".to_owned(),
+        Means::Container(note) => {
+            let note = report.docker().map(|results| &results.record.story.notes[*note]);
+            note.map(|note| format!("{} {}", note.container, note.text)).unwrap_or_default()
+        }
+        Means::Compose(UpResult::Started(_)) => String::new(),
+        Means::Compose(UpResult::Failed { message, .. }) => message.clone(),
+        Means::Compose(UpResult::Waiting { service, dependency }) => format!("{service} still waits for {dependency}"),
+        Means::Reported(text) => text.to_string(),
     }
 }
 
-/// A container that reaches its limit only after minutes, and by itself, has not just started too
-/// large.
-fn growth(model: &Model, harm: &Harm) -> Option<String> {
-    let killed = &model.record.facts[harm.measure.fact?];
-    let What::ContainerExited { out_of_memory: Some(limit), .. } = &killed.fact.what else { return None };
-    let ran = ran_for(model.record, killed)?;
-    let is_own = harm.origin == Origin::Behaviour && !limit.is_empty() && ran > SLOW;
-    is_own.then(|| format!("; it reached the limit only after {} s, as with a leak", ran.as_secs()))
+pub(crate) fn trouble_words(model: &Model, trouble: &Trouble) -> String {
+    match trouble {
+        // The length of the queue differs each time.
+        Trouble::Obstacle(Obstacle::Probe { container, probe, by: Some(Hindrance::ProbeTimedOut { .. }) }) => {
+            format!("the {probe} probe of {container} times out in the queue")
+        }
+        Trouble::Obstacle(waiting @ Obstacle::Unschedulable { .. }) => format!("a pod gets no node ({waiting})"),
+        Trouble::Obstacle(obstacle) => obstacle.to_string(),
+        Trouble::Restarts(ended) => format!("{ended}, and restarts after a back-off"),
+        Trouble::Evicted(fact) => match model.record.facts[*fact].fact.decision() {
+            Decision::Evicted(why) => format!("a kubelet evicted a pod ({why})"),
+            _ => "a kubelet evicted a pod".to_owned(),
+        },
+        Trouble::Preempted if model.record.decisions.is_empty() => {
+            "a pod with a higher priority preempted one".to_owned()
+        }
+        Trouble::Preempted => "the policy preempted a pod".to_owned(),
+        Trouble::NotServing => "pods got requests before they served".to_owned(),
+        Trouble::Late => "responses took longer than the clients wait".to_owned(),
+        Trouble::Errors => "pods responded with errors".to_owned(),
+        Trouble::UnknownHost => "a host does not exist".to_owned(),
+    }
 }
 
-fn of_pods(model: &Model, harm: &Harm, entry: Option<&Entry>) -> Option<String> {
-    let record = model.record;
-    if let Some(trouble) = harm.measure.object.as_ref().and_then(|key| hidden_trouble(model, key)) {
-        return Some(trouble);
-    }
-    let at_end =
-        harm.measure.object.as_ref().filter(|_| harm.measure.lasts).map(|key| waiting::of_workload(record, key));
-    if let Some(why) = at_end.filter(|why| !why.is_empty()) {
-        return Some(why);
-    }
-    let since_the_dump =
-        harm.measure.object.as_ref().filter(|_| matches!(harm.origin, Origin::Start | Origin::Unknown));
-    if let Some(symptom) = since_the_dump.and_then(|workload| symptoms::of_lost_node(model, workload)) {
-        return Some(symptom.to_string());
-    }
-    if let Some(hold_up) = &harm.measure.hold_up {
-        return Some(of_hold_up(hold_up));
-    }
-    let near = entry.into_iter().flat_map(|entry| [entry].into_iter().chain(chain(record, entry)).take(NEAR));
-    let obstacle = || failures::trouble_of_pod(model, &record.facts[harm.measure.obstacle?]);
-    failures::first_trouble(model, near).or_else(obstacle).or_else(|| starvation(model, entry?))
-}
-
-fn of_requests(model: &Model, harm: &Harm, entry: &Entry) -> Option<String> {
-    let setback = entry.fact.setback()?;
+/// The way of failed requests, and the trouble `behind` them.
+fn of_requests(model: &Model, harm: &Harm, entry: &Entry, behind: Option<String>) -> String {
+    let Some(setback) = entry.fact.setback() else { return behind.unwrap_or_default() };
     let call = chains::call_behind(model.record, entry);
     let last = call.as_ref().map_or(setback, |call| &call.setback);
     let is_overload = matches!(last, Setback::QueueFull | Setback::TimedOut { is_busy: true, .. });
     let path = call.as_ref().map(ToString::to_string).or(setback.blockage().map(ToString::to_string));
-    // A chain that goes on through a need has named the trouble of the pod.
-    let trouble = (last == setback.deepest()).then(|| failures::trouble(model, entry)).flatten();
-    let trouble = starvation(model, entry).or(failures::refusal(model, entry)).or(trouble);
     let own = match setback {
         _ if is_overload => Some("its pods were overloaded"),
         Setback::Errors { .. } => Some("its pods responded with errors"),
         Setback::Slow { .. } => Some("its pods responded too slowly"),
         _ => None,
     };
-    let words = match (path.or(own.map(str::to_owned)), trouble) {
-        (Some(path), Some(trouble)) if own.is_none() => format!("{path} ({trouble})"),
-        (path, trouble) => path.or(trouble)?,
+    let words = match (path.or(own.map(str::to_owned)), behind) {
+        (Some(path), Some(behind)) if own.is_none() => format!("{path} ({behind})"),
+        (path, behind) => path.or(behind).unwrap_or_default(),
     };
     let mut parts = vec![words];
     if is_overload && let Some(service) = &harm.measure.object {
         parts.extend(overload::aggravations(model.record, service));
     }
-    Some(parts.join(", and "))
+    parts.join(", and ")
 }
 
 fn of_hold_up(hold_up: &HoldUp) -> String {
@@ -253,16 +215,11 @@ fn of_hold_up(hold_up: &HoldUp) -> String {
     }
 }
 
-/// The starved node on the way from the origin to this fact.
-fn starvation(model: &Model, entry: &Entry) -> Option<String> {
-    let starved = [entry]
-        .into_iter()
-        .chain(chain(model.record, entry))
-        .find(|cause| matches!(cause.fact.what, What::Starved { .. }))?;
+fn starvation(model: &Model, starved: &Entry) -> String {
     let sentence = story::sentence(model.record, starved);
-    let What::Starved { by, .. } = &starved.fact.what else { return Some(sentence) };
+    let What::Starved { by, .. } = &starved.fact.what else { return sentence };
     let largest = model.record.ending.largest_pods.iter().find(|it| it.at == starved.at && it.beside == *by);
-    Some(match largest.filter(|largest| largest.pod != *by) {
+    match largest.filter(|largest| largest.pod != *by) {
         Some(largest) => {
             format!(
                 "{sentence}, while {} held most of it ({:.1}Gi)",
@@ -271,37 +228,5 @@ fn starvation(model: &Model, entry: &Entry) -> Option<String> {
             )
         }
         None => sentence,
-    })
-}
-
-fn of_up(up: &UpResult) -> Option<String> {
-    match up {
-        UpResult::Started(_) => None,
-        UpResult::Failed { message, .. } => Some(message.clone()),
-        UpResult::Waiting { service, dependency } => Some(format!("{service} still waits for {dependency}")),
     }
-}
-
-/// What the last status of a workload's pods does not tell: a container keeps a Job running, or a
-/// probe has killed the one that backs off.
-fn hidden_trouble(model: &Model, key: &Key) -> Option<String> {
-    let workload = model.workloads.iter().position(|workload| workload.key == key)?;
-    let mut unready = model.pods_of(workload).filter(|pod| pod.alive_at(model.end) && !pod.is_ready);
-    unready.find_map(|pod| {
-        if let Some(outlived) = model.outlived(pod) {
-            return Some(outlived.to_string());
-        }
-        let cause = chain(model.record, &model.record.facts[*pod.exits.last()?]).next()?;
-        failures::trouble_of_pod(model, cause).filter(|_| matches!(cause.fact.what, What::ProbeFailed { .. }))
-    })
-}
-
-/// False if a setting had its effect on a node that this fault has not hit.
-fn fits(model: &Model, setting: &Setting, origin: Origin) -> bool {
-    let (Effect::Tolerates { node, .. } | Effect::SharesNode(node), Origin::Fault(fault)) = (&setting.effect, origin)
-    else {
-        return true;
-    };
-    let hit = model.nodes_hit(&model.faults()[fault]);
-    hit.is_empty() || model.node_number(node).is_some_and(|node| hit.contains(&node))
 }

@@ -4,7 +4,8 @@ mod cause;
 pub(crate) mod words;
 
 pub(crate) use cause::because;
-pub use cause::{cause, origin_words};
+pub(crate) use cause::trouble_words;
+pub use cause::{cause, means, origin_words};
 pub use clustersim_analysis::harms::{Answer, Doubt, Harm, Scope, Verdict};
 pub(crate) use words::later_blockage;
 pub use words::{details, headline, sentence};

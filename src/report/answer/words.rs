@@ -127,6 +127,7 @@ pub(crate) fn json(report: &Report, answer: &Answer) -> Value {
             "lasts": harm.measure.lasts,
             "periods": harm.measure.periods.len().max(1),
             "origin": origin_words(report, harm),
+            "mechanism": super::means(report, answer, harm).first().and_then(|means| means.kind()),
             "evidence": match harm.evidence {
                 Evidence::Recorded => "recorded",
                 Evidence::Probable => "probable",

@@ -566,6 +566,10 @@ pub struct Rollout {
 pub struct Available {
     /// The workload, such as "web" or "statefulset/shop/db", or the bare Pod.
     pub workload: String,
+    /// Whether it may end without the pods that only a lost or drained node could run, if the
+    /// others keep its PodDisruptionBudget and its majority. Needs "atEnd".
+    #[serde(default)]
+    pub may_spare_pods: bool,
 }
 
 /// A state of a rollout.

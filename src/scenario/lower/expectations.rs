@@ -199,9 +199,12 @@ impl Lowering<'_> {
         if let Some(rollout) = &written.rollout {
             return self.rollout_in_state(rollout, &at(path, "rollout"));
         }
-        if let Some(file::Available { workload: name }) = &written.available {
+        if let Some(file::Available { workload: name, may_spare_pods }) = &written.available {
             let kinds: Vec<Kind> = workloads_and_pods().into_iter().filter(|kind| !kind.is_finite()).collect();
             let workload = self.workload_key(name, &None, &format!("{path}.available.workload"), &kinds)?;
+            if *may_spare_pods {
+                return self.enough_members(written, workload, path).map(|it| (it, format!("{name} has enough pods")));
+            }
             return Some((Predicate::Available { workload }, format!("{name} is available")));
         }
         if let Some(spread) = &written.spread {

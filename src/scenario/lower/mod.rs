@@ -13,6 +13,7 @@ pub(super) mod faults;
 mod gates;
 mod images;
 mod maintenance;
+mod members;
 mod metric_bounds;
 mod profile;
 mod random_faults;

@@ -7,42 +7,12 @@ use clustersim_base::words::span;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::blockage::Blockage;
 
-/// A piece of advice. Each variant has the data that is needed to try it. `Display` is an
-/// imperative without a full stop. If the advice is safe only under a condition, that comes first.
+/// Advice that is no patch of a manifest. The patches are the rows of `whatif/advice/table.yaml`.
+///
+/// Each variant has the data that is needed to try it. `Display` is an imperative without a full
+/// stop. If the advice is safe only under a condition, that comes first.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Remedy {
-    /// Let a roll-out end `n` old pods before new ones are ready.
-    MaxUnavailable {
-        workload: Key,
-        n: u64,
-    },
-    /// `maxUnavailable: 0` and `maxSurge: 1`.
-    SurgeFirst {
-        workload: Key,
-    },
-    RollingUpdate {
-        workload: Key,
-    },
-    /// Run `n` replicas, so that a budget allows an eviction.
-    Scale {
-        workload: Key,
-        n: u64,
-    },
-    RelaxBudget {
-        budget: Key,
-    },
-    AddBudget {
-        workload: Key,
-    },
-    /// Two replicas on different nodes, with a budget.
-    TwoReplicas {
-        workload: Key,
-    },
-    /// A preStop hook that sleeps for this long.
-    PreStopSleep {
-        workload: Key,
-        seconds: u64,
-    },
     AddNodes,
     /// Raise the maximum size of a node group.
     RaiseMaximum {
@@ -114,15 +84,6 @@ impl Remedy {
 impl fmt::Display for Remedy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Remedy::MaxUnavailable { n, .. } => {
-                return write!(f, "set maxUnavailable: {n}, so that an old pod goes first");
-            }
-            Remedy::Scale { workload, n } => {
-                let (namespace, kind) = (workload.namespace(), workload.kind().name().to_lowercase());
-                let flag = format!("--scale {kind}/{namespace}/{}={n}", workload.name());
-                let condition = if *n == 2 { "if the program can run twice, " } else { "" };
-                return write!(f, "{condition}first run {n} replicas ({flag}), or relax the PodDisruptionBudget");
-            }
             Remedy::CreateStorageClass { class } => {
                 return write!(f, "create the StorageClass {class} first, or name one that exists");
             }
@@ -131,17 +92,11 @@ impl fmt::Display for Remedy {
                 return write!(f, "raise the maximum size of the node group {group} first ({flag})");
             }
             Remedy::RaiseLimits { pool } => return write!(f, "raise the limits of the NodePool {} first", pool.name()),
-            Remedy::SurgeFirst { .. } => "if two versions may run at the same time, set maxUnavailable: 0 and maxSurge: 1, so that the new pod comes first",
-            Remedy::RollingUpdate { .. } => "if two versions may run at the same time, use the strategy RollingUpdate",
-            Remedy::RelaxBudget { .. } => "relax the PodDisruptionBudget, so that it allows one eviction",
-            Remedy::AddBudget { .. } => "add a PodDisruptionBudget",
-            Remedy::TwoReplicas { .. } => {
-                "if the program can run twice, run two replicas on different nodes, with a PodDisruptionBudget"
-            }
-            Remedy::PreStopSleep { seconds, .. } => return write!(f, "add a preStop sleep of {seconds} s"),
             Remedy::AddNodes => "add nodes first, in the pools and zones that these pods may use",
             Remedy::RaiseQuota { .. } => "raise the quota first",
-            Remedy::DeleteNode { .. } => "power the node off first, then delete the Node, or taint it node.kubernetes.io/out-of-service",
+            Remedy::DeleteNode { .. } => {
+                "power the node off first, then delete the Node, or taint it node.kubernetes.io/out-of-service"
+            }
             Remedy::DrainForce => "move such pods yourself, or accept their loss with --drain-force",
             Remedy::MoreTime => "the change is still under way: give it more time with --until",
             Remedy::Other(advice) => advice,

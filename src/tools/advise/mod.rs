@@ -16,6 +16,7 @@ mod undo;
 use bench::{Scenario, Settings};
 use clustersim_analysis::Analysis;
 pub use clustersim_analysis::harms::Measures;
+use clustersim_analysis::metrics::HarmKind;
 use clustersim_analysis::symptoms::of_lost_node;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::Key;
@@ -70,7 +71,7 @@ pub fn advise(
     let harmed = Vec::from_iter(all().filter_map(|harm| harm.measure.object.clone()));
     let signs = Vec::from_iter(all().filter_map(|it| it.kind.weighing().sign));
     let sites = Site::of_scenario(&loaded.resolved);
-    let knobs = table::knobs(&sites, &Suspects::new(&report.model, &loaded.plan, &harmed, &signs));
+    let knobs = table::knobs(&sites, &Suspects::new(&report, &loaded.plan, &harmed, &signs));
     let mut knobs = with_repairs(knobs, &sites, &record.inventory.symptoms);
     for stranded in harmed.iter().filter(|workload| of_lost_node(&report.model, workload).is_some()) {
         knobs.retain(|knob| !knob.changes[0].edits.iter().any(|edit| only_starts_a_pod(edit, &sites, stranded)));
@@ -100,7 +101,10 @@ pub fn advise(
             let outcomes = trial.until_it_fails(&settings(&undo.change, Vec::new()));
             if let Some(outcomes) = outcomes.ok().filter(|all| all.iter().all(Outcome::passes)) {
                 watch(trial.bench.runs(), budget, Some(&undo.change.what));
-                if undo.is_urgent { &mut first } else { &mut last }.push(helpful(undo.change, &outcomes, &sites));
+                let mut remedy = helpful(undo.change, &outcomes, &sites);
+                // A step that no longer runs does not succeed.
+                remedy.better.retain(|it| it.kind != HarmKind::FailedStep.name() || it.subject != undo.step);
+                if undo.is_urgent { &mut first } else { &mut last }.push(remedy);
             }
         }
         let found = search::search(&knobs, setups.len(), runs_left(), (budget / 14).clamp(2, SHOWN), &attempt);
@@ -132,7 +136,11 @@ fn with_repairs(mut knobs: Vec<Knob>, sites: &[Site], symptoms: &[Symptom]) -> V
     let mut all = Vec::new();
     for symptom in symptoms.iter().filter(|symptom| symptom.is_of_unready_pod()) {
         if repairs::site_of(sites, symptom).is_some_and(|site| broken.insert(site)) {
-            all.extend(repairs::changes(sites, symptom).into_iter().map(|change| Knob { changes: vec![change], rank }));
+            all.extend(repairs::changes(sites, symptom).into_iter().map(|change| Knob {
+                changes: vec![change],
+                rank,
+                answers: None,
+            }));
         }
     }
     knobs.retain(|knob| !knob.changes[0].edits.iter().any(|edit| edit.site.is_some_and(|site| broken.contains(&site))));

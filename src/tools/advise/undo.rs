@@ -17,6 +17,8 @@ const MOST: usize = 2;
 
 pub struct Undo {
     pub change: Change,
+    /// The description of the step.
+    pub step: String,
     /// Whether the harm of the step lasts. Then no other remedy lets the step stay as it is.
     pub is_urgent: bool,
 }
@@ -45,7 +47,7 @@ pub fn candidates(analysis: &Analysis, loaded: &Loaded, sites: &[Site]) -> Vec<U
         let edit = Edit { site: Some(scenario), path: Path::new("steps").index(index), value: Value::Null };
         let what = format!("undo the step \"{description}\"{}", kept.unwrap_or_default());
         let change = Change { what, edits: vec![edit], may_hide: false, is_last_resort: false, place: Place::Setting };
-        Some(Undo { change, is_urgent })
+        Some(Undo { change, step: description.to_owned(), is_urgent })
     };
     harmful.into_iter().filter_map(undo).take(MOST).collect()
 }

@@ -9,7 +9,9 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use clustersim_base::{Duration, Map, Name, Order, SortedMap, SortedSet};
+use clustersim_analysis::Analysis;
+use clustersim_analysis::members::Remainder;
+use clustersim_base::{Duration, Map, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::node::labels::HOSTNAME;
 use clustersim_objects::selector::Operator;
 use clustersim_objects::{Key, Kind, Object, Pod, Requirement};
@@ -49,6 +51,8 @@ pub struct Loss {
     pub short: Vec<Key>,
     /// The ones among these that need a volume which only the lost nodes can reach.
     pub tied: Vec<Key>,
+    /// Whether all these workloads stay within their budgets and majorities.
+    pub keeps_enough: bool,
 }
 
 /// Simulates the plan again for each loss. `record` is its run, at whose end some pods were
@@ -58,12 +62,13 @@ pub(super) fn simulate(lose: Lose, plan: &Plan, record: &Record, waiting: &Waiti
     progress.losses.store(victims.len(), Relaxed);
     let simulate = |(name, nodes): (String, Vec<&str>)| {
         let (nodes, lost) = (name, SortedSet::from_iter(nodes.iter().copied()));
-        let after = waiting::simulate(with_loss(plan, record, &lost)).map(|(_, after)| after.since(waiting));
+        let after = waiting::simulate(with_loss(plan, record, &lost)).map(|(run, after)| (run, after.since(waiting)));
         progress.ended.fetch_add(1, Relaxed);
         match after {
-            Ok(new) => {
+            Ok((run, new)) => {
                 let (short, tied) = (new.workloads().cloned().collect(), tied(lose, plan, record, &lost, &new));
-                Loss { nodes, waiting: new.pods(), why: new.why(), short, tied }
+                let keeps_enough = new.pods() == 0 || keep_enough(&run, record.scenario.end, &new);
+                Loss { nodes, waiting: new.pods(), why: new.why(), short, tied, keeps_enough }
             }
             Err(words) => {
                 Loss { nodes, waiting: 1, why: Some(format!("the simulator panicked: {words}")), ..Loss::default() }
@@ -71,6 +76,12 @@ pub(super) fn simulate(lose: Lose, plan: &Plan, record: &Record, waiting: &Waiti
         }
     };
     victims.into_par_iter().map(simulate).collect()
+}
+
+/// Whether the rule for missing members excuses all that is `waiting` after a loss at this time.
+fn keep_enough(run: &Record, at: Time, waiting: &Waiting) -> bool {
+    let course = clustersim_analysis::difference::Course::new(&Analysis::new(run), at);
+    waiting.workloads().all(|workload| matches!(course.margin(workload).at_end, Some(Remainder::Enough(_))))
 }
 
 /// The plan that takes these nodes away at the end of its run, and then goes on.

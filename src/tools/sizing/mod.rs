@@ -21,7 +21,6 @@ pub mod scaling;
 pub mod trial;
 mod waiting;
 
-use std::mem::discriminant;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use clustersim_base::SortedSet;
@@ -217,6 +216,7 @@ impl Trials<'_, '_> {
                 let short = self.trials[last].short.clone();
                 if !short.is_empty() && self.fit(&short)?.is_none() {
                     self.beyond_help = short;
+                    return self.unless_spared(too_few);
                 }
             }
             return Ok(too_few);
@@ -225,9 +225,17 @@ impl Trials<'_, '_> {
         let trial = self.try_more(more, &[])?;
         if !self.trials[trial].tied.is_empty() {
             self.beyond_help = self.trials[trial].tied.clone();
-            return Ok(Answer::TooFew { most: self.added[main_group(&self.added)], is_hopeless: true });
+            return self.unless_spared(Answer::TooFew { most: self.added[main_group(&self.added)], is_hopeless: true });
         }
         if self.trials[trial].holds() { Ok(Answer::Enough { more }) } else { self.for_expectations(more, trial) }
+    }
+
+    /// The nodes are enough if each workload that none can help can spare its lost pods.
+    fn unless_spared(&mut self, too_few: Answer) -> Loads<Answer> {
+        let trial = self.try_with(&self.added.clone(), &[])?;
+        let trial = &self.trials[trial];
+        let are_spared = trial.waiting == 0 && trial.losses.iter().all(|loss| loss.keeps_enough);
+        Ok(if are_spared && trial.failed.is_empty() { Answer::Enough { more: trial.more } } else { too_few })
     }
 
     /// Sets `added` to the fewest nodes on which all but the `excused` and the tied workloads fit.
@@ -319,17 +327,17 @@ impl Trials<'_, '_> {
 
     /// Tries other changes than more nodes, and keeps those that help. Returns the best trial.
     fn with_fixes(&mut self, more: u64, without: usize) -> Loads<Option<usize>> {
-        let plan = clustersim_scenario::load(self.search.source, &self.search.sets)?.plan;
+        let loaded = clustersim_scenario::load(self.search.source, &self.search.sets)?;
         let (mut best, mut kept) = (without, Vec::new());
         let mut better = Vec::new();
         loop {
             let before = best;
-            for fix in remedy::candidates(&plan, &self.trials[before]) {
+            for fix in remedy::answering(&loaded, &self.trials[before]) {
                 if self.trials[best].holds() {
                     break;
                 }
                 let mut fixes: Vec<Candidate> = kept.clone();
-                fixes.retain(|other| discriminant(&other.remedy) != discriminant(&fix.remedy));
+                fixes.retain(|other| other.row != fix.row);
                 fixes.push(fix);
                 // Some changes are not possible, for example if a step applies the object.
                 let Ok(trial) = self.try_more(more, &fixes) else { continue };

@@ -4,7 +4,9 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 
-use clustersim_analysis::model::{Bucket, Model};
+use clustersim_analysis::Analysis;
+use clustersim_analysis::mechanisms::{Mechanism, means};
+use clustersim_analysis::model::Model;
 use clustersim_analysis::origin::Origin;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -60,10 +62,8 @@ pub struct Trial {
     pub hurt: SortedSet<Planned>,
     /// The runs in which faults or steps hit pods, and nothing failed.
     pub unharmed: usize,
-    /// The Services with failed requests.
-    pub troubled: SortedSet<Key>,
-    /// Whether a step had not finished or failed in some run.
-    pub is_blocked: bool,
+    /// The mechanisms of the harms in the runs in which something has failed.
+    pub mechanisms: Vec<Mechanism>,
 }
 
 impl Trial {
@@ -113,8 +113,7 @@ impl Trial {
             self.failed[place].1 += runs;
         }
         self.hurt.extend(run.hurt);
-        self.troubled.extend(run.troubled);
-        self.is_blocked |= run.is_blocked;
+        self.mechanisms.extend(run.mechanisms);
     }
 }
 
@@ -177,14 +176,16 @@ impl Search<'_> {
             }
         };
         self.progress.ended.fetch_add(1, Relaxed);
-        let model = Model::new(&record);
+        let analysis = Analysis::new(&record);
+        let model = &analysis.model;
         let is_replica = |kind: Kind| kind.is_workload() && kind != Kind::DaemonSet;
         let placed = model.pods.iter().filter(|pod| pod.bound.is_some()).filter_map(|pod| pod.workload);
         let failed = record.expectations.iter().filter(|verdict| verdict.failed()).map(|it| it.description.to_string());
         let failed =
             failed.chain(record.broken_steps().map(|(step, happened)| format!("{} {happened}", step.description)));
-        let troubled = model.traffic.iter().filter(|traffic| traffic.sum(Bucket::failed) > 0);
-        let hurt = hurt(&model, &plan);
+        let mechanisms =
+            if record.held() { Vec::new() } else { means::Search::new(&analysis, analysis.answer()).mechanisms() };
+        let hurt = hurt(model, &plan);
         let losses = self.lose.map(|lose| loss::simulate(lose, &plan, &record, &waiting, &self.progress));
         let losses = losses.unwrap_or_default();
         Trial {
@@ -198,8 +199,7 @@ impl Search<'_> {
             losses,
             failed: failed.chain(record.violations.iter().map(ToString::to_string)).map(|what| (what, 1)).collect(),
             hurt,
-            troubled: troubled.map(|traffic| traffic.service.clone()).collect(),
-            is_blocked: record.broken_steps().next().is_some(),
+            mechanisms,
             ..Trial::default()
         }
     }

@@ -3,9 +3,7 @@
 
 use std::cell::LazyCell;
 
-use clustersim_simulator::engine::remedy::Remedy;
-
-use super::fix::Fix;
+use super::instead::Instead;
 use super::question::{AskedAgain, remaining, victims};
 use super::trial::{Outcome, Suffering, Trial};
 use super::{Advice, follow, is_refused, is_small, patch};
@@ -22,9 +20,9 @@ const MOST_STEPS: usize = 3;
 struct Others {
     /// Their positions in the answer.
     findings: Vec<usize>,
-    remedies: Vec<Remedy>,
+    remedies: Vec<Instead>,
     /// The remedies of the first finding, once they have passed.
-    of_first: Vec<Remedy>,
+    of_first: Vec<Instead>,
     /// The runs that had all these remedies.
     outcomes: Vec<Outcome<Answer>>,
 }
@@ -94,8 +92,8 @@ fn advice_for(
     Ok(Advice::default())
 }
 
-fn joined(remedies: &[Remedy]) -> String {
-    let mut steps = Vec::from_iter(remedies.iter().map(Remedy::to_string));
+fn joined(remedies: &[Instead]) -> String {
+    let mut steps = Vec::from_iter(remedies.iter().map(Instead::to_string));
     // The same remedy may be needed for several workloads, which the patch names.
     steps.dedup();
     steps.join("; then ")
@@ -108,7 +106,7 @@ fn hits(harm: &Suffering, finding: &Finding) -> bool {
 /// Whether a run with several remedies lacks a finding, and any new harm from its own remedy.
 fn is_helped(finding: &Finding, outcome: &Outcome<Answer>) -> bool {
     // Further pods may take the room of any other.
-    let adds_pods = finding.remedy.as_ref().and_then(Fix::of).is_some_and(|fix| fix.adds_pods());
+    let adds_pods = finding.remedy.as_ref().and_then(Instead::fix).is_some_and(|fix| fix.adds_pods());
     let is_own = |new: &Suffering| hits(new, finding) || (adds_pods && new.class == Class::MissingReplicas);
     remaining(finding, &outcome.benefit.detail).is_none() && !outcome.new_harms.iter().any(is_own)
 }

@@ -1,16 +1,15 @@
 //! The conditions under which a row of the table is safe. A trial can't show these dangers: it
 //! knows nothing about the data of a program, or about what its hooks do.
 
+use clustersim_analysis::members::{NEEDS_MAJORITY, VOTING, runs_any_of};
 use clustersim_objects::{Container, Kind, Object};
+use clustersim_scenario::custom_kinds::STANDS_FOR;
 use serde::Deserialize;
 
 use crate::state;
 
 /// The annotation of a workload with the user's word: any other value than `"true"` is a no.
 pub const RUNS_TWICE: &str = "clustersim.io/can-run-twice";
-
-/// The annotation of a workload with the word of its user, or of its kind's row.
-pub(crate) const NEEDS_MAJORITY: &str = "clustersim.io/needs-majority";
 
 /// Images whose copies don't share their data by themselves. Any other one may be like them.
 const STORES: [&str; 23] = [
@@ -38,15 +37,12 @@ const STORES: [&str; 23] = [
     "valkey",
     "zookeeper",
 ];
-/// Images whose members stop without a majority, whatever a budget allows.
-pub(crate) const VOTING: [&str; 8] =
-    ["cockroach", "consul", "cp-zookeeper", "etcd", "mariadb-galera", "percona-xtradb-cluster", "rqlite", "zookeeper"];
 /// The stores that often hold only copies.
 pub(crate) const CACHES: [&str; 3] = ["memcached", "redis", "valkey"];
 /// The usual ports of stores, which also show them in images with other names.
 const STORE_PORTS: [u16; 9] = [1433, 2181, 2379, 3306, 5432, 5672, 6379, 11_211, 27_017];
 
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Condition {
     /// A further pod would not be the first to share a claim with another.
@@ -55,7 +51,10 @@ pub(super) enum Condition {
     Stateless,
     /// A new template is no outage. Recreate also suggests that two pods must not run at a time.
     RollsOut,
+    OnePod,
     SeveralPods,
+    /// No operator would undo the change.
+    NoOperator,
     /// It has several pods, or nothing says that it must run alone.
     MayRunTwice,
     /// See [`may_grow`].
@@ -90,7 +89,11 @@ impl Condition {
                 let mut volumes = workload.pod_spec().into_iter().flat_map(|spec| &spec.volumes);
                 volumes.all(|volume| volume.rest.get("hostPath").is_none())
             }
+            Condition::OnePod => workload.pods() == 1,
             Condition::SeveralPods => workload.pods() > 1,
+            Condition::NoOperator => {
+                workload.meta().controller().is_none() && workload.meta().annotation(STANDS_FOR).is_none()
+            }
             Condition::OnlySleeps => servers(workload).all(|server| {
                 let hook = server.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref());
                 hook.is_none_or(|hook| hook.sleep_seconds().is_some())
@@ -104,13 +107,16 @@ impl Condition {
         let is_alone = workload.pods() == 1 && declared(workload).is_none();
         match self {
             Condition::MayRunTwice if state::recreates(workload) => Some("two versions may run at the same time"),
-            Condition::MayRunTwice | Condition::MayGrow if is_alone => Some("the program can run twice"),
+            Condition::MayRunTwice if is_alone => Some("two versions may run at the same time"),
+            Condition::MayGrow if is_alone => Some("the program can run twice"),
             Condition::MayRunTwice
             | Condition::MayGrow
             | Condition::OwnVolumes
             | Condition::Stateless
             | Condition::RollsOut
+            | Condition::OnePod
             | Condition::SeveralPods
+            | Condition::NoOperator
             | Condition::Autoscales
             | Condition::NoHostPath
             | Condition::OnlySleeps => None,
@@ -151,8 +157,8 @@ pub(crate) fn must_run_alone(workload: &Object) -> bool {
 /// Only the ports of the first container count, since a sidecar may be a proxy for a store.
 fn is_store(workload: &Object) -> bool {
     let mut ports = workload.pod_spec().and_then(|spec| spec.containers.first()).into_iter().flat_map(|it| &it.ports);
-    state::runs_any_of(workload, &STORES)
-        || state::runs_any_of(workload, &VOTING)
+    runs_any_of(workload, &STORES)
+        || runs_any_of(workload, &VOTING)
         || ports.any(|port| STORE_PORTS.contains(&port.container_port))
 }
 

@@ -6,16 +6,18 @@ mod nodes;
 
 use std::collections::BTreeMap;
 
-use clustersim_analysis::Model;
 use clustersim_analysis::causes::causes;
+use clustersim_analysis::mechanisms::means::Search;
+use clustersim_analysis::mechanisms::{Mechanism, MechanismKind};
 use clustersim_analysis::model::Pod;
 pub use clustersim_analysis::signs::Sign;
+use clustersim_analysis::{Analysis, Model};
 use clustersim_base::Name;
 use clustersim_base::{Duration, Map, SortedMap, SortedSet};
 use clustersim_objects::{Change, Key, Kind, Object};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, StepRole};
-use clustersim_protocol::wire::scaling::Scaling;
+use clustersim_protocol::wire::scaling::{Removal, Scaling};
 use clustersim_protocol::wire::usage::Level;
 use clustersim_protocol::wire::{Address, Hindrance};
 use clustersim_scenario::units::format_duration;
@@ -40,6 +42,7 @@ const SLOW_START: Duration = Duration::from_secs(15);
 #[derive(Default)]
 pub struct Suspects {
     signs: SortedSet<Sign>,
+    mechanisms: Vec<Mechanism>,
     /// 3 for harmed objects; 2 for those on a chain of causes, and those that act on either.
     objects: SortedMap<Key, i32>,
     /// Variables of the table: `node`, `lostNode`, `lostAt`, `badNode`, `badAt`, `unbound`,
@@ -58,8 +61,10 @@ pub struct Suspects {
 impl Suspects {
     /// `harmed` has workloads, pods, Services and nodes, the gravest harm first. `signs` are those
     /// of the harms themselves.
-    pub fn new(model: &Model, plan: &Plan, harmed: &[Key], signs: &[Sign]) -> Suspects {
-        let (record, mut found) = (model.record, Suspects::default());
+    pub fn new(analysis: &Analysis, plan: &Plan, harmed: &[Key], signs: &[Sign]) -> Suspects {
+        let (model, record) = (&analysis.model, analysis.model.record);
+        let mut found =
+            Suspects { mechanisms: Search::new(analysis, analysis.answer()).mechanisms(), ..Suspects::default() };
         signs.iter().for_each(|sign| found.note(*sign));
         found.behaviours = plan.behaviours.clone();
         found.read_requests(record);
@@ -128,6 +133,19 @@ impl Suspects {
         found.add_those_that_act_on_them(&manifests);
         found.read_budgets(&manifests);
         found
+    }
+
+    /// The suspects of runs of which only the mechanisms are known.
+    pub fn of_mechanisms(mechanisms: Vec<Mechanism>, plan: &Plan) -> Suspects {
+        let objects = mechanisms.iter().flat_map(|it| &it.objects).map(|key| (key.clone(), 3)).collect();
+        let mut found = Suspects { mechanisms, objects, ..Suspects::default() };
+        found.read_budgets(&Vec::from_iter(plan.manifests()));
+        found
+    }
+
+    /// The first mechanism of these kinds that a change of a manifest may answer.
+    pub(super) fn answered(&self, kinds: &[MechanismKind], site: &Site) -> Option<&Mechanism> {
+        self.mechanisms.iter().find(|it| kinds.contains(&it.kind) && it.objects.iter().any(|key| site.is(key)))
     }
 
     fn read_budgets(&mut self, manifests: &[&Object]) {
@@ -206,6 +224,9 @@ impl Suspects {
             (What::Stopped, _) if matches!(fact.subject, Subject::Actor(Address::Api(_))) => Some(Sign::Control),
             _ => None,
         };
+        if let Some(Scaling::Evicted { why: Removal::Expired, .. }) = fact.what.scaling() {
+            self.note(Sign::Expiry);
+        }
         self.signs.extend(of_obstacle.into_iter().chain(of_fact));
     }
 

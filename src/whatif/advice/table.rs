@@ -14,19 +14,23 @@ use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_manifest::{Path, Step, Syntax, parse_path};
 use clustersim_objects::print::look::plain;
 use clustersim_objects::{Kind, Object, Quantity};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
+use super::fix::RowName;
 use super::safety::{Condition, Review, is_store_without_claim};
 use super::site::{Change, Edit, SCENARIO, Site, edited, varied};
 use super::suspects::{Sign, Suspects};
+use crate::check_up::Doubt;
+use clustersim_analysis::mechanisms::{Mechanism, MechanismKind};
+use std::collections::BTreeMap;
 
 /// The most objects that are varied although no chain of causes leads to them.
 const MOST_OTHERS: usize = 30;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Group {
+pub(super) struct Group {
     /// Kinds; `pods` for the pod spec of any workload or pod; `any`; or `scenario`.
     of: String,
     /// The default of [`Row::each`].
@@ -38,21 +42,31 @@ struct Group {
 /// One way to change an object or the scenario.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-struct Row {
-    /// Set if the row carries out the remedy of a judge. Without `when`, no search tries it.
-    name: Option<RowName>,
+pub(super) struct Row {
+    /// Rows with one name are the same remedy for different objects. The first has its words.
+    pub name: Option<String>,
+    /// The mechanisms against which every subcommand tries the row. It needs a `name` for that.
+    pub answers: Vec<MechanismKind>,
+    /// The imperative with which a what-if gives it. It may have `{to}` and `{object}`.
+    pub advice: Option<String>,
+    /// The advice for an object for which one of the conditions in `safe` does not hold.
+    pub otherwise: BTreeMap<Condition, String>,
     /// The words with which a check-up proposes the rows of this name.
-    title: Option<String>,
+    pub title: Option<String>,
+    /// What a check-up asks the user, unless the pods are known to stand in for each other.
+    pub asks: Doubt,
     /// What must hold for a workload, or the row is never offered for it.
-    safe: Vec<Condition>,
+    pub safe: Vec<Condition>,
     /// What must hold in addition for a patch of a check-up.
     #[serde(rename = "safeUnread")]
     safe_unread: Vec<Condition>,
     /// What only the user can confirm. The words for the change begin with "if" and this.
-    provided: Option<String>,
+    pub provided: Option<String>,
     /// The row is tried early if the run shows one of these, or if the list is empty. Otherwise it
     /// is tried last, and only if the input sets a field of `vary`.
     when: Vec<Sign>,
+    /// The row is never tried if the run shows one of these.
+    unless: Vec<Sign>,
     /// The parts that are changed one by one, such as containers. Other paths start there.
     each: Option<String>,
     /// Paths that must have a value, or must have none.
@@ -63,7 +77,7 @@ struct Row {
     /// The fields that get a value of `to`, each with its default if that can be varied.
     vary: Map<String, Value>,
     /// The values, in the order to try them. `x2` and `+1` are relative, and `null` removes.
-    to: Vec<Value>,
+    pub to: Vec<Value>,
     /// Further fields with their values.
     with: Map<String, Value>,
     /// A further manifest.
@@ -86,29 +100,6 @@ enum Trait {
     Together,
 }
 
-/// The rows that judges ask for. A check-up applies them in this order, and its JSON has the names.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum RowName {
-    RelaxBudget,
-    TwoReplicas,
-    Spread,
-    AddBudget,
-    SurgeFirst,
-    OldPodFirst,
-    PreStopSleep,
-    NoLimits,
-    RollingUpdate,
-    Scale,
-}
-
-impl RowName {
-    /// The words of a check-up for it. `None` if a check-up does not propose it.
-    pub fn title(self) -> Option<&'static str> {
-        rows().filter(|(_, row)| row.name == Some(self)).find_map(|(_, row)| row.title.as_deref())
-    }
-}
-
 static TABLE: LazyLock<Vec<Group>> = LazyLock::new(|| {
     let documents = clustersim_manifest::parse("table.yaml", include_bytes!("table.yaml"), Syntax::Yaml);
     serde_json::from_value(documents.expect("the table is YAML")[0].to_json()).expect("the table has valid rows")
@@ -119,6 +110,8 @@ pub struct Knob {
     pub changes: Vec<Change>,
     /// The higher, the more likely it helps.
     pub rank: i32,
+    /// Its row, if that answers a mechanism of the run, and this mechanism.
+    pub answers: Option<(RowName, Mechanism)>,
 }
 
 /// A part of a manifest or of the scenario that a row is about.
@@ -130,7 +123,7 @@ struct Scope<'s> {
     suspects: &'s Suspects,
 }
 
-fn rows() -> impl Iterator<Item = (&'static Group, &'static Row)> {
+pub(super) fn rows() -> impl Iterator<Item = (&'static Group, &'static Row)> {
     TABLE.iter().flat_map(|group| group.rows.iter().map(move |row| (group, row)))
 }
 
@@ -138,15 +131,14 @@ fn rows() -> impl Iterator<Item = (&'static Group, &'static Row)> {
 pub(super) fn named(name: RowName, object: &Object, to: &Value, review: Review) -> Vec<Edit> {
     let sites = [Site::new("", object.to_json())];
     let suspects = Suspects::default();
-    let mut all = rows().filter(|(_, row)| row.name == Some(name) && row.is_safe_for(object, review));
+    let mut all = rows().filter(|(_, row)| name.is_of(row) && row.is_safe_for(object, review));
     let change = all.find_map(|(group, row)| row.change(&row.scopes(group, &sites, 0, &suspects), &[0], to));
     change.map(|change| change.edits).unwrap_or_default()
 }
 
 /// False if the rows with this name for the kind of an object are all unsafe for it.
 pub(super) fn is_safe(name: RowName, object: &Object, review: Review) -> bool {
-    let is_for_kind = |group: &Group| group.of.split(' ').any(|of| ["pods", object.kind().name()].contains(&of));
-    let mut all = rows().filter(|(group, row)| row.name == Some(name) && is_for_kind(group)).peekable();
+    let mut all = rows().filter(|(group, row)| name.is_of(row) && group.is_for(object)).peekable();
     all.peek().is_none() || all.any(|(_, row)| row.is_safe_for(object, review))
 }
 
@@ -165,8 +157,14 @@ pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
             let wholes = versions.iter().map(|site| &sites[*site]).filter(|site| !site.is_patch);
             Vec::from_iter(wholes.filter_map(|site| Object::from_json(site.json.clone()).ok()))
         });
-        for (group, row) in rows().filter(|(_, row)| row.name.is_none() || !row.when.is_empty()) {
-            let sign = if row.when.is_empty() { 5 } else { suspects.support(&row.when) };
+        for (group, row) in rows().filter(|(_, row)| suspects.support(&row.unless) == 0) {
+            let answered = suspects.answered(&row.answers, &sites[versions[0]]);
+            let sign = match (answered, row.when.is_empty()) {
+                (Some(_), _) => 7,
+                (None, true) if row.name.is_some() => continue,
+                (None, true) => 5,
+                (None, false) => suspects.support(&row.when),
+            };
             if closeness == 0 && !(row.is.contains(&Trait::ForOthers) && others <= MOST_OTHERS && sign > 0) {
                 continue;
             }
@@ -195,7 +193,11 @@ pub fn knobs(sites: &[Site], suspects: &Suspects) -> Vec<Knob> {
                 }
                 let bonus = 2 * i32::from(is_written) + 3 * i32::from(is_changed);
                 let rank = sign + closeness + bonus - 2 * i32::from(row.is.contains(&Trait::LastResort));
-                if sign > 0 { &mut knobs } else { &mut guesses }.push(Knob { changes, rank });
+                if sign > 0 { &mut knobs } else { &mut guesses }.push(Knob {
+                    changes,
+                    rank,
+                    answers: RowName::of(row).zip(answered.cloned()),
+                });
             }
         }
     }
@@ -227,6 +229,12 @@ fn adds_in_the_way(change: &Change, owner: &Site, sites: &[Site], suspects: &Sus
     })
 }
 
+impl Group {
+    pub(super) fn is_for(&self, object: &Object) -> bool {
+        self.of.split(' ').any(|of| of == object.kind().name() || (of == "pods" && object.pod_spec().is_some()))
+    }
+}
+
 impl Row {
     /// Begins the words for a change with the conditions under which it is safe. `versions` are the
     /// manifests of the changed object.
@@ -243,7 +251,7 @@ impl Row {
         }
     }
 
-    fn is_safe_for(&self, object: &Object, review: Review) -> bool {
+    pub(super) fn is_safe_for(&self, object: &Object, review: Review) -> bool {
         let more = if review == Review::Unread { &self.safe_unread[..] } else { &[] };
         self.safe.iter().chain(more).all(|condition| condition.holds_for(object))
     }

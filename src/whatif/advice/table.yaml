@@ -1,22 +1,35 @@
 # The one catalogue of remedies: the settings that may help against a harm, the values to try, and when that is safe.
 # `Row` in table.rs describes the fields, and safety.rs the conditions.
+# A row with a `name` and `answers` serves `--advise`, what-ifs and `sim plan`. With a `title`, it serves the check-up, too.
 # A row never takes away a fault, a step, the load or an expectation, and never asks for fewer pods.
 # A request is only cut as far as the known usage of its container.
 
 - of: Deployment StatefulSet ReplicaSet ReplicationController
   rows:
-    - { when: [overload], safe: [mayGrow, ownVolumes], vary: { spec.replicas: 1 }, to: [x2, x4] }
-    - { when: [lack, requests, budget, lost, drain], safe: [mayGrow, ownVolumes], vary: { spec.replicas: 1 }, to: ["+1", x1.5],
-        is: [lastResort] }
-    - { name: scale, safe: [mayGrow, ownVolumes], vary: { spec.replicas: 1 } }
-    - { when: [webhook], safe: [mayGrow, ownVolumes], vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
+    - { when: [overload], safe: &grows [noOperator, mayGrow, ownVolumes], vary: { spec.replicas: 1 }, to: [x2, x4] }
+    - name: scale
+      answers: [tightBudget]
+      advice: first run {to} replicas (--scale {object}={to}), or relax the PodDisruptionBudget
+      when: [lack, requests, budget, lost, drain]
+      safe: *grows
+      otherwise: &more-pods
+        noOperator: ask for more pods in its custom resource, if its operator offers that
+        mayGrow: if the program can replicate its data, add members; a majority needs three
+        ownVolumes: if the program can run twice, run two replicas, each with a volume of its own
+      vary: { spec.replicas: 1 }
+      to: ["+1", x1.5]
+      is: [lastResort]
+    - { when: [webhook], safe: *grows, vary: { spec.replicas: 1 }, to: ["+1"], is: [forOthers] }
     - name: twoReplicas
+      answers: [onlyPod, tightBudget]
+      advice: run two replicas on different nodes, with a PodDisruptionBudget
       title: run two replicas on different nodes
+      asks: runTwice
       when: [lost, drain]
       say: "{to} replicas of {of} on different nodes, with a PodDisruptionBudget"
-      safe: [mayGrow, ownVolumes, rollsOut]
+      safe: [onePod, noOperator, mayGrow, ownVolumes, rollsOut]
       safeUnread: [stateless]
-      if: { spec.replicas: [1, null] }
+      otherwise: *more-pods
       to: [2]
       with:
         spec.replicas: $to
@@ -26,33 +39,52 @@
       add: &budget { apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: { name: $name, namespace: $namespace },
         spec: { maxUnavailable: 1, selector: $selector } }
     # With Recreate, a new template would be an outage.
-    - { name: twoReplicas, safe: [mayGrow, ownVolumes], safeUnread: [stateless], vary: { spec.replicas: 1 } }
+    - { name: twoReplicas, answers: [onlyPod, tightBudget], safe: [onePod, noOperator, mayGrow, ownVolumes], safeUnread: [stateless],
+        vary: { spec.replicas: 1 }, to: [2] }
     - name: spread
+      answers: [sharedNode]
+      advice: spread the pods over {to} with a topologySpreadConstraint
       title: spread the pods over nodes and zones
-      safe: [severalPods, stateless, rollsOut]
-      with:
+      say: &soft-spread "a soft spread of {of} over {to}"
+      safe: &movable [severalPods, stateless, rollsOut]
+      to: [kubernetes.io/hostname]
+      with: &spread
         spec.template.spec.topologySpreadConstraints.+: [{ maxSkew: 1, topologyKey: $to,
           whenUnsatisfiable: ScheduleAnyway, labelSelector: $selector, matchLabelKeys: [pod-template-hash] }]
-    - { name: addBudget, title: add a PodDisruptionBudget, when: [drain],
-        say: "a PodDisruptionBudget with maxUnavailable 1 for {of}", add: *budget }
+    - { name: spread, answers: [sharedZone], say: *soft-spread, safe: *movable, to: [topology.kubernetes.io/zone], with: *spread }
+    - { name: addBudget, answers: [noBudget], advice: add a PodDisruptionBudget, title: add a PodDisruptionBudget, asks: sparePod,
+        when: [drain], say: "a PodDisruptionBudget with maxUnavailable 1 for {of}", add: *budget }
 
 - of: Deployment
   rows:
-    - when: [update]
+    - name: surgeFirst
+      answers: [oldPodsFirst]
+      advice: "set maxUnavailable: 0 and maxSurge: {to}, so that the new pod comes first"
+      title: start the new pod of a rollout before the old one ends
+      asks: runTwice
+      when: [update]
+      say: "a rolling update of {of} with maxSurge {to} and maxUnavailable 0"
       safe: [mayRunTwice, ownVolumes]
-      vary: { spec.strategy: { type: RollingUpdate } }
-      to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } },
-        { type: RollingUpdate, rollingUpdate: { maxSurge: 100%, maxUnavailable: 0 } }]
+      safeUnread: [stateless, rollsOut]
+      to: [1, 100%]
+      with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: $to, maxUnavailable: 0 } } }
     - when: [rollout]
       vary: { spec.strategy: { type: RollingUpdate } }
       to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } }, { type: Recreate }]
-    - { name: oldPodFirst, title: "let a rollout end one old pod first, to make room", safeUnread: [severalPods],
-        with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: $to } } } }
-    - { name: surgeFirst, title: start the new pod of a rollout before the old one ends,
-        safe: [mayRunTwice, ownVolumes], safeUnread: [stateless, rollsOut],
-        with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: $to, maxUnavailable: 0 } } } }
-    - { name: rollingUpdate, safe: [mayRunTwice, ownVolumes],
-        with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: 25% } } } }
+    - name: oldPodFirst
+      answers: [noRoomForSurge]
+      advice: "set maxUnavailable: {to}, so that an old pod goes first"
+      title: let a rollout end one old pod first, to make room
+      asks: sparePod
+      safeUnread: [severalPods]
+      to: [1]
+      with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: $to } } }
+    - name: rollingUpdate
+      answers: [recreate]
+      advice: use the strategy RollingUpdate
+      say: "the strategy RollingUpdate for {of}"
+      safe: [mayRunTwice, ownVolumes]
+      with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: 25% } } }
     - { when: [rollout], vary: { spec.paused: false }, to: [false] }
 
 - of: StatefulSet
@@ -64,18 +96,20 @@
 
 - of: DaemonSet
   rows:
-    - when: [update]
+    - name: surgeFirst
+      answers: [oldPodsFirst]
+      when: [update]
+      say: "a rolling update of {of} with maxSurge {to} and maxUnavailable 0"
       provided: two of its pods may run on one node
-      vary: { spec.updateStrategy: { type: RollingUpdate } }
-      to: [{ type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } }]
-    - { name: surgeFirst, safeUnread: [stateless],
-        with: { spec.updateStrategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } } }
+      safeUnread: [stateless]
+      to: [1]
+      with: { spec.updateStrategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } }
     - { when: [rollout], vary: { spec.updateStrategy.rollingUpdate.maxUnavailable: 1 }, to: [25%, 100%] }
 
 - of: StatefulSet DaemonSet
   rows:
     - { when: [update], vary: { spec.updateStrategy.rollingUpdate.maxUnavailable: 1 }, to: [1] }
-    - { name: oldPodFirst, safeUnread: [severalPods],
+    - { name: oldPodFirst, answers: [noRoomForSurge], safeUnread: [severalPods], to: [1],
         with: { spec.updateStrategy: { type: RollingUpdate, rollingUpdate: { maxUnavailable: $to } } } }
     - { when: [rollout, update], if: { spec.updateStrategy.type: [OnDelete] },
         vary: { spec.updateStrategy.type: null }, to: [RollingUpdate], provided: its pods need no step by hand between them }
@@ -112,6 +146,8 @@
           [{ topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: $labels } }] } }
     - { when: [pending], vary: { topologySpreadConstraints.*.whenUnsatisfiable: null }, to: [ScheduleAnyway] }
     - { when: [lost], vary: { topologySpreadConstraints.*.whenUnsatisfiable: null }, to: [DoNotSchedule] }
+    - { when: [lost, drain], each: topologySpreadConstraints.*, if: { whenUnsatisfiable: [DoNotSchedule] },
+        vary: { minDomains: 1 }, to: [2, 3] }
     - { when: [pending], vary: { topologySpreadConstraints.*.maxSkew: null }, to: [x2] }
     - { when: [pending], vary: { affinity.podAntiAffinity: null }, to: [null] }
     - { when: [pending, lost], vary: { affinity.podAffinity: null }, to: [null] }
@@ -140,6 +176,8 @@
     - { when: [hindered], vary: { securityContext.runAsUser: null, containers.*.securityContext.runAsUser: null },
         to: [1000] }
     - when: [drain]
+      # An expired node would then drain for ever.
+      unless: [expiry]
       say: "annotations that keep node autoscalers from evicting {of}"
       if: { $scenario.autoscaling: any }
       with: { "^metadata.annotations[\"cluster-autoscaler.kubernetes.io/safe-to-evict\"]": "false",
@@ -199,13 +237,24 @@
     - { when: [lack, requests], vary: { readinessProbe.initialDelaySeconds: null, startupProbe.initialDelaySeconds: null },
         to: [x0.1] }
     - { when: [lack], vary: { readinessProbe.successThreshold: 1 }, to: [1] }
-    - { when: [stop], if: { $scenario.traffic: any }, say: "a preStop sleep of {to} s for {of}", to: [5, 15],
-        safe: [onlySleeps], with: { lifecycle.preStop: { sleep: { seconds: $to } } } }
     - { when: [balancer], say: "a preStop sleep of {to} s for {of}, within a longer grace period", to: [45, 120],
         safe: [onlySleeps], with: { lifecycle.preStop: { sleep: { seconds: $to } }, ^spec.terminationGracePeriodSeconds: 150 } }
-    - { name: preStopSleep, title: "add a preStop sleep, so that pods serve until their endpoints are removed",
-        safe: [onlySleeps], safeUnread: [rollsOut], has: ports.*, with: &sleep { lifecycle.preStop: { sleep: { seconds: $to } } } }
-    - { name: preStopSleep, safe: [onlySleeps], safeUnread: [rollsOut], lacks: ^spec.containers.*.ports.*, with: *sleep }
+    - name: preStopSleep
+      answers: [noPreStop, shortPreStop]
+      advice: add a preStop sleep of {to} s
+      title: add a preStop sleep, so that pods serve until their endpoints are removed
+      when: [stop]
+      if: { $scenario.traffic: any }
+      say: "a preStop sleep of {to} s for {of}"
+      safe: [onlySleeps]
+      safeUnread: [rollsOut]
+      has: ports.*
+      to: [5, 15]
+      with: { lifecycle.preStop: { sleep: { seconds: $to } } }
+    # If no container has a port, any of them may be the server.
+    - { name: preStopSleep, answers: [noPreStop, shortPreStop], when: [stop], if: { $scenario.traffic: any },
+        say: "a preStop sleep of {to} s for {of}", safe: [onlySleeps], safeUnread: [rollsOut], lacks: ^spec.containers.*.ports.*,
+        to: [5, 15], with: { lifecycle.preStop: { sleep: { seconds: $to } } } }
     - { when: [step, rollout, volume], vary: { lifecycle.preStop: null }, to: [null],
         provided: the program can stop without its hook }
     - when: [outlived]
@@ -252,10 +301,11 @@
 - of: PodDisruptionBudget
   rows:
     # The patch keeps the field that the budget has.
-    - { name: relaxBudget, title: let the PodDisruptionBudget allow one eviction, when: [budget, drain],
+    - { name: relaxBudget, answers: [tightBudget], advice: "relax the PodDisruptionBudget, so that it allows one eviction",
+        title: let the PodDisruptionBudget allow one eviction, asks: sparePod, when: [budget, drain],
         has: spec.minAvailable, vary: { spec.minAvailable: null }, to: [$allowingOne] }
-    - { name: relaxBudget, when: [budget, drain], lacks: spec.minAvailable, vary: { spec.maxUnavailable: null },
-        to: [$allowingOne] }
+    - { name: relaxBudget, answers: [tightBudget], when: [budget, drain], lacks: spec.minAvailable,
+        vary: { spec.maxUnavailable: null }, to: [$allowingOne] }
     - { when: [budget], vary: { spec.unhealthyPodEvictionPolicy: IfHealthyBudget }, to: [AlwaysAllow] }
 
 - of: HorizontalPodAutoscaler

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use clustersim_analysis::Model;
+use clustersim_analysis::Analysis;
 use clustersim_apiserver::Creator;
 use clustersim_apiserver::policies::next_pod;
 use clustersim_base::random::Seed;
 use clustersim_objects::{Kind, Object};
 use clustersim_simulator::engine::plan::{Initial, Plan};
 
+use super::instead::Instead;
 use super::question::AskedAgain;
 use super::search::{cost, search};
 use super::site::{Change, Edit, Site, edited};
@@ -30,8 +31,11 @@ const MOST_EFFORT: u64 = 4;
 /// Gives the gravest finding a change of a manifest that removes it in all its seeds, if it has no
 /// advice yet.
 pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> Result<(), NoAnswer> {
-    let lacks_advice =
-        |it: &Finding| it.instead.is_none() || (it.has_real_requests && it.verdict_with_advice.is_none());
+    let lacks_advice = |it: &Finding| {
+        it.instead.is_none()
+            || matches!(it.remedy, Some(Instead::Caveat(_)))
+            || (it.has_real_requests && it.verdict_with_advice.is_none())
+    };
     // The load that a dump shows is not simulated, so no trial can tell what carries it.
     let is_open =
         |it: &&Finding| it.class.verdict() <= Verdict::Harm && lacks_advice(it) && it.name.risk != Risk::Overload;
@@ -49,7 +53,7 @@ pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> R
     let own =
         if finding.class == Class::Latent { [Sign::Refused, Sign::Pending] } else { [Sign::Lack, Sign::Requests] };
     let signs = Vec::from_iter(blocked.chain(own));
-    let suspects = Suspects::new(&Model::new(&record), &experiment.plan, &harmed, &signs);
+    let suspects = Suspects::new(&Analysis::new(&record), &experiment.plan, &harmed, &signs);
     let imported = experiment.plan.imported.as_ref().map_or(0, |it| it.objects.len());
     let site = |(number, object): (usize, &Object)| {
         let mut site = Some(Site::new("", object.to_json())).filter(Site::is_written_by_users).unwrap_or_default();

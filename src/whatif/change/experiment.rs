@@ -364,7 +364,7 @@ impl Experiment {
         self.question.accepted.iter().any(|acceptance| acceptance.covers(finding))
     }
 
-    /// Whether a finding is harm that the user has not accepted. Only such harm may stand for others.
+    /// Whether a finding is harm that the user has not accepted. Only that may stand for others.
     pub(crate) fn is_open_harm(&self, finding: &Finding) -> bool {
         finding.class.verdict() <= Verdict::Harm && !self.accepts(finding)
     }

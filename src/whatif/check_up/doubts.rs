@@ -5,13 +5,12 @@
 //! some programs are not ready while they stand by, and a budget would then block each drain.
 
 use clustersim_objects::{Kind, Object};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::advice::safety::{declared, must_run_alone};
-use crate::advice::table::RowName;
 use crate::state;
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Doubt {
     /// Whether two copies can run at a time.
@@ -19,17 +18,8 @@ pub enum Doubt {
     /// Whether it can do without any one of its pods.
     SparePod,
     /// Whether its pods can be replaced now. They may keep data in memory.
+    #[default]
     Restart,
-}
-
-impl Doubt {
-    pub(super) fn about(row: RowName) -> Doubt {
-        match row {
-            RowName::TwoReplicas | RowName::Scale | RowName::SurgeFirst | RowName::RollingUpdate => Doubt::RunTwice,
-            RowName::RelaxBudget | RowName::AddBudget | RowName::OldPodFirst => Doubt::SparePod,
-            RowName::Spread | RowName::PreStopSleep | RowName::NoLimits => Doubt::Restart,
-        }
-    }
 }
 
 /// Whether an object of a workload's namespace is an autoscaler that may give it several pods.

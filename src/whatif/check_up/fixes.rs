@@ -1,7 +1,8 @@
 //! The changes of manifests that a check-up proposes for a finding.
 //!
-//! The edits and their conditions of safety are rows of [`crate::advice::table`]. This file chooses
-//! the rows, and adds what depends on other objects: budgets, autoscalers and operators.
+//! The edits and their conditions of safety are rows of [`crate::advice::table`], and a finding has
+//! those that answer its mechanism. This file adds what depends on other objects: budgets,
+//! autoscalers and operators.
 
 use std::sync::Arc;
 
@@ -12,13 +13,12 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::custom_kinds::STANDS_FOR;
 
 use super::doubts::{self, Doubt};
+use crate::advice::fix::RowName;
 use crate::advice::fix::{Fix, Setting, budget_for};
 use crate::advice::safety::{Review, must_run_alone, servers, sleep_of};
-use crate::advice::table::RowName;
 use crate::advice::{SLEEP, budgets, redeployment};
 use crate::change::experiment::Experiment;
 use crate::change::{made, managed};
-use crate::each::By;
 use crate::judge::{Class, Finding};
 use crate::state;
 
@@ -62,33 +62,22 @@ impl Manifests {
 
     /// The fixes that may remove a finding, and can be written as patches. For a blocked drain,
     /// they are those for the budget that is `about`.
-    pub fn fixes_for(&self, finding: &Finding, about: &str, by: By) -> Vec<Fix> {
-        let mut fixes = Vec::new();
-        if finding.class == Class::Blocked {
-            let budgets = finding.gauges.iter().filter(|key| key.kind() == Kind::PodDisruptionBudget);
-            for budget in budgets.filter(|key| path_name(key) == about).filter_map(|key| self.objects.get(key)) {
-                fixes.push(match self.covered_by(budget)[..] {
-                    [only] if only.pods() == 1 => Fix::new(RowName::TwoReplicas, &only.key(), 2),
-                    _ => Fix::new(RowName::RelaxBudget, &budget.key(), 1),
-                });
-            }
+    pub fn fixes_for(&self, finding: &Finding, about: &str) -> Vec<Fix> {
+        let can_be_patched = |fix: &&Fix| {
+            fix.row.title().is_some()
+                && self.changed_by(fix).is_some_and(|changed| changed.iter().all(|it| self.can_be_patched_to(it)))
+        };
+        let mut budgets = finding.gauges.iter().filter(|key| key.kind() == Kind::PodDisruptionBudget).peekable();
+        if finding.class != Class::Blocked || budgets.peek().is_none() {
+            return finding.fixes.iter().filter(can_be_patched).cloned().collect();
         }
-        let of_judge = finding.remedy.as_ref().and_then(Fix::of);
-        fixes.extend(of_judge.filter(|fix| fix.row.title().is_some() && fix.row != RowName::RelaxBudget));
-        // The judges have no remedy for these.
-        let is_passing_outage = [Class::NoEndpoint, Class::NoReadyPod].contains(&finding.class) && !finding.may_last();
-        for (namespace, name) in finding.workloads.iter().filter_map(|name| name.split_once('/')) {
-            let deployment = Key::new(Kind::Deployment, namespace, name);
-            if by == By::Loss && is_passing_outage {
-                fixes.push(Fix { row: RowName::Spread, object: deployment, to: Setting::Text(HOSTNAME) });
-            } else if by == By::Restart && (is_passing_outage || finding.class == Class::BelowBudget) {
-                fixes.push(Fix::new(RowName::SurgeFirst, &deployment, 1));
-            }
-        }
-        fixes.retain(|fix| {
-            self.changed_by(fix).is_some_and(|changed| changed.iter().all(|it| self.can_be_patched_to(it)))
-        });
-        fixes
+        let Some(budget) = budgets.find(|key| path_name(key) == about).and_then(|key| self.objects.get(key)) else {
+            return Vec::new();
+        };
+        let is_for_budget = |fix: &&Fix| {
+            fix.object == budget.key() || self.objects.get(&fix.object).is_some_and(|it| state::covers(budget, it))
+        };
+        Vec::from_iter(finding.fixes.iter().filter(is_for_budget).find(can_be_patched).cloned())
     }
 
     fn can_be_patched_to(&self, new: &Object) -> bool {
@@ -105,20 +94,18 @@ impl Manifests {
     /// The objects that a fix changes or adds. `None` if it is not safe, or not valid.
     pub fn changed_by(&self, fix: &Fix) -> Option<Vec<Object>> {
         let object = &**self.objects.get(&fix.object).filter(|object| self.may_patch(object))?;
-        if Doubt::about(fix.row) == Doubt::RunTwice && must_run_alone(object) {
+        if fix.row.doubt() == Doubt::RunTwice && must_run_alone(object) {
             return None;
         }
         let new = match fix.row {
-            RowName::RelaxBudget => self.relaxed(object, 0)?,
-            RowName::TwoReplicas => return self.with_two_replicas(fix, object),
-            RowName::Spread => self.spread(object.clone()),
-            RowName::AddBudget => self.new_budget(object)?,
-            RowName::SurgeFirst => Fix { to: SURGE, ..fix.clone() }.edited(object, Review::Unread)?,
-            RowName::PreStopSleep if fix.to <= Setting::Number(sleep_of(object)) => return None,
-            RowName::PreStopSleep => with_sleep(fix, object)?,
-            RowName::OldPodFirst | RowName::NoLimits | RowName::RollingUpdate | RowName::Scale => {
-                fix.edited(object, Review::Unread)?
-            }
+            RowName::RELAX_BUDGET => self.relaxed(object, 0)?,
+            RowName::TWO_REPLICAS => return self.with_two_replicas(fix, object),
+            RowName::SPREAD => self.spread(object.clone()),
+            RowName::ADD_BUDGET => self.new_budget(object)?,
+            RowName::SURGE_FIRST => Fix { to: SURGE, ..fix.clone() }.edited(object, Review::Unread)?,
+            RowName::PRE_STOP_SLEEP if fix.to <= Setting::Number(sleep_of(object)) => return None,
+            RowName::PRE_STOP_SLEEP => with_sleep(fix, object)?,
+            _ => fix.edited(object, Review::Unread)?,
         };
         (new != *object).then(|| vec![new])
     }
@@ -126,10 +113,10 @@ impl Manifests {
     /// What the user must decide before a fix. Empty if it is safe whatever the program is.
     pub fn doubts_about(&self, fix: &Fix) -> SortedSet<Doubt> {
         let object = &*self.objects[&fix.object];
-        let workloads = if fix.row == RowName::RelaxBudget { self.covered_by(object) } else { vec![object] };
+        let workloads = if fix.row == RowName::RELAX_BUDGET { self.covered_by(object) } else { vec![object] };
         let mut found = SortedSet::new();
         if !workloads.iter().all(|workload| doubts::is_replicable(workload, self.beside(workload))) {
-            found.insert(Doubt::about(fix.row));
+            found.insert(fix.row.doubt());
         }
         for changed in self.changed_by(fix).into_iter().flatten() {
             if self.objects.get(&changed.key()).is_some_and(|old| doubts::forbids_on_purpose(old)) {
@@ -194,7 +181,7 @@ impl Manifests {
         if !is_tight || !can_spare_one || !self.can_count(budget) {
             return None;
         }
-        Fix::new(RowName::RelaxBudget, &budget.key(), pods).edited(budget, Review::Unread)
+        Fix::new(RowName::RELAX_BUDGET, &budget.key(), pods).edited(budget, Review::Unread)
     }
 
     fn with_two_replicas(&self, fix: &Fix, workload: &Object) -> Option<Vec<Object>> {
@@ -205,7 +192,7 @@ impl Manifests {
         }
         let mut new = self.spread(fix.edited(workload, Review::Unread)?);
         if is_served && sleep_of(&new) < SLEEP {
-            new = with_sleep(&Fix::new(RowName::PreStopSleep, &fix.object, SLEEP), &new).unwrap_or(new);
+            new = with_sleep(&Fix::new(RowName::PRE_STOP_SLEEP, &fix.object, SLEEP), &new).unwrap_or(new);
         }
         if self.beside(workload).any(|other| doubts::may_scale(other, workload)) {
             // The autoscaler may want more than two by then. Only its minimum rises.
@@ -233,7 +220,7 @@ impl Manifests {
     /// The workload with those constraints that it lacks, if they are safe.
     fn spread(&self, mut workload: Object) -> Object {
         for topology in [HOSTNAME].into_iter().chain(self.has_zones.then_some(ZONE)) {
-            let fix = Fix { row: RowName::Spread, object: workload.key(), to: Setting::Text(topology) };
+            let fix = Fix { row: RowName::SPREAD, object: workload.key(), to: Setting::Text(topology) };
             workload = fix.edited(&workload, Review::Unread).unwrap_or(workload);
         }
         workload

@@ -30,7 +30,7 @@ use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::{Kind, Object};
 use serde::Serialize;
 
-use crate::advice::table::RowName;
+use crate::advice::fix::RowName;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
 use crate::judge::Finding;
@@ -267,7 +267,7 @@ fn assumptions(round: &Round, fixes: &[FixRow]) -> Vec<String> {
             "the workloads of different kinds that are called {name} share one row, with their worst results"
         ));
     }
-    let doubled = fixes.iter().filter(|row| row.fix == RowName::TwoReplicas).flat_map(|row| &row.objects);
+    let doubled = fixes.iter().filter(|row| row.fix == RowName::TWO_REPLICAS).flat_map(|row| &row.objects);
     all.extend(
         Assumption::naming("the programs of {} can run twice, as their autoscalers or annotations say", doubled)
             .map(Assumption::sentence),

@@ -11,7 +11,7 @@ use super::fixes::Manifests;
 use super::patches::{self, Patch};
 use super::rows::Proposals;
 use crate::advice::fix::Fix;
-use crate::advice::table::RowName;
+use crate::advice::fix::RowName;
 use crate::state;
 
 /// The folder with the folders of all questions.
@@ -34,7 +34,7 @@ pub struct Question {
 
 impl Question {
     pub(crate) fn has_tried(&self, fix: &Fix) -> bool {
-        let row = if fix.adds_pods() { RowName::TwoReplicas } else { fix.row };
+        let row = if fix.adds_pods() { RowName::TWO_REPLICAS } else { fix.row };
         self.fixes.contains(&row) && self.patches.iter().any(|patch| patch.object == fix.object)
     }
 }

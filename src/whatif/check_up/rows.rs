@@ -14,7 +14,8 @@ use super::fixes::Manifests;
 use super::patches::Patch;
 use super::{CaseId, Round, Topic};
 use crate::advice::fix::Fix;
-use crate::advice::table::RowName;
+use crate::advice::fix::RowName;
+use crate::advice::instead::Instead;
 use crate::advice::trial::Suffering;
 use crate::answer::{Answer, Verdict};
 use crate::each::ranking::{about, main_findings};
@@ -143,7 +144,7 @@ impl<'m> Proposals<'m> {
                 continue;
             }
             for harm in harms(case.topic, finding) {
-                let mut fixes = manifests.fixes_for(finding, &harm.object, case.topic.by());
+                let mut fixes = manifests.fixes_for(finding, &harm.object);
                 fixes.retain(|fix| self.is_wanted(fix));
                 for fix in fixes {
                     let reason = || Reason { cases: counts[&harm], gravest: finding.clone(), case, is_of_first_round };
@@ -188,7 +189,7 @@ impl<'m> Proposals<'m> {
             let names = self.original.concerned_by(fix);
             // A relaxed budget only lets drains go on. Any other difference is chance.
             let may_cause =
-                |new: &&Suffering| fix.row != RowName::RelaxBudget || new.occasion == Topic::NodeDrain as usize;
+                |new: &&Suffering| fix.row != RowName::RELAX_BUDGET || new.occasion == Topic::NodeDrain as usize;
             !new_harms.iter().filter(may_cause).any(|new| names.contains(&new.subject))
         });
         // Where room was short before, chance decides which workload lacks it.
@@ -210,7 +211,7 @@ impl<'m> Proposals<'m> {
             return false;
         }
         let is_own = |fix: &Fix| self.original.concerned_by(fix).iter().any(|name| rows.contains(name));
-        let moves_pods = |fix: &Fix| [RowName::Spread, RowName::PreStopSleep].contains(&fix.row);
+        let moves_pods = |fix: &Fix| [RowName::SPREAD, RowName::PRE_STOP_SLEEP].contains(&fix.row);
         let is_own_replica = |fix: &Fix| fix.adds_pods() && is_own(fix);
         let suspicions: [&dyn Fn(&Fix) -> bool; 4] = [&is_own_replica, &is_own, &Fix::adds_pods, &moves_pods];
         let likeliest = suspicions.into_iter().find(|is_suspect| self.fixes.keys().any(is_suspect));
@@ -345,8 +346,12 @@ pub(super) fn left(last: &Round, first: &Round) -> Vec<LeftRow> {
 
 fn have_one_remedy(one: &Finding, other: &Finding) -> bool {
     let is_same = match (&one.remedy, &other.remedy) {
-        (Some(Remedy::Other(_)), Some(Remedy::Other(_))) | (None, None) => one.name.risk == other.name.risk,
-        (one, other) => one.as_ref().map(discriminant) == other.as_ref().map(discriminant),
+        (Some(Instead::Remedy(Remedy::Other(_))), Some(Instead::Remedy(Remedy::Other(_)))) | (None, None) => {
+            one.name.risk == other.name.risk
+        }
+        (Some(Instead::Remedy(one)), Some(Instead::Remedy(other))) => discriminant(one) == discriminant(other),
+        (Some(Instead::Fix(one, _)), Some(Instead::Fix(other, _))) => one.row == other.row,
+        (one, other) => one == other,
     };
     let depth = |finding: &Finding| finding.remainder.as_ref().map(discriminant);
     is_same && one.class.verdict() == other.class.verdict() && depth(one) == depth(other)

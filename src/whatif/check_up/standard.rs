@@ -4,19 +4,26 @@
 use clustersim_analysis::difference::Extent;
 use clustersim_analysis::metrics::HarmKind;
 
-use crate::judge::{About, Class, Merging, Risk, Standard, excuse_members, members, operators, present};
+use clustersim_analysis::members::runs_any_of;
+use clustersim_analysis::model::path_name;
+use clustersim_objects::{Key, Kind};
+
+use crate::advice::safety::{CACHES, is_store_without_claim};
+use crate::judge::members::excuse_members;
+use crate::judge::{About, Class, Explanation, Finding, Merging, Risk, Standard, operators, present};
+use crate::run::ObservedRun;
 
 /// For drains and restarts.
 pub const OF_CHANGES: Standard = Standard {
     excuses: &[excuse_members],
-    corrections: &[drop_repetitions, trust_passive_operators, members::judge],
+    corrections: &[drop_repetitions, trust_passive_operators, add_emptied_stores],
     ignores_passing_harm: false,
 };
 
 /// Each loss fails requests until it is noticed, and ignores budgets. No manifest helps.
 pub const OF_LOSSES: Standard = Standard {
     excuses: &[excuse_members, excuse_passing_lacks],
-    corrections: &[excuse_budgets, members::judge],
+    corrections: &[excuse_budgets, add_emptied_stores],
     ignores_passing_harm: true,
 };
 
@@ -47,7 +54,27 @@ fn drop_repetitions(Merging { run, found, .. }: &mut Merging) {
 fn trust_passive_operators(Merging { run, found, .. }: &mut Merging) {
     found.retain(|finding| {
         let About::Object(key) = &finding.subject else { return true };
-        let is_of_owner = finding.name.risk == Risk::CustomController && finding.gives_way.is_none();
+        let is_of_owner = finding.name.risk == Risk::CustomController && finding.gives_way_to.is_none();
         !(is_of_owner && run.object(key).is_some_and(|workload| operators::only_restores_pods(run, workload)))
     });
+}
+
+fn add_emptied_stores(Merging { run, found, .. }: &mut Merging) {
+    found.extend(run.all(Kind::StatefulSet).filter_map(|(key, _)| emptied_store(run, key)));
+}
+
+/// A store whose members have all come back with empty volumes. Its pods are ready, so no other
+/// finding shows it.
+fn emptied_store(run: &ObservedRun, key: &Key) -> Option<Finding> {
+    let set = run.get(key).filter(|set| is_store_without_claim(set) && !runs_any_of(set, &CACHES))?;
+    let has_volume =
+        |kind: &str| set.pod_spec().iter().flat_map(|it| &it.volumes).any(|it| it.rest.get(kind).is_some());
+    let have_all_ended = set.pods() > 1 && run.touched.get(key)?.ended.len() as u64 >= set.pods();
+    if !have_all_ended || !has_volume("emptyDir") || has_volume("hostPath") {
+        return None;
+    }
+    let summary = format!("{} may lose all its data", path_name(key));
+    let why = Explanation::new("each member loses its emptyDir volumes, and may be ready before it has a new copy");
+    let why = why.instead("keep the data in volumeClaimTemplates");
+    Some(Finding::contradiction(Class::Unknown, Risk::LostData, key, summary, why).affecting(key, &[key]))
 }

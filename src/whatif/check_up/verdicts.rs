@@ -11,8 +11,9 @@ use serde::Serialize;
 use super::{Round, Topic};
 use crate::answer::Verdict;
 use crate::change::experiment::Experiment;
-use crate::judge::{About, Class, FOR_GOOD, Finding, Remainder, Risk};
+use crate::judge::{About, Class, FOR_GOOD, Finding, Risk};
 use crate::state;
+use clustersim_analysis::members::Remainder;
 
 /// The name of the row for harm that belongs to no workload, such as a stopped control plane.
 pub const CLUSTER: &str = "(the cluster)";

@@ -4,6 +4,8 @@
 
 use std::sync::Arc;
 
+use crate::advice::instead::Instead;
+use clustersim_analysis::mechanisms::MechanismKind;
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::count;
 use clustersim_base::{SortedMap, SortedSet};
@@ -268,10 +270,8 @@ fn ties(run: &ObservedRun, by: By) -> SortedMap<Key, Vec<Key>> {
 
 /// Whether pods stay away for a reason that their own manifests don't explain.
 fn may_be_due_to_others(finding: &Finding) -> bool {
-    let is_own = finding.would_be == Class::LostPod
-        || matches!(
-            finding.remedy,
-            Some(Remedy::Scale { .. } | Remedy::RelaxBudget { .. } | Remedy::DeleteNode { .. } | Remedy::DrainForce)
-        );
+    let is_own_remedy = finding.mechanism == Some(MechanismKind::TightBudget)
+        || matches!(finding.remedy, Some(Instead::Remedy(Remedy::DeleteNode { .. } | Remedy::DrainForce)));
+    let is_own = finding.would_be == Class::LostPod || is_own_remedy;
     (finding.may_last() || finding.would_be == Class::Blocked) && finding.name.risk != Risk::ENTRY && !is_own
 }

@@ -4,16 +4,19 @@ use std::cmp::Reverse;
 use std::fmt::Display;
 
 use clustersim_analysis::harms::{Class, Damage, Gravity};
+use clustersim_analysis::mechanisms::{Mechanism, MechanismKind};
+use clustersim_analysis::members::Remainder;
 use clustersim_analysis::model::path_name;
 use clustersim_base::Duration;
-use clustersim_objects::Key;
+use clustersim_objects::{Key, Object};
 use clustersim_protocol::wire::Hindrance;
 use clustersim_simulator::engine::obstacle::Obstacle;
-use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
 use super::rules::calls::CutCall;
-use super::{FailedEntry, FindingName, Remainder, Risk};
+use super::{Edit, FailedEntry, FindingName, Risk};
+use crate::advice::fix::Fix;
+use crate::advice::instead::{self, Instead};
 use crate::answer::Verdict;
 use crate::change::inputs::Location;
 
@@ -57,6 +60,8 @@ pub struct Finding {
     pub summary: String,
     /// Empty if it is not known.
     pub cause: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mechanism: Option<MechanismKind>,
     pub instead: Option<String>,
     /// The manifests that the advice changes, as strategic merge patches in YAML.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -92,7 +97,10 @@ pub struct Finding {
     #[serde(skip)]
     pub(crate) label: Option<String>,
     #[serde(skip)]
-    pub(crate) remedy: Option<Remedy>,
+    pub(crate) remedy: Option<Instead>,
+    /// All rows that answer its mechanisms.
+    #[serde(skip)]
+    pub(crate) fixes: Vec<Fix>,
     /// The class that the finding has if the simulated cause is certain.
     #[serde(skip)]
     pub(crate) would_be: Class,
@@ -102,26 +110,26 @@ pub struct Finding {
     /// How long nothing is ready. [`FOR_GOOD`] if that lasts until the end.
     #[serde(skip)]
     pub(crate) outage: Duration,
-    /// In a check-up, the pods that its workload has left.
+    /// The pods that its workload has left.
     #[serde(skip)]
     pub(crate) remainder: Option<Remainder>,
     #[serde(skip)]
     pub(crate) cut: Option<CutCall>,
     #[serde(skip)]
-    pub(crate) gives_way: Option<GivesWay>,
+    pub(crate) gives_way_to: Option<GivesWayTo>,
 }
 
 /// When a finding says nothing new. Merging then drops it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum GivesWay {
+pub(crate) enum GivesWayTo {
     /// Another finding about its subject has this risk.
-    ToRisk(Risk),
+    Risk(Risk),
     /// Its subject is down permanently.
-    ToLastingOutage,
+    LastingOutage,
     /// Its subject has harm in the run that the user has not accepted.
-    ToOpenHarm,
+    OpenHarm,
     /// There is any other finding about its subject.
-    ToAny,
+    Any,
 }
 
 /// Longer than any run.
@@ -155,6 +163,8 @@ impl Finding {
             patch: String::new(),
             has_real_requests: false,
             remedy: why.instead,
+            mechanism: why.mechanism,
+            fixes: why.fixes,
             would_be,
             workloads: Vec::new(),
             entries: Vec::new(),
@@ -166,7 +176,7 @@ impl Finding {
             outage: Duration::ZERO,
             remainder: None,
             cut: None,
-            gives_way: None,
+            gives_way_to: None,
         }
     }
 
@@ -200,6 +210,8 @@ impl Finding {
         self.cause = why.cause;
         self.instead = why.instead.as_ref().map(ToString::to_string);
         self.remedy = why.instead;
+        self.mechanism = why.mechanism;
+        self.fixes = why.fixes;
     }
 
     /// Sets the risk in the name.
@@ -233,8 +245,8 @@ impl Finding {
         Finding { gauges: vec![key.clone()], workloads: workloads.map(path_name).collect(), ..self }
     }
 
-    pub(crate) fn giving_way(self, when: GivesWay) -> Finding {
-        Finding { gives_way: Some(when), ..self }
+    pub(crate) fn giving_way(self, when: GivesWayTo) -> Finding {
+        Finding { gives_way_to: Some(when), ..self }
     }
 
     /// Sets the label of an unknown.
@@ -287,7 +299,9 @@ impl Finding {
 #[derive(Clone, Debug, Default)]
 pub struct Explanation {
     pub cause: String,
-    pub instead: Option<Remedy>,
+    pub mechanism: Option<MechanismKind>,
+    pub instead: Option<Instead>,
+    pub fixes: Vec<Fix>,
     /// Whether the real cluster may not have this cause.
     pub is_unsure: bool,
     /// Whether it is known that time does not remove the cause.
@@ -299,12 +313,36 @@ impl Explanation {
         Explanation { cause: cause.into(), ..Explanation::default() }
     }
 
-    pub fn instead(self, remedy: impl Into<Remedy>) -> Explanation {
+    /// The words of a mechanism, and the rows that answer it.
+    pub fn of(mechanism: &Mechanism, edit: &Edit) -> Explanation {
+        let objects = Vec::from_iter(mechanism.objects.iter().filter_map(|key| edit.get(key)));
+        Explanation::new(&mechanism.words).answered(mechanism.kind, &objects)
+    }
+
+    /// Names the mechanism, and takes the advice from the rows that answer it in these objects.
+    pub fn answered(self, kind: MechanismKind, objects: &[&Object]) -> Explanation {
+        let all = instead::answering(kind, objects);
+        let fixes = all.iter().filter_map(Instead::fix).cloned().collect();
+        Explanation { mechanism: Some(kind), instead: all.into_iter().next().or(self.instead), fixes, ..self }
+    }
+
+    pub fn instead(self, remedy: impl Into<Instead>) -> Explanation {
         Explanation { instead: Some(remedy.into()), ..self }
     }
 
+    /// Begins the cause with what has led to it.
+    pub fn after(self, origin: &str) -> Explanation {
+        Explanation { cause: format!("{origin}: {}", self.cause), ..self }
+    }
+
     pub fn unsure(self, why: &str) -> Explanation {
-        Explanation { cause: format!("{}; {why}", self.cause), is_unsure: true, instead: None, ..self }
+        Explanation {
+            cause: format!("{}; {why}", self.cause),
+            is_unsure: true,
+            instead: None,
+            fixes: Vec::new(),
+            ..self
+        }
     }
 
     /// Adds the remedy for the obstacle of a workload's pods, and whether it lasts.
@@ -313,7 +351,8 @@ impl Explanation {
         let is_unsure = self.is_unsure
             || matches!(obstacle, Obstacle::Hindered(Hindrance::UndeclaredPort { .. }))
             || is_assumed_from_dump(obstacle);
-        Explanation { instead: obstacle.remedy(workload), is_unsure, is_lasting: !obstacle.may_pass(), ..self }
+        let (mechanism, instead) = (Some(MechanismKind::Obstacle), obstacle.remedy(workload).map(Instead::Remedy));
+        Explanation { mechanism, instead, is_unsure, is_lasting: !obstacle.may_pass(), ..self }
     }
 }
 

@@ -69,12 +69,11 @@ risks! {
     /// outages with `--accept 'own-outage:*'`. Otherwise use a rolling update.
     OwnOutage "own-outage",
 
-    /// In a check-up, a StatefulSet of three or more pods has at most half of them ready for a
-    /// while, and no PodDisruptionBudget allows that. This is harm. The members of etcd, ZooKeeper
-    /// and a few other well-known images always need a majority. A single question, such as
-    /// `--drain`, judges only these and the workloads that are annotated as needing one.
+    /// A StatefulSet of three or more pods has at most half of them ready for a while, and no
+    /// PodDisruptionBudget allows that. This is harm. The members of etcd, ZooKeeper and a few
+    /// other well-known images always need a majority.
     ///
-    /// Example: Two of three etcd members run on the node that the check-up drains. The finding is
+    /// Example: Two of three etcd members run on a node that is drained. The finding is
     /// `lost-majority:StatefulSet/shop/etcd`.
     ///
     /// What to do: Spread the members over nodes and zones, and add a PodDisruptionBudget with
@@ -177,6 +176,16 @@ risks! {
 
     // What is removed.
 
+    /// An object is removed, but another object still refers to it, or a setting still has the
+    /// address of a removed Service. The verdict is unsure. This finding is separate from
+    /// `removed`, so accepting the removal does not hide it.
+    ///
+    /// Example: A ConfigMap is renamed, and a Deployment still has the old name in `envFrom`. The
+    /// finding is `still-needed:ConfigMap/shop/web`.
+    ///
+    /// What to do: Update or remove the reference first, or keep the object.
+    StillNeeded "still-needed",
+
     /// The old manifests have an object that the new ones lack, or the change deletes it. If the
     /// object is certain to be deleted, the finding is the harm of that deletion, such as a Service
     /// without endpoints. If the deletion shows no harm, or if `sim` does not know whether your
@@ -191,16 +200,6 @@ risks! {
     /// you mean to remove the object, accept the finding. That accepts no `still-needed` or
     /// `lost-data` finding about it.
     Removed "removed",
-
-    /// An object is removed, but another object still refers to it, or a setting still has the
-    /// address of a removed Service. The verdict is unsure. This finding is separate from
-    /// `removed`, so accepting the removal does not hide it.
-    ///
-    /// Example: A ConfigMap is renamed, and a Deployment still has the old name in `envFrom`. The
-    /// finding is `still-needed:ConfigMap/shop/web`.
-    ///
-    /// What to do: Update or remove the reference first, or keep the object.
-    StillNeeded "still-needed",
 
     /// A PersistentVolumeClaim is deleted, and its volume is deleted with it. This is harm. In a
     /// check-up, the restart of a replicated store that has only emptyDir volumes is unsure, since

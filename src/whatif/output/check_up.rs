@@ -11,7 +11,7 @@ use super::markdown::{self, escaped};
 use super::page::{self, caveats, list, tone};
 use super::table::{WIDTH, titled, wrapped};
 use super::text::{some, word};
-use crate::advice::fix::Fix;
+use crate::advice::instead::Instead;
 use crate::advice::safety::RUNS_TWICE;
 use crate::answer::{Answer, Verdict};
 use crate::check_up::patches::{self, FIXES, Patch, full_name};
@@ -95,8 +95,8 @@ impl LeftRow {
             places.push(format!("likewise {}", some(&self.objects[1..], names / 2).join(", ")));
         }
         paragraphs.extend((!places.is_empty()).then(|| places.join("; ")));
-        let fix = self.gravest.remedy.as_ref().and_then(Fix::of);
-        if !fix.is_some_and(|fix| questions.iter().any(|question| question.has_tried(&fix))) {
+        let fix = self.gravest.remedy.as_ref().and_then(Instead::fix);
+        if !fix.is_some_and(|fix| questions.iter().any(|question| question.has_tried(fix))) {
             paragraphs.extend(self.gravest.instead.as_ref().map(|instead| format!("not tried: {instead}")));
         }
         paragraphs

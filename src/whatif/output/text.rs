@@ -90,7 +90,7 @@ pub(crate) fn duration(answer: &Answer) -> String {
         if least == most { least } else { format!("{least} to {most}") }
     };
     let took = range(|seed| seed.took_seconds);
-    let is_under_way = answer.findings.iter().any(|finding| finding.remedy == Some(Remedy::MoreTime));
+    let is_under_way = answer.findings.iter().any(|finding| finding.remedy == Some(Remedy::MoreTime.into()));
     let took = match answer.seeds.iter().all(|seed| seed.steady) {
         true if is_under_way => "the change is still under way at the end".to_owned(),
         true if answer.verdict == Verdict::Blocked => format!("no progress after {took}"),

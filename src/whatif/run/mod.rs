@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `simulation`, `motion`, `ageing` | begins each change when the cluster is steady, and ends the run |
 //! | `warm_up` | the steady cluster that the questions of a survey share |
-//! | `observed`, `troubles` | the objects of a run, and the effects of the changes on them |
+//! | `observed`, `causes`, `troubles` | the objects of a run, and the effects of the changes on them |
 //! | `requests`, `drains` | test traffic, and the pods that drains have to evict |
 //! | `unchanged`, `variants` | the run without the changes, and variants of an experiment |
 //! | `watch`, `alone`, `fleet` | what node autoscalers do, with and without the changes |
@@ -14,6 +14,7 @@
 pub(crate) mod after;
 mod ageing;
 pub(crate) mod alone;
+pub(crate) mod causes;
 pub(crate) mod drains;
 pub(crate) mod fleet;
 pub(crate) mod keepers;

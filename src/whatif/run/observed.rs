@@ -22,6 +22,7 @@ use clustersim_simulator::engine::run::observer::{Observer, Tally};
 use clustersim_simulator::host::sim::Run;
 
 use super::alone::Release;
+use super::causes::Causes;
 use super::fleet::{self, Moved};
 use super::troubles::Troubles;
 use super::watch::Watch;
@@ -99,6 +100,8 @@ pub struct ObservedRun<'e> {
     /// The decisions of the real control plane that the simulated one has taken in another way.
     /// Set at the end.
     pub contradicted: Vec<&'e Symptom>,
+    /// Set at the end.
+    pub causes: Causes,
     /// The numbers in `steps`, once the run has ended.
     ended_steps: OnceCell<Vec<u32>>,
     indexes: Indexes,
@@ -144,6 +147,7 @@ impl<'e> ObservedRun<'e> {
             release: None,
             moved: Vec::new(),
             excused: SortedSet::new(),
+            causes: Causes::default(),
             ended_steps: OnceCell::new(),
             indexes: Indexes::default(),
             troubles: OnceCell::new(),
@@ -272,10 +276,6 @@ impl<'e> ObservedRun<'e> {
         self.edit().behind(key)
     }
 
-    pub fn has_budget(&self, workload: &Object) -> bool {
-        self.edit().has_budget(workload)
-    }
-
     pub fn finder(&self) -> Finder<'_> {
         Finder::new(self.now(), self.observer(), self.recorder().facts(), self.recorder().event_objects.all())
     }
@@ -345,7 +345,9 @@ impl<'e> ObservedRun<'e> {
         let analysis = Analysis::new(self.record());
         let mut measured = Course::new(&analysis, self.measured.begin);
         measured.gauges.extend(drains::gauges(self, &analysis.model));
+        let causes = Causes::new(self, &analysis.model, &measured);
         self.contradicted = symptoms::contradicted(&analysis.model, &self.experiment.knowledge.symptoms);
+        self.causes = causes;
         self.measured = measured;
         self.moved = fleet::moved(self);
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::advice::fix::{Fix, RowName};
 use clustersim_analysis::model::path_name;
 use clustersim_autoscalers::cluster_autoscaler;
 use clustersim_autoscalers::karpenter::NodePool;
@@ -10,7 +11,6 @@ use clustersim_base::{Duration, Name, Order};
 use clustersim_clients::operator::in_template;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::plan::{Action, Plan};
-use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::{Value, json};
 
 use super::{machines, requests};
@@ -131,7 +131,7 @@ fn disruption(pool: &Name, fields: Value) -> Vec<Action> {
 fn release(keeper: &Keeper, plan: &mut Plan) -> Option<(String, Vec<Action>)> {
     let flag = |text: &str| Some((format!("set {text} in the Cluster Autoscaler"), Vec::new()));
     match keeper {
-        Keeper::Budget(budget) => advice::edit(plan, &Remedy::RelaxBudget { budget: budget.clone() })
+        Keeper::Budget(budget) => advice::edit(plan, &Fix::new(RowName::RELAX_BUDGET, budget, 1))
             .then(|| (format!("let the PodDisruptionBudget {} allow one eviction", path_name(budget)), Vec::new())),
         Keeper::PodAnnotation => unprotect(plan, &|object| object.kind() != Kind::Node),
         Keeper::NodeAnnotation => unprotect(plan, &|object| object.kind() == Kind::Node),

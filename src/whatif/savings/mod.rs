@@ -28,7 +28,7 @@ use crate::answer::{Answer, Verdict};
 use crate::change::Change;
 use crate::change::experiment::{Experiment, Question};
 use crate::judge::autoscaled::{spot, unknown};
-use crate::judge::{Class, Finding};
+use crate::judge::{Class, Finding, Standard};
 use crate::run::after::FEW_NODES;
 use crate::run::fleet::Fleet;
 use crate::run::keepers::Keeper;
@@ -219,6 +219,7 @@ impl Tried {
     fn new(cluster: &Experiment, measures: &[Measure], margin: u64) -> Result<Result<Tried, String>, NoAnswer> {
         let mut trial = cluster.trial();
         trial.question.changes = vec![Change::Consolidate];
+        trial.standard = &Standard::OF_SAVINGS;
         trial.changes.clear();
         let (mut steps, mut refusal) = (Vec::new(), None);
         for measure in measures {
@@ -332,6 +333,7 @@ impl Savings {
     /// Simulates the measures on `jobs` threads, and the result does not depend on their number.
     /// The figures are those of the first seed. `margin` is added to the usage, in per cent.
     pub fn new(experiment: &Experiment, seeds: &[u64], margin: u64, jobs: usize) -> Result<Savings, NoAnswer> {
+        let experiment = &Experiment { standard: &Standard::OF_SAVINGS, ..experiment.clone() };
         let threads = crate::threads(jobs);
         let mut all =
             seeds.iter().map(|seed| threads.install(|| Savings::of_seed(experiment, (*seed, seeds.len()), margin)));

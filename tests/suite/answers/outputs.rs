@@ -50,7 +50,6 @@ fn a_story_leads_with_what_its_description_is_about() {
         ("quota-rollout", "stood still", "quota"),
         ("daemon-rollout", "stood still", "power loss of worker-3"),
         ("expired-certificate", "stood still", "certificate"),
-        ("stateful-node-loss", "default/db lacked", "power loss"),
         ("stuck-volume", "default/db had no ready pod", "for its volume"),
         ("webhook-deadlock", "policy/guard had no ready pod", "webhook"),
         ("cold-start-storm", "default/direct lacked", "a pull of"),

@@ -33,8 +33,8 @@ pub struct Finder<'r> {
 struct Past<'r> {
     /// The latest error of each image.
     failed_pulls: Map<&'r Name, PullError>,
-    /// The latest exit of each container.
-    exits: Map<(&'r Key, &'r Name), &'r Entry>,
+    /// The latest exit of each container, and the need that has caused it.
+    exits: Map<(&'r Key, &'r Name), (&'r Entry, Option<&'r Hindrance>)>,
     /// The latest hindrance of each pod since it was last ready.
     hindrances: Map<&'r Key, &'r Hindrance>,
     /// The warnings about each pod, with their messages, the latest last.
@@ -198,8 +198,12 @@ impl<'r> Finder<'r> {
                 _ => return None,
             },
         };
-        if let Some(exited) = past.exits.get(&(key, &status.name)) {
-            return Obstacle::of_fact(self.facts, exited);
+        if let Some((exited, need)) = past.exits.get(&(key, &status.name)) {
+            let mut obstacle = Obstacle::of_fact(self.facts, exited)?;
+            if let Obstacle::Exits { need: known, .. } = &mut obstacle {
+                *known = need.cloned();
+            }
+            return Some(obstacle);
         }
         // The container has ended before the run began.
         let ContainerState::Terminated { reason, exit_code, .. } = exit else { return None };
@@ -209,7 +213,7 @@ impl<'r> Finder<'r> {
             true => {
                 Obstacle::OutOfMemory { container, limit: limit.map(|it| it.to_string().into()).unwrap_or_default() }
             }
-            false => Obstacle::Exits { container, code: *exit_code },
+            false => Obstacle::Exits { container, code: *exit_code, need: None },
         })
     }
 }
@@ -217,14 +221,23 @@ impl<'r> Finder<'r> {
 impl<'r> Past<'r> {
     fn new(facts: &'r [Entry], events: &'r [EventObject]) -> Past<'r> {
         let mut past = Past::default();
+        let mut needs = Map::default();
         for entry in facts {
             let Subject::Object(pod) = &entry.fact.subject else { continue };
             match &entry.fact.what {
                 What::PullFailed { image, .. } if let Some(error) = entry.fact.pull_error() => {
                     _ = past.failed_pulls.insert(image, error)
                 }
-                What::ContainerExited { container, .. } => drop(past.exits.insert((pod, container), entry)),
-                What::Hindered { by, .. } => drop(past.hindrances.insert(pod, by)),
+                What::ContainerExited { container, .. } => {
+                    let need = needs.remove(&(pod, container)).filter(|(cause, _)| *cause == entry.cause);
+                    past.exits.insert((pod, container), (entry, need.map(|(_, need)| need)));
+                }
+                What::Hindered { by, container } => {
+                    past.hindrances.insert(pod, by);
+                    if matches!(by, Hindrance::Needs(_)) {
+                        needs.insert((pod, container), (entry.cause, by));
+                    }
+                }
                 What::Removed { .. } | What::PodReady { ready: true, .. } => drop(past.hindrances.remove(pod)),
                 _ => {}
             }

@@ -96,10 +96,11 @@ pub enum Obstacle {
     /// Nothing is known to be wrong with a pod whose containers have not started.
     Starting,
 
-    /// A container has ended.
+    /// A container has ended. `need` is what its program has given up waiting for.
     Exits {
         container: Name,
         code: i32,
+        need: Option<Hindrance>,
     },
     /// `limit` is empty if the node has run out of memory.
     OutOfMemory {
@@ -193,7 +194,7 @@ impl Obstacle {
                     _ => false,
                 };
                 let ended = cause().filter(ends).and_then(|cause| Obstacle::of_fact(facts, cause));
-                ended.unwrap_or(Obstacle::Exits { container: container.clone(), code: *code })
+                ended.unwrap_or(Obstacle::Exits { container: container.clone(), code: *code, need: None })
             }
             _ => return None,
         })
@@ -261,7 +262,7 @@ impl Obstacle {
             VolumeInUse { holder: Some(_), .. } => {
                 "give each pod a PersistentVolumeClaim of its own, or use a ReadWriteMany volume".into()
             }
-            Hindered(by) | Probe { by: Some(by), .. } => against(by),
+            Hindered(by) | Probe { by: Some(by), .. } | Exits { need: Some(by), .. } => against(by),
             OutOfMemory { container, limit } if !limit.is_empty() => {
                 format!("raise the memory limit of the container {container}").into()
             }

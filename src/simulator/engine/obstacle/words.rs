@@ -58,6 +58,7 @@ impl Obstacle {
                 Some(error) => format!("image {image}: {}", error.words()),
                 None => format!("image {image}"),
             },
+            Exits { need: Some(need), .. } => need.to_string(),
             Exits { code, .. } => format!("exit code {code}"),
             OutOfMemory { limit, .. } if limit.is_empty() => "OOMKilled, since its node had no memory left".to_owned(),
             OutOfMemory { limit, .. } => format!("OOMKilled at its limit of {limit}"),
@@ -129,7 +130,8 @@ impl fmt::Display for Obstacle {
             Hindered(by) => by.fmt(f),
             NotStarted { reason, message } => write!(f, "{reason}: {message}"),
             Starting => Ok(()),
-            Exits { container, code } => write!(f, "container {container} exits with code {code}"),
+            Exits { container, code, need: None } => write!(f, "container {container} exits with code {code}"),
+            Exits { container, need: Some(need), .. } => write!(f, "container {container} exits: {need}"),
             OutOfMemory { container, limit } if limit.is_empty() => {
                 write!(f, "container {container} is OOMKilled, since its node has no memory left")
             }

@@ -7,6 +7,7 @@ use clustersim_objects::{Key, Kind, Node, Pod, PodDisruptionBudget};
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::reasons::Decision;
 
+use super::recorder::Recorder;
 use super::{Entry, UnfinishedStep, ending};
 use crate::engine::obstacle::{Obstacle, finalizers};
 use crate::engine::plan::{Action, Plan};
@@ -14,11 +15,13 @@ use crate::engine::run::observer::Observer;
 
 /// The unfinished steps of a run that ended at `end`, in the order of the scenario. If the run was
 /// stopped early, they are no failures.
-pub fn unfinished(plan: &Plan, end: Time, observer: &Observer, facts: &[Entry]) -> Vec<UnfinishedStep> {
+pub fn unfinished(plan: &Plan, end: Time, observer: &Observer, recorder: &Recorder) -> Vec<UnfinishedStep> {
     if plan.steps.is_empty() && plan.etcd_steps.is_empty() {
         return Vec::new();
     }
-    let ended: SortedSet<u32> = facts
+    let is_store_full = recorder.samples.last().is_some_and(|sample| sample.etcd.iter().any(|member| member.no_space));
+    let ended: SortedSet<u32> = recorder
+        .facts()
         .iter()
         .filter_map(|entry| match entry.fact.what {
             What::StepDone { step, .. } | What::StepFailed { step, .. } => Some(step),
@@ -33,7 +36,8 @@ pub fn unfinished(plan: &Plan, end: Time, observer: &Observer, facts: &[Entry]) 
     };
     let on_objects = (0..).zip(&plan.steps).filter_map(|(number, step)| {
         let begun = begun(number, step.at, &step.description, step.may_fail)?;
-        let (reason, objects) = (waiting_for(&step.action, observer).into(), concerned(&step.action, observer));
+        let reason = if is_store_full { FULL_STORE.into() } else { waiting_for(&step.action, observer).into() };
+        let objects = concerned(&step.action, observer);
         Some(UnfinishedStep { reason, objects, ..begun })
     });
     let on_etcd = (plan.steps.len() as u32..).zip(&plan.etcd_steps).filter_map(|(number, step)| {
@@ -140,6 +144,7 @@ pub fn waiting_for(action: &Action, observer: &Observer) -> String {
     }
 }
 
+const FULL_STORE: &str = "the API server refused each attempt: etcd's database space is exceeded";
 const NO_ANSWER: &str = "the API server had not answered";
 
 /// The pairs of nodes whose replacement has not ended, each with whether its drain has begun.

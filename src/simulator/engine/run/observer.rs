@@ -347,7 +347,12 @@ impl Observer {
         };
         let is_setting = |stored: &Stored| {
             let is_wanted = if stored.key.kind() == Kind::Pod { with_pods } else { decides(&stored.object) };
-            is_wanted && stored.object.meta().controller().is_none()
+            // An operator's workloads and budgets count, but not the parts of a workload.
+            let is_part = |owner: &OwnerReference| {
+                stored.key.kind() == Kind::Pod
+                    || owner.key(stored.key.namespace()).is_some_and(|it| it.kind().is_workload())
+            };
+            is_wanted && !stored.object.meta().controller().is_some_and(is_part)
         };
         self.truth.select(is_setting).into_iter().map(|stored| FinalObject(Arc::clone(&stored.object))).collect()
     }

@@ -247,7 +247,7 @@ impl Run {
         let held_at_boot = engine.actors.expectations.held_at_boot();
         let expectations = engine.actors.finish(now, &mut engine.recorder);
         let violations = std::mem::take(&mut engine.recorder.violations);
-        let unfinished = steps::unfinished(&plan, now, engine.actors.observer(), engine.recorder.facts());
+        let unfinished = steps::unfinished(&plan, now, engine.actors.observer(), &engine.recorder);
         let images = engine.host.registry.take_log(now);
         let mut failed_steps = steps::failed(&plan, engine.recorder.facts());
         failed_steps.extend(failed_pushes(&images));

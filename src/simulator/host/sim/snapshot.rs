@@ -32,7 +32,7 @@ impl Run {
             expectations: self.engine.actors.expectations.failed().map(failed).collect(),
             digest: recorder.outcome_digest(),
             violations: recorder.violations.iter().map(|violation| violation.message.as_str().into()).collect(),
-            unfinished: steps::unfinished(&self.plan, now, observer, facts),
+            unfinished: steps::unfinished(&self.plan, now, observer, recorder),
             failed_steps: steps::failed(&self.plan, facts),
             assumptions,
             ending: ending::of(now, observer, facts, events),

@@ -13,12 +13,12 @@ use super::causes::{has_given_up, why_missing, why_terminating};
 use super::harm::missing_anyway;
 use super::inputs::is_refused;
 use super::{Class, Explanation, Finding, Runs, budgets};
-use crate::advice::safety::may_grow;
 use crate::change::Change;
 use crate::change::experiment::{PlannedChange, targets};
 use crate::judge::rules::budgets::why_uncounted;
 use crate::run::{ObservedRun, StepFailure, drains};
 use crate::state;
+use clustersim_analysis::mechanisms::tight_budget;
 
 pub fn missed_goals(&Runs { run, without, .. }: &Runs) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -34,7 +34,7 @@ pub fn missed_goals(&Runs { run, without, .. }: &Runs) -> Vec<Finding> {
     }
     found.extend(run.goals.iter().filter_map(|workload| missed_goal(run, without, workload)));
     let is_unsure = !found.is_empty() && found.iter().all(|finding| finding.class == Class::Unknown);
-    let may_finish = found.iter().any(|finding| finding.remedy == Some(Remedy::MoreTime)) || found.is_empty();
+    let may_finish = found.iter().any(|finding| finding.remedy == Some(Remedy::MoreTime.into())) || found.is_empty();
     for change in &run.skipped {
         let why = Explanation { is_unsure, ..Explanation::new("the change before it has not finished") };
         let why = if run.is_steady || !may_finish { why } else { why.instead(Remedy::MoreTime) };
@@ -83,7 +83,9 @@ fn held_by_budgets(run: &ObservedRun, drain: &Drain) -> Option<Explanation> {
     });
     each.reduce(|all, next| Explanation {
         cause: format!("{}; {}", all.cause, next.cause),
+        mechanism: all.mechanism.or(next.mechanism),
         instead: all.instead.or(next.instead),
+        fixes: [all.fixes, next.fixes].concat(),
         is_unsure: all.is_unsure && next.is_unsure,
         is_lasting: all.is_lasting || next.is_lasting,
     })
@@ -94,26 +96,16 @@ fn held_by(run: &ObservedRun, key: &Key, budget: &PodDisruptionBudget, pods: usi
         return why;
     }
     let (status, workloads) = (&budget.status, run.behind(key));
+    if let Some(tight) = run.get(key).and_then(|budget| tight_budget::find(budget, &workloads)) {
+        return Explanation::of(&tight, &run.edit());
+    }
     let (name, pods) = (path_name(key), if pods == 1 { "pod" } else { "pods" });
-    let needs =
-        format!("PodDisruptionBudget {name} needs {} of {} replicas", status.desired_healthy, status.expected_pods);
-    if status.desired_healthy < status.expected_pods {
-        let why = workloads.iter().find_map(|workload| why_missing(run, workload)).unwrap_or_default();
-        let (healthy, colon) = (status.current_healthy, if why.cause.is_empty() { "" } else { ": " });
-        let cause = format!("{needs} and has {healthy}, so its {pods} can't be evicted{colon}{}", why.cause);
-        return Explanation { cause, ..why };
-    }
-    let why = Explanation::new(format!("{needs}, so its {pods} can't be evicted"));
-    let more = status.desired_healthy + 1;
-    let helps = budget.spec.min_available.as_ref().and_then(|least| least.of(more, true)).is_some_and(|it| it < more);
-    // A single pod can't be spared, so `members` words the advice for it.
-    let may_scale = |workload: &Key| status.expected_pods == 1 || run.get(workload).is_some_and(may_grow);
-    match workloads[..] {
-        [workload] if helps && workload.kind().is_scalable() && may_scale(workload) => {
-            why.instead(Remedy::Scale { workload: workload.clone(), n: more })
-        }
-        _ => why.instead(Remedy::RelaxBudget { budget: key.clone() }),
-    }
+    let why = workloads.iter().find_map(|workload| why_missing(run, workload)).unwrap_or_default();
+    let (needed, all, healthy) = (status.desired_healthy, status.expected_pods, status.current_healthy);
+    let cause = format!(
+        "PodDisruptionBudget {name} needs {needed} of {all} replicas and has {healthy}, so its {pods} can't be evicted"
+    );
+    if why.cause.is_empty() { Explanation { cause, ..why } } else { why.after(&cause) }
 }
 
 /// A new size that an autoscaler or an owner has changed again.

@@ -1,16 +1,14 @@
-//! Finds why a workload lacks pods, at the end or for a while, and what to do instead.
+//! Explains why a workload lacks pods. The analysis knows the mechanism of a loss, and the
+//! simulator the obstacle of a pod. This file adds the doubts about the input.
 
-use clustersim_analysis::causes::causes;
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::{count, some_of};
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind, Object, Phase, Pod, RolloutState};
-use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_report::{story, waiting};
+use clustersim_report::waiting;
 use clustersim_scheduler::Unfit;
 use clustersim_simulator::engine::obstacle::{Obstacle, Refuser};
-use clustersim_simulator::engine::record::Entry;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::Explanation;
@@ -20,13 +18,21 @@ use super::inputs::{NO_DUMP, may_exist};
 use crate::change::experiment::PlannedChange;
 use crate::judge::finding::is_assumed_from_dump;
 use crate::run::ObservedRun;
-use crate::run::troubles::unheard_node;
+use crate::run::causes::Cause;
+use crate::run::watch::Move;
 use crate::state;
+use clustersim_analysis::mechanisms::MechanismKind;
+use clustersim_analysis::origin::Origin;
 
 const LACKS_VOLUMES: &str = "the dump lacks PersistentVolumeClaims or StorageClasses";
 
 /// Why a workload lacks pods at the end. `None` if no pod is known to wait for anything.
 pub fn why_missing(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
+    let why = of_waiting_pods(run, workload)?;
+    Some(Explanation { mechanism: why.mechanism.or(Some(MechanismKind::Obstacle)), ..why })
+}
+
+fn of_waiting_pods(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
     let pods = || run.pods(workload).filter(|pod| !pod.status.phase.is_terminal());
     // Only a StatefulSet waits for the end of a pod before it creates the next one.
     let holds = |pod: &&Pod| workload.kind().has_stable_identity() && run.is_on_lost_node(pod);
@@ -177,11 +183,7 @@ fn without_surge(run: &ObservedRun, workload: &Key, why: Explanation) -> Explana
     let needs = |it: &Object| it.pod_spec().map(|it| (it.requests(), it.affinity.clone(), it.node_selector.clone()));
     let tally = run.tally(workload);
     let is_full = tally.ready >= tally.wanted && state::max_unavailable(new, tally.wanted) == 0;
-    if is_full && needs(old) == needs(new) {
-        why.instead(Remedy::MaxUnavailable { workload: workload.clone(), n: 1 })
-    } else {
-        why
-    }
+    if is_full && needs(old) == needs(new) { why.answered(MechanismKind::NoRoomForSurge, &[new]) } else { why }
 }
 
 fn why_refused(run: &ObservedRun, workload: &Key, obstacle: &Obstacle) -> Explanation {
@@ -211,118 +213,57 @@ fn why_refused(run: &ObservedRun, workload: &Key, obstacle: &Obstacle) -> Explan
     }
 }
 
-/// The causes of the loss that left a workload with the fewest ready pods, as the reports have
-/// them. Empty if a single change explains every loss.
-fn behind_worst_loss<'r>(run: &'r ObservedRun, workload: &Key) -> Vec<&'r Entry> {
-    let troubles = run.troubles();
-    let are_chained = run.begun.len() > 1 && run.experiment.side_by_side.is_empty();
-    let is_open = are_chained || troubles.has_new_unheard || run.experiment.plan.has_calls();
-    let worst = troubles.worst_losses.get(workload).filter(|_| is_open);
-    worst.map_or_else(Vec::new, |(_, position)| causes(run.record(), &run.recorder().facts()[*position]))
-}
-
 /// How the changes took pods from a workload. `None` if they took none.
 pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
-    let (chain, name) = (behind_worst_loss(run, workload), path_name(workload));
-    if chain.iter().any(|entry| unheard_node(run, entry).is_some()) {
-        let nodes = some_of(run.troubles().unheard.iter().cloned());
-        let why = story::reason(run.record(), chain.last()?);
-        return Some(Explanation::new(format!(
-            "the simulated control plane did not hear the healthy nodes {nodes}, and marked their pods as not ready, because {why}"
-        )));
-    }
-    let has_pod = |pod: &Key| run.pods(workload).any(|it| it.key() == *pod);
-    let is_own = |entry: &&&Entry| matches!(&entry.fact.subject, Subject::Object(pod) if has_pod(pod));
-    let mut hindrances = chain.iter().filter(is_own).filter_map(|entry| Obstacle::of_fact(&run.record().facts, entry));
-    if let Some(need) = hindrances.find(|it| matches!(it, Obstacle::Hindered(Hindrance::Needs(_)))) {
-        return Some(Explanation::new(format!("a pod of {name}: {need}")));
-    }
-    let touched = run.touched.get(workload).filter(|touched| !touched.ended.is_empty())?;
-    let is_root = |change: &&&PlannedChange| match chain.last().map(|root| &root.fact.what) {
-        Some(What::StepBegan { step, .. }) => change.steps.contains(step),
-        _ => false,
-    };
-    let has_lost_pods = run.ended_pods(workload).any(|pod| run.is_on_lost_node(pod));
-    let losses = Vec::from_iter(run.begun.iter().filter(|change| change.loss.is_some()));
-    let only_loss = losses.first().copied().filter(|_| has_lost_pods && losses.len() == 1);
-    let root = run.begun.iter().find(is_root).or(only_loss);
-    let by = root.map_or(touched.by.as_str(), |change| &change.description);
-    if let Some(pod) = &touched.preempted_for {
-        return Some(Explanation::new(format!("the scheduler preempts {name} to make room for {}", path_name(pod))));
-    }
-    if let Some(why) = why_moved(run, workload) {
-        return Some(why);
-    }
-    if workload.kind() == Kind::Pod {
-        return Some(Explanation::new(format!("\"{by}\" ends {name}, and no controller creates it again")));
-    }
-    let Some(new) = run.get(workload) else {
-        return Some(Explanation::new(format!("{workload} is deleted, and its pods with it")));
-    };
-    let old = run.old(workload).unwrap_or(new);
-    if old.pods() > 1 && loses_replicas_field(run, workload) {
+    let (cause, name) = (run.causes.of_losses.get(workload)?, path_name(workload));
+    if run.old(workload).is_some_and(|old| old.pods() > 1) && loses_replicas_field(run, workload) {
         let cause = format!(
             "the manifest of {name} that was applied before had `replicas` and the new one has not, so apply resets it to 1"
         );
-        return Some(Explanation::new(cause).instead("first remove the field with kubectl apply edit-last-applied"));
+        let why = Explanation { mechanism: Some(MechanismKind::ScaledDown), ..Explanation::new(cause) };
+        return Some(why.instead("first remove the field with kubectl apply edit-last-applied"));
     }
-
-    let is_updated = !state::same_template(old, new);
-    let has_shrunk = new.pods() < old.pods() && workload.kind().is_scalable();
-    let is_hit = touched.is_evicted || has_lost_pods;
-    Some(if has_shrunk && (new.pods() == 0 || !is_hit) {
-        Explanation::new(format!("{name} is scaled from {} to {}", old.pods(), new.pods()))
-    } else if is_updated && state::recreates(new) {
-        Explanation::new(format!("the strategy Recreate ends all pods of {name} before it starts new ones"))
-            .instead(Remedy::RollingUpdate { workload: workload.clone() })
-    } else if old.pods() == 1 || (has_shrunk && new.pods() == 1) {
-        let why = Explanation::new(format!("\"{by}\" ends the only pod of {name} before another one is ready"));
-        if is_updated && workload.kind() == Kind::Deployment && state::max_unavailable(new, 1) > 0 {
-            why.instead(Remedy::SurgeFirst { workload: workload.clone() })
-        } else {
-            why.instead(Remedy::TwoReplicas { workload: workload.clone() })
-        }
-    } else if is_updated {
-        let release = run.experiment.plan.timings.kubelet.version;
-        let most = count(state::max_unavailable_in(release, new, new.pods()) as usize, "pod");
-        Explanation::new(format!("the rollout of {name} takes up to {most} at a time, and asks no PodDisruptionBudget"))
-    } else {
-        let pods = count(touched.ended.len(), "pod");
-        let may_be_shared = run.begun.len() > 1 && run.experiment.side_by_side.is_empty() && touched.ended.len() > 1;
-        let why = Explanation::new(if may_be_shared {
-            format!("the changes end {pods} of {name}, and it has the fewest after \"{by}\"")
-        } else {
-            format!("\"{by}\" ends {pods} of {name}")
+    let are_chained = run.begun.len() > 1 && run.experiment.side_by_side.is_empty();
+    let (moved, change) = (last_move(run, workload), change_behind(run, workload, cause));
+    if let Some(mechanism) = &cause.mechanism {
+        let why = Explanation::of(mechanism, &run.edit());
+        return Some(match (moved, change) {
+            (Some(moved), _) if moved.is_eviction => {
+                why.after(&format!("the autoscaler empties {} ({})", moved.node, moved.why))
+            }
+            (Some(_), _) => why.instead("don't let it tolerate the autoscaler's taint"),
+            (None, Some(change)) if mechanism.is_general || are_chained => why.after(&format!("\"{change}\"")),
+            (None, _) => why,
         });
-        if touched.is_evicted && !run.has_budget(new) {
-            why.instead(Remedy::AddBudget { workload: workload.clone() })
-        } else {
-            why
+    }
+    let ended = run.touched.get(workload).map(|touched| touched.ended.len()).filter(|ended| *ended > 0)?;
+    let (pods, change) = (count(ended, "pod"), change?);
+    Some(Explanation::new(match moved {
+        Some(moved) => format!("the autoscaler evicts pods of {name} from {}: {}", moved.node, moved.why),
+        None if are_chained && ended > 1 => {
+            format!("the changes end {pods} of {name}, and it has the fewest after \"{change}\"")
         }
-    })
+        None => format!("\"{change}\" ends {pods} of {name}"),
+    }))
 }
 
-/// `None` unless a workload has the fewest pods after an autoscaler has evicted one.
-fn why_moved(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
+/// The description of the change that is the origin of a loss.
+fn change_behind<'r>(run: &'r ObservedRun, workload: &Key, cause: &Cause) -> Option<&'r str> {
+    let is_origin = |change: &&&PlannedChange| match (cause.origin, &change.loss) {
+        (Origin::Step(step), _) => change.steps.contains(&step),
+        (Origin::Fault(_), Some((_, fault))) => fault.description == cause.description,
+        _ => false,
+    };
+    let first = || run.touched.get(workload).map(|touched| touched.by.as_str());
+    run.begun.iter().find(is_origin).map(|change| change.description.as_str()).or_else(first)
+}
+
+/// `None` unless a workload has the fewest pods after an autoscaler has moved one.
+fn last_move<'r>(run: &'r ObservedRun, workload: &Key) -> Option<&'r Move> {
     let moves = run.watch.moves.get(workload).filter(|_| !run.excused.contains(workload))?;
     // The gauge may fall before the autoscaler has the answer to its eviction.
     let lowest = run.measured.gauges.get(workload).map(|it| it.lowest_since(Time::ZERO).0 + Duration::from_secs(1));
-    let last = moves.iter().rfind(|it| lowest.is_none_or(|lowest| it.at <= lowest))?;
-    let (object, name, workload) = (run.object(workload)?, path_name(workload), workload.clone());
-    let evicts =
-        |pods: String| Explanation::new(format!("the autoscaler evicts {pods} from {}: {}", last.node, last.why));
-    Some(if !last.is_eviction {
-        Explanation::new(format!("the autoscaler turns {} off with a pod of {name} on it: {}", last.node, last.why))
-            .instead("don't let it tolerate the autoscaler's taint")
-    } else if workload.kind() == Kind::Pod {
-        evicts(format!("{name}, which has no controller,"))
-    } else if object.pods() == 1 {
-        evicts(format!("the only pod of {name}")).instead(Remedy::TwoReplicas { workload })
-    } else if run.has_budget(object) {
-        evicts(format!("pods of {name}"))
-    } else {
-        evicts(format!("pods of {name}")).instead(Remedy::AddBudget { workload })
-    })
+    moves.iter().rfind(|it| lowest.is_none_or(|lowest| it.at <= lowest))
 }
 
 /// Whether a manifest without `replicas` was applied, and the workload then wanted one pod.

@@ -8,9 +8,9 @@ use clustersim_analysis::harms::{Answer, Requests};
 use clustersim_analysis::metrics::HarmKind;
 use clustersim_analysis::model::{path_name, service_of};
 use clustersim_analysis::origin::Origin;
+use clustersim_base::Set;
 use clustersim_base::words::some_of;
-use clustersim_base::{Duration, Set};
-use clustersim_objects::{Key, Object, Pod};
+use clustersim_objects::{Key, Object};
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_report::Report;
@@ -20,21 +20,12 @@ use super::Risk;
 use super::Runs;
 use super::causes::why_fewer;
 use super::{About, Class, Explanation, Finding};
-use crate::advice::SLEEP;
-use crate::change::experiment::Experiment;
+use crate::advice::instead::Instead;
 use crate::judge::rules::ports;
 use crate::run::ObservedRun;
+use clustersim_analysis::mechanisms::{Mechanism, MechanismKind};
 
 const RETRIES: &str = "let clients repeat failed requests, as test traffic does not; if they do, add --max-failed 100%";
-
-/// Why requests fail.
-enum Cause {
-    /// Pods end before clients stop sending to them. They have no `preStop` sleep.
-    EarlyExit {
-        has_hook: bool,
-    },
-    Other(Explanation),
-}
 
 /// The worst minute of a Service.
 struct Failing<'c> {
@@ -80,18 +71,26 @@ pub fn failed_requests(runs @ &Runs { run, without, .. }: &Runs) -> Vec<Finding>
             found.push(of_one_service(run, &failing, why));
             continue;
         }
-        let own = || failing.workloads.iter().find_map(|workload| why_failing(run, workload));
         let chain = chains.iter().find(|chain| chain.entry == failing.service && chain.last > run.measured.begin);
-        let own = own().filter(|_| chain.is_none_or(|it| it.requests * 2 < failing.requests.failed));
-        match own.or_else(|| Some(why_call_fails(run, chain?, &mut failing))) {
-            Some(Cause::EarlyExit { has_hook: true }) if !run.experiment.has_test_traffic => with_hook.push(failing),
-            Some(Cause::EarlyExit { .. }) => without_hook.push(failing),
-            Some(Cause::Other(why)) => found.push(of_one_service(run, &failing, why)),
-            None => found.push(of_one_service(run, &failing, Explanation::default())),
+        let mechanisms = run.causes.of_requests.get(service).map_or(&[][..], Vec::as_slice);
+        // Test traffic excuses a missing preStop sleep, so that must hide no other mechanism.
+        let mechanism = mechanisms.iter().min_by_key(|it| it.kind == MechanismKind::NoPreStop);
+        let is_own = mechanism.is_some_and(|it| failing.workloads.contains(&&it.objects[0]));
+        let chain = chain.filter(|chain| !is_own || chain.requests * 2 >= failing.requests.failed);
+        // A callee without any pod has not only ended too early.
+        let is_other = |chain: &Chain| matches!(chain.call.setback, Setback::NoEndpoint | Setback::Blocked(_));
+        match mechanism.filter(|_| !chain.is_some_and(is_other)) {
+            Some(exit) if exit.kind == MechanismKind::NoPreStop => {
+                failing.workloads = mechanisms.iter().map(|it| &it.objects[0]).collect();
+                let has_hook = exit.setting.as_ref().is_some_and(|(_, hook)| hook.is_some());
+                if has_hook && !run.experiment.has_test_traffic { &mut with_hook } else { &mut without_hook }
+                    .push((failing, exit));
+            }
+            mechanism => found.push(of_one_service(run, &failing, why_failing(run, &failing, mechanism, chain))),
         }
     }
-    found.extend(early_exits(run.experiment, &without_hook, false));
-    found.extend(early_exits(run.experiment, &with_hook, true));
+    found.extend(early_exits(run, &without_hook, false));
+    found.extend(early_exits(run, &with_hook, true));
     for finding in &mut found {
         finding.has_real_requests = !run.experiment.has_test_traffic;
     }
@@ -119,7 +118,7 @@ fn by_running_pods((report, answer): &(Report, Answer), service: &Key) -> Option
         | Setback::Errors { .. }
         | Setback::Slow { .. }
         | Setback::TooManyCalls
-        | Setback::ExpiredCertificate => clustersim_report::answer::cause(report, answer, harm).map(Explanation::new),
+        | Setback::ExpiredCertificate => super::as_in_a_run(report, answer, harm),
     }
 }
 
@@ -167,22 +166,31 @@ fn blocked(run: &ObservedRun, failing: &Failing) -> Option<Explanation> {
     Some(Explanation { instead, ..why.unsure("the checks of the real one are not known (networking.loadBalancers)") })
 }
 
-/// The cause of requests that fail because of a call. It is that of the deepest callee.
-fn why_call_fails<'r>(run: &'r ObservedRun, chain: &Chain, failing: &mut Failing<'r>) -> Cause {
-    let service = chain.call.deepest().and_then(|hop| hop.callee.service());
-    let callees = service.map(|service| run.behind(service)).unwrap_or_default();
-    let words = format!("{} ({})", chain.call, chain.call.path().replace("->", "→"));
-    if let Some(blockage) = chain.call.setback.blockage() {
-        return Cause::Other(Explanation::new(words).instead(Remedy::of_blockage(blockage)));
-    }
-    match callees.iter().find_map(|workload| why_failing(run, workload)) {
-        Some(Cause::Other(why)) => Cause::Other(Explanation { cause: format!("{words}: {}", why.cause), ..why }),
-        // A callee without any pod has not only ended too early.
-        Some(exit) if !matches!(chain.call.setback, Setback::NoEndpoint) => {
-            failing.workloads = callees;
-            exit
+/// The mechanism at the pods that have failed, after the calls that lead to them.
+fn why_failing(
+    run: &ObservedRun,
+    failing: &Failing,
+    mechanism: Option<&Mechanism>,
+    chain: Option<&Chain>,
+) -> Explanation {
+    let callee = chain.and_then(|chain| chain.call.deepest()?.callee.service());
+    let workloads = callee.map_or_else(|| failing.workloads.clone(), |service| run.behind(service));
+    let why = match mechanism.map(|mechanism| Explanation::of(mechanism, &run.edit())) {
+        Some(why) if why.mechanism == Some(MechanismKind::RemovedNodeStillServes) => {
+            Some(why.unsure("whether the real node ends them first is not known"))
         }
-        Some(Cause::EarlyExit { .. }) | None => Cause::Other(words.into()),
+        Some(why) if why.mechanism == Some(MechanismKind::NoReadinessProbe) => {
+            Some(why.instead("add a readiness probe"))
+        }
+        Some(why) => Some(why),
+        None => workloads.iter().find_map(|workload| why_fewer(run, workload)),
+    };
+    let Some(chain) = chain else { return why.unwrap_or_default() };
+    let calls = format!("{} ({})", chain.call, chain.call.path().replace("->", "→"));
+    match (chain.call.setback.blockage(), why) {
+        (Some(blockage), _) => Explanation::new(calls).instead(Remedy::of_blockage(blockage)),
+        (None, Some(why)) => why.after(&calls),
+        (None, None) => Explanation::new(calls),
     }
 }
 
@@ -202,8 +210,9 @@ fn of_one_service(run: &ObservedRun, failing: &Failing, why: Explanation) -> Fin
 }
 
 /// Whether a real program exits at once is not known, so test traffic gives only a note.
-fn early_exits(experiment: &Experiment, all: &[Failing], has_hooks: bool) -> Option<Finding> {
-    let (first, is_test) = (all.first()?, experiment.has_test_traffic);
+fn early_exits(run: &ObservedRun, exits: &[(Failing, &Mechanism)], has_hooks: bool) -> Option<Finding> {
+    let ((first, mechanism), is_test) = (exits.first()?, run.experiment.has_test_traffic);
+    let all = Vec::from_iter(exits.iter().map(|(failing, _)| failing));
     let Requests { sent, failed } = Requests::sum(&all.iter().map(|it| it.requests).collect::<Vec<_>>());
     let services = some_of(all.iter().map(|it| path_name(it.service)));
     let mut workloads: Vec<&Key> = all.iter().flat_map(|it| it.workloads.iter().copied()).collect();
@@ -214,44 +223,18 @@ fn early_exits(experiment: &Experiment, all: &[Failing], has_hooks: bool) -> Opt
         }
         false => format!("{failed} of {sent} requests to {services} fail in the worst minute"),
     };
-    let names = some_of(workloads.iter().map(|it| path_name(it)));
-    let cause = format!("pods of {names} end before clients stop sending to them");
-    let remedy = Remedy::PreStopSleep { workload: (*workloads.first()?).clone(), seconds: SLEEP };
-    let remedy = if workloads.len() == 1 { remedy } else { Remedy::Other(remedy.to_string()) };
+    let mut why = Explanation::of(mechanism, &run.edit());
+    if let [_, others @ ..] = &workloads[..]
+        && !others.is_empty()
+    {
+        why.cause += &format!(" (likewise {})", some_of(others.iter().map(|it| path_name(it))));
+        (why.instead, why.fixes) = (why.instead.as_ref().map(Instead::untried), Vec::new());
+    }
     let why = match has_hooks {
-        true => Explanation::new(cause).unsure("how long their preStop hook takes is not known"),
-        false => Explanation::new(format!("{cause}, if they exit at once on SIGTERM")).instead(remedy),
+        true => why.unsure("how long their preStop hook takes is not known"),
+        false => Explanation { cause: format!("{}, if they exit at once on SIGTERM", why.cause), ..why },
     };
     let class = if !is_test && all.iter().any(|it| it.is_harm) { Class::FailedRequests } else { Class::Dip };
     let subject = if all.len() == 1 && !is_test { About::from(first.service) } else { "preStop".into() };
     Some(Finding::new(class, subject, summary, why).affecting(first.service, &workloads))
-}
-
-fn why_failing(run: &ObservedRun, workload: &Key) -> Option<Cause> {
-    let (touched, name) = (run.touched.get(workload)?, path_name(workload));
-    let ended = || touched.ended.iter().filter_map(|pod| run.object(pod)?.as_pod());
-    if ended().any(|pod| run.is_on_lost_node(pod)) {
-        return Some(Cause::Other("pods on a lost node get requests until the node counts as not Ready".into()));
-    }
-    let is_on_removed_node = |pod: &Pod| pod.node.as_ref().is_some_and(|it| run.node(it).is_none());
-    // A drain leaves these pods, so no hook of theirs runs.
-    if workload.kind().has_pod_per_node() && ended().any(is_on_removed_node) {
-        let why = Explanation::new(format!("pods of {name} still get requests after their node is removed"));
-        return Some(Cause::Other(why.unsure("whether the real node ends them first is not known")));
-    }
-    let containers = ended().flat_map(|pod| &pod.spec.containers);
-    let hooks: Vec<_> = containers.filter_map(|it| it.lifecycle.as_ref()?.pre_stop.as_ref()).collect();
-    let is_unprobed = run.object(workload)?.pod_spec()?.containers.iter().all(|it| it.readiness_probe.is_none());
-    let is_unprobed = is_unprobed && touched.created > 0;
-    // Pods that need time to start refuse requests for longer than pods that exit at once.
-    let is_slow = run.behaviour(workload).is_some_and(|it| it.ready_after.mean() > Duration::ZERO);
-    if !touched.ended.is_empty() && hooks.iter().all(|hook| hook.sleep_seconds().is_none()) && !(is_unprobed && is_slow)
-    {
-        return Some(Cause::EarlyExit { has_hook: !hooks.is_empty() });
-    }
-    if is_unprobed {
-        let why = Explanation::new(format!("new pods of {name} get requests as soon as their containers start"));
-        return Some(Cause::Other(why.instead("add a readiness probe")));
-    }
-    why_fewer(run, workload).map(Cause::Other)
 }

@@ -146,7 +146,7 @@ fn without_pods(run: &ObservedRun, key: &Key, worse: &Worsening, dip: Dip) -> Op
 /// `None` unless a Job that still exists has lost a pod to the changes.
 fn why_interrupted(run: &ObservedRun, job: &Key) -> Option<Explanation> {
     run.get(job)?;
-    Some(Explanation { instead: None, ..why_fewer(run, job)? })
+    Some(Explanation { instead: None, fixes: Vec::new(), ..why_fewer(run, job)? })
 }
 
 fn interrupted_job(run: &ObservedRun, key: &Key) -> Option<Finding> {
@@ -206,7 +206,10 @@ fn why_dip(run: &ObservedRun, workloads: &[&Key]) -> Explanation {
     // Pods that stay away for a doubtful reason make the length of the dip doubtful, too.
     let doubt = || workloads.iter().filter_map(|workload| why_missing(run, workload)).find(|why| why.is_unsure);
     let why = run.edit().lacks_dump().then(doubt).flatten();
-    let why = why.or_else(|| workloads.iter().find_map(|workload| why_fewer(run, workload)));
+    let losses = || workloads.iter().filter_map(|workload| why_fewer(run, workload));
+    let why = why.or_else(|| {
+        losses().reduce(|first, next| Explanation { fixes: [&first.fixes[..], &next.fixes].concat(), ..first })
+    });
     why.or_else(|| workloads.iter().find_map(|workload| why_missing(run, workload))).unwrap_or_default()
 }
 

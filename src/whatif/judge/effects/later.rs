@@ -11,11 +11,11 @@ use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_simulator::engine::plan::Action;
-use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::json;
 
 use super::{Class, Explanation, Finding, Risk};
 use crate::NoAnswer;
+use crate::advice::instead::Instead;
 use crate::judge::rules::masked::{UNMASK, masked_objects};
 use crate::run::ObservedRun;
 use crate::state;
@@ -167,8 +167,8 @@ fn failed_tests(run: &ObservedRun, what: &str, tests: Vec<(&Key, (Action, Key))>
             false => format!("{} can't {what} from now on", path_name(key)),
         };
         let class = finding.class.max(Class::Latent);
-        let remedy = finding.remedy.as_ref().map(|it| Remedy::Other(it.to_string()));
-        let finding = Finding { class, summary, remedy, subject: key.into(), ..finding.clone() };
+        let remedy = finding.remedy.as_ref().map(Instead::untried);
+        let finding = Finding { class, summary, remedy, fixes: Vec::new(), subject: key.into(), ..finding.clone() };
         Some(finding.called(Risk::NEXT_POD).about(key).affecting(key, &[key]))
     });
     found.collect()

@@ -27,12 +27,12 @@ mod witness;
 use std::cell::OnceCell;
 
 use clustersim_analysis::difference::{Course, Worsening};
-use clustersim_analysis::harms::{Answer, Scope};
+use clustersim_analysis::harms::{Answer, Harm, Scope};
 use clustersim_report::Report;
 pub use described::describe;
 pub use failures::failing_anyway;
 
-use super::{About, Class, Explanation, FOR_GOOD, Finding, GivesWay, Risk, Ruling};
+use super::{About, Class, Explanation, FOR_GOOD, Finding, GivesWayTo, Risk, Ruling};
 use crate::run::ObservedRun;
 use crate::run::alone::Alone;
 
@@ -106,4 +106,11 @@ pub fn trials(run: &ObservedRun) -> Vec<Finding> {
     found.extend(later::hidden_roll_outs(run));
     found.extend(autoscaled::spot::judge(run));
     found
+}
+
+/// The cause that `sim run` gives for a harm.
+pub fn as_in_a_run(report: &Report, answer: &Answer, harm: &Harm) -> Option<Explanation> {
+    let cause = clustersim_report::answer::cause(report, answer, harm)?;
+    let mechanism = clustersim_report::answer::means(report, answer, harm).first().and_then(|means| means.kind());
+    Some(Explanation { mechanism, ..Explanation::new(cause) })
 }

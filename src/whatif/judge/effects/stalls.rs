@@ -4,7 +4,7 @@ use clustersim_base::SortedSet;
 use clustersim_base::words::span_rounded_up as span;
 use clustersim_objects::{Key, Kind, Object};
 
-use super::{Explanation, Finding, GivesWay, Risk};
+use super::{Explanation, Finding, GivesWayTo, Risk};
 use crate::judge::rules::references;
 use crate::judge::rules::sync::{deadlock, title};
 use crate::run::ObservedRun;
@@ -19,7 +19,7 @@ pub fn stalled_objects(run: &ObservedRun) -> Vec<Finding> {
         if let Some(finding) = of_stall(run, stall)
             && told.insert(&stall.key)
         {
-            found.push(finding.giving_way(GivesWay::ToRisk(Risk::Sync)));
+            found.push(finding.giving_way(GivesWayTo::Risk(Risk::Sync)));
         }
     }
     found

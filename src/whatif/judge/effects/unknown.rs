@@ -9,7 +9,7 @@ use clustersim_scenario::undecided::Undecided;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::plan::imported::{CustomController, ObjectName};
 
-use super::{Explanation, Finding, GivesWay, Risk, Runs, control_plane};
+use super::{Explanation, Finding, GivesWayTo, Risk, Runs, control_plane};
 use crate::run::ObservedRun;
 
 /// The unknown of a cluster that is not steady at the end.
@@ -22,7 +22,7 @@ pub fn unmodelled_objects(run: &ObservedRun) -> Vec<Finding> {
     for key in SortedSet::from_iter(run.touched.keys().chain(&run.written)) {
         found.extend(of_custom_controller(run, key));
         let other = not_modelled(run, key);
-        found.extend(other.map(|finding| finding.giving_way(GivesWay::ToRisk(Risk::CustomController))));
+        found.extend(other.map(|finding| finding.giving_way(GivesWayTo::Risk(Risk::CustomController))));
     }
     found
 }

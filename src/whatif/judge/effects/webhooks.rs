@@ -14,7 +14,7 @@ use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::reviewers::{self, Reviewer};
-use super::{About, Class, Explanation, FOR_GOOD, Finding, GivesWay, Risk};
+use super::{About, Class, Explanation, FOR_GOOD, Finding, GivesWayTo, Risk};
 use crate::Assumption;
 use crate::change::experiment::{Experiment, targets};
 use crate::judge::rules::{fields, policies};
@@ -46,7 +46,7 @@ pub fn unknown_answers(run: &ObservedRun) -> Vec<Finding> {
     unknown.extend(before.iter().filter_map(|reviewer| lost_mutation(run, reviewer, &after)));
     let mut seen: Set<About> = Set::default();
     unknown.retain(|finding| seen.insert(finding.subject.clone()));
-    unknown.into_iter().map(|finding| finding.giving_way(GivesWay::ToAny)).collect()
+    unknown.into_iter().map(|finding| finding.giving_way(GivesWayTo::Any)).collect()
 }
 
 pub fn assumptions(run: &ObservedRun) -> Vec<Assumption> {

@@ -1,9 +1,9 @@
 //! Judges what the roll-out strategy protects when an image does not start.
 
+use clustersim_analysis::mechanisms::MechanismKind;
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::count;
-use clustersim_objects::{Container, Kind, Object};
-use clustersim_simulator::engine::remedy::Remedy;
+use clustersim_objects::{Container, Object};
 
 use super::{Class, Explanation, FOR_GOOD, Finding, Merging, Risk};
 use crate::answer::Verdict;
@@ -60,13 +60,13 @@ fn why_unprotected(
     wanted: u64,
     lacking: u64,
 ) -> Explanation {
-    let (key, does) = (&bad.workload, format!("the new image {}", bad.flaw.words().1));
+    let does = format!("the new image {}", bad.flaw.words().1);
     let allowed = state::max_unavailable_in(run.experiment.plan.timings.kubelet.version, workload, wanted);
     if lacking == 0 {
         Explanation::new(format!("{does}, and no old pod ends before a new one is ready"))
     } else if state::recreates(workload) {
         Explanation::new(format!("{does}, and the strategy Recreate ends all old pods first"))
-            .instead(Remedy::RollingUpdate { workload: key.clone() })
+            .answered(MechanismKind::Recreate, &[workload])
     } else if bad.flaw != Flaw::Missing
         && container.readiness_probe.is_none()
         && (lacking > allowed || bad.flaw == Flaw::Unready)
@@ -77,6 +77,6 @@ fn why_unprotected(
     } else {
         let pods = count(lacking as usize, "old pod");
         let why = Explanation::new(format!("{does}, and the rollout ends {pods} before it stops"));
-        if key.kind() == Kind::Deployment { why.instead(Remedy::SurgeFirst { workload: key.clone() }) } else { why }
+        why.answered(MechanismKind::OldPodsFirst, &[workload])
     }
 }

@@ -16,11 +16,10 @@ mod spread;
 mod start_ups;
 
 use clustersim_analysis::difference::Worsening;
-pub use members::{Remainder, excuse_members};
 pub use spread::FailedEntry;
 
 use super::effects::{self, Runs};
-use super::{About, Class, Explanation, FOR_GOOD, Finding, GivesWay, Risk};
+use super::{About, Class, Explanation, FOR_GOOD, Finding, GivesWayTo, Risk};
 use crate::run::ObservedRun;
 
 /// The findings of one seed, while they are merged.
@@ -47,13 +46,15 @@ pub struct Standard {
 impl Standard {
     /// That of a single question, and of `--each`.
     pub const QUESTION: Standard =
-        Standard { excuses: &[], corrections: &[members::add_lost_majorities], ignores_passing_harm: false };
+        Standard { excuses: &[members::excuse_members], corrections: &[], ignores_passing_harm: false };
+
+    /// A node that savings remove does not return, so every pod must.
+    pub const OF_SAVINGS: Standard = Standard { excuses: &[], ..Standard::QUESTION };
 }
 
 /// The rules that relate the findings of the judges to each other.
 const RELATING: &[MergingRule] = &[
     precedence::service_hides_its_workloads,
-    precedence::harm_hides_dips,
     other_harm::blame_crashes,
     bad_image::judge_bad_images,
     own_outage::name_outages,
@@ -67,6 +68,8 @@ const RELATING: &[MergingRule] = &[
 
 /// The rules that look for harm which no finding has yet.
 const COMPLETING: &[MergingRule] = &[
+    members::add_lost_majorities,
+    precedence::harm_hides_dips,
     other_harm::add_other_harms,
     removals::explain_replacements,
     start_ups::check_both_ends,

@@ -1,16 +1,18 @@
 //! Reports each harm in the difference of the two analyses that no other finding stands for, in the
 //! words of `sim run`. So a new kind of harm needs no judge.
 
+use crate::judge::effects::as_in_a_run;
 use clustersim_analysis::difference::{Extent, Worsening};
 use clustersim_analysis::harms::{Damage, Harm, Measure, Verdict};
+use clustersim_analysis::members::Remainder;
 use clustersim_analysis::metrics::HarmKind;
 use clustersim_analysis::model::path_name;
 use clustersim_analysis::origin::Origin;
 use clustersim_base::{Duration, Order, Set};
 use clustersim_objects::{Key, Kind};
-use clustersim_report::answer::{cause, sentence};
+use clustersim_report::answer::sentence;
 
-use super::{About, Class, Explanation, Finding, Merging};
+use super::{About, Class, Finding, Merging};
 use crate::judge::effects::harm::ran_unmanaged;
 use crate::run::ObservedRun;
 
@@ -38,7 +40,7 @@ impl Covered {
         let names = finding.workloads.iter().cloned().chain(subject);
         // An outage that the user has accepted must not hide the crashes after it.
         let is_accepted = finding.class.verdict() == Verdict::Harm && !run.experiment.is_open_harm(finding);
-        let is_excused = matches!(finding.remainder, Some(super::Remainder::Enough(_)));
+        let is_excused = matches!(finding.remainder, Some(Remainder::Enough(_)));
         if is_accepted || is_excused { &mut self.lacking } else { &mut self.harmed }.extend(names);
     }
 
@@ -67,7 +69,7 @@ pub fn add_other_harms(Merging { run, runs, difference, found }: &mut Merging) {
         let is_it = |harm: &&Harm| harm.kind == worse.kind && harm.subject == worse.subject;
         let Some(harm) = answer.harms.iter().filter(is_it).find(|harm| !is_by_chance(run, harm)) else { continue };
         let class = if harm.is_blockage() { Class::Blocked } else { Class::OtherHarm };
-        let why = Explanation::new(cause(report, answer, harm).unwrap_or_default());
+        let why = as_in_a_run(report, answer, harm).unwrap_or_default();
         let finding = match worse.object {
             Some(key) if key.kind() == Kind::Service => {
                 Finding::new(class, key, sentence(report, harm), why).affecting(key, &run.behind(key))
@@ -99,8 +101,8 @@ pub fn blame_crashes(Merging { run, runs, difference, found }: &mut Merging) {
             }
             let (report, answer) = runs.told();
             let harm = answer.all().find(|harm| harm.kind == restarts.kind && harm.subject == restarts.subject);
-            if let Some(cause) = harm.and_then(|harm| cause(report, answer, harm)) {
-                finding.explain(Explanation::new(cause));
+            if let Some(why) = harm.and_then(|harm| as_in_a_run(report, answer, harm)) {
+                finding.explain(why);
             }
         }
     }

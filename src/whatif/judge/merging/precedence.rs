@@ -2,13 +2,13 @@
 
 use clustersim_base::{Map, Order, Set};
 
-use super::{About, Class, FOR_GOOD, Finding, GivesWay, Merging, Risk};
+use super::{About, Class, FOR_GOOD, Finding, GivesWayTo, Merging, Risk};
 
 /// A Service without endpoints stands for its workloads without pods, unless it is deleted itself.
 pub fn service_hides_its_workloads(Merging { run, found, .. }: &mut Merging) {
     let is_outage = |finding: &&Finding| {
         let exists = matches!(&finding.subject, About::Object(key) if run.get(key).is_some());
-        finding.would_be == Class::NoEndpoint && finding.gives_way.is_none() && exists
+        finding.would_be == Class::NoEndpoint && finding.gives_way_to.is_none() && exists
     };
     let served: Set<String> = found.iter().filter(is_outage).flat_map(|finding| finding.workloads.clone()).collect();
     found.retain(|it| it.would_be != Class::NoReadyPod || !it.workloads.iter().all(|name| served.contains(name)));
@@ -23,19 +23,19 @@ pub fn harm_hides_dips(Merging { found, .. }: &mut Merging) {
     found.retain(|it| it.name.risk != Risk::Of(Class::Dip) || !it.workloads.iter().all(|name| harmed.contains(name)));
 }
 
-/// Drops each finding that [gives way](GivesWay) to another one about its subject.
+/// Drops each finding that [gives way](GivesWayTo) to another one about its subject.
 pub fn drop_what_gives_way(Merging { run, found, .. }: &mut Merging) {
     let mut by_subject: Map<&About, Vec<&Finding>> = Map::default();
-    for finding in found.iter().filter(|finding| finding.gives_way.is_none()) {
+    for finding in found.iter().filter(|finding| finding.gives_way_to.is_none()) {
         by_subject.entry(&finding.subject).or_default().push(finding);
     }
     let stays = |finding: &Finding| {
-        let Some(when) = finding.gives_way else { return true };
+        let Some(when) = finding.gives_way_to else { return true };
         !by_subject.get(&finding.subject).into_iter().flatten().any(|other| match when {
-            GivesWay::ToRisk(risk) => other.name.risk == risk,
-            GivesWay::ToLastingOutage => other.would_be == Class::NoEndpoint && other.outage == FOR_GOOD,
-            GivesWay::ToOpenHarm => other.class < Class::Latent && run.experiment.is_open_harm(other),
-            GivesWay::ToAny => true,
+            GivesWayTo::Risk(risk) => other.name.risk == risk,
+            GivesWayTo::LastingOutage => other.would_be == Class::NoEndpoint && other.outage == FOR_GOOD,
+            GivesWayTo::OpenHarm => other.class < Class::Latent && run.experiment.is_open_harm(other),
+            GivesWayTo::Any => true,
         })
     };
     let mut kept = Vec::from_iter(found.iter().map(stays)).into_iter();
@@ -48,6 +48,7 @@ pub fn order(Merging { found, .. }: &mut Merging) {
     found.order_by_key(|finding| match (finding.class, finding.name.risk) {
         (Class::Blocked, Risk::MissingEntry) => (0, None),
         (Class::Blocked, Risk::Sync) => (1, None),
+        (Class::Unknown, Risk::Of(Class::CutCall)) => (4, None),
         (Class::Unknown, risk) if finding.would_be == Class::Unknown => (3, Some(risk)),
         _ => (2, None),
     });

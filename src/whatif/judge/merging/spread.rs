@@ -208,7 +208,12 @@ fn of_entry(graph: &Graph, entry: &Key, way: &Way, lasts: Duration, first: &Find
         let reasons = [&first.summary, &first.cause].into_iter().skip(usize::from(way.from.caller.is_some()));
         let parts: Vec<&str> =
             [&chain].into_iter().chain(reasons).map(String::as_str).filter(|it| !it.is_empty()).collect();
-        Explanation { instead: first.remedy.clone(), ..Explanation::new(parts.join(": ")) }
+        Explanation {
+            mechanism: first.mechanism,
+            instead: first.remedy.clone(),
+            fixes: first.fixes.clone(),
+            ..Explanation::new(parts.join(": "))
+        }
     } else if way.gate.is_some() && graph.gates[entry].len() > 1 {
         Explanation::new(chain).unsure("another ingress controller may serve its users")
     } else if way.chain.iter().all(|(_, call)| is_sure(call)) {

@@ -1,9 +1,9 @@
 //! Finds the PodDisruptionBudgets that block every drain after the changes, or none any more.
 
+use clustersim_analysis::mechanisms::MechanismKind;
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::some_of;
 use clustersim_objects::{Key, Kind, Object};
-use clustersim_simulator::engine::remedy::Remedy;
 
 use super::{Class, Edit, Explanation, Finding, Risk};
 use crate::state;
@@ -39,7 +39,7 @@ pub fn blocking_budgets(edit: &Edit) -> Vec<Finding> {
         } else if is_new {
             let cause =
                 format!("the PodDisruptionBudget {} allows no eviction, even if all pods are ready", path_name(key));
-            Explanation::new(cause).instead(Remedy::RelaxBudget { budget: key.clone() })
+            Explanation::new(cause).answered(MechanismKind::TightBudget, &[budget])
         } else if let Some(other) = selects_anew.then(other).flatten() {
             let both = format!("the PodDisruptionBudgets {} and {}", path_name(key), path_name(other));
             Explanation::new(format!("{both} select the same pods, and the API server evicts no such pod"))

@@ -9,7 +9,7 @@ use clustersim_objects::{Container, Key, Object};
 use clustersim_simulator::models::listeners;
 use clustersim_simulator::models::script::{Duty, Script, duties};
 
-use super::{Class, Edit, Explanation, Finding, GivesWay, Risk};
+use super::{Class, Edit, Explanation, Finding, GivesWayTo, Risk};
 
 /// Why the pods of an object cannot work.
 pub struct Trouble {
@@ -46,7 +46,7 @@ fn failing_command(edit: &Edit, object: &Object) -> Option<Finding> {
     let when = if edit.pods(&key).next().is_none() { " once it runs any" } else { "" };
     let summary = format!("the pods of {} fail{when}", path_name(&key));
     let finding = Finding::of_workload(Class::Latent, &key, summary, Explanation::new(cause).instead(remedy));
-    Some(finding.called(Risk::FailingCommand).giving_way(GivesWay::ToOpenHarm))
+    Some(finding.called(Risk::FailingCommand).giving_way(GivesWayTo::OpenHarm))
 }
 
 /// Why a well-known server of an object fails in any cluster. A dump may show otherwise.

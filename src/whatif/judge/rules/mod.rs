@@ -40,7 +40,7 @@ use clustersim_base::Order;
 use clustersim_objects::Key;
 
 pub use self::edit::{Edit, Indexes};
-use super::{Class, Explanation, FOR_GOOD, Finding, GivesWay, Risk, Ruling};
+use super::{Class, Explanation, FOR_GOOD, Finding, GivesWayTo, Risk, Ruling};
 
 #[derive(Clone, Copy)]
 pub struct Rule {

@@ -5,7 +5,7 @@ use clustersim_manifest::selection::missing_port;
 use clustersim_objects::service::ServicePort;
 use clustersim_objects::{Key, Kind, Object};
 
-use super::{Class, Edit, Explanation, FOR_GOOD, Finding, GivesWay};
+use super::{Class, Edit, Explanation, FOR_GOOD, Finding, GivesWayTo};
 
 pub fn missing_ports(edit: &Edit) -> Vec<Finding> {
     edit.all(Kind::Service).filter_map(|(key, _)| without_port(edit, key)).collect()
@@ -26,7 +26,7 @@ pub fn without_port(edit: &Edit, key: &Key) -> Option<Finding> {
     let why = Explanation { is_unsure: !port.is_named, ..Explanation::new(port.to_string()) };
     let summary = format!("the Service {} leads to a port that its pods don't declare", path_name(key));
     let finding = Finding::new(Class::NoEndpoint, key, summary, why).affecting(key, &edit.behind(key));
-    Some(finding.down_for(FOR_GOOD).giving_way(GivesWay::ToLastingOutage))
+    Some(finding.down_for(FOR_GOOD).giving_way(GivesWayTo::LastingOutage))
 }
 
 /// Whether the Service led to this target port before the change, and its pods lacked it then.

@@ -2,7 +2,7 @@
 
 use clustersim_objects::Key;
 
-use super::{Class, Edit, Explanation, Finding, GivesWay, Risk};
+use super::{Class, Edit, Explanation, Finding, GivesWayTo, Risk};
 use crate::Assumption;
 use crate::change::object_name;
 use crate::change::removal::{Fate, Removal};
@@ -40,7 +40,7 @@ pub fn removed_objects(edit: &Edit) -> Vec<Finding> {
             Fate::Deleted if !ONLY_NAMED.contains(&key.kind().name()) => {
                 let why = Explanation::new("only the old manifests have it, and what depends on it is not known");
                 let finding = removed(key, format!("{key} is deleted"), why);
-                found.push(finding.giving_way(GivesWay::ToRisk(Risk::Removed)));
+                found.push(finding.giving_way(GivesWayTo::Risk(Risk::Removed)));
             }
             Fate::Deleted | Fate::Stays => {}
         }

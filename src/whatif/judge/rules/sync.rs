@@ -6,7 +6,7 @@ use clustersim_objects::{Key, Kind, Object};
 
 use super::references::{Need, has_entry, is_needed_by, needs};
 use super::settings::setting_with_address;
-use super::{Class, Edit, Explanation, Finding, GivesWay, Risk, Ruling, custom};
+use super::{Class, Edit, Explanation, Finding, GivesWayTo, Risk, Ruling, custom};
 use crate::Assumption;
 use crate::change::inputs::Location;
 use crate::change::schedule::Stage;
@@ -197,7 +197,7 @@ pub fn replaced_objects(edit: &Edit) -> Vec<Finding> {
         };
         let reason = why_replaced(key, replacement, application);
         let finding = Finding::contradiction(Class::Unknown, Risk::Removed, key, summary, reason);
-        found.push(finding.giving_way(GivesWay::ToRisk(graver)));
+        found.push(finding.giving_way(GivesWayTo::Risk(graver)));
     }
     found
 }

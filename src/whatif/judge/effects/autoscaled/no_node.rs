@@ -33,7 +33,7 @@ pub fn without_new_node(run: &ObservedRun, workload: &Key, mut why: Explanation)
     let remedies = reasons.iter().filter_map(|(owner, why)| remedy(owner.as_ref(), why));
     let best = remedies.min_by_key(|remedy| matches!(remedy, Remedy::Other(_)));
     let by_hand = || helped_by_growth(run).contains(workload).then(|| crate::judge::effects::growth::more_nodes(run));
-    Explanation { instead: best.or_else(by_hand).or(why.instead), ..why }
+    Explanation { instead: best.or_else(by_hand).map(Into::into).or(why.instead), ..why }
 }
 
 /// Why the real cluster may get a node all the same, and how to find out.

@@ -1,5 +1,6 @@
 //! Judges changes of the autoscalers themselves: `--consolidate`, NodePools and settings.
 
+use clustersim_analysis::mechanisms::MechanismKind;
 use clustersim_autoscalers::catalog::NODE_POOL;
 use clustersim_autoscalers::karpenter::{NodeClass, NodePool, is_of_provider};
 use clustersim_base::Name;
@@ -82,19 +83,17 @@ fn outdated_nodes(run: &ObservedRun, pool: &Key, nodes: &[&Node]) -> Option<Find
     let is_queued = |why: &Stay| matches!(why, Stay::Queued | Stay::NodeBudget { allowed: 1.. });
     let stay = stays.min_by_key(|(_, why)| is_queued(why));
     let cause = stay.map(|(node, why)| format!("{node} stays: {why}")).unwrap_or_default();
-    let instead = match stay.map(|(_, why)| why) {
-        _ if !run.is_steady => Some(Remedy::MoreTime),
+    let why = Explanation::new(cause);
+    let why = match stay.map(|(_, why)| why) {
+        _ if lacks_types(run, pool) => why.unsure(FEW_TYPES).instead("add types with --set cloud.prices=FILE"),
+        _ if !run.is_steady => why.instead(Remedy::MoreTime),
         Some(Stay::Pod { blocker: Blocker::Budget(budget), .. }) => {
-            Some(Remedy::RelaxBudget { budget: budget.clone() })
+            why.answered(MechanismKind::TightBudget, run.get(budget).as_slice())
         }
-        Some(Stay::Pod { .. }) => Some("move that pod yourself".into()),
-        Some(Stay::NoRoom { .. }) => Some("let the NodePool allow a new node for that pod".into()),
-        Some(Stay::NodeBudget { .. }) => Some("let the budgets of the NodePool allow a disruption".into()),
-        _ => None,
-    };
-    let why = match Explanation::new(cause) {
-        why if lacks_types(run, pool) => why.unsure(FEW_TYPES).instead("add types with --set cloud.prices=FILE"),
-        why => Explanation { instead, ..why },
+        Some(Stay::Pod { .. }) => why.instead("move that pod yourself"),
+        Some(Stay::NoRoom { .. }) => why.instead("let the NodePool allow a new node for that pod"),
+        Some(Stay::NodeBudget { .. }) => why.instead("let the budgets of the NodePool allow a disruption"),
+        _ => why,
     };
     Some(Finding::new(Class::Blocked, pool, summary, why))
 }

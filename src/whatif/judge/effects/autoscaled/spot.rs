@@ -4,7 +4,6 @@ use clustersim_autoscalers::catalog::offering_of;
 use clustersim_base::{Name, Order, SortedMap};
 use clustersim_objects::Kind;
 use clustersim_protocol::wire::scaling::{CapacityType, Scaling};
-use clustersim_simulator::engine::remedy::Remedy;
 
 use crate::NoAnswer;
 use crate::answer::Verdict;
@@ -29,7 +28,8 @@ pub fn judge(run: &ObservedRun) -> Vec<Finding> {
     let later = |finding: Finding| Finding {
         class: finding.class.max(Class::Latent),
         // A trial of the remedy would not repeat the interruptions.
-        remedy: finding.instead.clone().map(Remedy::Other),
+        remedy: finding.instead.clone().map(Into::into),
+        fixes: Vec::new(),
         gauges: Vec::new(),
         ..finding
     };

@@ -331,7 +331,9 @@ impl Comparison<'_> {
             Cut::NoService | Cut::NoPort(_) => None,
         };
         (
-            doubt.into_iter().fold(Explanation { instead: remedy, ..Explanation::new(cause) }, Explanation::unsure),
+            doubt
+                .into_iter()
+                .fold(Explanation { instead: remedy.map(Into::into), ..Explanation::new(cause) }, Explanation::unsure),
             object,
         )
     }

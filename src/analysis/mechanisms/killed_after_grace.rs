@@ -1,0 +1,14 @@
+//! The kubelet kills a pod that is still serving at the end of its grace period.
+
+use super::{Failure, Found};
+
+pub fn find(failure: &Failure) -> Option<Found> {
+    let (grace, killed) = failure.model.killed_after_grace(failure.pod)?;
+    if failure.cause?.at != killed {
+        return None;
+    }
+    let name = failure.name();
+    let words =
+        format!("pods of {name} are killed after terminationGracePeriodSeconds {grace}, while they still serve");
+    Some(Found::new(words).due_to("terminationGracePeriodSeconds", Some(grace)))
+}
