@@ -43,6 +43,7 @@ use crate::Analysis;
 use crate::causes::evidence::{self, Evidence};
 use crate::deciding::{self, Setting};
 use crate::metrics::HarmKind;
+use crate::model::Model;
 use crate::origin::Origin;
 
 /// The control plane notices a silent node within this time, with the usual settings.
@@ -70,6 +71,8 @@ pub struct Harm {
     pub evidence: Evidence,
     /// Whether its subject has other episodes of this kind.
     pub is_one_of_several: bool,
+    /// Its workload never ran, but something that is not simulated, such as Kueue, may start it.
+    pub is_undecided: bool,
 }
 
 /// Why a run without harm does not show that all is well.
@@ -138,6 +141,7 @@ impl Answer {
             let is_one_of_several = episodes.iter().filter(|episode| !episode.is_dip).count() > 1;
             for measure in episodes {
                 let (subject, origin) = (subject.clone(), measure.origin(&analysis.model));
+                let is_undecided = measure.object.as_ref().is_some_and(|key| awaits_decision(&analysis.model, key));
                 all.push(Harm {
                     kind: *kind,
                     subject,
@@ -145,10 +149,11 @@ impl Answer {
                     origin,
                     evidence: Evidence::Recorded,
                     is_one_of_several,
+                    is_undecided,
                 });
             }
         }
-        all.order_by_key(Harm::gravity);
+        all.order_by_key(|harm| (harm.is_undecided, harm.gravity()));
         evidence::weigh(&analysis.model, &mut all);
         let (dips, harms): (Vec<Harm>, Vec<Harm>) = all.into_iter().partition(|harm| harm.measure.is_dip);
         let mut doubts = doubts(analysis, measures.starting.clone());
@@ -159,7 +164,8 @@ impl Answer {
 
     /// The verdict of a run with these harms and doubts.
     pub fn verdict_of(harms: &[Harm], doubts: &[Doubt]) -> Verdict {
-        match (harms.first(), doubts.first()) {
+        let certain = harms.iter().find(|harm| !harm.is_undecided || doubts.is_empty());
+        match (certain, doubts.first()) {
             (_, Some(Doubt::BrokenInvariant(_))) | (None, Some(_)) => Verdict::Unsure,
             (Some(_), _) if harms.iter().any(Harm::is_blockage) => Verdict::Blocked,
             (Some(_), _) => Verdict::Harm,
@@ -171,6 +177,15 @@ impl Answer {
     pub fn all(&self) -> impl Iterator<Item = &Harm> {
         self.harms.iter().chain(&self.dips)
     }
+}
+
+/// Whether the workload is undecided, and none of its pods ever had a node.
+fn awaits_decision(model: &Model, key: &Key) -> bool {
+    if !model.record.inventory.undecided.contains(key) {
+        return false;
+    }
+    let workload = model.workloads.iter().position(|workload| workload.key == key);
+    workload.is_some_and(|workload| model.pods_of(workload).all(|pod| pod.bound.is_none()))
 }
 
 fn doubts(analysis: &Analysis, starting: Option<Key>) -> Vec<Doubt> {

@@ -394,6 +394,7 @@ impl Lowering<'_> {
             docker: None,
             served,
             cloud: self.cloud.clone(),
+            unknowns: plan::Unknowns::default(),
         };
         if plan.nodes.is_empty() && plan.cloud.is_some() && !self.grows() && self.errors.is_empty() {
             self.error("cluster.nodes", "the cluster has no nodes".to_owned(), |error| {

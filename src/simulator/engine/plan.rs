@@ -136,6 +136,19 @@ pub struct Plan {
     pub served: Option<Served>,
     /// If set, machines have prices, and autoscalers can order more than `nodes`.
     pub cloud: Option<Arc<CloudPlan>>,
+    #[doc(hidden)]
+    pub unknowns: Unknowns,
+}
+
+/// The parts of the input that a run can't represent. They change no event. Each record names them.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Unknowns {
+    /// Sentences about the workloads that are not simulated.
+    pub unsimulated: Vec<Name>,
+    /// The workloads whose pods are admitted or placed by something that is not simulated.
+    pub undecided: Vec<clustersim_objects::Key>,
+    /// Sentences about the settings of node autoscalers that a dump does not show.
+    pub assumptions: Vec<Name>,
 }
 
 /// A machine: cores, a disk, and a position in the network.
@@ -305,6 +318,7 @@ impl Plan {
             docker: None,
             served: None,
             cloud: None,
+            unknowns: Unknowns::default(),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use clustersim_base::Name;
-use clustersim_objects::{Kind, Object, Stored};
+use clustersim_objects::{Key, Kind, Object, Stored};
 use clustersim_protocol::wire::{Address, Member, Replica, Server};
 use serde::{Deserialize, Serialize};
 
@@ -22,9 +22,11 @@ pub struct Inventory {
     /// Nodes, pods, and the objects that act on them, as they were at the end. Empty if the cluster
     /// has more than [`Inventory::MOST_OBJECTS`].
     pub objects: Vec<FinalObject>,
-    /// Sentences about workloads of the input that were not simulated. The command that has read
-    /// the input adds them.
+    /// Sentences about workloads of the input that were not simulated.
     pub unsimulated: Vec<Name>,
+    /// The workloads whose pods are admitted or placed by something that is not simulated.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub undecided: Vec<Key>,
     pub statuses: Statuses,
     /// What was broken in the dump from which the run began.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -50,7 +52,14 @@ impl Inventory {
         let statuses = observer.statuses.all.clone();
         let symptoms = plan.imported.iter().flat_map(|it| it.knowledge.symptoms.iter().chain(&it.dead_ends));
         let symptoms = symptoms.cloned().collect();
-        Inventory { processes: processes.collect(), objects, unsimulated: Vec::new(), statuses, symptoms }
+        Inventory {
+            processes: processes.collect(),
+            objects,
+            unsimulated: plan.unknowns.unsimulated.clone(),
+            undecided: plan.unknowns.undecided.clone(),
+            statuses,
+            symptoms,
+        }
     }
 }
 

@@ -287,6 +287,7 @@ impl Run {
         record
             .assumptions
             .extend(plan.cloud.iter().flat_map(|cloud| engine.recorder.ledger.assumptions(cloud)).cloned());
+        record.assumptions.extend(plan.unknowns.assumptions.iter().cloned());
         record.assumptions.extend(engine.host.assumptions_of_shells());
         if plan.steps.iter().any(|step| step.action.is_resize()) {
             record.assumptions.extend(ending::pending_resizes(engine.actors.observer()));

@@ -22,6 +22,7 @@ impl Run {
         scenario.faults = recorder.faults().to_vec();
         let mut assumptions = self.engine.host.unknown_capacities(now);
         assumptions.extend(self.plan.cloud.iter().flat_map(|cloud| recorder.ledger.assumptions(cloud)).cloned());
+        assumptions.extend(self.plan.unknowns.assumptions.iter().cloned());
         assumptions.extend(self.engine.host.assumptions_of_shells());
         let mut record = Record {
             scenario,
