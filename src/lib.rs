@@ -1,6 +1,9 @@
 //! Clustersim: a deterministic discrete-event simulator of a whole container cluster.
 //!
-//! These items keep their paths and signatures: [`scenario::find`], [`scenario::load`],
+//! [`Simulation`] loads any input of `sim run`, runs it, and returns a [`Run`] with its verdict,
+//! metrics and reports.
+//!
+//! These items also keep their paths and signatures: [`scenario::find`], [`scenario::load`],
 //! [`engine::Options`], [`host::sim::run`], [`engine::record::Record`] with the types of its
 //! fields, [`report::Report`], [`report::write_all`], [`report::text`] and [`report::files`].
 //! So do [`host::sim::run_with`] and [`extensions`], which add plugins to the scheduler.
@@ -14,6 +17,8 @@ pub use clustersim_report as report;
 pub use clustersim_scenario as scenario;
 #[doc(inline)]
 pub use clustersim_scheduler::extensions;
+#[doc(inline)]
+pub use clustersim_simulation::{Error, Run, Simulation, Verdict};
 #[doc(inline)]
 pub use clustersim_simulator::{engine, host};
 // The types in the fields and signatures of the items above are defined in these modules.

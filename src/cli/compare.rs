@@ -7,10 +7,9 @@ use clustersim_canvas::Canvas;
 use clustersim_manifest::InputError;
 use clustersim_report::ReportError;
 use clustersim_scenario::{Loaded, names_trace};
-use clustersim_tools::policy::check_policy;
+use clustersim_simulation::policy::check_policy;
 use clustersim_tools::regress::compare::over_seeds::SeedComparison;
 use clustersim_tools::regress::compare::{self, ComparedRun, RunComparison};
-use clustersim_tools::sweep;
 use clustersim_tools::sweep::plan::Seeds;
 use clustersim_tools::sweep::slide::{self, WantedFigure};
 
@@ -219,7 +218,7 @@ impl Compare {
         warn_of_trace(&loaded);
         let (seed, scenario) =
             (loaded.plan.seed, clustersim_scenario::secrets::without_values(&loaded.resolved).into_owned());
-        match sweep::simulate(loaded.plan) {
+        match clustersim_simulation::simulate(loaded.plan) {
             Ok(record) if let Err(errors) = check_policy(&record) => Err(print_errors(&errors)),
             Ok(record) => Ok(ComparedRun { label: format!("{label} --seed {seed}"), scenario, record }),
             // The panic has printed its message already.

@@ -1,10 +1,8 @@
-//! The options for Compose files, and the search for the files of a project.
-
-use std::path::Path;
+//! The options for Compose files.
 
 use clap::Args;
-use clustersim_containers::compose::{self, Request, find};
-use clustersim_scenario::compose::{ComposeFiles, EXAMPLE};
+use clustersim_scenario::compose::ComposeFiles;
+use clustersim_simulation::input::compose::Project;
 
 /// The options that select the files and services of a Compose project.
 #[derive(Args, Clone, Default)]
@@ -46,38 +44,8 @@ impl ComposeOptions {
     /// Finds the files of a Compose project. `None` if the argument is something else, such as a
     /// scenario.
     pub fn find(&self, named: Option<&str>) -> Option<ComposeFiles> {
-        let exists = |file: &str| Path::new(file).is_file();
-        let mut input = None;
-        let mut files = match named {
-            None => Vec::new(),
-            Some("-") => {
-                // If this fails, the reader of manifests reports the error.
-                let bytes = clustersim_scenario::manifest_files::standard_input().ok()?;
-                input = compose::is_project("-", bytes).then(|| bytes.to_vec());
-                input.as_ref()?;
-                vec!["-".to_owned()]
-            }
-            Some(folder) if Path::new(folder).is_dir() => {
-                let env = self.selection.env_file.last().cloned().unwrap_or_else(|| format!("{folder}/.env"));
-                // A pipe can only be read once.
-                let env = if exists(&env) { compose::read_disk(&env).unwrap_or_default() } else { Vec::new() };
-                find::listed(folder, &env).unwrap_or_else(|| find::in_folder(folder, &exists))
-            }
-            Some(name) if !exists(name) && name == EXAMPLE.name => {
-                input = Some(EXAMPLE.text.into());
-                vec![format!("{name}.yaml")]
-            }
-            Some(file) if !exists(file) || clustersim_scenario::names_trace(file) => return None,
-            Some(file) if !compose::read_disk(file).is_ok_and(|bytes| compose::is_project(file, &bytes)) => {
-                return None;
-            }
-            Some(file) if self.selection.files.is_empty() => find::with_override(file, &exists),
-            Some(file) => vec![file.to_owned()],
-        };
-        files.extend(self.selection.files.iter().cloned());
-        let Selection { profile: profiles, env_file: env_files, no_build, .. } = self.selection.clone();
-        let request = Request { files, env_files, profiles, no_build: Some(no_build), ..Request::default() };
-        (!request.files.is_empty()).then(|| ComposeFiles { request, input, kills: self.kill.clone(), until: None })
+        let Selection { files, profile: profiles, env_file: env_files, no_build } = self.selection.clone();
+        Project { files, profiles, env_files, no_build, kills: self.kill.clone() }.find(named)
     }
 
     /// An error if an option is given that a scenario doesn't have. Call it once the scenario has

@@ -9,9 +9,8 @@ use clustersim_objects::{Kind, Reference};
 use clustersim_protocol::wire::fact::What;
 use clustersim_report::story::ContainerStories;
 use clustersim_scheduler::Explained;
-use clustersim_simulator::engine::Options;
+use clustersim_simulation::{Finished, Runner};
 use clustersim_simulator::engine::record::{Record, RecordKind};
-use clustersim_simulator::host::sim;
 
 use super::compose::{ComposeOptions, shell_variable};
 use super::input;
@@ -113,9 +112,8 @@ impl Explain {
         }
         let mut plan = loaded.plan;
         plan.timings.scheduler.explained = self.explained_pods();
-        let record = sim::run(plan, Options::default(), &mut |_| {});
-        clustersim_tools::policy::check_policy(&record).map_err(|errors| print_errors(&errors))?;
-        Ok(record)
+        let runner = Runner { jobs_for_causes: Some(super::memory::parallel_runs(&plan, 1)), ..Runner::default() };
+        runner.run(plan, &mut |_| {}).map(|finished| finished.record).map_err(super::run::print_failure)
     }
 
     /// Adds what a saved record lacks, by simulating its scenario again: how nodes were judged for
@@ -128,20 +126,19 @@ impl Explain {
             return saved;
         }
         // Without its scenario, as for a run with real processes, the record must do.
-        let scenario = folder.join("scenario.json").display().to_string();
-        let loaded = clustersim_scenario::find(&scenario)
-            .map_err(|error| vec![error])
-            .and_then(|source| clustersim_scenario::load(&source, &[]));
+        let source = input::scenario_of_run(&folder.to_string_lossy());
+        let loaded = source.and_then(|source| clustersim_scenario::load(&source, &[]));
         let Ok(loaded) = loaded else { return saved };
         let mut plan = loaded.plan;
         plan.stop_after = Some(saved.scenario.end.since(saved.scenario.start));
         plan.timings.scheduler.explained = explained;
-        let again = sim::run(plan, Options::default(), &mut |_| {});
+        let Ok(Finished { record: mut again, .. }) = Runner::default().run(plan, &mut |_| {}) else { return saved };
         let facts = |record: &Record| -> Vec<_> {
             let facts = record.facts.iter().filter(|entry| !matches!(entry.fact.what, What::Considered { .. }));
             facts.map(|entry| (entry.at, entry.fact.subject.clone(), entry.fact.what.kind())).collect()
         };
         if facts(&saved) == facts(&again) {
+            again.attributions = saved.attributions;
             return again;
         }
         eprintln!("note: simulating the scenario again gives a different run, so only the saved record is shown");

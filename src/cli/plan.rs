@@ -283,7 +283,7 @@ impl Plan {
             assumed.assumptions.extend(manifests.assumptions);
             assumed.gaps.extend(manifests.gaps.into_iter().map(|gap| gap.summary));
         } else {
-            assumed.gaps.extend(clustersim_tools::unsimulated(&loaded).iter().map(ToString::to_string));
+            assumed.gaps.extend(loaded.plan.unknowns.unsimulated.iter().map(ToString::to_string));
         }
         if self.json {
             let found = json(&found, &loaded, groups, &assumed, seeds);

@@ -232,6 +232,7 @@ fn json(cases: &[regress::Case], checks: &[Check]) -> serde_json::Value {
             "seeds": check.seeds(),
             "result": result,
             "details": regress::text::details(check),
+            "doubts": case.doubts(),
             "differences": check.differences().map_or_else(Vec::new, |differences| differences.json()),
         }));
     }

@@ -5,26 +5,24 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use clustersim_base::Name;
 use clustersim_base::text::quoted;
 use clustersim_report::folder::Reserved;
 use clustersim_report::{Report, ReportError, SCENARIO_FILE, summary};
 use clustersim_scenario::compose::ComposeFiles;
 use clustersim_scenario::{InputError, Loaded, secrets};
+use clustersim_simulation::input::Input;
+use clustersim_simulation::{Error, Finished, Runner};
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::record::audit::Audit;
 use clustersim_simulator::engine::{self, Options};
-use clustersim_simulator::host::sim;
-use clustersim_tools::causes;
 use clustersim_tools::sweep;
 use clustersim_tools::sweep::slide::{self, WantedFigure};
-pub(super) use clustersim_tools::unsimulated;
 
 use super::advise::AdviseOptions;
 use super::compose::{ComposeOptions, shell_variable};
 use super::files::{FileOptions, refuse_input, warn_of_credentials};
-use super::plain::{Loader, PlainOptions};
+use super::plain::PlainOptions;
 use super::run_progress::RunProgress;
 use super::{Outcome, lacking, print_coloured, print_errors, print_out, saved, unwritten};
 
@@ -105,13 +103,11 @@ pub struct Run {
 }
 
 /// An input that is ready to be simulated.
-struct Input<'a> {
+struct Prepared {
     plan: Plan,
     resolved: String,
     /// With `--advise`: the input as it was loaded, and the way to load it with changes.
-    advised: Option<(Loaded, Loader<'a>)>,
-    /// The warnings about workloads that are not simulated.
-    unsimulated: Vec<Name>,
+    advised: Option<(Loaded, Input)>,
 }
 
 /// The reserved folder of a run.
@@ -140,7 +136,7 @@ impl Run {
         self.output.check()?;
         let figure = self.figure.as_deref().map(WantedFigure::parse).transpose();
         let figure = figure.map_err(|error| print_errors(&[error]))?;
-        let Input { plan, resolved, advised, unsimulated } = self.load()?;
+        let Prepared { plan, resolved, advised } = self.load()?;
         let folder = self.folder(&plan.name, plan.seed);
         refuse_input("--audit-log", self.audit_log.as_deref())?;
         let output = folder.as_deref().map(|folder| self.reserve(folder, &resolved)).transpose()?;
@@ -151,20 +147,15 @@ impl Run {
 
         let stop_after = plan.stop_after;
         let is_read = output.is_some() || self.json || !self.quiet;
-        let repeated = (is_read && causes::may_be_needed(&plan)).then(|| plan.clone());
-        let (mut record, logged) = self.simulate(plan)?;
-        record.inventory.unsimulated = unsimulated;
-        if let Some(plan) = repeated {
-            record.attributions = causes::measure(&plan, &record, super::memory::parallel_runs(&plan, 1));
-        }
+        let (mut record, logged) = self.simulate(plan, is_read)?;
         let save = |record: &Record| output.as_ref().map_or(Ok(()), |output| output.save(record));
         save(&record)?;
         // A run that has broken an invariant is no measure for others.
-        if let Some((loaded, loader)) = advised
+        if let Some((loaded, input)) = advised
             && record.violations.is_empty()
         {
             let load = |more: &[String]| {
-                let mut loaded = loader(&[&self.set[..], more].concat()).ok()?;
+                let mut loaded = input.load(&[&self.set[..], more].concat()).ok()?;
                 loaded.plan.stop_after = stop_after;
                 Some(loaded)
             };
@@ -189,10 +180,10 @@ impl Run {
     }
 
     /// Reads the input, checks it against the options, and prints its warnings.
-    fn load(&self) -> Result<Input<'_>, Outcome> {
+    fn load(&self) -> Result<Prepared, Outcome> {
         let project = self.compose.find(self.scenario.as_deref());
         let is_compose = project.is_some();
-        let (loaded, loader) = self.read(project)?;
+        let (loaded, input) = self.read(project)?;
         self.policy.check_use(loaded.plan.external_policy.is_some())?;
         if self.audit_log.is_some() {
             loaded.needs_cluster("audit").map_err(|error| print_errors(&[error]))?;
@@ -200,16 +191,14 @@ impl Run {
         let mut advised = None;
         if self.advice.advise {
             loaded.needs_cluster("try with --advise").map_err(|error| print_errors(&[error]))?;
-            advised = loader.map(|loader| (loaded.clone(), loader));
+            advised = input.map(|input| (loaded.clone(), input));
         }
         if !self.quiet {
             for warning in clustersim_scenario::warnings::lines(&loaded, self.verbose) {
                 eprintln!("warning: {warning}");
             }
         }
-        let unsimulated = unsimulated(&loaded);
         let Loaded { mut plan, resolved, .. } = loaded;
-        clustersim_whatif::judge::autoscaled::name_assumptions(&mut plan);
         if let Some(until) = &self.until
             && !is_compose
         {
@@ -224,12 +213,12 @@ impl Run {
             plan.stop_after = Some(span);
         }
         check_memory(&plan, self.force)?;
-        Ok(Input { plan, resolved, advised, unsimulated })
+        Ok(Prepared { plan, resolved, advised })
     }
 
     /// Loads the Compose project, or else the scenario or the manifests, which can be loaded again.
     /// Errors have been printed.
-    fn read(&self, project: Option<ComposeFiles>) -> Result<(Loaded, Option<Loader<'_>>), Outcome> {
+    fn read(&self, project: Option<ComposeFiles>) -> Result<(Loaded, Option<Input>), Outcome> {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let refuse = |message: String| {
@@ -237,9 +226,10 @@ impl Run {
             Outcome::BadInput
         };
         let Some(project) = project else {
-            let loader = self.plain.loader(self.scenario.as_deref().unwrap_or_default());
-            return loader(&sets)
-                .map(|loaded| (loaded, Some(loader)))
+            let input = Input::without_compose(self.scenario.as_deref().unwrap_or_default(), self.plain.lowered());
+            return input
+                .load(&sets)
+                .map(|loaded| (loaded, Some(input)))
                 .map_err(|errors| print_errors(&errors))
                 .and_then(|it| self.compose.unused().map(|()| it).map_err(refuse));
         };
@@ -280,7 +270,7 @@ impl Run {
     }
 
     /// Also returns whether the audit log was written. The run is saved even if it was not.
-    fn simulate(&self, plan: Plan) -> Result<(Record, Result<(), ReportError>), Outcome> {
+    fn simulate(&self, plan: Plan, shows_causes: bool) -> Result<(Record, Result<(), ReportError>), Outcome> {
         let options = Options {
             codec: self.codec,
             shuffle_ties: self.shuffle_ties,
@@ -289,21 +279,13 @@ impl Run {
         };
         let length = plan.expected_length.map_or(plan.length(), |it| it.min(plan.length()));
         let display = RunProgress::new(length, !self.quiet && !self.json);
-        let mut show = |progress| display.show(progress);
-        let (record, logged) = match &self.audit_log {
-            None => (sim::run(plan, options, &mut show), Ok(())),
-            Some(path) => {
-                let (record, audit) = sim::Run::new(plan, options).audited(&mut show);
-                let logged = write_audit(path, &audit, &record);
-                (record, logged)
-            }
-        };
+        let jobs_for_causes = shows_causes.then(|| super::memory::parallel_runs(&plan, 1));
+        let runner = Runner { options, jobs_for_causes, is_audited: self.audit_log.is_some() };
+        let finished = runner.run(plan, &mut |progress| display.show(progress));
         display.finish();
-        clustersim_tools::policy::check_policy(&record).map_err(|errors| print_errors(&errors))?;
-        if let Some(reason) = record.docker.as_ref().and_then(|docker| docker.record.overrun()) {
-            fail!("{reason}");
-            return Err(Outcome::BadInput);
-        }
+        let Finished { record, audit } = finished.map_err(print_failure)?;
+        let log = self.audit_log.as_deref().zip(audit);
+        let logged = log.map_or(Ok(()), |(path, audit)| write_audit(path, &audit, &record));
         Ok((record, logged))
     }
 
@@ -369,6 +351,15 @@ fn repeated_scenario(folder: &Path, resolved: &str) -> Option<String> {
     let source = super::input::scenario_of_run(&folder.to_string_lossy()).ok()?;
     let is_unchanged = clustersim_scenario::load(&source, &[]).ok()?.resolved == resolved;
     if is_unchanged { String::from_utf8(source.text).ok() } else { None }
+}
+
+/// Prints why a run has no results.
+pub(super) fn print_failure(error: Error) -> Outcome {
+    if let Error::Input(errors) = error {
+        return print_errors(&errors);
+    }
+    fail!("{error}");
+    Outcome::BadInput
 }
 
 /// Prints an error if the plan needs more memory than the machine has, unless `is_forced`.

@@ -4,7 +4,6 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use clustersim_base::Name;
 use clustersim_base::text::quoted;
 use clustersim_report::folder::Reserved;
 use clustersim_scenario::secrets::plain_credentials;
@@ -105,7 +104,7 @@ impl Serve {
 
     fn serve(&self) -> Result<Outcome, Outcome> {
         self.output.check()?;
-        let (loaded, unsimulated) = self.load().map_err(|errors| print_errors(&errors))?;
+        let loaded = self.load().map_err(|errors| print_errors(&errors))?;
         super::run::check_memory(&loaded.plan, self.force)?;
         let default = || Path::new("output").join(format!("{}-serve", loaded.plan.name));
         let folder = self.out.clone().unwrap_or_else(default);
@@ -127,7 +126,6 @@ impl Serve {
             folder: folder.clone(),
             command: self.command.clone(),
             opens_page: self.open,
-            unsimulated,
             checks: engine::Options { check_full: self.check == "full", ..Default::default() },
         };
         let Ended { record, earlier_failures, scenario, status, unsaved, credentials } =
@@ -158,8 +156,8 @@ impl Serve {
         })
     }
 
-    /// The scenario to serve, and the warnings about its workloads.
-    fn load(&self) -> Result<(Loaded, Vec<Name>), Vec<InputError>> {
+    /// The scenario to serve. Prints its warnings.
+    fn load(&self) -> Result<Loaded, Vec<InputError>> {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let loaded = self.load_input(&sets)?;
@@ -167,7 +165,7 @@ impl Serve {
         for warning in clustersim_scenario::warnings::lines(&loaded, false).iter().filter(|_| !self.quiet) {
             eprintln!("warning: {warning}");
         }
-        Ok((opened, super::run::unsimulated(&loaded)))
+        Ok(opened)
     }
 
     fn load_input(&self, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
@@ -188,7 +186,7 @@ impl Serve {
             (None, None) if self.docker && self.plain.given().next().is_none() => {
                 clustersim_scenario::load(&served::empty_host(), sets)?
             }
-            (None, _) => self.plain.load_cluster(named, &of_cluster)?,
+            (None, _) => self.plain.with_controllers().load_cluster(named, &of_cluster)?,
         };
         compose.unused().map_err(|message| wrong("scenario", &message))?;
         if self.docker && loaded.plan.docker.is_none() {
@@ -198,7 +196,10 @@ impl Serve {
                     &format!("\"{}\" has no Docker host (--set docker={{}} adds one)", loaded.plan.name),
                 ));
             }
-            return self.plain.load_cluster(named, &[&of_cluster[..], &["docker={}".to_owned()]].concat());
+            return self
+                .plain
+                .with_controllers()
+                .load_cluster(named, &[&of_cluster[..], &["docker={}".to_owned()]].concat());
         }
         Ok(loaded)
     }

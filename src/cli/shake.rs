@@ -14,11 +14,13 @@ use clustersim_scenario::secrets::plain_credentials;
 use clustersim_scenario::units::format_duration;
 use clustersim_scenario::{InputError, plain};
 use clustersim_serve::shake::{self, FaultPattern, Ignored, Pool, Report, Script, Setback, Settings, Stop, Verdict};
+use clustersim_simulation::input::Input;
 use indicatif::ProgressBar;
 
 use super::errors::print_errors;
 use super::input::kinds::{CLUSTERS, explained};
 use super::interrupt::{self, watched};
+use super::plain::PlainOptions;
 use super::terminal::{print_json, print_out};
 use super::{Outcome, lacking};
 
@@ -211,7 +213,7 @@ impl Shake {
         let mut sets = vec!["served.stepwise=false".to_owned()];
         sets.extend_from_slice(&self.set);
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let loaded = super::plain::PlainOptions::with_controllers().load(&self.scenario, &sets)?;
+        let loaded = Input::without_compose(&self.scenario, PlainOptions::default().with_controllers()).load(&sets)?;
         if !self.quiet {
             for warning in loaded.warnings.iter().filter(|it| it.concern == clustersim_manifest::Concern::Mistake) {
                 eprintln!("warning: {warning}");

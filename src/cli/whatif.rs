@@ -37,7 +37,7 @@ use super::interrupt::{self, watched};
 use super::plain::node_size;
 use super::{Outcome, memory, print_errors, print_out, whole};
 
-pub const JSON_FILE: &str = "whatif.json";
+pub const JSON_FILE: &str = super::input::kinds::WHATIF_FILE;
 
 /// The end of the help.
 const HELP: &str = "\

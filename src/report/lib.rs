@@ -39,6 +39,7 @@ pub mod files;
 pub mod folder;
 #[doc(hidden)]
 pub mod kubectl;
+mod measured;
 mod overload;
 #[doc(hidden)]
 pub mod page;

@@ -32,7 +32,7 @@ fn the_headers_are_the_contract() {
     assert_eq!(
         header("recovery.csv"),
         "fault,target,at,workload,detected,evicted,evicted_last,replaced,ready_again,unavailable_seconds,down_seconds,\
-         service,failed_requests,first_failed,last_failed,worst_second,failed_in_worst_second"
+         service,failed_requests,first_failed,last_failed,worst_second,failed_in_worst_second,measured_cause"
     );
     assert_eq!(
         header("nodes.csv"),
@@ -54,13 +54,13 @@ fn a_lost_node_is_one_row_with_the_times_counted_by_hand() {
         lines(dir.path(), "recovery.csv")[1..],
         [
             "power loss,worker-3,120.000000,default/web,168.000000,468.000000,468.250000,468.290000,471.300000,606.550000,0.000000,\
-             default/web,2048,121.000000,169.000000,121.000000,48",
+             default/web,2048,121.000000,169.000000,121.000000,48,",
         ]
     );
     assert_eq!(
         lines(dir.path(), "disruptions.csv")[1..],
         [
-            "start,before the first response,0.000000,,,,,,,0.000000,0.000000,default/web,391,6.000000,7.000000,7.000000,201"
+            "start,before the first response,0.000000,,,,,,,0.000000,0.000000,default/web,391,6.000000,7.000000,7.000000,201,"
         ]
     );
     let pods = lines(dir.path(), "pods.csv");

@@ -20,6 +20,8 @@ pub mod custom_kinds;
 #[doc(hidden)]
 pub mod file;
 #[doc(hidden)]
+pub mod fitting;
+#[doc(hidden)]
 pub mod graph;
 mod gzip;
 mod hindsight;
@@ -54,6 +56,8 @@ pub mod timings;
 pub mod undecided;
 #[doc(hidden)]
 pub mod units;
+#[doc(hidden)]
+pub mod unknowns;
 mod valid_part;
 mod validator;
 pub mod warnings;
@@ -65,6 +69,7 @@ use clustersim_base::Order;
 use clustersim_manifest::{Errors, Node, Place, Syntax, Value};
 pub use clustersim_manifest::{InputError, Warning};
 use clustersim_simulator::engine::plan::{Plan, PlanKind};
+use custom_kinds::CustomKinds;
 pub use gzip::unpacked;
 #[doc(hidden)]
 pub use lower::external::use_program;
@@ -242,13 +247,27 @@ fn similar_file(shown: &str, path: &FilePath) -> Option<String> {
 /// Reads, checks and lowers a scenario. `sets` are changes as `PATH=VALUE`, which are made in this
 /// order before anything is checked. A Compose file is wrapped in a scenario first.
 pub fn load(source: &Source, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
-    load_with(source, sets, &[])
+    load_with_kinds(source, sets, &CustomKinds::default())
+}
+
+/// Like [`load`], with these rows for the custom resources among the manifests.
+#[doc(hidden)]
+pub fn load_with_kinds(source: &Source, sets: &[String], kinds: &CustomKinds) -> Result<Loaded, Vec<InputError>> {
+    let mut loaded = load_with(source, sets, &[], kinds)?;
+    custom_kinds::name_stand_ins(&mut loaded, kinds);
+    Ok(loaded)
 }
 
 /// Like [`load`], for a scenario that refers to manifests from the command line by their
-/// [`ManifestFile::name`]. Errors in them have their places in these files.
+/// [`ManifestFile::name`]. Errors in them have their places in these files. They get no further
+/// stand-ins, and the warnings don't say yet which custom kinds have some.
 #[doc(hidden)]
-pub fn load_with(source: &Source, sets: &[String], given: &[ManifestFile]) -> Result<Loaded, Vec<InputError>> {
+pub fn load_with(
+    source: &Source,
+    sets: &[String],
+    given: &[ManifestFile],
+    kinds: &CustomKinds,
+) -> Result<Loaded, Vec<InputError>> {
     let one = |error: InputError| vec![error];
     let mut errors = Errors::default();
     let syntax = Syntax::of(&source.file, &source.text);
@@ -276,7 +295,7 @@ pub fn load_with(source: &Source, sets: &[String], given: &[ManifestFile]) -> Re
         return Err(one(InputError::new(&source.file, place, "", message).expecting("one scenario")));
     }
     let mut root = documents.remove(0);
-    let mut files = ChangedFiles::new(given);
+    let mut files = ChangedFiles::new(given, kinds);
     for setting in sets {
         files.apply(source, &mut root, setting).map_err(one)?;
     }

@@ -34,14 +34,13 @@ pub struct ManifestFile {
 impl ManifestFile {
     pub(super) fn parse(name: &str, shown: String, bytes: &[u8]) -> Result<ManifestFile, InputError> {
         let Stream { documents, warnings } = clustersim_manifest::parse_manifests(&shown, bytes)?;
-        Ok(ManifestFile {
-            name: name.to_owned(),
-            shown,
-            documents,
-            warnings,
-            strictness: Strictness::LeaveOut,
-            replaces: false,
-        })
+        Ok(ManifestFile { name: name.to_owned(), warnings, ..ManifestFile::of(shown, documents) })
+    }
+
+    /// Documents to which no scenario refers by a name.
+    pub(crate) fn of(shown: String, documents: Vec<Node>) -> ManifestFile {
+        let strictness = Strictness::LeaveOut;
+        ManifestFile { name: String::new(), shown, documents, warnings: Vec::new(), strictness, replaces: false }
     }
 
     /// Removes the objects that kubectl refuses, and adds a warning with the place of each reason.
@@ -71,10 +70,7 @@ impl ManifestFile {
 
     /// The manifests of all objects, including the items of lists.
     pub fn objects(&self) -> impl Iterator<Item = &Node> {
-        self.documents.iter().flat_map(|document| match document.get("items") {
-            Some(Node { value: Value::List(items), .. }) => items.as_slice(),
-            _ => std::slice::from_ref(document),
-        })
+        self.documents.iter().flat_map(objects_in)
     }
 
     pub fn objects_mut(&mut self) -> impl Iterator<Item = &mut Node> {
@@ -82,6 +78,14 @@ impl ManifestFile {
             true => items_mut(document).map_or(&mut [][..], Vec::as_mut_slice),
             false => std::slice::from_mut(document),
         })
+    }
+}
+
+/// The items of a document that is a list, or else the document.
+pub(crate) fn objects_in(document: &Node) -> &[Node] {
+    match document.get("items") {
+        Some(Node { value: Value::List(items), .. }) => items,
+        _ => std::slice::from_ref(document),
     }
 }
 

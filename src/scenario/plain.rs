@@ -14,11 +14,12 @@ use clustersim_simulator::models::listeners;
 use clustersim_simulator::models::script::{Script, duties};
 use serde_json::{Value, json};
 
+use super::custom_kinds::{self, CustomKinds};
 use super::loss::Loss;
 use super::lower::GIVEN_NAMESPACES;
 use super::manifest_files::{self, ManifestFile, Refused};
 use super::units::{format_duration, parse_duration};
-use super::{Loaded, Source, is_manifest, load_with, read_file, shipped};
+use super::{Loaded, Source, is_manifest, load_with, load_with_kinds, read_file, shipped};
 
 /// When the manifests are applied. All nodes are Ready by then.
 const APPLY_AT: Duration = Duration::from_secs(30);
@@ -32,6 +33,7 @@ const LOSE_AT: Duration = Duration::from_secs(180);
 pub const CONTROL_PLANE_ZONE: &str = "control-plane";
 
 /// The cluster on which manifests run.
+#[derive(Clone)]
 pub enum Target {
     /// Empty nodes in three zones. `size` has the fields of a node group's `capacity`.
     Nodes { count: u64, size: Value },
@@ -50,6 +52,7 @@ pub struct Plain<'a> {
     pub namespace: Option<&'a str>,
     pub target: Target,
     pub losses: &'a [Loss],
+    pub kinds: &'a CustomKinds,
 }
 
 /// Whether an argument names manifests instead of a scenario. A shipped scenario has precedence
@@ -90,20 +93,30 @@ fn release(cluster: Option<&Loaded>, sets: &[String]) -> KubernetesVersion {
 impl Plain<'_> {
     /// Loads the scenario. `sets` change it as in [`super::load`].
     pub fn load(&self, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
-        self.load_files(manifest_files::read(self.named, self.recursive)?, sets)
+        let mut files = manifest_files::read(self.named, self.recursive)?;
+        let cluster = std::cell::LazyCell::new(|| self.cluster().ok().flatten());
+        let namespace = self.namespace.unwrap_or("default");
+        self.kinds.add_stand_ins(&mut Vec::from_iter(&mut files), Vec::new(), &|_, stand_in| {
+            cluster.iter().any(|cluster| custom_kinds::is_in_cluster(&cluster.plan, stand_in, namespace))
+        });
+        self.load_files(files, sets)
     }
 
-    /// Like [`Plain::load`], for manifests that have been read.
+    fn cluster(&self) -> Result<Option<Loaded>, Vec<InputError>> {
+        match &self.target {
+            Target::Nodes { .. } | Target::Groups(_) => Ok(None),
+            Target::Cluster(source) => load_with_kinds(source, &[], self.kinds).map(Some),
+        }
+    }
+
+    /// Like [`Plain::load`], for manifests that have been read, and have their stand-ins.
     pub fn load_files(&self, files: Vec<ManifestFile>, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
         let mut files = namespaces_first(files);
         files.iter().try_for_each(refuse_dump).map_err(|error| vec![error])?;
         self.namespace.iter().for_each(|namespace| set_namespace(&mut files, namespace));
         let mut notes = Vec::new();
         remove_hooks(&mut files, &mut notes);
-        let cluster = match &self.target {
-            Target::Nodes { .. } | Target::Groups(_) => None,
-            Target::Cluster(source) => Some(super::load(source, &[])?),
-        };
+        let cluster = self.cluster()?;
         let release = release(cluster.as_ref(), sets);
         let refused: Vec<Refused> = files.iter_mut().flat_map(|file| file.take_refused(release)).collect();
         let of_files: Vec<Warning> = files.iter_mut().flat_map(|file| std::mem::take(&mut file.warnings)).collect();
@@ -123,7 +136,7 @@ impl Plain<'_> {
         let load = |scenario: &Value, sets: &[String]| {
             let source =
                 Source { file: GENERATED.to_owned(), text: scenario.to_string().into(), folder: Some(".".into()) };
-            load_with(&source, sets, &files).map_err(|mut errors| {
+            load_with(&source, sets, &files, self.kinds).map_err(|mut errors| {
                 errors
                     .iter_mut()
                     .for_each(|error| attribute(shown, &mut error.file, &mut error.place, &mut error.path));
@@ -177,6 +190,7 @@ impl Plain<'_> {
             message,
         };
         loaded.assumptions.extend(notes.into_iter().map(note));
+        custom_kinds::name_stand_ins(&mut loaded, self.kinds);
         Ok(loaded)
     }
 
@@ -238,8 +252,13 @@ pub fn empty_cluster(count: u64, size: &Value) -> Source {
 }
 
 /// Loads a scenario with `losses` as further faults.
-pub fn load_losing(source: &Source, sets: &[String], losses: &[Loss]) -> Result<Loaded, Vec<InputError>> {
-    let loaded = super::load(source, sets)?;
+pub fn load_losing(
+    source: &Source,
+    sets: &[String],
+    losses: &[Loss],
+    kinds: &CustomKinds,
+) -> Result<Loaded, Vec<InputError>> {
+    let loaded = load_with_kinds(source, sets, kinds)?;
     if losses.is_empty() {
         return Ok(loaded);
     }
@@ -250,7 +269,7 @@ pub fn load_losing(source: &Source, sets: &[String], losses: &[Loss]) -> Result<
     append(&mut scenario, "faults", losses.iter().map(|loss| loss.fault(loss.at.unwrap_or(LOSE_AT))));
     let sets = [sets, &[format!("faults={}", scenario["faults"])]].concat();
     let of_option = |error| InputError { file: "--lose".to_owned(), place: None, path: String::new(), ..error };
-    super::load(source, &sets).map_err(|errors| errors.into_iter().map(of_option).collect())
+    load_with_kinds(source, &sets, kinds).map_err(|errors| errors.into_iter().map(of_option).collect())
 }
 
 /// The file name of the scenario, which no user sees.

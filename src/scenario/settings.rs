@@ -13,6 +13,7 @@ use clustersim_manifest::{Errors, InputError, Node, Path, Step, Value};
 use clustersim_objects::Kind;
 use clustersim_objects::reference::FORMS;
 
+use super::custom_kinds::{CustomKinds, identity, is_custom, stands_for};
 use super::manifest_files::ManifestFile;
 use super::{Source, read_file};
 
@@ -32,6 +33,8 @@ pub struct ChangedFiles {
     /// By the path of the field that names the file, for example `workload[1].file`.
     files: SortedMap<String, ManifestFile>,
     settings: Vec<Applied>,
+    /// The rows for the custom resources in all other manifests.
+    pub kinds: CustomKinds,
 }
 
 /// A setting that changed a manifest.
@@ -67,9 +70,14 @@ enum Manifest {
 }
 
 impl ChangedFiles {
-    pub fn new(given: &[ManifestFile]) -> ChangedFiles {
+    pub fn new(given: &[ManifestFile], kinds: &CustomKinds) -> ChangedFiles {
         let given = given.iter().map(|file| (file.name.clone(), file.clone())).collect();
-        ChangedFiles { given, files: SortedMap::new(), settings: Vec::new() }
+        ChangedFiles { given, files: SortedMap::new(), settings: Vec::new(), kinds: kinds.clone() }
+    }
+
+    /// Whether a file of this name comes from the command line.
+    pub fn is_given(&self, name: &str) -> bool {
+        self.given.contains_key(name)
     }
 
     /// Applies one `PATH=VALUE`. A value that is not valid JSON is a string. So is a number or
@@ -98,14 +106,68 @@ impl ChangedFiles {
         let list = clustersim_manifest::indexed(root, list).map_err(fail)?;
         let Found { manifest, inner, .. } = self.find(source, root, &list, name, setting)?;
         let (document, at, file) = match manifest {
-            Manifest::Inline(at) => (root, at, source.file.clone()),
+            Manifest::Inline(at) => (&mut *root, at, source.file.clone()),
             Manifest::File { field, document } => {
                 let file = self.files.get_mut(&field).expect("`find` has read the file");
                 (&mut file.documents[document], Vec::new(), file.shown.clone())
             }
         };
-        let steps = set(document, &[&at[..], &inner[..], rest].concat(), text).map_err(fail)?;
+        let object = [at, inner].concat();
+        let old = document.follow(&object).filter(|object| is_custom(object)).cloned();
+        let steps = set(document, &[&object[..], rest].concat(), text).map_err(fail)?;
         self.settings.push(Applied { file, path: shown(&steps), setting: setting.to_owned() });
+        match old.and_then(|old| Some((old, document.follow(&object)?.clone()))) {
+            Some((old, new)) => self.renew_stand_ins(source, root, &list, [&old, &new]),
+            None => Ok(()),
+        }
+    }
+
+    /// Updates the stand-ins of a custom object that a setting has changed, if its list has them
+    /// already. Plain manifests and resolved scenarios do.
+    fn renew_stand_ins(
+        &mut self,
+        source: &Source,
+        root: &mut Node,
+        list: &[Step],
+        [old, new]: [&Node; 2],
+    ) -> Result<(), InputError> {
+        let (Ok(was), Ok(mut now)) = (self.kinds.stand_ins(old), self.kinds.stand_ins(new)) else { return Ok(()) };
+        let mut read = SortedMap::new();
+        let objects = self.objects(source, root, list, &mut read)?;
+        self.files.extend(read);
+        let find = |stand_in: &Node| {
+            let [kind, namespace, name] = identity(stand_in);
+            let is_it = |it: &&Found| it.name == name && kind.split('.').next() == Some(&it.kind);
+            let namespace = if namespace.is_empty() { "default" } else { &namespace };
+            objects.iter().filter(is_it).find(|it| it.namespace.is_empty() || it.namespace == namespace)
+        };
+        let mut is_represented = false;
+        for stand_in in &was {
+            let next = now.extract_if(.., |it| identity(it) == identity(stand_in)).last();
+            let Some(found) = find(stand_in) else { continue };
+            let (document, at) = match &found.manifest {
+                Manifest::Inline(at) => (&mut *root, [&at[..], &found.inner].concat()),
+                Manifest::File { field, document } => {
+                    let file = self.files.get_mut(field).expect("`objects` has read the file");
+                    (&mut file.documents[*document], found.inner.clone())
+                }
+            };
+            if document.follow(&at).and_then(stands_for) != stands_for(stand_in) {
+                continue;
+            }
+            is_represented = true;
+            // An empty list keeps the positions of the other entries.
+            let nothing = serde_json::json!({ "apiVersion": "v1", "kind": "List", "items": [] });
+            let next = next.unwrap_or_else(|| Node::from_json(&nothing));
+            if next.to_json() != stand_in.to_json() {
+                replace(document, &at, next);
+            }
+        }
+        for stand_in in now.iter().filter(|it| is_represented && find(it).is_none()) {
+            let Some(Node { value: Value::List(entries), .. }) = root.follow(list) else { break };
+            let end = [list, &[Step::Index(entries.len())]].concat();
+            replace(root, &end, Node::from_json(&serde_json::json!({ "manifest": stand_in.to_json() })));
+        }
         Ok(())
     }
 
@@ -185,6 +247,15 @@ impl ChangedFiles {
         };
         let bytes = read_file(&shown, &path)?;
         ManifestFile::parse(name, shown, &bytes)
+    }
+}
+
+/// `at` is the path of a value of the document, or of the end of one of its lists.
+fn replace(document: &mut Node, at: &[Step], value: Node) {
+    if at.is_empty() {
+        *document = value;
+    } else {
+        clustersim_manifest::set(document, at, value).expect("the path is in the document");
     }
 }
 

@@ -40,6 +40,14 @@ impl Undecided {
         }
     }
 
+    /// Whether it decides if the pods start at all.
+    pub fn decides_start(self) -> bool {
+        match self {
+            Undecided::Devices | Undecided::Queue | Undecided::Gang => true,
+            Undecided::RestartOfAll => false,
+        }
+    }
+
     /// What the pods do.
     pub fn predicate(self) -> &'static str {
         match self {

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clustersim_apiserver::webhooks::outside::Registered;
-use clustersim_base::{Name, SortedSet};
+use clustersim_base::SortedSet;
 use clustersim_report::folder;
 use clustersim_scenario::secrets::Masks;
 use clustersim_scenario::{Loaded, served};
@@ -42,8 +42,6 @@ pub struct Options {
     pub command: Vec<OsString>,
     /// Whether to write a file that leads a browser to the page.
     pub opens_page: bool,
-    /// Sentences about the workloads of the input that are not simulated.
-    pub unsimulated: Vec<Name>,
     pub checks: clustersim_simulator::engine::Options,
 }
 
@@ -137,7 +135,7 @@ pub(crate) fn serve_as<R: Simulation>(
     }
     let mut session = Session::<R>::new(loaded, options.checks, options.pace, journal, &listener);
     session.has_command = !options.command.is_empty();
-    (session.saved_scenario, session.unsimulated) = (scenario.clone(), options.unsimulated.clone());
+    session.saved_scenario.clone_from(&scenario);
     let (link, status) = (Link::new(session), Rc::new(Cell::new(None)));
     LocalSet::new().block_on(&runtime, async {
         let remote = Remote::default();
@@ -168,8 +166,7 @@ pub(crate) fn serve_as<R: Simulation>(
     });
     let unsaved = session.journal.error.map(cannot_write);
     let earlier_failures = session.earlier_failures.iter().cloned().collect();
-    let mut record = session.run.finish();
-    record.inventory.unsimulated = session.unsimulated;
+    let record = session.run.finish();
     Ok(Ended { record, earlier_failures, scenario, status: status.get(), unsaved, credentials })
 }
 

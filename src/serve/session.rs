@@ -17,7 +17,7 @@ use std::io;
 use std::ops::Range;
 
 pub(crate) use cluster::Pending;
-use clustersim_base::{Duration, Name, SortedSet, Time};
+use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::Reason;
 use clustersim_scenario::Loaded;
@@ -53,8 +53,6 @@ pub(crate) struct Session<R: Simulation = Run> {
     pub earlier_failures: SortedSet<String>,
     /// The text of `scenario.json`, which has no values of Secrets.
     pub saved_scenario: String,
-    /// Sentences about the workloads of the input that are not simulated.
-    pub unsimulated: Vec<Name>,
     pub plan: Plan,
     /// The simulation runs up to here even if the clock is paused.
     pub settled_at: Time,
@@ -89,7 +87,6 @@ impl<R: Simulation> Session<R> {
             was_ahead: false,
             earlier_failures: SortedSet::new(),
             saved_scenario: String::new(),
-            unsimulated: Vec::new(),
             plan,
             settled_at: ready_at,
             news_at: ready_at,

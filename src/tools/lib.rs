@@ -19,24 +19,13 @@
 //! Left out: flags, exit statuses and the terminal.
 
 pub mod advise;
-pub mod causes;
 pub mod differences;
+mod doubts;
 mod layout;
 pub mod minimize;
-pub mod policy;
 pub mod regress;
 pub mod sizing;
 pub mod sweep;
 pub mod two_samples;
 #[cfg(all(feature = "real", target_os = "linux"))]
 pub mod validate;
-
-use clustersim_base::Name;
-use clustersim_manifest::Concern;
-use clustersim_scenario::Loaded;
-
-/// The warnings about workloads that are not simulated, without the paths of their files.
-pub fn unsimulated(loaded: &Loaded) -> Vec<Name> {
-    let all = loaded.warnings.iter().filter(|it| matches!(it.concern, Concern::Workload(_) | Concern::Undecided(_)));
-    all.map(|warning| warning.message.as_str().into()).collect()
-}

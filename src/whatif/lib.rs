@@ -44,5 +44,5 @@ pub mod savings;
 mod state;
 
 pub use assumption::Assumption;
-pub use run::{NoAnswer, STACK, answer, record, threads};
+pub use run::{NoAnswer, answer, record};
 pub use state::covers;

@@ -108,7 +108,7 @@ fn a_container_starts_as_slowly_as_the_profile_of_its_host_says() {
         "steps": [{ "at": "0s", "run": "docker run -d --name db redis" }], "expectations": [runs_by("6.8s"), runs_by("7.2s")],
     });
     let source = clustersim_scenario::Source { text: scenario.to_string().into(), ..Default::default() };
-    let record = clustersim_tools::sweep::simulate(runs::load_source(&source, &[]).plan).unwrap();
+    let record = clustersim_simulation::simulate(runs::load_source(&source, &[]).plan).unwrap();
     assert_eq!(record.expectations.iter().map(|it| it.held).collect::<Vec<_>>(), [false, true]);
 }
 

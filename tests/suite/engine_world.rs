@@ -331,6 +331,7 @@ impl Setting {
             docker: None,
             served: None,
             cloud: None,
+            unknowns: Default::default(),
         };
         let mut places = vec![(CLIENT, CLIENT_MACHINE), (SERVER, SERVER_MACHINE)];
         if self.second_client {

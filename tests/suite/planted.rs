@@ -85,7 +85,7 @@ mod with_planted_bugs {
         sets.extend(bug.map(|bug| format!("cluster.timings.plantedBug={bug}")));
         let plan = clustersim_scenario::load(&clustersim_scenario::find(&name).unwrap(), &sets).unwrap().plan;
         // Some bugs violate an assertion of the store itself, which ends the run.
-        match sweep::simulate_with(plan, Options { check_full: true, ..Options::default() }) {
+        match clustersim_simulation::simulate_with(plan, Options { check_full: true, ..Options::default() }) {
             Ok(record) => record.violations.iter().map(ToString::to_string).collect(),
             Err(_) => vec!["an assertion failed".to_owned()],
         }

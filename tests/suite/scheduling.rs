@@ -202,7 +202,7 @@ fn the_scheduler_alone_gives_freed_room_to_the_longest_waiting_pod_that_fits() {
         "trace": { "format": "csv", "pods": "p", "files": { "p": pods }, "schedulerAlone": { "bind": "0s" } },
     });
     let source = clustersim_scenario::Source { text: scenario.to_string().into(), ..Default::default() };
-    let run = || clustersim_tools::sweep::simulate(runs::load_source(&source, &[]).plan).unwrap();
+    let run = || clustersim_simulation::simulate(runs::load_source(&source, &[]).plan).unwrap();
     let record = run();
     assert!(record.held() && record.digest == run().digest);
     let model = clustersim_analysis::Model::new(&record);

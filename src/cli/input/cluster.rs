@@ -2,18 +2,17 @@
 
 use std::path::Path;
 
-use clustersim_base::words::count;
 use clustersim_gitops::Failure;
 use clustersim_manifest::Concern;
-use clustersim_scenario::custom_kinds::{CustomKinds, name_stand_ins};
+use clustersim_scenario::custom_kinds::CustomKinds;
+use clustersim_scenario::fitting::assumed_nodes;
 use clustersim_scenario::manifest_files::{self, ManifestFile, Skip, Skipped};
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source, warnings};
-use clustersim_simulator::engine::plan::Plan;
+use clustersim_simulation::input::resolved;
 use clustersim_whatif::change::assumed::{self, Assumed, Demands};
 use clustersim_whatif::change::experiment::{Gap, Manifests};
 use clustersim_whatif::change::input::{Input, warning_without_value};
-use clustersim_whatif::change::nodes::sizes_and_zones;
 use serde_json::{Value, json};
 
 use super::kinds::{self, InputKind};
@@ -77,11 +76,22 @@ impl Wanted<'_> {
                 Err(vec![InputError::new("--nodes", None, "", message)])
             }
             Ok(clustersim_import::Cluster { source, warnings, unused_files, .. }) => {
-                Ok(Cluster { source, warnings, unused_files, manifests: None })
+                Ok(Cluster { source: self.with_own_kinds(source), warnings, unused_files, manifests: None })
             }
             Err(_) if self.names_manifests() => self.around_manifests(),
             Err(errors) => Err(errors),
         }
+    }
+
+    /// Adds the stand-ins of the user's rows to a scenario, so that each later load has them. The
+    /// caller's own load reports the errors.
+    fn with_own_kinds(&self, source: Source) -> Source {
+        if !self.kinds.has_own_rows() {
+            return source;
+        }
+        let loaded = clustersim_scenario::load_with_kinds(&source, &[], self.kinds).ok();
+        let usual = clustersim_scenario::load(&source, &[]).ok().map(|usual| usual.resolved);
+        loaded.filter(|loaded| Some(&loaded.resolved) != usual.as_ref()).map_or(source, resolved)
     }
 
     /// Whether people wrote the objects. A dump without its nodes must not get other ones.
@@ -117,19 +127,15 @@ impl Wanted<'_> {
             namespace: self.namespace,
             target,
             losses: &[],
+            kinds: self.kinds,
         };
         let Assumed { files, nodes, assumptions: assumed, faults, stand_ins } =
             self.demands.map(|demands| assumed::around(input, demands)).unwrap_or_default();
         let size = self.node_size.cloned().unwrap_or(json!({}));
         let mut loaded = match self.demands {
             Some(_) => plain(Target::Groups(nodes)).load_files(files, &[])?,
-            None => super::custom_kinds::load(
-                &plain(Target::Nodes { count: self.nodes.unwrap_or(3), size }),
-                self.kinds,
-                &[],
-            )?,
+            None => plain(Target::Nodes { count: self.nodes.unwrap_or(3), size }).load(&[])?,
         };
-        name_stand_ins(&mut loaded, self.kinds);
         let mut assumptions = vec![assumed_nodes(&loaded.plan)];
         assumptions.extend(loaded.assumptions.drain(..).map(|assumption| assumption.message));
         assumptions.extend(assumed);
@@ -138,7 +144,7 @@ impl Wanted<'_> {
         loaded.warnings.retain(|warning| warning.concern.rank() <= Concern::Other.rank());
         loaded.warnings = loaded.warnings.into_iter().map(warning_without_value).collect();
         let warnings = warnings::lines(&loaded, self.verbose);
-        let source = super::resolved(loaded);
+        let source = resolved(loaded);
         Ok(Cluster { source, warnings, unused_files: Vec::new(), manifests: Some(manifests) })
     }
 
@@ -169,14 +175,4 @@ impl Wanted<'_> {
         }
         gaps
     }
-}
-
-/// The assumption about the nodes that manifests get.
-pub fn assumed_nodes(plan: &Plan) -> String {
-    let nodes: Vec<_> = plan.first_nodes().collect();
-    format!(
-        "the manifests start on an empty cluster of {} with {} (--nodes, --node-size)",
-        count(nodes.len(), "node"),
-        sizes_and_zones(plan, &nodes)
-    )
 }

@@ -7,4 +7,4 @@ pub(crate) use cause::because;
 pub use cause::{cause, origin_words};
 pub use clustersim_analysis::harms::{Answer, Doubt, Harm, Scope, Verdict};
 pub(crate) use words::later_blockage;
-pub use words::{details, headline, sentence};
+pub use words::{details, doubts_about_input, headline, sentence};

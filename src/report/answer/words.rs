@@ -5,6 +5,7 @@ use clustersim_analysis::metrics::{HarmKind, Unit};
 use clustersim_base::words::{count, grouped, some_of};
 use clustersim_base::{Duration, SortedSet};
 use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::record::advice::Amount;
 use serde_json::{Value, json};
 
@@ -140,6 +141,16 @@ pub(crate) fn json(report: &Report, answer: &Answer) -> Value {
     let [harms, dips] = [&answer.harms, &answer.dips].map(|all| Vec::from_iter(all.iter().take(MOST).map(harm)));
     let doubts = Vec::from_iter(answer.doubts.iter().map(|doubt| doubt_sentence(report, doubt)));
     json!({ "verdict": answer.verdict, "text": headline(report, answer), "harm_count": answer.harms.len(), "harms": harms, "dips": dips, "doubts": doubts })
+}
+
+/// The doubts of a run's answer that come from its input. The answers about many runs name these.
+pub fn doubts_about_input(record: &Record) -> Vec<String> {
+    if record.inventory.unsimulated.is_empty() && record.inventory.symptoms.is_empty() {
+        return Vec::new();
+    }
+    let report = Report::new(record);
+    let doubts = report.answer().doubts.iter().filter(|it| matches!(it, Doubt::NotSimulated(_) | Doubt::InDump(_)));
+    doubts.map(|doubt| doubt_sentence(&report, doubt)).collect()
 }
 
 pub fn sentence(report: &Report, harm: &Harm) -> String {

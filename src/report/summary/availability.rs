@@ -7,6 +7,7 @@ use clustersim_analysis::incidents::{Incident, Uptime};
 use clustersim_analysis::metrics::Unit;
 use clustersim_base::words::{count, grouped};
 use clustersim_base::{Map, Order};
+use clustersim_objects::Key;
 
 use crate::model::{Bucket, path_name, spans_days};
 use crate::origin::Origin;
@@ -53,7 +54,7 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
                 (0, number) => format!("{}; the longest", count(number, "incident")),
                 (_, _) => "the next".to_owned(),
             };
-            lines.push(format!("  {subject} {}", incident_words(report, incident)));
+            lines.push(format!("  {subject} {}", incident_words(report, &uptime.object, incident)));
         }
     }
     if let Some(next) = all.get(MOST_SUBJECTS) {
@@ -75,10 +76,12 @@ fn headline(report: &Report, uptime: &Uptime) -> String {
 }
 
 /// `took 52 s, from day 212 03:14:07 (power loss of worker-4; 340 requests failed)`
-fn incident_words(report: &Report, incident: &Incident) -> String {
+fn incident_words(report: &Report, object: &Key, incident: &Incident) -> String {
     let model = &report.model;
     let mut notes = Vec::new();
-    if let Some(origin) = incident.fact.map(|fact| model.origin(fact)).filter(|origin| *origin != Origin::Unknown) {
+    if let Some(origin) =
+        crate::measured::origin_of_incident(report, object, incident).filter(|origin| *origin != Origin::Unknown)
+    {
         notes.push(model.description(origin).to_owned());
     }
     if incident.failed_requests > 0 {

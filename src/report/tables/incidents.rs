@@ -22,13 +22,14 @@ pub(super) fn rows(report: &Report, rows: &mut Rows) -> io::Result<()> {
     }
     all.order_by_key(|(_, incident)| incident.from);
     for (object, incident) in all {
+        let origin = crate::measured::origin_of_incident(report, object, incident);
         rows.row([
             instant(report, incident.from).as_str(),
             object.kind().name(),
             &path_name(object),
             &elapsed(incident.length()),
             &incident.failed_requests.to_string(),
-            incident.fact.map_or("", |fact| model.description(model.origin(fact))),
+            origin.map_or("", |origin| model.description(origin)),
         ])?;
     }
     Ok(())

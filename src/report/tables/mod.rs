@@ -60,7 +60,8 @@ impl Rows {
 const TRAFFIC: &str = "traffic.csv";
 
 const LOSSES: &str = "fault,target,at,workload,detected,evicted,evicted_last,replaced,ready_again,unavailable_seconds,\
-                      down_seconds,service,failed_requests,first_failed,last_failed,worst_second,failed_in_worst_second";
+                      down_seconds,service,failed_requests,first_failed,last_failed,worst_second,\
+                      failed_in_worst_second,measured_cause";
 
 const TABLES: [Table; 19] = [
     Table {
@@ -237,12 +238,16 @@ fn perhaps(report: &Report, at: Option<Time>) -> String {
 /// `fault` is `step`, `autoscaler`, `client`, `load` or `behaviour` for these origins, `start` for
 /// requests before a Service's first answer, and `unknown` for those without a cause. `target` is
 /// then the description.
+/// `measured_cause` is set if repetitions of the run have found another cause for the row's harm.
 /// Seconds of requests have the names of `traffic.csv`: their ends.
 fn losses(report: &Report, losses: &[Recovery], rows: &mut Rows) -> io::Result<()> {
     let model = &report.model;
     for row in losses {
         let (kind, targets) = model.kind_and_targets(row.origin);
         let requests = row.requests.as_ref();
+        let service = requests.map(|failed| model.traffic[failed.service].service);
+        let mut objects = service.into_iter().chain(row.workload.map(|workload| model.workloads[workload].key));
+        let measured = objects.find_map(|object| crate::measured::origin(report, object, row.origin));
         rows.row([
             kind,
             &targets.join(" "),
@@ -261,6 +266,7 @@ fn losses(report: &Report, losses: &[Recovery], rows: &mut Rows) -> io::Result<(
             &perhaps(report, requests.map(|failed| failed.last)),
             &perhaps(report, requests.map(|failed| failed.worst)),
             &requests.map_or(0, |failed| failed.most).to_string(),
+            measured.map_or("", |origin| model.description(origin)),
         ])?;
     }
     Ok(())

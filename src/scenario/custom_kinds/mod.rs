@@ -13,14 +13,16 @@ use std::sync::{Arc, LazyLock};
 use clustersim_base::words::some_of;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{Concern, InputError, Node, Warning};
-use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
+use clustersim_objects::{Kind, Object};
 use clustersim_simulator::engine::plan::Plan;
+use clustersim_simulator::engine::plan::imported::CustomController;
 use serde_json::Value;
 
 use crate::Loaded;
 use crate::manifest_files::ManifestFile;
 pub use fields::{Mismatch, mismatches};
+pub(crate) use rollouts::ROLLOUT;
 pub use rollouts::link_rollouts;
 pub use row::{CustomReference, FieldClass, Named, Row, Sealed};
 pub use templates::has_pod_template;
@@ -48,11 +50,15 @@ static SHIPPED: LazyLock<Rows> = LazyLock::new(|| {
 
 /// The user's rows, which take precedence, and the shipped ones.
 #[derive(Clone, Default)]
-pub struct CustomKinds(Rows);
+pub struct CustomKinds {
+    own: Rows,
+    /// Whether [`CustomKinds::add_stand_ins`] adds none.
+    is_off: bool,
+}
 
 impl std::fmt::Debug for CustomKinds {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_list().entries(self.0.keys()).finish()
+        f.debug_list().entries(self.own.keys()).finish()
     }
 }
 
@@ -60,6 +66,11 @@ impl std::fmt::Debug for CustomKinds {
 pub fn qualified_kind(manifest: &Node) -> String {
     let text = |field| manifest.get(field).and_then(Node::as_str).unwrap_or_default();
     format!("{}.{}", text("kind"), text("apiVersion").rsplit_once('/').map_or("", |(group, _)| group))
+}
+
+/// Whether a manifest may have a row. Most are of the core group or of `apps`, and need no table.
+pub(crate) fn is_custom(manifest: &Node) -> bool {
+    manifest.get("apiVersion").and_then(Node::as_str).is_some_and(|version| version.contains('.'))
 }
 
 /// Whether a shipped kind of this name, in any group, points to manifests.
@@ -124,6 +135,11 @@ fn describes_pods(spec: &Value, depth: usize) -> bool {
     spec.pairs("").iter().any(is_sign) || spec.list("").iter().any(|item| describes_pods(item, depth))
 }
 
+/// `KIND.GROUP/NAME` of the custom object, if the manifest is its stand-in.
+pub fn stands_for(manifest: &Node) -> Option<&str> {
+    manifest.at("metadata.annotations")?.get(STANDS_FOR)?.as_str()
+}
+
 /// The kind, namespace and name of a manifest.
 pub fn identity(manifest: &Node) -> [String; 3] {
     let text = |path| manifest.at(path).and_then(Node::as_str).unwrap_or_default().to_owned();
@@ -137,21 +153,31 @@ impl CustomKinds {
             let own = crate::read_file(file, file.as_ref()).and_then(|text| row::read(file, &text));
             rows.extend(own.map_err(|error| vec![error])?);
         }
-        Ok(CustomKinds(rows))
+        Ok(CustomKinds { own: rows, is_off: false })
+    }
+
+    /// Whether the user has given rows.
+    pub fn has_own_rows(&self) -> bool {
+        !self.own.is_empty()
+    }
+
+    /// The same for a cluster to which real controllers may connect. It gets stand-ins only if the
+    /// user has given rows.
+    pub fn for_real_controllers(self) -> CustomKinds {
+        CustomKinds { is_off: !self.has_own_rows(), ..self }
     }
 
     /// `kind` is `KIND.GROUP`.
     pub fn row(&self, kind: &str) -> Option<&Row> {
-        self.0.get(kind).or_else(|| SHIPPED.get(kind)).map(|row| &**row)
+        self.own.get(kind).or_else(|| SHIPPED.get(kind)).map(|row| &**row)
     }
 
     /// The stand-ins of a manifest. The error says why its row does not fit it.
     pub fn stand_ins(&self, manifest: &Node) -> Result<Vec<Node>, String> {
-        let kind = qualified_kind(manifest);
-        // Most manifests are of the core group or of `apps`, and need no table.
-        if kind.matches('.').count() < 2 {
+        if !is_custom(manifest) {
             return Ok(Vec::new());
         }
+        let kind = qualified_kind(manifest);
         let Some(row) = self.row(&kind) else { return Ok(Vec::new()) };
         let object = manifest.to_json();
         let mut all = Vec::new();
@@ -168,17 +194,30 @@ impl CustomKinds {
         Ok(all)
     }
 
-    /// Adds the stand-ins that are not among the manifests already, and that `exists` denies.
-    pub fn add_stand_ins(&self, files: &mut [ManifestFile], exists: &dyn Fn(&Node) -> bool) {
-        link_rollouts(files.iter_mut().flat_map(ManifestFile::objects_mut).collect());
-        let mut known: SortedSet<_> = files.iter().flat_map(ManifestFile::objects).map(identity).collect();
+    /// Adds the stand-ins that are not among the manifests already, at the end of their files.
+    /// Rollouts may have links to the `earlier` manifests. `is_needless` is called with a custom
+    /// object and one of its stand-ins.
+    pub(crate) fn add_stand_ins(
+        &self,
+        files: &mut [&mut ManifestFile],
+        mut earlier: Vec<Node>,
+        is_needless: &dyn Fn(&Node, &Node) -> bool,
+    ) {
+        if self.is_off {
+            return;
+        }
+        link_rollouts(files.iter_mut().flat_map(|file| file.objects_mut()).chain(&mut earlier).collect());
+        let mut known: SortedSet<_> = files.iter().flat_map(|file| file.objects()).map(identity).collect();
+        let needed = |object: &Node| {
+            let mut all = self.stand_ins(object)?;
+            all.retain(|stand_in| !is_needless(object, stand_in));
+            Ok::<_, String>(all)
+        };
         for file in files {
-            let made = Vec::from_iter(file.objects().map(|object| (object.place, self.stand_ins(object))));
+            let made = Vec::from_iter(file.objects().map(|object| (object.place, needed(object))));
             for (place, result) in made {
                 match result {
-                    Ok(all) => {
-                        file.documents.extend(all.into_iter().filter(|it| !exists(it) && known.insert(identity(it))))
-                    }
+                    Ok(all) => file.documents.extend(all.into_iter().filter(|it| known.insert(identity(it)))),
                     Err(why) => file.warnings.push(Warning {
                         concern: Concern::Mistake,
                         file: file.shown.clone(),
@@ -192,20 +231,32 @@ impl CustomKinds {
     }
 }
 
-/// Whether a cluster has the object of a stand-in, or the real pods of its custom object.
+/// Whether a cluster has the real object of a stand-in, or the real pods of its custom object.
 pub fn is_in_cluster(plan: &Plan, stand_in: &Node, namespace: &str) -> bool {
+    let controllers = plan.imported.as_ref().map_or(&[][..], |imported| &imported.knowledge.custom_controllers);
+    is_among(plan.manifests(), controllers, stand_in, namespace)
+}
+
+/// Like [`is_in_cluster`], for the parts of a cluster that has no plan yet.
+pub(crate) fn is_among<'a>(
+    mut objects: impl Iterator<Item = &'a Object>,
+    controllers: &[CustomController],
+    stand_in: &Node,
+    namespace: &str,
+) -> bool {
     let json = stand_in.to_json();
     let namespace = json["metadata"]["namespace"].as_str().unwrap_or(namespace);
     let (kind, name) = json["metadata"]["annotations"][STANDS_FOR].text("").split_once('/').unwrap_or_default();
-    let mut owners = plan.imported.iter().flat_map(|it| &it.knowledge.custom_controllers).map(|it| &it.owner);
+    let mut owners = controllers.iter().map(|it| &it.owner);
     let has_pods = Kind::from_name(json.text("kind"))
         .is_some_and(|it| it.is_workload() || it == Kind::PodDisruptionBudget)
         && owners.any(|it| kind.split('.').next() == Some(&it.kind) && it.namespace == namespace && it.name == name);
     has_pods
-        || plan.manifests().any(|it| {
+        || objects.any(|it| {
             it.kind().name() == json.text("kind")
                 && it.meta().namespace == *namespace
                 && it.meta().name == *json.text("metadata.name")
+                && it.meta().annotation(STANDS_FOR).is_none()
         })
 }
 
@@ -238,24 +289,34 @@ impl Coverage {
 }
 
 /// Replaces the warnings that a kind has no behaviour, if all its objects have stand-ins.
-pub fn name_stand_ins(loaded: &mut Loaded, kinds: &CustomKinds) {
-    for warning in std::mem::take(&mut loaded.warnings) {
+pub(crate) fn name_stand_ins(loaded: &mut Loaded, kinds: &CustomKinds) {
+    let (warnings, assumptions) = without_covered(&loaded.plan, std::mem::take(&mut loaded.warnings), kinds);
+    loaded.warnings = warnings;
+    loaded.assumptions.extend(assumptions);
+}
+
+/// Returns the warnings that the stand-ins leave, and the assumptions that replace the others.
+pub(crate) fn without_covered(plan: &Plan, all: Vec<Warning>, kinds: &CustomKinds) -> (Vec<Warning>, Vec<Warning>) {
+    let mut warnings = Vec::new();
+    let mut assumptions = Vec::new();
+    for warning in all {
         let (Concern::Workload(kind) | Concern::CustomKind(kind)) = &warning.concern else {
-            loaded.warnings.push(warning);
+            warnings.push(warning);
             continue;
         };
-        match Coverage::of(&loaded.plan, kinds, kind) {
+        match Coverage::of(plan, kinds, kind) {
             Coverage::LacksPods => {
                 let message = format!("{kind} has pods that its row does not describe");
-                loaded.warnings.push(Warning { concern: Concern::Workload(kind.clone()), message, ..warning });
+                warnings.push(Warning { concern: Concern::Workload(kind.clone()), message, ..warning });
             }
-            Coverage::Incomplete => loaded.warnings.push(warning),
+            Coverage::Incomplete => warnings.push(warning),
             Coverage::Complete(names) => {
                 let message = format!("built-in objects stand for {}", some_of(names.into_iter()));
-                loaded.assumptions.push(Warning { concern: Concern::Other, message, ..warning });
+                assumptions.push(Warning { concern: Concern::Other, message, ..warning });
             }
         }
     }
+    (warnings, assumptions)
 }
 
 /// The paths of the values that differ, without the positions in lists.

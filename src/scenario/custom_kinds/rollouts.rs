@@ -6,6 +6,8 @@ use serde_json::{Value, json};
 
 use super::{identity, qualified_kind};
 
+pub(crate) const ROLLOUT: &str = "Rollout.argoproj.io";
+
 fn set(node: &mut Node, path: &str, value: &Value) {
     // The check of the manifest reports a parent that is no map.
     _ = clustersim_manifest::set(node, &parse_path(path).expect("the path is valid"), Node::from_json(value));
@@ -15,7 +17,7 @@ fn set(node: &mut Node, path: &str, value: &Value) {
 /// points its autoscalers to the Deployment that stands for it.
 pub fn link_rollouts(mut manifests: Vec<&mut Node>) {
     for position in 0..manifests.len() {
-        if qualified_kind(manifests[position]) != "Rollout.argoproj.io" {
+        if qualified_kind(manifests[position]) != ROLLOUT {
             continue;
         }
         let rollout = manifests[position].to_json();

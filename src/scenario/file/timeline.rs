@@ -60,6 +60,9 @@ pub struct Workload {
     /// Whether a real cluster has accepted these manifests. They are then simulated even if the
     /// validation of Kubernetes 1.34 refuses them. Default: false.
     pub already_accepted: bool,
+    /// Whether custom resources among these manifests are only stored. Otherwise the known kinds
+    /// get the built-in objects that their operators would create. Default: false.
+    pub stored_only: bool,
 }
 
 /// Machines, by name, role or place. With several fields, every machine that one of them names.

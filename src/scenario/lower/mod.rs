@@ -20,6 +20,7 @@ mod references;
 mod refusals;
 mod registries;
 mod served;
+mod stand_ins;
 mod steps;
 mod study;
 mod symptoms;
@@ -103,6 +104,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         rejected_names: SortedSet::new(),
         has_unknown_names: false,
         used_kinds: clustersim_manifest::UsedKinds::default(),
+        stand_ins: stand_ins::StandIns::new(scenario, &files.kinds),
         pods: 0,
         graph: crate::graph::Graph::default(),
         seed: scenario.seed,
@@ -146,9 +148,11 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
     if scenario.policy == Some(file::Policy::External) && lowering.errors.is_empty() {
         plan.external_policy = lowering.external_policy(&resolved);
     }
+    lowering.warn_of_stale_stand_ins(&plan);
     let Lowering { errors, warnings, assumptions, partly_modelled, written_out, graph, .. } = lowering;
     let written_out = written_out.map(|root| root.to_json_text());
     if errors.is_empty() {
+        plan.unknowns = crate::unknowns::of(&plan, &warnings, &files.kinds);
         Ok(Loaded { plan, warnings, assumptions, partly_modelled, resolved, written_out, graph })
     } else {
         Err(errors)
@@ -213,6 +217,7 @@ pub struct Lowering<'a> {
     /// object of any name may be missing because of that error.
     has_unknown_names: bool,
     used_kinds: clustersim_manifest::UsedKinds,
+    stand_ins: stand_ins::StandIns,
     /// The number of pods of the workload.
     pods: u64,
     graph: crate::graph::Graph,

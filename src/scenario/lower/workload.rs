@@ -7,14 +7,16 @@ use clustersim_base::SortedSet;
 use clustersim_base::random::Seed;
 use clustersim_clients::operator::apply;
 use clustersim_fields::{Schema, patch};
-use clustersim_manifest::{Concern, Entry, Node, Path, Place, Stream, Value, Warning, Written};
+use clustersim_manifest::{Concern, Entry, Node, Path, Place, Value, Warning, Written};
 use clustersim_objects::pod::Reference;
 use clustersim_objects::validation::{self, Violation};
 use clustersim_objects::{Key, Kind, Object, PodSpec};
 
+use super::stand_ins::Represented;
 use super::warnings::doubts::containers;
 use super::{Lowering, MAX_PODS, at, short};
 use crate::file::{self, Scenario};
+use crate::manifest_files::ManifestFile;
 use crate::manifests::{Destination, Manifests, Refusal, Strictness};
 
 /// Namespaces that every cluster has.
@@ -47,40 +49,36 @@ impl Lowering<'_> {
     pub fn manifests(&mut self, entries: &[file::Workload], path: &str) -> Vec<Arc<Object>> {
         let mut objects = Vec::new();
         let mut resolved = Vec::new();
+        let mut lists = Vec::new();
         for (index, entry) in entries.iter().enumerate() {
+            lists.push(self.documents_of(entry, &format!("{path}[{index}]")));
+        }
+        if !path.starts_with("cluster") {
+            self.add_stand_ins(entries, &mut lists);
+        }
+        let represented = Represented::new(&lists);
+        for (index, (entry, list)) in entries.iter().zip(lists).enumerate() {
             let path = format!("{path}[{index}]");
-            let documents = match (&entry.manifest, &entry.file) {
-                (Some(_), None) => {
-                    let path = at(&path, "manifest");
-                    let node = self.root.at(&path).cloned();
-                    let file = self.place(&path).0;
-                    node.into_iter().map(|node| (file.clone(), node, path.clone())).collect()
-                }
-                (None, Some(name)) => self.manifest_file(name, &at(&path, "file")),
-                _ => {
-                    let message = "give exactly one of \"manifest\" and \"file\"".to_owned();
-                    self.error(&path, message, |error| error);
-                    self.has_unknown_names = true;
-                    Vec::new()
-                }
-            };
+            let ManifestFile { shown: file, documents, warnings, .. } = list;
+            let inner = if entry.manifest.is_some() { at(&path, "manifest") } else { String::new() };
+            self.warnings.extend(warnings);
             if entry.copies.is_some()
                 && (entry.file.is_some() || !(1..=MAX_COPIES).contains(&entry.copies.unwrap_or(0)))
             {
                 let message = format!("{} copies", entry.copies.unwrap_or(0));
                 let expected = format!("1 to {MAX_COPIES}, of a \"manifest\"");
                 self.error(&at(&path, "copies"), message, |error| error.expecting(expected));
-                self.rejected_names.extend(documents.iter().flat_map(|(_, document, _)| names_in(document)));
+                self.rejected_names.extend(documents.iter().flat_map(names_in));
                 continue;
             }
-            documents.iter().for_each(|(_, document, _)| self.used_kinds.define(document));
+            documents.iter().for_each(|document| self.used_kinds.define(document));
             let given = entry.file.as_ref().and_then(|name| self.files.file(&at(&path, "file"), name));
             let strictness = match entry.already_accepted {
                 true => Strictness::Warn,
                 false => given.map_or(Strictness::LeaveOut, |file| file.strictness),
             };
             self.is_replacing = given.is_some_and(|file| file.replaces);
-            for (file, node, inner) in documents {
+            for node in documents {
                 // A step may apply an object again to change it, and several groups of nodes may
                 // have the same static pod. Within the workload, a second object with the same name
                 // is a mistake.
@@ -116,13 +114,31 @@ impl Lowering<'_> {
                     self.has_unknown_names |= new.any(|error| error.path.ends_with("metadata.name"));
                     self.rejected_names.extend(names_in(&node));
                 }
-                resolved.push(manifest_entry(node, entry.copies, strictness));
+                let is_stored_only = entry.stored_only || represented.lacks_stand_ins(&node);
+                resolved.push(manifest_entry(node, entry.copies, strictness, is_stored_only));
             }
         }
         self.resolve_list(path, resolved);
         let mut namespaces = self.assumed_namespaces();
         namespaces.append(&mut objects);
         namespaces
+    }
+
+    /// The documents of the entry at `path`. It has none if they can't be read.
+    fn documents_of(&mut self, entry: &file::Workload, path: &str) -> ManifestFile {
+        let read = match (&entry.manifest, &entry.file) {
+            (Some(_), None) => {
+                let path = at(path, "manifest");
+                Some(ManifestFile::of(self.place(&path).0, self.root.at(&path).cloned().into_iter().collect()))
+            }
+            (None, Some(name)) => self.manifest_file(name, &at(path, "file")),
+            _ => {
+                self.error(path, "give exactly one of \"manifest\" and \"file\"".to_owned(), |error| error);
+                None
+            }
+        };
+        self.has_unknown_names |= read.is_none();
+        read.unwrap_or_else(|| ManifestFile::of(String::new(), Vec::new()))
     }
 
     /// Adds a warning. A kind without pods gets one, in place of the one that it is only stored.
@@ -392,29 +408,16 @@ impl Lowering<'_> {
 
     /// Reads the documents of a file next to the scenario. Their paths are relative to that file's
     /// root.
-    fn manifest_file(&mut self, name: &str, path: &str) -> Vec<(String, Node, String)> {
+    fn manifest_file(&mut self, name: &str, path: &str) -> Option<ManifestFile> {
         if let Some(file) = self.files.file(path, name) {
-            self.warnings.extend(file.warnings.iter().cloned());
-            return file.documents.iter().map(|node| (file.shown.clone(), node.clone(), String::new())).collect();
+            return Some(file.clone());
         }
-        let Some((shown, bytes)) = self.read_beside(name, path) else {
-            self.has_unknown_names = true;
-            return Vec::new();
-        };
-        match clustersim_manifest::parse_manifests(&shown, &bytes) {
-            Err(error) => {
-                self.errors.push(error);
-                self.has_unknown_names = true;
-                Vec::new()
-            }
-            Ok(Stream { documents, warnings }) => {
-                self.warnings.extend(warnings);
-                if documents.is_empty() {
-                    self.error(path, format!("{shown} has no manifest in it"), |error| error);
-                }
-                documents.into_iter().map(|node| (shown.clone(), node, String::new())).collect()
-            }
+        let (shown, bytes) = self.read_beside(name, path)?;
+        let file = ManifestFile::parse(name, shown, &bytes).map_err(|error| self.errors.push(error)).ok()?;
+        if file.documents.is_empty() {
+            self.error(path, format!("{} has no manifest in it", file.shown), |error| error);
         }
+        Some(file)
     }
 }
 
@@ -443,7 +446,7 @@ fn names_in(document: &Node) -> Vec<String> {
     own.into_iter().chain(items.iter().flat_map(names_in)).collect()
 }
 
-fn manifest_entry(node: Node, copies: Option<u64>, strictness: Strictness) -> Node {
+fn manifest_entry(node: Node, copies: Option<u64>, strictness: Strictness, is_stored_only: bool) -> Node {
     let entry = |key: &str, node: Node| Entry { key: key.to_owned(), key_place: None, node };
     let mut entries = vec![entry("manifest", node)];
     if let Some(copies) = copies {
@@ -451,6 +454,9 @@ fn manifest_entry(node: Node, copies: Option<u64>, strictness: Strictness) -> No
     }
     if strictness == Strictness::Warn {
         entries.push(entry("alreadyAccepted", Node { value: Value::Bool(true), place: None }));
+    }
+    if is_stored_only {
+        entries.push(entry("storedOnly", Node { value: Value::Bool(true), place: None }));
     }
     Node { value: Value::Map(entries), place: None }
 }

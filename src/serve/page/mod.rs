@@ -117,8 +117,7 @@ impl Routes {
 }
 
 fn page<R: Simulation>(session: &Session<R>, inputs: &Inputs) -> Page {
-    let mut record = R::snapshot(session);
-    record.inventory.unsimulated.clone_from(&session.unsimulated);
+    let record = R::snapshot(session);
     let mut page = Page::new(&Report::new(&record), Interest { live: Some(&inputs.selected), ..Interest::default() });
     page.answer.lines.extend(session.earlier_failures.iter().take(1).map(|it| format!("Before a rewind, {it}")));
     page.addresses = session.doors.addresses();

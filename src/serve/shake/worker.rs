@@ -93,7 +93,6 @@ fn carry_out(folder: PathBuf) -> Result<Outcome, Setback> {
         folder,
         command: order.command.clone(),
         opens_page: false,
-        unsimulated: Vec::new(),
         checks: Default::default(),
     };
     let result = Rc::new(Cell::new(None));

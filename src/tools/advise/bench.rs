@@ -14,7 +14,6 @@ use clustersim_whatif::advice::trial::{Bench, Benefit, Control, Setup, Suffering
 
 use super::Load;
 use super::compare::{Differences, compare};
-use crate::sweep;
 
 /// The longer run is twice as long as the scenario's, and at least this much longer.
 const LONGER: Duration = Duration::from_secs(600);
@@ -76,7 +75,7 @@ impl<'s> Scenario<'s> {
             // Expectations are about the scenario's own time.
             changed.plan.expectations.clear();
         }
-        let record = sweep::simulate(changed.plan).ok().filter(|record| record.violations.is_empty());
+        let record = clustersim_simulation::simulate(changed.plan).ok().filter(|record| record.violations.is_empty());
         self.runs.fetch_add(1, Ordering::Relaxed);
         Ok(Measures::new(&Analysis::new(&record.ok_or(Unusable)?), base))
     }

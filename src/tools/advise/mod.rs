@@ -80,7 +80,7 @@ pub fn advise(
     if knobs.is_empty() && undos.is_empty() {
         return Advice { harms, seeds: vec![seed], budget, ..Advice::default() };
     }
-    clustersim_whatif::threads(jobs).install(|| {
+    clustersim_simulation::threads(jobs).install(|| {
         let trial = prepared_trial(&report, loaded, load, budget);
         let restarts = restarts(&trial, &sites, &knobs, budget / 10);
         let setups = trial.setups();
@@ -143,7 +143,7 @@ fn with_repairs(mut knobs: Vec<Knob>, sites: &[Site], symptoms: &[Symptom]) -> V
 /// Whether further values of `--set` pass the trial against the harm in the run of `load`.
 pub(crate) fn passes_trial(load: &Load, sets: Vec<String>) -> bool {
     let Some(loaded) = load(&[]) else { return false };
-    let Ok(record) = crate::sweep::simulate(loaded.plan.clone()) else { return false };
+    let Ok(record) = clustersim_simulation::simulate(loaded.plan.clone()) else { return false };
     let trial = Scenario::trial(&Analysis::new(&record), &loaded, load, 1);
     let outcomes = trial.until_it_fails(&Settings { sets, may_hide: false, restarts: Vec::new() });
     outcomes.is_ok_and(|all| all.iter().all(Outcome::passes))

@@ -22,7 +22,6 @@ use clustersim_simulator::engine::plan::{Plan, When};
 use clustersim_simulator::engine::record::{Record, Verdict};
 
 use super::{SearchProgress, tree};
-use crate::sweep;
 
 /// How the original scenario failed, and what has been tried so far.
 pub struct Goal<'w> {
@@ -198,7 +197,7 @@ impl<'w> Goal<'w> {
     fn simulate(&self, plan: Plan) -> Result<Record, String> {
         self.runs.fetch_add(1, Ordering::Relaxed);
         self.report_progress(None);
-        sweep::simulate_with(plan, Options { check_full: self.check_full, ..Options::default() })
+        clustersim_simulation::simulate_with(plan, Options { check_full: self.check_full, ..Options::default() })
     }
 
     pub fn report_progress(&self, smaller: Option<String>) {

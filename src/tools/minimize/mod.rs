@@ -32,8 +32,6 @@ use clustersim_scenario::units::{format_duration, parse_duration};
 use goal::Goal;
 use rayon::ThreadPoolBuilder;
 
-use crate::sweep;
-
 /// The most rounds. A round can succeed after an earlier one failed, because what was removed late
 /// may make other parts unnecessary.
 const ROUNDS: usize = 4;
@@ -88,7 +86,7 @@ pub fn minimize(
     let mut documents = clustersim_manifest::parse(&source.file, text, Syntax::of("scenario.json", text))
         .map_err(|error| NotReduced::Input(vec![error]))?;
     let whole = documents.pop().expect("a scenario is one document");
-    let pool = ThreadPoolBuilder::new().num_threads(jobs).stack_size(sweep::STACK).build();
+    let pool = ThreadPoolBuilder::new().num_threads(jobs).stack_size(clustersim_simulation::STACK).build();
     let pool = pool.expect("the system gives as many threads as it has cores");
     pool.install(|| {
         let source = Source { file: source.file.clone(), text: Vec::new(), folder: source.folder.clone() };

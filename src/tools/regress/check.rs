@@ -5,6 +5,7 @@ use std::path::Path;
 
 use clustersim_analysis::chance::{Judgement, Samples, shifts};
 use clustersim_analysis::metrics::Metric;
+use clustersim_simulation::policy::command_suffix;
 use clustersim_simulator::engine::record::Record;
 use clustersim_whatif::advice::search::cost;
 
@@ -14,7 +15,6 @@ use super::facts::Facts;
 use super::recorded::{self, RecordedSamples};
 use super::{Baseline, BaselineChanges, Bless, Case, ChangedExpectation, Check, Divergence, figures, start_order};
 use crate::differences::Differences;
-use crate::policy::command_suffix;
 use crate::sweep::plan::run_command;
 use crate::sweep::{self, Outcome, SweepError};
 

@@ -22,8 +22,12 @@ pub fn xml(cases: &[Case], checks: &[Check]) -> String {
         }
         let mut test = TestCase::new(case.name.as_str(), status);
         test.set_classname("sim.regress");
-        if check.held() && !text::details(check).is_empty() {
-            test.set_system_out(text::details(check));
+        let mut remarks = text::doubts(case);
+        if check.held() {
+            remarks += &text::details(check);
+        }
+        if !remarks.is_empty() {
+            test.set_system_out(remarks);
         }
         suite.add_test_case(test);
     }

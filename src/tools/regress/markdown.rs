@@ -6,15 +6,19 @@ use super::{Case, Check, text};
 use crate::differences;
 use crate::layout::indented;
 
-/// Unchanged scenarios are only counted. `bless` is the command that records new baselines.
+/// Unchanged scenarios without doubts are only counted. `bless` is the command that records new
+/// baselines.
 pub fn report(cases: &[Case], checks: &[Check], bless: &str) -> String {
     let mut page = format!("## sim regress: {}\n\n", text::totals(checks));
     for (case, check) in cases.iter().zip(checks) {
-        if check.held() && text::details(check).is_empty() {
+        if check.held() && text::details(check).is_empty() && case.doubts().is_empty() {
             continue;
         }
         page +=
             &format!("### {} {}: {}\n\n", text::mark(check), escaped(&case.name), escaped(&text::result(case, check)));
+        for line in text::doubts(case).lines() {
+            page += &format!("{}\n\n", escaped(line));
+        }
         let Some(changes) = check.changes() else { continue };
         for line in text::introduction(changes).lines().filter(|line| !line.is_empty()) {
             page += &format!("{}\n\n", escaped(line));

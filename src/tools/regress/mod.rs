@@ -24,6 +24,7 @@ mod start_order;
 pub mod text;
 
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 pub use baseline::Baseline;
 use baseline::{ChangedFigure, content};
@@ -36,8 +37,8 @@ use difference::Side;
 use rayon::prelude::*;
 
 use crate::differences::Differences;
+use crate::sweep::SweepError;
 use crate::sweep::plan::Seeds;
-use crate::sweep::{self, SweepError};
 
 /// A scenario with its baseline, ready to run.
 pub struct Case {
@@ -58,6 +59,8 @@ pub struct Case {
     old_content: String,
     pub baseline: Option<Baseline>,
     pub warnings: Vec<Warning>,
+    /// Set by the run of the first seed.
+    doubts: OnceLock<Vec<String>>,
     /// The memory that the run needs, in bytes.
     pub memory: u64,
 }
@@ -79,6 +82,7 @@ impl Case {
             plan: loaded.plan,
             baseline: None,
             warnings: loaded.warnings,
+            doubts: OnceLock::new(),
         })
     }
 
@@ -96,6 +100,11 @@ impl Case {
     /// The same case, to be recorded with these seeds instead of a digest.
     pub fn with_seeds(self, seeds: Seeds) -> Result<Case, Vec<InputError>> {
         Case { seeds: Some(seeds.count as usize), ..self }.starting_at(seeds.first)
+    }
+
+    /// The doubts about the input. Empty until the case has run.
+    pub fn doubts(&self) -> &[String] {
+        self.doubts.get().map_or(&[], Vec::as_slice)
     }
 
     pub fn has_external_policy(&self) -> bool {
@@ -316,8 +325,11 @@ pub fn run(
         if !case.needs_run(bless) {
             return Ok(Check::Missing);
         }
-        let simulated = sweep::simulate(case.plan.clone());
-        simulated.iter().try_for_each(crate::policy::check_policy).map_err(SweepError::Input)?;
+        let simulated = clustersim_simulation::simulate(case.plan.clone());
+        simulated.iter().try_for_each(clustersim_simulation::policy::check_policy).map_err(SweepError::Input)?;
+        if let Ok(record) = &simulated {
+            case.doubts.get_or_init(|| clustersim_report::answer::doubts_about_input(record));
+        }
         let check = match (simulated, bless) {
             (Err(words), _) => Ok(Check::Panicked(words)),
             (Ok(record), Some(bless)) => check::bless(case, record, baselines, bless),
@@ -325,5 +337,8 @@ pub fn run(
         };
         check.inspect(|check| watch(case, check))
     };
-    clustersim_whatif::threads(jobs).install(|| cases.par_iter().map(check).collect::<Vec<_>>()).into_iter().collect()
+    clustersim_simulation::threads(jobs)
+        .install(|| cases.par_iter().map(check).collect::<Vec<_>>())
+        .into_iter()
+        .collect()
 }

@@ -22,13 +22,17 @@ pub fn suite(cases: &[Case], checks: &[Check], bless: &str) -> String {
     let width = cases.iter().map(|case| case.name.chars().count()).max().unwrap_or(0);
     for (case, check) in cases.iter().zip(checks) {
         text.push_str(&format!("{} {:width$}  {}\n", mark(check), case.name, result(case, check)));
-        text.push_str(&indented(&details(check), 4));
+        text.push_str(&indented(&(doubts(case) + &details(check)), 4));
     }
     text.push_str(&format!("{}\n", totals(checks)));
     if needs_blessing(checks) {
         text.push_str(&format!("to accept these results as baselines: {bless}\n"));
     }
     text
+}
+
+pub(super) fn doubts(case: &Case) -> String {
+    crate::doubts::lines(case.doubts())
 }
 
 pub(super) fn needs_blessing(checks: &[Check]) -> bool {

@@ -11,7 +11,7 @@ use clustersim_whatif::Assumption;
 use clustersim_whatif::change::control_plane::{lacks_majority, share};
 
 use super::{Group, Search, Sizing, groups};
-use clustersim_whatif::change::nodes::sizes_and_zones;
+use clustersim_scenario::fitting::sizes_and_zones;
 
 /// The kinds that can change how many nodes the pods need.
 const KINDS: [&str; 7] =

@@ -156,7 +156,7 @@ impl Search<'_> {
         let (cores, each) =
             (std::thread::available_parallelism().map_or(1, usize::from), memory::estimate(&loaded.plan));
         let fitting = self.memory.map_or(usize::MAX, |all| usize::try_from(all / each.max(1)).unwrap_or(usize::MAX));
-        let threads = clustersim_whatif::threads(cores.min(fitting).max(1));
+        let threads = clustersim_simulation::threads(cores.min(fitting).max(1));
         self.progress.ended.store(0, Relaxed);
         self.progress.seeds.store(seeds.len() - trial.runs, Relaxed);
         while is_open(trial) {

@@ -7,8 +7,6 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 
-use crate::sweep;
-
 /// A younger pod that the scheduler has not refused does not wait. A CronJob may just have created
 /// it.
 const JUST_CREATED: Duration = Duration::from_secs(2);
@@ -30,13 +28,13 @@ pub(super) struct Waiting {
 /// Simulates a plan. An imported cluster runs for longer if a StatefulSet is still creating pods,
 /// since its duration is not the user's choice. The error has the words of a panic.
 pub(super) fn simulate(mut plan: Plan) -> Result<(Record, Waiting), String> {
-    let record = sweep::simulate(plan.clone())?;
+    let record = clustersim_simulation::simulate(plan.clone())?;
     let waiting = Waiting::at_end(&record);
     if plan.imported.is_none() || waiting.uncreated.iter().all(|key| key.kind() != Kind::StatefulSet) {
         return Ok((record, waiting));
     }
     plan.duration += PATIENCE;
-    let record = sweep::simulate(plan)?;
+    let record = clustersim_simulation::simulate(plan)?;
     let waiting = Waiting::at_end(&record);
     Ok((record, waiting))
 }

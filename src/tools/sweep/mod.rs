@@ -35,7 +35,7 @@ use crate::differences;
 
 pub use outcome::Outcome;
 pub use plan::{Sweep, Variation};
-pub use runner::{Finished, STACK, SweepError, run, run_shard, simulate, simulate_with, with_seeds};
+pub use runner::{Finished, SweepError, run, run_shard, with_seeds};
 pub use summary::SweepSummary;
 
 /// The outcomes of a complete sweep.

@@ -18,6 +18,9 @@ pub struct Outcome {
     /// Steps that failed or had not ended, each with its reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<String>,
+    /// The doubts about the input, as `sim run` words them. Versions up to 0.6.0 kept none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub doubts: Vec<String>,
     #[serde(flatten)]
     pub readings: Readings,
     /// The results of a run of the scheduler alone.
@@ -54,6 +57,7 @@ impl Outcome {
                 .broken_steps()
                 .map(|(step, happened)| format!("{} {happened}: {}", step.description, step.reason))
                 .collect(),
+            doubts: clustersim_report::answer::doubts_about_input(record),
             readings: Readings::new(&Analysis::new(record)),
             study: record.study.as_ref().map(Study::from_results),
         }
@@ -68,6 +72,7 @@ impl Outcome {
             violations,
             expectations: Vec::new(),
             steps: Vec::new(),
+            doubts: Vec::new(),
             readings,
             study: None,
         }

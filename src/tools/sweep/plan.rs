@@ -6,10 +6,9 @@ use clustersim_base::digest::Digester;
 use clustersim_base::text::quoted;
 use clustersim_manifest::{Errors, InputError};
 use clustersim_scenario::{Source, Warning};
+use clustersim_simulation::policy::command_suffix;
 use clustersim_simulator::engine::plan::Plan;
 use serde::{Deserialize, Serialize};
-
-use crate::policy::command_suffix;
 
 /// Sweeps with more runs are rejected, since their outcomes would not fit into memory.
 const MAX_RUNS: u128 = 1_000_000;

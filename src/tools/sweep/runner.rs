@@ -1,8 +1,6 @@
 //! Runs the simulations of a sweep on several threads.
 
-use std::any::Any;
 use std::fmt;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -10,17 +8,15 @@ use std::sync::{Mutex, PoisonError};
 use clustersim_manifest::InputError;
 use clustersim_report::{ReportError, files};
 use clustersim_scenario::Source;
+use clustersim_simulation::policy::check_policy;
+use clustersim_simulation::{STACK, simulate_with};
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::Plan;
-use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim;
-pub use clustersim_whatif::STACK;
 use rayon::prelude::*;
 
 use super::resume::Resume;
 use super::shard::Shard;
 use super::{Outcome, Sweep, SweepResults};
-use crate::policy::check_policy;
 
 /// Why a sweep is not complete.
 #[derive(Debug)]
@@ -189,20 +185,4 @@ pub fn with_seeds(
         (position < first_error.load(Ordering::Relaxed)).then(|| with_seed(seed).inspect_err(note_error))
     };
     seeds.par_iter().enumerate().with_max_len(1).filter_map(unless_failed).collect::<Vec<_>>().into_iter().collect()
-}
-
-/// Simulates a run. If the simulator panics, the error has its message: other runs can go on.
-pub fn simulate(plan: Plan) -> Result<Record, String> {
-    simulate_with(plan, Options::default())
-}
-
-/// As [`simulate`], with options.
-pub fn simulate_with(plan: Plan, options: Options) -> Result<Record, String> {
-    catch_unwind(AssertUnwindSafe(|| sim::run(plan, options, &mut |_| {})))
-        .map_err(|words| last_words(&*words).to_owned())
-}
-
-fn last_words(words: &(dyn Any + Send)) -> &str {
-    let text = words.downcast_ref::<&str>().copied();
-    text.or_else(|| words.downcast_ref::<String>().map(String::as_str)).unwrap_or("without a message")
 }

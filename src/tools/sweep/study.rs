@@ -161,6 +161,7 @@ mod tests {
             curve: Curve { columns },
         };
         Outcome {
+            doubts: Vec::new(),
             digest: String::new(),
             violations: vec![],
             steps: vec![],

@@ -32,6 +32,9 @@ pub struct SweepSummary {
     pub held: Share,
     pub variations: Vec<VariationSummary>,
     pub failing: Vec<Failing>,
+    /// The doubts about the input.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub doubts: Vec<String>,
     /// The digest of `sweep.csv`, which contains the digest of every run.
     pub digest: String,
     /// Each further variation against the first.
@@ -159,6 +162,7 @@ impl SweepSummary {
             held: held(&results.outcomes),
             variations: (0..sweep.variations.len()).map(part).collect(),
             failing: results.outcomes.iter().enumerate().filter(|(_, outcome)| !outcome.held()).map(failing).collect(),
+            doubts: crate::doubts::distinct(results.outcomes.iter().flat_map(|outcome| &outcome.doubts)),
             digest: digest.digest().to_string(),
             differences,
         }

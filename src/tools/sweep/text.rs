@@ -22,6 +22,7 @@ const MOST_COLUMNS: usize = 6;
 pub fn summary(summary: &SweepSummary) -> String {
     let runs = grouped(summary.held.runs as u64);
     let mut text = format!("{}  seeds {} to {}, {runs} runs\n", summary.name, summary.first_seed, summary.last_seed);
+    text.push_str(&indented(&crate::doubts::lines(&summary.doubts), 2));
     for (number, fault) in summary.faults.iter().enumerate().take(MOST_FAULTS) {
         // Those drawn at random come last, and have no numbers in the names of figures.
         let name = if fault.starts_with(super::summary::AT_RANDOM) {

@@ -75,7 +75,7 @@ pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> R
     let runs = (BUDGET / (2 * cost(&record, 0))).min(MOST_TRIALS) as usize;
     // The budget is for the search, so only the best change gets the remaining setups.
     let searched = finding.seeds.len().min(2);
-    let found = crate::threads(jobs).install(|| search(&knobs, searched, runs, 1, &attempt));
+    let found = clustersim_simulation::threads(jobs).install(|| search(&knobs, searched, runs, 1, &attempt));
     let Some(mut best) = found.helpers.into_iter().next() else { return Ok(()) };
     for setup in searched..trial.setups().len() {
         let Some(outcome) = attempt(&best.change, setup).filter(Outcome::passes) else { return Ok(()) };

@@ -537,7 +537,7 @@ fn load(source: &Source, question: &Question, inputs: &Inputs) -> Result<(Loaded
         }
         None => error,
     };
-    let loaded = clustersim_scenario::load_with(source, &sets, &added.files);
+    let loaded = clustersim_scenario::load_with(source, &sets, &added.files, &question.kinds);
     let loaded = loaded.map_err(|errors| errors.into_iter().map(with_flag).collect::<Vec<_>>())?;
     loaded.needs_cluster("change").map_err(|error| vec![error])?;
     if loaded.plan.is_etcd_only() {

@@ -1,7 +1,6 @@
 //! The changes of nodes: which nodes they concern, and what the operator does.
 
 use clustersim_autoscalers::karpenter::{Consolidation, NodePool};
-use clustersim_base::words::some_of;
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_clients::operator::TaintChange;
 use clustersim_manifest::{InputError, short, suggestion};
@@ -146,27 +145,6 @@ pub(crate) fn select<'p>(plan: &'p Plan, selector: &str) -> Result<Vec<&'p NodeP
     let (nodes, added) = present(plan);
     node_selection::select(&nodes, selector)
         .or_else(|error| node_selection::select(&added, selector).map_err(|_| error))
-}
-
-/// `4 CPUs and 15.6Gi`, as far as pods can use them.
-pub fn size(node: &NodePlan) -> String {
-    let amount = |name: &str| node.shape.allocatable.get(name).copied().unwrap_or_default();
-    let gibibytes = (amount("memory").value() as f64 / f64::from(1 << 30) * 10.0).round() / 10.0;
-    format!("{} CPUs and {gibibytes}Gi", amount("cpu").milli_value() as f64 / 1000.0)
-}
-
-/// `4 CPUs and 16Gi for pods, in the zones a and b`
-pub fn sizes_and_zones(plan: &Plan, nodes: &[&NodePlan]) -> String {
-    let sizes: SortedSet<String> = nodes.iter().map(|node| size(node)).collect();
-    let has_zone = |node: &&&NodePlan| node.shape.labels.contains_key(clustersim_objects::node::labels::ZONE);
-    let zone = |node: &&NodePlan| plan.machines[node.machine.0 as usize].zone.to_string();
-    let zones: SortedSet<String> = nodes.iter().filter(has_zone).map(zone).collect();
-    let zones = match zones.len() {
-        0 => String::new(),
-        1 => format!(", in the zone {}", some_of(zones.into_iter())),
-        _ => format!(", in the zones {}", some_of(zones.into_iter())),
-    };
-    format!("{} for pods{zones}", sizes.into_iter().collect::<Vec<_>>().join(" or "))
 }
 
 /// The patches that let all NodePools consolidate, after the steps that the plan has so far.

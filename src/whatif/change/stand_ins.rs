@@ -17,7 +17,7 @@ const RESTARTED_AT: &str = "spec.template.metadata.annotations[\"kubectl.kuberne
 impl Document {
     /// `KIND.GROUP/NAME` of the custom object, if this is its stand-in.
     pub(crate) fn stands_for(&self) -> Option<&str> {
-        self.node.at("metadata.annotations")?.get(STANDS_FOR)?.as_str()
+        custom_kinds::stands_for(&self.node)
     }
 
     fn stands_for_members(&self) -> bool {

@@ -105,7 +105,7 @@ impl CheckUp {
         if !cluster.plan.manifests().filter(is_asked).any(|object| runs_pods(object.kind())) {
             return Ok(None);
         }
-        let threads = crate::threads(jobs);
+        let threads = clustersim_simulation::threads(jobs);
         let now = threads.install(|| Round::ask(cluster, seeds, None, report))?;
 
         let manifests = Manifests::new(cluster, now.unsettled());

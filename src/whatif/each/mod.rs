@@ -169,7 +169,7 @@ impl Survey {
 
     /// Simulates all questions on `jobs` threads. The result does not depend on their number.
     pub fn run(&self, seeds: &[u64], jobs: usize) -> Result<Ranking, NoAnswer> {
-        let threads = crate::threads(jobs);
+        let threads = clustersim_simulation::threads(jobs);
         let Answers { mut answers, cases, shortcuts } = threads.install(|| self.answers(seeds, SortedMap::new()))?;
         let mut points = ranking::weak_points(self, &answers);
         self.try_advice(&mut points, &mut answers, jobs)?;
@@ -225,7 +225,10 @@ impl Survey {
             }
             Ok(())
         };
-        crate::threads(jobs).install(|| work.into_par_iter().map(try_all).collect::<Vec<_>>()).into_iter().collect()
+        clustersim_simulation::threads(jobs)
+            .install(|| work.into_par_iter().map(try_all).collect::<Vec<_>>())
+            .into_iter()
+            .collect()
     }
 }
 

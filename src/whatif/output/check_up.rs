@@ -328,7 +328,10 @@ impl CheckUp {
             cases.push(Shown { case: CaseId { topic: first.topic, number: 0 }, seed: self.seeds[0], has_fixes: false });
         }
         let page = |shown: &Shown| self.page(*shown, self.table(*shown, &cases, command));
-        crate::threads(jobs).install(|| cases.par_iter().map(page).collect::<Vec<_>>()).into_iter().collect()
+        clustersim_simulation::threads(jobs)
+            .install(|| cases.par_iter().map(page).collect::<Vec<_>>())
+            .into_iter()
+            .collect()
     }
 
     fn page(&self, shown: Shown, table: Table) -> Result<(Page, Answer), NoAnswer> {

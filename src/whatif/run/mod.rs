@@ -54,16 +54,6 @@ pub enum NoAnswer {
     Violation(String),
 }
 
-/// The stack of a thread: as much as the main thread has on most systems, because the parsers
-/// recurse up to their depth limit.
-pub const STACK: usize = 8 << 20;
-
-/// Threads that can each load and simulate a scenario.
-pub fn threads(jobs: usize) -> rayon::ThreadPool {
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs).stack_size(STACK).build();
-    pool.expect("the system gives as many threads as it has cores")
-}
-
 /// Simulates all seeds on `jobs` threads. The answer does not depend on their number.
 pub fn answer(experiment: &Experiment, seeds: &[u64], jobs: usize) -> Result<Answer, NoAnswer> {
     // A trial within a comparison stays on its thread. While it waited for another pool, the thread
@@ -73,7 +63,7 @@ pub fn answer(experiment: &Experiment, seeds: &[u64], jobs: usize) -> Result<Ans
         return Ok(Answer::new(experiment, results.collect::<Result<_, _>>()?));
     }
     experiment.progress.plan(seeds.len());
-    threads(jobs).install(|| SharedSeeds::new(seeds, 1).answer(experiment, true))
+    clustersim_simulation::threads(jobs).install(|| SharedSeeds::new(seeds, 1).answer(experiment, true))
 }
 
 /// The seeds of several questions, each with its runs without changes. The experiments must have

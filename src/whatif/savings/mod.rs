@@ -18,6 +18,7 @@ use clustersim_analysis::model::path_name;
 use clustersim_autoscalers::catalog::{Pricing, offering_of};
 use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_protocol::wire::scaling::Price;
+use clustersim_scenario::unknowns::autoscalers;
 use clustersim_scenario::{InputError, Source};
 use measures::Measure;
 use rayon::prelude::*;
@@ -27,7 +28,7 @@ pub use survival::{Survival, Survives};
 use crate::answer::{Answer, Verdict};
 use crate::change::Change;
 use crate::change::experiment::{Experiment, Question};
-use crate::judge::autoscaled::{spot, unknown};
+use crate::judge::autoscaled::spot;
 use crate::judge::{Class, Finding};
 use crate::run::after::FEW_NODES;
 use crate::run::fleet::Fleet;
@@ -332,7 +333,7 @@ impl Savings {
     /// Simulates the measures on `jobs` threads, and the result does not depend on their number.
     /// The figures are those of the first seed. `margin` is added to the usage, in per cent.
     pub fn new(experiment: &Experiment, seeds: &[u64], margin: u64, jobs: usize) -> Result<Savings, NoAnswer> {
-        let threads = crate::threads(jobs);
+        let threads = clustersim_simulation::threads(jobs);
         let mut all =
             seeds.iter().map(|seed| threads.install(|| Savings::of_seed(experiment, (*seed, seeds.len()), margin)));
         let mut first = all.next().expect("a question has a seed")?;
@@ -484,10 +485,10 @@ fn lacking(first: &Tried) -> Vec<String> {
     if let Some(name) = machines::with_unpriced_gpus(plan) {
         all.push(format!("the price of {name} lacks the GPUs that are attached to it (--set cloud.prices=FILE)"));
     }
-    for pool in unknown::pools_without_limits(plan).into_keys() {
+    for pool in autoscalers::pools_without_limits(plan).into_keys() {
         all.push(format!(
             "whether an autoscaler resizes {pool} is not known ({})",
-            unknown::how_to_give_limits(plan, pool)
+            autoscalers::how_to_give_limits(plan, pool)
         ));
     }
     if first.trial.lacks("Pod") {
@@ -512,7 +513,9 @@ pub fn try_remedies(experiment: &Experiment, answer: &mut Answer, jobs: usize) -
     let measures: Vec<Measure> = settled.remedies(MOST_REMEDIES).chain([Measure::Requests]).collect();
     let one =
         |measure: &Measure| Ok(Tried::after(&settled, std::slice::from_ref(measure), MARGIN)?.ok().map(|it| it.row));
-    for row in crate::threads(jobs).install(|| measures.par_iter().map(one).collect::<Vec<Result<_, NoAnswer>>>()) {
+    for row in clustersim_simulation::threads(jobs)
+        .install(|| measures.par_iter().map(one).collect::<Vec<Result<_, NoAnswer>>>())
+    {
         nodes.remedies.extend(row?);
     }
     Ok(())

@@ -4,6 +4,7 @@
 
 mod agreement;
 mod cases;
+mod entry;
 mod generator;
 mod outputs;
 mod remedies;
@@ -31,7 +32,7 @@ fn simulate(scenario: &Value) -> Record {
 /// The record as `sim run` saves it.
 fn with_measured_causes(scenario: &Value) -> Record {
     let mut record = simulate(scenario);
-    record.attributions = clustersim_tools::causes::measure(&plan(scenario), &record, 1);
+    record.attributions = clustersim_simulation::causes::measure(&plan(scenario), &record, 1);
     record
 }
 

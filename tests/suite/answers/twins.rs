@@ -135,7 +135,7 @@ fn the_measured_causes_are_the_same_on_any_number_of_threads_and_are_saved() {
     let text = std::fs::read("tests/answers/crash-while-manager-is-down.json").unwrap();
     let plan = super::plan(&serde_json::from_slice(&text).unwrap());
     let record = crate::runs::simulate_plan(plan.clone());
-    let [one, three] = [1, 3].map(|jobs| clustersim_tools::causes::measure(&plan, &record, jobs));
+    let [one, three] = [1, 3].map(|jobs| clustersim_simulation::causes::measure(&plan, &record, jobs));
     assert!(one == three && one[0].is_joint, "{one:?}");
 
     let folder = tempfile::tempdir().unwrap();

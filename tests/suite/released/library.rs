@@ -24,6 +24,13 @@ use clustersim::report::{self, Report};
 use clustersim::scenario::{self, InputError, Loaded, Source};
 use clustersim::wire::history::{Step, Steps};
 
+const _: fn() -> Result<(), Box<dyn Error>> = || {
+    let run: clustersim::Run = clustersim::Simulation::load("")?.seed(0_u64).set("").run()?;
+    let _: (clustersim::Verdict, Option<f64>, String) = (run.verdict(), run.metric(""), run.summary());
+    let _: (&[String], &Record, Result<(), clustersim::Error>) = (run.warnings(), run.record(), run.write(""));
+    Ok(())
+};
+
 /// Checks that structs have these fields. Raw pointers are compared, since a reference to another
 /// type could be coerced.
 macro_rules! structs {

@@ -17,7 +17,16 @@ fn refusal(manifests: &[Value]) -> Option<String> {
     let file = folder.path().join("objects.json");
     fs::write(&file, json!({ "apiVersion": "v1", "kind": "List", "items": manifests }).to_string()).unwrap();
     let target = Target::Nodes { count: 1, size: json!({}) };
-    match (Plain { named: file.to_str().unwrap(), recursive: false, namespace: None, target, losses: &[] }).load(&[]) {
+    match (Plain {
+        named: file.to_str().unwrap(),
+        recursive: false,
+        namespace: None,
+        target,
+        losses: &[],
+        kinds: &Default::default(),
+    })
+    .load(&[])
+    {
         Err(errors) => Some(errors[0].to_string()),
         Ok(loaded) => {
             let refused = loaded.plan.steps.iter().find(|step| matches!(step.action, Action::Refused(_)));

@@ -12,6 +12,7 @@ use clustersim_base::Order;
 use clustersim_base::text::printable;
 use clustersim_canvas::Canvas;
 use clustersim_manifest::InputError;
+use clustersim_report::answer::doubts_about_input;
 use clustersim_report::folder::{self, pictures};
 use clustersim_report::{Report, ReportError};
 use clustersim_simulator::engine::record::Record;
@@ -22,6 +23,7 @@ use super::difference::{self, DifferenceSearch, FirstDifference};
 use super::facts::Facts;
 use super::figures::shown;
 use super::text;
+use crate::doubts;
 use crate::layout::{columns, indented};
 use crate::sweep;
 use crate::sweep::slide::{self, LaneGroup, WantedFigure};
@@ -67,6 +69,8 @@ pub struct RunComparison<'r> {
     /// inner `None`: it ended too early to judge it.
     pub expectations: Vec<(String, [Option<Option<bool>>; 2])>,
     pub difference: Option<Box<FirstDifference>>,
+    /// The doubts about both inputs.
+    doubts: Vec<String>,
 }
 
 impl<'r> RunComparison<'r> {
@@ -82,6 +86,7 @@ impl<'r> RunComparison<'r> {
             rows: rows::side_by_side(&a.record, &b.record),
             expectations: expectations(&a.record, &b.record),
             difference,
+            doubts: doubts::distinct([a, b].map(|run| doubts_about_input(&run.record)).iter().flatten()),
         }
     }
 
@@ -100,7 +105,7 @@ impl<'r> RunComparison<'r> {
             format!("{letter}  {label}  ({called}{name}, seed {}, {length} s)\n", scenario.seed)
         };
         let [a, b] = &self.labels;
-        let mut text = described("A", a, self.a) + &described("B", b, self.b) + "\n";
+        let mut text = described("A", a, self.a) + &described("B", b, self.b) + &doubts::lines(&self.doubts) + "\n";
         let mut table = vec![["figure", "A", "B", "B - A", ""].map(str::to_owned)];
         let mut shown = Vec::from_iter(self.rows.iter().filter(|row| !rows::is_empty(row)));
         shown.order_by_key(|row| !row.differs());
@@ -172,6 +177,7 @@ impl<'r> RunComparison<'r> {
             "digests": [self.a.record.digest.to_string(), self.b.record.digest.to_string()],
             "figures": Vec::from_iter(self.rows.iter().map(figure)),
             "expectations": Vec::from_iter(expectations),
+            "doubts": self.doubts,
         })
     }
 

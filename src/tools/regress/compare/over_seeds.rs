@@ -13,6 +13,7 @@ use clustersim_simulator::engine::plan::Plan;
 use serde_json::{Value, json};
 
 use crate::differences::{self, Differences, samples};
+use crate::doubts;
 use crate::regress::start_order;
 use crate::sweep::plan::{Seeds, run_command};
 use crate::sweep::slide::{self, LaneGroup, WantedFigure};
@@ -30,8 +31,9 @@ pub struct SeedComparison {
 /// The order of the first scenario's workloads, if only chance makes the second have another.
 fn order_to_restore(plans: [Plan; 2]) -> Option<Vec<String>> {
     let [was, is] = plans.each_ref().map(start_order::written);
-    let counts_as_chance =
-        |plan: Plan| sweep::simulate(plan.clone()).is_ok_and(|record| !start_order::of(&plan, &record).is_empty());
+    let counts_as_chance = |plan: Plan| {
+        clustersim_simulation::simulate(plan.clone()).is_ok_and(|record| !start_order::of(&plan, &record).is_empty())
+    };
     (start_order::differs(&was, &is) && plans.into_iter().all(counts_as_chance)).then_some(was)
 }
 
@@ -45,7 +47,7 @@ impl SeedComparison {
         jobs: usize,
         watch: &(dyn Fn() + Sync),
     ) -> Result<SeedComparison, Vec<InputError>> {
-        let threads = clustersim_whatif::threads(jobs);
+        let threads = clustersim_simulation::threads(jobs);
         let all_seeds = Vec::from_iter(seeds.iter());
         let simulate = |source, sets: &[String], order: &[String]| {
             let restore = |plan: &mut Plan| start_order::restore(plan, order);
@@ -75,8 +77,12 @@ impl SeedComparison {
         all
     }
 
+    fn doubts(&self) -> Vec<String> {
+        doubts::distinct(self.outcomes.iter().flatten().flat_map(|outcome| &outcome.doubts))
+    }
+
     pub fn text(&self) -> String {
-        let mut text = differences::text::section(&self.differences);
+        let mut text = differences::text::section(&self.differences) + &doubts::lines(&self.doubts());
         if self.is_reordered {
             text += "compared in the first order of workloads: in the second, pods start on other nodes\n";
         }
@@ -100,6 +106,7 @@ impl SeedComparison {
             "last_seed": self.seeds.last(),
             "differences": self.differences.json(),
             "violations": self.violations(),
+            "doubts": self.doubts(),
         })
     }
 

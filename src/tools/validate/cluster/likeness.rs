@@ -9,7 +9,7 @@ use std::io;
 use clustersim_analysis::Analysis;
 use clustersim_analysis::harms::Verdict;
 use clustersim_base::words::listed;
-use clustersim_base::{Duration, Name, SortedMap};
+use clustersim_base::{Duration, SortedMap};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind};
 use clustersim_scenario::Loaded;
@@ -44,8 +44,6 @@ struct Seeds {
     keys: Vec<Key>,
     /// `None` for the original.
     namespace: Option<&'static str>,
-    /// The warnings that make the verdict of the original unsure.
-    unsimulated: Vec<Name>,
     findings: Vec<Findings>,
     /// The fewest ready pods that a seed had before the first act.
     ready: u64,
@@ -70,8 +68,7 @@ impl<'a> Likeness<'a> {
     ) -> Result<Likeness<'a>, ValidationError> {
         let plan = &loaded.plan;
         let original = Plan { expectations: Vec::new(), ..plan.clone() };
-        let mut original = Seeds::new(original, play.skipped, play, None);
-        original.unsimulated = crate::unsimulated(loaded);
+        let original = Seeds::new(original, play.skipped, play, None);
         let mut likeness = Likeness { original, room: Room::of(plan, &play.nodes()), interruption };
         let mut copy = Seeds::of_copy(json!({ "version": 1, "name": play.name, "cluster": play.cluster }), play)?;
         let Some(difference) = likeness.difference(&mut copy, Nodes::Same)? else { return Ok(likeness) };
@@ -126,7 +123,7 @@ impl<'a> Likeness<'a> {
     /// The verdict of the scenario, for the result.
     pub fn notes(&self) -> Vec<String> {
         let seeds = &self.original.findings;
-        let unsimulated = self.original.unsimulated.iter();
+        let unsimulated = self.original.plan.unknowns.unsimulated.iter();
         let mut notes = Vec::from_iter(unsimulated.map(|why| format!("neither simulated nor played: {why}")));
         notes.push(format!("verdict of the scenario: {}", verdicts(seeds)));
         notes
@@ -165,15 +162,7 @@ pub fn verdicts(seeds: &[Findings]) -> String {
 
 impl Seeds {
     fn new(plan: Plan, first_act: Duration, play: &Play, namespace: Option<&'static str>) -> Seeds {
-        Seeds {
-            plan,
-            first_act,
-            keys: play.workloads.keys.clone(),
-            namespace,
-            unsimulated: Vec::new(),
-            findings: Vec::new(),
-            ready: u64::MAX,
-        }
+        Seeds { plan, first_act, keys: play.workloads.keys.clone(), namespace, findings: Vec::new(), ready: u64::MAX }
     }
 
     /// Adds the copy to a scenario. As in a real run, the acts wait until its pods are ready.
@@ -212,8 +201,7 @@ impl Seeds {
         let ready = self.pods(&run).iter().filter(|pod| is_ready(pod)).count();
         run.run_until(run.end());
         let final_pods = self.pods(&run).len();
-        let mut record = scenarios::finish(run)?;
-        record.inventory.unsimulated.clone_from(&self.unsimulated);
+        let record = scenarios::finish(run)?;
         let since = self.plan.start + self.first_act;
         let mut findings = Findings::read(&Analysis::new(&record), since, &self.keys, self.namespace);
         findings.add_final_pods(final_pods as u64);

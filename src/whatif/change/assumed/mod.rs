@@ -1,7 +1,5 @@
 //! The cluster of a question without a dump. The old manifests work somewhere, so whatever they
-//! need and lack is assumed to exist: [`nodes`] with labels and room, and the objects below.
-
-mod nodes;
+//! need and lack is assumed to exist: nodes with labels and room, and the objects below.
 
 use std::sync::Arc;
 
@@ -13,11 +11,11 @@ use clustersim_objects::print::look::Look;
 use clustersim_objects::selector::Operator;
 use clustersim_objects::volume::annotations::DEFAULT_CLASS;
 use clustersim_objects::{Key, Kind, Labels, Object, PersistentVolumeClaim};
+use clustersim_scenario::fitting::{self, NodeDemands};
 use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_scenario::plain::missing_classes;
 use serde_json::{Value, json};
 
-pub use self::nodes::{has_absurd_request, nodes_beyond_default};
 use super::arrival::set_in_metadata;
 use super::input::{Document, Faults, Input};
 
@@ -33,12 +31,6 @@ pub struct Demands<'a> {
     /// Whether the nodes grow with the manifests even if the user has stated their number or size.
     /// A question about such nodes is one about their room.
     pub grows: bool,
-}
-
-impl Demands<'_> {
-    fn states_nodes(&self) -> bool {
-        self.nodes.is_some() || self.node_size.is_some()
-    }
 }
 
 #[derive(Default)]
@@ -105,7 +97,9 @@ pub fn around(mut old: Input, demands: Demands) -> Assumed {
     let documents: Vec<Document> = needed.into_iter().map(stand_in).chain(old.documents).collect();
     let mut files = files(&documents);
     files.iter_mut().take(1).for_each(|first| first.warnings.clone_from(&old.warnings));
-    Assumed { files, nodes: nodes::groups(&all, demands, &mut assumptions), assumptions, faults, stand_ins }
+    let Demands { nodes, node_size, grows, .. } = demands;
+    let nodes = fitting::groups(&all, NodeDemands { nodes, node_size, grows }, &mut assumptions);
+    Assumed { files, nodes, assumptions, faults, stand_ins }
 }
 
 /// The StorageClasses that the old manifests use, and a default one if only the new ones need it.

@@ -5,12 +5,13 @@ use clustersim_base::words::span_rounded_up as span;
 use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::imported::{REDACTED, UNHEALTHY};
 use clustersim_objects::{Key, Object, Pod};
+use clustersim_scenario::fitting::{size, sizes_and_zones};
 use clustersim_simulator::engine::plan::{Action, NodePlan};
 
 use super::autoscaled::unknown::about_autoscalers;
 use super::{Runs, control_plane};
 use crate::Assumption;
-use crate::change::nodes::{node, size, sizes_and_zones};
+use crate::change::nodes::node;
 use crate::judge::rules::calls::known;
 use crate::judge::rules::load;
 use crate::run::ObservedRun;

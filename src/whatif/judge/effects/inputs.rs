@@ -20,7 +20,7 @@ pub fn may_exist(run: &ObservedRun, pod: &Pod, obstacle: &Obstacle) -> bool {
     let Some(manifests) = run.experiment.question.manifests.as_ref().filter(|_| run.edit().lacks_dump()) else {
         return false;
     };
-    let is_absurd = crate::change::assumed::has_absurd_request(&pod.spec);
+    let is_absurd = clustersim_scenario::fitting::has_absurd_request(&pod.spec);
     let may_have_room = manifests.grows && !is_absurd;
     let is_unknown = |kind: Kind, namespace: &str, name: &str| run.old(&Key::new(kind, namespace, name)).is_none();
     let may_differ = |reason: &Unfit| match reason {

@@ -7,4 +7,4 @@ pub(super) mod pools;
 pub(crate) mod spot;
 pub(crate) mod unknown;
 
-pub use unknown::{assumptions, name_assumptions};
+pub use unknown::assumptions;

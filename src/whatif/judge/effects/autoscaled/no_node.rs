@@ -5,6 +5,7 @@ use clustersim_autoscalers::karpenter::is_of_provider;
 use clustersim_base::Name;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::scaling::{NoNode, Owner, Refusal, Scaling};
+use clustersim_scenario::unknowns::autoscalers;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::{gaps, unknown};
@@ -45,15 +46,15 @@ fn unknown_source(run: &ObservedRun, workload: &Key, reasons: &[(Option<Owner>, 
     if has_stopped || reasons.iter().any(|(_, why)| *why == NoNode::Refused(Refusal::Quota)) {
         return None;
     }
-    let pools = unknown::pools_without_limits(plan);
+    let pools = autoscalers::pools_without_limits(plan);
     let helps = |nodes: &Vec<_>| fit_on_copies(run, &|it| it == workload, &|node| nodes.contains(&node)).len() == 1;
     if let Some((pool, _)) = pools.iter().find(|(_, nodes)| helps(nodes)) {
         let doubt = format!("a new node of the pool {pool} would help, and its limits are unknown");
-        return Some((doubt, unknown::how_to_give_limits(plan, pool)));
+        return Some((doubt, autoscalers::how_to_give_limits(plan, pool)));
     }
-    if let Some((group, max)) = unknown::groups_without_nodes(plan).first() {
+    if let Some((group, max)) = autoscalers::groups_without_nodes(plan).first() {
         let doubt = format!("the node group {group} may help, and the dump does not show its machines");
-        return Some((doubt, unknown::how_to_give_shape(group, *max)));
+        return Some((doubt, autoscalers::how_to_give_shape(group, *max)));
     }
     let catalog = &plan.cloud.as_ref()?.catalog;
     let lacks_type = |(owner, why): &(Option<Owner>, NoNode)| {

@@ -6,7 +6,10 @@ use clustersim_base::words::at_most;
 use clustersim_report::saved;
 use clustersim_scenario::{InputError, manifest_files, plain};
 
-use crate::compose::ComposeOptions;
+use super::compose::Project;
+
+/// The file by which the folder of a what-if is known.
+pub const WHATIF_FILE: &str = "whatif.json";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum InputKind {
@@ -44,7 +47,7 @@ impl InputKind {
             Some(Dump)
         } else if plain::names_manifests(named) && manifest_files::read(named, true).is_ok_and(has_objects) {
             Some(Manifests)
-        } else if ComposeOptions::default().find(Some(named)).is_some() {
+        } else if Project::default().find(Some(named)).is_some() {
             Some(Compose)
         } else {
             let source = clustersim_scenario::find(named).ok()?;
@@ -54,7 +57,7 @@ impl InputKind {
 
     /// The kind of a folder that a verb has written. This reads no file.
     pub fn of_results(named: &str) -> Option<InputKind> {
-        let files = [(saved::FILE, RunFolder), (crate::whatif::JSON_FILE, WhatifFolder)];
+        let files = [(saved::FILE, RunFolder), (WHATIF_FILE, WhatifFolder)];
         files.into_iter().find(|(file, _)| Path::new(named).join(file).is_file()).map(|(_, kind)| kind)
     }
 

@@ -1,17 +1,32 @@
-//! The nodes on which the old manifests run and can roll out.
+//! Chooses the nodes for plain manifests, on which they run and can roll out.
 
 use std::sync::Arc;
 
-use clustersim_base::words::some_of;
+use clustersim_base::words::{count, some_of};
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::node::labels::{HOSTNAME, PLATFORM, RACK, REGION, ZONE};
 use clustersim_objects::scheduling::{NodeAffinity, NodeSelector};
 use clustersim_objects::selector::Operator;
 use clustersim_objects::validation::{dns_subdomain, label_value, qualified_name};
 use clustersim_objects::{Affinity, Kind, Labels, Object, Pod, PodSpec, Quantity};
+use clustersim_simulator::engine::plan::{NodePlan, Plan};
 use serde_json::{Value, json};
 
-use super::Demands;
+/// What the user has stated about the nodes.
+#[derive(Clone, Copy)]
+pub struct NodeDemands<'a> {
+    pub nodes: Option<u64>,
+    /// The `capacity` of each node.
+    pub node_size: Option<&'a Value>,
+    /// Whether the nodes grow with the manifests even if the user has stated their number or size.
+    pub grows: bool,
+}
+
+impl NodeDemands<'_> {
+    fn states_nodes(&self) -> bool {
+        self.nodes.is_some() || self.node_size.is_some()
+    }
+}
 
 /// The most nodes in a group.
 const MOST_NODES: u64 = 200;
@@ -275,7 +290,7 @@ fn selected_groups(all: &[Arc<Object>]) -> Vec<Group> {
 }
 
 /// The field `cluster.nodes` of a scenario. The first group has the name and zones of `sim run`.
-pub fn groups(all: &[Arc<Object>], demands: Demands, assumptions: &mut Vec<String>) -> Value {
+pub fn groups(all: &[Arc<Object>], demands: NodeDemands, assumptions: &mut Vec<String>) -> Value {
     let (groups, room) = choose(all, demands, true);
     describe(all, groups, room, assumptions)
 }
@@ -283,7 +298,7 @@ pub fn groups(all: &[Arc<Object>], demands: Demands, assumptions: &mut Vec<Strin
 /// The same for `sim run`. `None` if the stated or the default nodes will do as they are.
 pub fn nodes_beyond_default(
     all: &[Arc<Object>],
-    demands: Demands,
+    demands: NodeDemands,
     loses_nodes: bool,
     assumptions: &mut Vec<String>,
 ) -> Option<Value> {
@@ -296,7 +311,7 @@ pub fn nodes_beyond_default(
     (has_more_room || !own_labels(&groups).is_empty()).then(|| describe(all, groups, room, assumptions))
 }
 
-fn choose(all: &[Arc<Object>], demands: Demands, loses_nodes: bool) -> (Vec<Group>, Room) {
+fn choose(all: &[Arc<Object>], demands: NodeDemands, loses_nodes: bool) -> (Vec<Group>, Room) {
     let mut groups = selected_groups(all);
     let mut room = if demands.grows {
         Room::for_rollouts(all, &groups, demands.nodes)
@@ -356,4 +371,35 @@ fn describe(all: &[Arc<Object>], groups: Vec<Group>, room: Room, assumptions: &m
         group
     };
     groups.into_iter().enumerate().map(group).collect()
+}
+
+/// `4 CPUs and 15.6Gi`, as far as pods can use them.
+pub fn size(node: &NodePlan) -> String {
+    let amount = |name: &str| node.shape.allocatable.get(name).copied().unwrap_or_default();
+    let gibibytes = (amount("memory").value() as f64 / f64::from(1 << 30) * 10.0).round() / 10.0;
+    format!("{} CPUs and {gibibytes}Gi", amount("cpu").milli_value() as f64 / 1000.0)
+}
+
+/// `4 CPUs and 16Gi for pods, in the zones a and b`
+pub fn sizes_and_zones(plan: &Plan, nodes: &[&NodePlan]) -> String {
+    let sizes: SortedSet<String> = nodes.iter().map(|node| size(node)).collect();
+    let has_zone = |node: &&&NodePlan| node.shape.labels.contains_key(ZONE);
+    let zone = |node: &&NodePlan| plan.machines[node.machine.0 as usize].zone.to_string();
+    let zones: SortedSet<String> = nodes.iter().filter(has_zone).map(zone).collect();
+    let zones = match zones.len() {
+        0 => String::new(),
+        1 => format!(", in the zone {}", some_of(zones.into_iter())),
+        _ => format!(", in the zones {}", some_of(zones.into_iter())),
+    };
+    format!("{} for pods{zones}", sizes.into_iter().collect::<Vec<_>>().join(" or "))
+}
+
+/// The assumption about the nodes that manifests get.
+pub fn assumed_nodes(plan: &Plan) -> String {
+    let nodes: Vec<_> = plan.first_nodes().collect();
+    format!(
+        "the manifests start on an empty cluster of {} with {} (--nodes, --node-size)",
+        count(nodes.len(), "node"),
+        sizes_and_zones(plan, &nodes)
+    )
 }

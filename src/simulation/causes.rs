@@ -38,7 +38,7 @@ pub fn measure(plan: &Plan, record: &Record, jobs: usize) -> Vec<Attribution> {
     let most_runs = (BUDGET / record.counts.events.max(1)).min(limit) as usize;
     // Without one of its faults, a quiet run may be busy until its end.
     let most_events = BUDGET.max(2 * record.counts.events);
-    let pool = std::cell::LazyCell::new(|| clustersim_whatif::threads(jobs));
+    let pool = std::cell::LazyCell::new(|| crate::threads(jobs));
     let simulate = |twins: &[Twin], original: &Measures| {
         let measured = |twin: &Twin| {
             let run = || sim::run_up_to(most_events, plan_of(twin, plan), Options::default(), &mut |_| {});

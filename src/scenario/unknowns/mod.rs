@@ -1,0 +1,33 @@
+//! Collects the parts of an input that its runs can't represent. The plan carries them, so that
+//! each record names them.
+
+pub mod autoscalers;
+
+use clustersim_base::{Name, SortedSet};
+use clustersim_manifest::{Concern, Warning};
+use clustersim_simulator::engine::plan::{Plan, Unknowns};
+
+use crate::custom_kinds::{CustomKinds, without_covered};
+use crate::undecided::Undecided;
+
+/// The unknowns of a plan that was lowered with these warnings.
+pub(crate) fn of(plan: &Plan, warnings: &[Warning], kinds: &CustomKinds) -> Unknowns {
+    let is_doubt = |warning: &&Warning| matches!(warning.concern, Concern::Workload(_) | Concern::Undecided(_));
+    let may_be_doubt = |warning: &&Warning| is_doubt(warning) || matches!(warning.concern, Concern::CustomKind(_));
+    let (mut doubts, _) = without_covered(plan, warnings.iter().filter(may_be_doubt).cloned().collect(), kinds);
+    doubts.retain(|warning| is_doubt(&warning));
+    let mut undecided = SortedSet::new();
+    for doubt in &doubts {
+        if let Concern::Undecided(name) = &doubt.concern {
+            let named = plan.manifests().filter(|object| object.meta().name == **name);
+            let held_back = named.filter(|object| Undecided::of(object).is_some_and(Undecided::decides_start));
+            undecided.extend(held_back.map(|object| object.key()));
+        }
+    }
+    let assumptions = if plan.is_autoscaled() { autoscalers::assumptions(plan) } else { Vec::new() };
+    Unknowns {
+        unsimulated: doubts.iter().map(|doubt| doubt.message.as_str().into()).collect(),
+        undecided: undecided.into_iter().collect(),
+        assumptions: assumptions.into_iter().map(Name::from).collect(),
+    }
+}
