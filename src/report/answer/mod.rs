@@ -8,4 +8,4 @@ pub(crate) use cause::trouble_words;
 pub use cause::{cause, means, origin_words};
 pub use clustersim_analysis::harms::{Answer, Doubt, Harm, Scope, Verdict};
 pub(crate) use words::later_blockage;
-pub use words::{details, headline, sentence};
+pub use words::{details, doubts_about_input, headline, sentence};
