@@ -500,6 +500,7 @@ fn simulate(experiment: &Experiment, seeds: Seeds) -> Result<Answer, Outcome> {
     };
     let answer = watched(bar.as_ref(), &show, &|| progress.so_far(), || {
         let mut answer = clustersim_whatif::answer(experiment, &Vec::from_iter(seeds.iter()), jobs)?;
+        clustersim_whatif::measure_cause(experiment, &mut answer, jobs)?;
         advice::try_all(experiment, &mut answer)?;
         advice::try_table(experiment, &mut answer, jobs)?;
         clustersim_whatif::savings::try_remedies(experiment, &mut answer, jobs)?;

@@ -44,5 +44,5 @@ pub mod savings;
 mod state;
 
 pub use assumption::Assumption;
-pub use run::{NoAnswer, answer, record};
+pub use run::{NoAnswer, answer, measure_cause, record};
 pub use state::covers;

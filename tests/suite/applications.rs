@@ -221,6 +221,8 @@ fn each_ranks_by_entries_and_finds_a_cycle_that_never_starts_cold() {
     assert!(!folder.ask("shop.yaml --each workload").to_string().contains("cold-start"));
     finding(&folder.ask(CHANGED), "maybe-cold-start:Deployment/default/a");
     finding(&folder.ask(&format!("{CHANGED} {REQUIRED}")), "cold-start:Deployment/default/a");
+    let folder = folder.with("cluster.yaml", include_str!("../whatif/small.yaml"));
+    finding(&folder.ask(&format!("cluster.yaml {CHANGED} {REQUIRED}")), "cold-start:Deployment/default/a");
 }
 
 #[test]

@@ -277,7 +277,7 @@ fn a_wrong_file_of_accepted_findings_is_refused_with_its_places() {
 
 #[test]
 fn test_requests_to_a_lost_node_come_with_advice_that_works() {
-    let line = "pulls/three-zones.yaml --nodes 6 --lose node/worker-1 --until 8m";
+    let line = "../answers/two-replicas.yaml --lose node/worker-2 --until 8m";
     assert!(ask(line, &[])["findings"][0]["instead"].to_string().contains("--max-failed 100%"));
     assert_eq!(ask(line, &["--max-failed", "100%"])["verdict"], "noHarmFound");
 }

@@ -186,6 +186,7 @@ fn manifests_are_not_blamed_for_the_assumed_control_plane_or_nodes() {
     let mut members = Application { kind: "StatefulSet", replicas: 2, has_own_nodes: true, ..WEB }.manifests("db");
     let claim = json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } } });
     members[0]["spec"]["volumeClaimTemplates"] = json!([{ "metadata": { "name": "data" }, "spec": claim }]);
+    members.retain(|it| it["kind"] != "PodDisruptionBudget");
     for (nodes, expected) in [("", 0), (" --nodes 3", 1)] {
         let (status, text) = ask(&members, &format!("whatif all.json --each node --by drain --seed 1{nodes}"));
         assert_eq!(status, expected, "{text}");

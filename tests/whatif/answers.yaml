@@ -18,7 +18,7 @@
 - ask: shop --lose zone/eu-1c
   verdict: harm
   also: ["data/db-2 does not come back: its volume is in eu-1c", shop/checkout stays at 2 of 3]
-  missing: [data/db, shop/checkout]
+  missing: []
 - ask: shop --restart deployment/shop/search
   verdict: harm
   says: [Service shop/search has no ready endpoint for, Recreate]
@@ -69,4 +69,4 @@
 - ask: gke --lose zone/europe-west4-c
   verdict: harm
   also: [data/orders-db-2 does not come back, monitoring/prometheus-0 does not come back, topology spread, lacks CPU]
-  missing: [batch/reindex-2026-12, data/orders-db, monitoring/prometheus, shop/thumbs, shop/web]
+  missing: [batch/reindex-2026-12, monitoring/prometheus, shop/thumbs]

@@ -77,7 +77,7 @@ fn has_own_budget(facts: &PodFacts, workload: usize) -> Option<bool> {
 }
 
 /// Whether the missing pods would return with their nodes: a fault or a drain has taken those, and
-/// the pods can't run elsewhere. A lack of room is no such reason, since more nodes would end it.
+/// the pods can't run elsewhere. A mere lack of room is no such reason.
 fn only_lacks_its_node(facts: &PodFacts, workload: usize, last: &Shortage, fact_of: &dyn Fn(&Span) -> usize) -> bool {
     let model = facts.model;
     let key = model.workloads[workload].key;
@@ -100,8 +100,11 @@ fn only_lacks_its_node(facts: &PodFacts, workload: usize, last: &Shortage, fact_
     last.spans[0].is_loss && drops.peek().is_some() && drops.all(is_reversible) && waiting.all(waits_for_node)
 }
 
-/// Whether a fact says that a pod may use none of the nodes, whatever room they have.
+/// Whether a fact says that a pod has no node for another reason than room. Its volume, or the
+/// rules that keep the replicas apart, count even if some node also lacks room.
 pub(super) fn is_matter_of_place(what: &What) -> bool {
     let What::Unschedulable { message } = what else { return false };
-    !Unschedulable::parse(message).any(|reason| matches!(reason, Unfit::Insufficient(_) | Unfit::TooManyPods))
+    let why = Unschedulable::parse(message);
+    why.any(|reason| matches!(reason, Unfit::VolumeAffinity | Unfit::VolumeZone | Unfit::AntiAffinity | Unfit::Spread))
+        || !why.any(|reason| matches!(reason, Unfit::Insufficient(_) | Unfit::TooManyPods))
 }

@@ -11,8 +11,7 @@ use clustersim_objects::{Key, Kind};
 use clustersim_simulator::engine::record::statuses::{PodCounts, Version};
 pub use gauge::{Dip, Floor, Gauge, Level};
 use selections::Selections;
-pub(crate) use stops::Stop;
-use stops::Stops;
+use stops::{Stop, Stops};
 
 use crate::model::{Model, Pod, PodState, Replicas};
 

@@ -88,6 +88,8 @@ pub struct Failure<'c, 'r> {
     pub at: Time,
     /// Whether nothing listened at the pod's port. Otherwise the requests have timed out.
     pub is_refused: bool,
+    /// When the pod's Node was deleted.
+    pub node_removed: Option<Time>,
     /// The nearest cause of the failure.
     pub cause: Option<&'r Entry>,
 }
@@ -100,10 +102,13 @@ impl Failure<'_, '_> {
         path_name(self.workload)
     }
 
-    /// Whether the pod has ended on its deletion, before the clients could know.
+    /// Whether the pod has ended on its deletion, before the clients could know. If no other pod
+    /// was ready, they had no choice.
     pub fn is_early_exit(&self) -> bool {
         let (Some(deleted), Some(cause)) = (self.pod.deleted, self.cause) else { return false };
+        let level = self.model.levels().all.get(self.workload).and_then(|it| it.gauge.level_at(cause.at));
         matches!(cause.fact.what, What::ContainerExited { .. })
+            && level.is_none_or(|level| level.ready > 0)
             && deleted.at <= cause.at
             && self.at < deleted.at + Failure::FOLLOWING + Duration::from_secs(self.sleep().unwrap_or(0))
     }

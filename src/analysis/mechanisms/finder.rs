@@ -13,7 +13,7 @@ use clustersim_simulator::engine::record::Entry;
 
 use super::{Failure, Loss, Mechanism, MechanismKind, OF_FAILURES};
 use crate::causes::cause;
-use crate::levels::{Level, Stop};
+use crate::levels::Level;
 use crate::model::{FailedRequests, Model, Pod};
 
 /// The status of a workload follows the end of a pod within this time.
@@ -43,6 +43,8 @@ pub(super) struct Notes<'r> {
     pub abandoned: Set<&'r Key>,
     /// The workloads that are gone at the end.
     pub deleted: Set<&'r Key>,
+    /// When each Node was last deleted.
+    pub removed_nodes: Map<&'r str, Time>,
 }
 
 impl<'m, 'r> Finder<'m, 'r> {
@@ -90,6 +92,8 @@ impl<'m, 'r> Finder<'m, 'r> {
                 } else if key.kind().is_workload() && matches!(what, What::Removed { .. } | What::DeletionMarked { .. })
                 {
                     notes.deleted.insert(key);
+                } else if key.kind() == Kind::Node && matches!(what, What::Removed { .. }) {
+                    notes.removed_nodes.insert(key.name(), entry.at);
                 } else if matches!(what, What::Created { .. }) {
                     notes.deleted.remove(key);
                 }
@@ -191,7 +195,11 @@ impl<'m, 'r> Finder<'m, 'r> {
         found.into_iter().map(|(_, first, mechanism)| (first, mechanism)).collect()
     }
 
-    fn of_failure(&self, failed: &FailedRequests, stopped: &[(&'m Pod<'r>, Stop)]) -> Option<Mechanism> {
+    fn of_failure(
+        &self,
+        failed: &FailedRequests,
+        stopped: &[(&'m Pod<'r>, RangeInclusive<Time>)],
+    ) -> Option<Mechanism> {
         let model = self.model;
         let entry: &'r Entry = &model.record.facts[failed.fact];
         let setback = at_pod(entry.fact.setback()?);
@@ -203,30 +211,39 @@ impl<'m, 'r> Finder<'m, 'r> {
         let at = |pod: &'m Pod<'r>| {
             let workload = pod.workload.map_or(pod.key, |number| model.workloads[number].key);
             let spec = self.object(workload).and_then(Object::pod_spec).map(|spec| &**spec);
-            let failure =
-                Failure { model, pod, workload, spec, at: failed.at, is_refused, cause: cause(model.record, entry) };
+            let (cause, node_removed) = (cause(model.record, entry), self.removal_of_node(pod));
+            let failure = Failure { model, pod, workload, spec, at: failed.at, is_refused, node_removed, cause };
             OF_FAILURES.iter().find_map(|(kind, find)| Some(find(&failure)?.of(*kind, vec![workload.clone()])))
         };
         if let Some(pod) = by_uid.get(pod.as_str()) {
             return at(pod);
         }
         // A machine that is off can't say which pod had the address.
-        let was_endpoint = |(_, stop): &&(&Pod, Stop)| stop.from <= failed.at && failed.at <= stop.until + LAST_TIMEOUT;
-        stopped.iter().filter(was_endpoint).find_map(|(pod, _)| at(pod))
+        stopped.iter().filter(|(_, time)| time.contains(&failed.at)).find_map(|(pod, _)| at(pod))
     }
 
-    /// The pods of a Service that have counted as ready while their nodes were stopped.
-    fn stopped_endpoints(&self, service: &Key) -> Vec<(&'m Pod<'r>, Stop)> {
+    /// The pods of a Service whose nodes have been stopped or removed, each with the time in which
+    /// requests to it may have failed for that reason.
+    fn stopped_endpoints(&self, service: &Key) -> Vec<(&'m Pod<'r>, RangeInclusive<Time>)> {
         let (model, mut all) = (self.model, Vec::new());
-        if model.levels().stops.is_empty() {
+        if model.levels().stops.is_empty() && self.notes().removed_nodes.is_empty() {
             return all;
         }
         for workload in model.levels().selections.owners(model, service) {
             for pod in self.pods_of(workload) {
-                all.extend(model.levels().stops.unnoticed(pod).into_iter().map(|stop| (pod, stop)));
+                for (from, until) in model.unnoticed_stops(pod) {
+                    all.push((pod, from..=until + LAST_TIMEOUT));
+                }
+                if let Some(removed) = self.removal_of_node(pod).filter(|at| pod.alive_at(*at)) {
+                    all.push((pod, removed..=pod.deleted.map_or(model.end, |deleted| deleted.at) + LAST_TIMEOUT));
+                }
             }
         }
         all
+    }
+
+    fn removal_of_node(&self, pod: &Pod) -> Option<Time> {
+        self.notes().removed_nodes.get(self.model.nodes[pod.bound?.1].name).copied()
     }
 
     /// The pods of a workload, or those that have had the name of a pod without one.

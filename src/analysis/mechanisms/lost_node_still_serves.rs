@@ -1,5 +1,7 @@
 //! A pod on a stopped node stays an endpoint until the control plane notices the loss.
 
+use clustersim_simulator::engine::plan::Impact;
+
 use super::{Failure, Found};
 
 pub fn find(failure: &Failure) -> Option<Found> {
@@ -7,6 +9,7 @@ pub fn find(failure: &Failure) -> Option<Found> {
     let stops = model.levels().stops.of_number(pod.bound?.1);
     let stop =
         stops.iter().rfind(|stop| stop.from <= failure.at && failure.at <= stop.until && pod.created < stop.from)?;
-    let is_lost = model.fault_of(stop.fact).is_some() && pod.deleted.is_none_or(|deleted| deleted.at > stop.from);
+    let stops_machine = model.faults()[model.fault_of(stop.fact)?].variant.has(Impact::StopsMachine);
+    let is_lost = stops_machine && pod.deleted.is_none_or(|deleted| deleted.at > stop.from);
     is_lost.then(|| Found::new("pods on a lost node get requests until the node counts as not Ready").general())
 }

@@ -74,7 +74,7 @@ impl Means {
     pub fn kind(&self) -> Option<MechanismKind> {
         Some(match self {
             Means::Mechanism(mechanism) => mechanism.kind,
-            Means::Setting(setting) => setting.effect.mechanism().map_or(MechanismKind::Setting, |it| it.kind),
+            Means::Setting(setting) => setting.effect.mechanism()?.kind,
             Means::Leak(means, _) | Means::Requests(_, Some(means)) => return means.kind(),
             Means::Trouble(Trouble::Preempted) => MechanismKind::Preempted,
             Means::Trouble(Trouble::NotServing | Trouble::Late | Trouble::Errors) => MechanismKind::BadResponses,
@@ -132,7 +132,21 @@ impl<'a, 'r> Search<'a, 'r> {
         };
         let says_more = of_outage.first().is_some_and(|first| first.mechanism().is_some())
             && !own.iter().any(|means| matches!(means, Means::Requests(fact, _) if has_path(fact)));
-        if own.is_empty() || says_more { of_outage } else { own }
+        let found = if own.is_empty() || says_more { of_outage } else { own };
+        if found.is_empty() { Vec::from_iter(self.of_removal(harm)) } else { found }
+    }
+
+    /// The deletion or the scale-down behind a harm. Nothing is missing after those, so no outage
+    /// stands behind it.
+    fn of_removal(&self, harm: &Harm) -> Option<Means> {
+        let (model, object) = (&self.analysis.model, harm.measure.object.as_ref()?);
+        let workloads = match object.kind().is_workload() {
+            true => SortedSet::from([object]),
+            false => model.levels().selections.owners(model, object),
+        };
+        let time = model.began(harm.origin)..=harm.measure.until.unwrap_or(model.end);
+        let mut found = workloads.into_iter().filter_map(|workload| self.finder.of_loss(workload, time.clone()));
+        found.find(|mechanism| mechanism.kind.is_removal()).map(Means::Mechanism)
     }
 
     fn of_own(&self, harm: &Harm) -> Vec<Means> {

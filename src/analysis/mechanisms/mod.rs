@@ -47,6 +47,13 @@ pub struct Mechanism {
     pub is_general: bool,
 }
 
+impl MechanismKind {
+    /// Whether someone has asked for fewer pods.
+    pub fn is_removal(self) -> bool {
+        [MechanismKind::Deleted, MechanismKind::ScaledDown].contains(&self)
+    }
+}
+
 /// The part of a [`Mechanism`] that its file provides.
 pub struct Found {
     words: String,
@@ -131,8 +138,6 @@ mechanisms! {
         /// A pod has an [`Obstacle`](clustersim_simulator::engine::obstacle::Obstacle), or a
         /// connection is blocked.
         Obstacle,
-        /// A setting that has no mechanism of its own.
-        Setting,
         FullStore,
         StarvedNode,
         WebhookDown,

@@ -5,7 +5,8 @@ use super::{Failure, Found};
 pub fn find(failure: &Failure) -> Option<Found> {
     let by_fault = failure.cause.and_then(|cause| failure.model.fault_of(failure.model.position(cause.id)?));
     let stops = failure.model.levels().stops.of_number(failure.pod.bound?.1);
-    let is_removed = by_fault.is_none() && stops.iter().any(|stop| stop.from <= failure.at);
+    let mut ends = stops.iter().map(|stop| stop.from).chain(failure.node_removed);
+    let is_removed = by_fault.is_none() && ends.any(|end| end <= failure.at);
     if !failure.workload.kind().has_pod_per_node() || !is_removed {
         return None;
     }

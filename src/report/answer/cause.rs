@@ -28,7 +28,10 @@ pub fn means(report: &Report, answer: &Answer, harm: &Harm) -> Vec<Means> {
 pub fn cause(report: &Report, answer: &Answer, harm: &Harm) -> Option<String> {
     let model = &report.model;
     let outage = answer.outage_behind(model, harm);
-    let parts = Vec::from_iter(means(report, answer, harm).iter().map(|means| words(report, harm, means)));
+    let mut all = means(report, answer, harm);
+    // The name of a step that removes pods says so already.
+    all.retain(|means| !(matches!(harm.origin, Origin::Step(_)) && means.kind().is_some_and(|it| it.is_removal())));
+    let parts = Vec::from_iter(all.iter().map(|means| words(report, harm, means)));
     let means = Some(parts.join("; ")).filter(|words| !words.is_empty());
     let means = match (delay(model, harm), means) {
         (Some(delay), Some(means)) => Some(format!("{delay}; {means}")),

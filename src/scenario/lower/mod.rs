@@ -298,7 +298,7 @@ impl Lowering<'_> {
         self.registries(&cluster.images, &scenario.steps, &mut parts.images);
         self.image_settings(&timings.kubelet);
         self.assume_new_images(&scenario.steps, &parts.images);
-        let with_load = self.graph(scenario, &first, &mut behaviours);
+        let with_load = self.graph(scenario, &first, &steps[..written_steps], &mut behaviours);
         let unplaced =
             self.warn_of_mistakes(cluster, &scenario.steps, &steps[..written_steps], &first, &timings.scheduler);
         let mut traffic = self.traffic(&with_load, &behaviours);

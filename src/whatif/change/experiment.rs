@@ -4,6 +4,7 @@
 use std::cell::LazyCell;
 use std::sync::{Arc, OnceLock};
 
+use clustersim_analysis::origin::Origin;
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_clients::operator::in_template;
 use clustersim_manifest::{Concern, InputError, Syntax, Warning};
@@ -151,6 +152,13 @@ pub(crate) struct PlannedChange {
 impl PlannedChange {
     pub fn subject(&self) -> About {
         About::Change(self.number, self.description.clone())
+    }
+
+    /// Whether an origin with this description is one of its steps, or its loss.
+    pub fn is_origin(&self, origin: Origin, description: &str) -> bool {
+        let is_step = matches!(origin, Origin::Step(step) if self.steps.contains(&step));
+        let is_loss = self.loss.as_ref().is_some_and(|(_, fault)| *fault.description == *description);
+        is_step || (is_loss && matches!(origin, Origin::Fault(_)))
     }
 }
 

@@ -436,6 +436,17 @@ risks! {
 
     // What is not known.
 
+    /// It is not known whether a program listens on a port. A probe moves to a port that no
+    /// container lists, or two containers of a pod list the same port. In the first case, the
+    /// detail is the probe. The verdict is unsure.
+    ///
+    /// Example: A new liveness probe asks the port 8081, which no container lists. The finding is
+    /// `port.livenessProbe:Deployment/shop/web`.
+    ///
+    /// What to do: Correct the port. If the program does listen on it, add it to the `ports` of the
+    /// container.
+    Port "port",
+
     /// A field changes whose effect is not simulated, so the verdict is unsure. The detail is the
     /// field. Such fields include `command`, `args`, `postStart`, `dnsPolicy`, mounts, host
     /// volumes, the user, what a probe asks, a further init container and a removed container.
@@ -488,17 +499,6 @@ risks! {
     /// real start-up time. Then accept the finding, or state the value in `behaviours` so that it
     /// is simulated.
     Limit "limit",
-
-    /// It is not known whether a program listens on a port. A probe moves to a port that no
-    /// container lists, or two containers of a pod list the same port. In the first case, the
-    /// detail is the probe. The verdict is unsure.
-    ///
-    /// Example: A new liveness probe asks the port 8081, which no container lists. The finding is
-    /// `port.livenessProbe:Deployment/shop/web`.
-    ///
-    /// What to do: Correct the port. If the program does listen on it, add it to the `ports` of the
-    /// container.
-    Port "port",
 
     /// It is not known what a changed HorizontalPodAutoscaler does under your load. It loses a
     /// metric, gets a target that its status in the dump can't judge, or scales up by other rules.

@@ -8,6 +8,7 @@
 //! | `requests`, `drains` | test traffic, and the pods that drains have to evict |
 //! | `unchanged`, `variants` | the run without the changes, and variants of an experiment |
 //! | `watch`, `alone`, `fleet` | what node autoscalers do, with and without the changes |
+//! | `measured` | which of several changes cause the gravest harm |
 //! | `keepers` | the causes for which nodes stay |
 //! | `after` | the cluster that a run leaves, as the start of further runs |
 
@@ -18,6 +19,7 @@ pub(crate) mod causes;
 pub(crate) mod drains;
 pub(crate) mod fleet;
 pub(crate) mod keepers;
+mod measured;
 mod motion;
 mod observed;
 pub(crate) mod requests;
@@ -29,6 +31,7 @@ mod variants;
 pub(crate) mod warm_up;
 pub(crate) mod watch;
 
+pub use measured::measure_cause;
 pub(crate) use observed::ObservedRun;
 
 use std::sync::Arc;
@@ -40,6 +43,7 @@ use clustersim_base::Name;
 use clustersim_objects::Key;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim::Run;
 use rayon::prelude::*;
 use simulation::Simulation;
 use unchanged::SharedRun;
@@ -92,9 +96,14 @@ impl SharedSeeds {
 
 /// The record of the run with the changes in one seed.
 pub fn record(experiment: &Experiment, seed: u64) -> Result<Record, NoAnswer> {
+    Ok(with_changes(experiment, seed)?.finish())
+}
+
+/// The run with the changes in one seed, at its end.
+fn with_changes(experiment: &Experiment, seed: u64) -> Result<Run, NoAnswer> {
     let plan = Plan { seed, ..experiment.plan.clone() };
     let postpones = experiment.postpones_removals(Alone::simulate(experiment, &plan)?.as_ref());
-    Ok(Simulation::run_seed(experiment, seed, &|simulation| simulation.make_changes(postpones))?.0.simulator.finish())
+    Ok(Simulation::run_seed(experiment, seed, &|simulation| simulation.make_changes(postpones))?.0.simulator)
 }
 
 fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<SeedResult, NoAnswer> {

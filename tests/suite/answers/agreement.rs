@@ -1,4 +1,4 @@
-//! `sim run` and `sim whatif` give the same verdict about the same change.
+//! `sim run` and `sim whatif` give the same verdict and the same mechanism for one change.
 
 use clustersim_analysis::harms::MAX_FAILED;
 use clustersim_base::Duration;
@@ -32,6 +32,17 @@ pub fn assert_agree(what_if: &Value, summary: &Value, about: &str) {
     // A what-if also doubts that the scenario has all calls of the real cluster.
     let is_doubt = what_if["verdict"] == "unsure" && harms.is_empty();
     assert!(what_if["verdict"] == run["verdict"] || is_chance || is_doubt, "{about}:\n{}\n{run}", what_if["findings"]);
+}
+
+/// Requires that a harm of the run has the mechanism of the gravest finding, or that both lack one.
+fn assert_same_mechanism(what_if: &Value, summary: &Value, about: &str) {
+    let (finding, run) = (&what_if["findings"][0], &summary["answer"]);
+    let has_harm =
+        ["harm", "blocked"].iter().any(|verdict| what_if["verdict"] == *verdict && run["verdict"] == *verdict);
+    if has_harm && items(&what_if["unhealthyBefore"]).is_empty() {
+        let is_same = items(&run["harms"]).iter().any(|harm| harm["mechanism"] == finding["mechanism"]);
+        assert!(is_same, "{about}:\n{finding}\n{run}");
+    }
 }
 
 /// Requires that a what-if has the verdict that `sim run` gives to its own run with the change.
@@ -148,6 +159,10 @@ fn ask_both(seed: u64) -> Value {
     scenario[if flag == "--lose" { "faults" } else { "steps" }] = json!([entry]);
     let run = ask(&["run", &save(&scenario, "agreement-changed")]);
     assert_agree(&what_if, &run, &format!("{file} {flag} {value}"));
+    // A what-if ends after the first of these crashes, when the rollout may still be the worst.
+    if !value.ends_with("crashing-later") {
+        assert_same_mechanism(&what_if, &run, &format!("{file} {flag} {value}"));
+    }
     what_if["verdict"].clone()
 }
 

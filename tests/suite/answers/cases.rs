@@ -95,3 +95,12 @@ fn a_ready_node_harms_only_what_its_fault_reaches_and_recovers() {
         }
     });
 }
+
+#[test]
+fn a_step_that_is_undone_does_not_succeed() {
+    let summary = super::ask(&["run", "tests/answers/undone-step-succeeds.json", "--advise"]);
+    let remedies = super::items(&summary["advice"]["remedies"]);
+    let undo = remedies.iter().find(|it| it["change"] == "undo the step \"drain worker-2\"").unwrap();
+    assert!(super::items(&undo["better"]).iter().all(|it| it["kind"] != "failed_step"), "{undo}");
+    assert!(remedies.iter().any(|it| it["better"][0]["kind"] == "failed_step"), "{remedies:?}");
+}

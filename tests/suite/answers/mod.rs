@@ -6,6 +6,7 @@ mod agreement;
 mod cases;
 mod entry;
 mod generator;
+mod one_meaning;
 mod outputs;
 mod remedies;
 mod twins;

@@ -71,8 +71,12 @@ fn the_advice_to_add_a_budget_or_to_change_an_old_autoscaler_gives_what_it_promi
 }
 
 #[test]
-fn more_callers_are_not_advised_for_a_callee_without_a_probe_although_they_help_in_one_seed() {
-    assert!(!follow_what_if(810020));
+fn more_callers_are_not_advised_for_a_failing_callee_although_they_help_in_one_seed() {
+    let (scenario, question) = (Application::new(810020).scenario, ["--drain", "worker-2"].map(str::to_owned));
+    let before = what_if(&scenario, &question, "what-if-of-callee");
+    let patch = before["findings"][0]["patch"].as_str().unwrap();
+    assert!(patch.contains("name: cache") && patch.contains("preStop") && !patch.contains("eplicas"), "{patch}");
+    assert!(follow_advice(&scenario, &question, &Value::Null, &before));
 }
 
 #[test]

@@ -9,6 +9,7 @@ use clustersim_manifest::{Concern, Errors, InputError, Node, Path, Syntax};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::container::ProbeKind;
 use clustersim_simulator::engine::plan::{self, Behaviour, NeedUse, Needed, behaviour_of};
+use clustersim_simulator::engine::plan::{Action, Step};
 use serde_json::{Value, json};
 
 use crate::file::{self, During};
@@ -30,11 +31,12 @@ static SCHEMA: LazyLock<Value> = LazyLock::new(|| schemars::schema_for!(file::Gr
 
 impl Lowering<'_> {
     /// Sets the graph, and adds its known calls to the behaviours. Returns all traffic. `first` has
-    /// the objects before the steps, if there are any.
+    /// the objects before the `steps`, if there are any. The first version of each object counts.
     pub fn graph(
         &mut self,
         scenario: &file::Scenario,
         first: &SortedMap<Key, Arc<Object>>,
+        steps: &[Step],
         behaviours: &mut BTreeMap<Name, Behaviour>,
     ) -> Vec<file::Traffic> {
         let mut traffic = scenario.traffic.clone();
@@ -42,7 +44,13 @@ impl Lowering<'_> {
         if scenario.graph.is_none() && traffic.is_empty() && !has_calls {
             return traffic;
         }
-        let objects: Vec<_> = self.objects.values().chain(first.values()).cloned().collect();
+        let mut objects = Vec::from_iter(self.objects.values().cloned());
+        for step in steps.iter().rev() {
+            if let Action::Apply(applied) = &step.action {
+                objects.extend(applied.iter().cloned());
+            }
+        }
+        objects.extend(first.values().cloned());
         let application = Application::new(&mut objects.iter().map(|object| &**object));
         let mut graph = scenario.graph.as_ref().map(|it| self.stated(it, &application)).unwrap_or_default();
         let load = graph.load.iter().filter(|(service, _)| {

@@ -22,7 +22,6 @@ use crate::run::causes::Cause;
 use crate::run::watch::Move;
 use crate::state;
 use clustersim_analysis::mechanisms::MechanismKind;
-use clustersim_analysis::origin::Origin;
 
 const LACKS_VOLUMES: &str = "the dump lacks PersistentVolumeClaims or StorageClasses";
 
@@ -249,11 +248,7 @@ pub fn why_fewer(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
 
 /// The description of the change that is the origin of a loss.
 fn change_behind<'r>(run: &'r ObservedRun, workload: &Key, cause: &Cause) -> Option<&'r str> {
-    let is_origin = |change: &&&PlannedChange| match (cause.origin, &change.loss) {
-        (Origin::Step(step), _) => change.steps.contains(&step),
-        (Origin::Fault(_), Some((_, fault))) => fault.description == cause.description,
-        _ => false,
-    };
+    let is_origin = |change: &&&PlannedChange| change.is_origin(cause.origin, &cause.description);
     let first = || run.touched.get(workload).map(|touched| touched.by.as_str());
     run.begun.iter().find(is_origin).map(|change| change.description.as_str()).or_else(first)
 }
