@@ -72,7 +72,6 @@ fn every_bug_is_in_the_list() {
 #[cfg(feature = "planted-bugs")]
 mod with_planted_bugs {
     use clustersim_simulator::engine::Options;
-    use clustersim_tools::sweep;
     use rayon::prelude::*;
 
     use super::*;

@@ -65,10 +65,16 @@ fn with_fixed_times(experiment: &Experiment, seed: u64) -> Result<(Plan, Record)
     Ok((plan, record))
 }
 
-/// The gravest harm to the subject of a finding, or to one of its workloads.
+/// The gravest harm to the subject of a finding, or to one of its workloads. `None` if such harm
+/// has come several times: a finding adds those up, and each may have other causes.
 fn harm_of<'a>(finding: &Finding, analysis: &'a Analysis) -> Option<&'a Harm> {
     let harms = &analysis.answer().harms;
     let is_of_subject =
         |harm: &&Harm| harm.measure.object.as_ref().is_some_and(|it| finding.subject == About::from(it));
-    harms.iter().find(is_of_subject).or_else(|| harms.iter().find(|harm| finding.workloads.contains(&harm.subject)))
+    let is_of_workload = |harm: &&Harm| finding.workloads.contains(&harm.subject);
+    let gravest = harms.iter().find(is_of_subject).or_else(|| harms.iter().find(is_of_workload))?;
+    let mut alike = harms.iter().filter(|harm| harm.kind == gravest.kind && harm.subject == gravest.subject);
+    let has_one_origin = alike.all(|harm| harm.origin == gravest.origin);
+    let has_one_period = gravest.measure.periods.len() <= 1;
+    (has_one_origin && has_one_period).then_some(gravest)
 }
