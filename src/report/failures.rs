@@ -99,6 +99,8 @@ pub fn unexplained(record: &Record) -> Vec<Unexplained> {
 mod tests {
     use clustersim_base::Name;
 
+    use clustersim_protocol::wire::fact::Subject;
+
     use super::*;
     use crate::Report;
     use crate::synthetic::{Story, at, etcd_samples};

@@ -50,6 +50,6 @@ impl Project {
         files.extend(self.files.iter().cloned());
         let Project { profiles, env_files, no_build, kills, .. } = self.clone();
         let request = Request { files, env_files, profiles, no_build: Some(no_build), ..Request::default() };
-        (!request.files.is_empty()).then(|| ComposeFiles { request, input, kills, until: None })
+        (!request.files.is_empty()).then_some(ComposeFiles { request, input, kills, until: None })
     }
 }
