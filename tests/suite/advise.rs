@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use clustersim_analysis::mechanisms::{Mechanism, MechanismKind};
 use clustersim_base::text::quoted;
 use clustersim_report::Report;
 use clustersim_scenario::Loaded;
@@ -188,7 +189,7 @@ fn rows() -> Vec<Value> {
 
 pub const EVERY_KIND: &str = "tests/advice/every-kind.yaml";
 
-/// All that the table can change in a scenario, as if its run had shown every sign of trouble.
+/// All that the table can change in a scenario, as if its run had shown every sign and mechanism.
 pub fn all_knobs(loaded: &Loaded) -> (Vec<Site>, Vec<Knob>) {
     let record = simulate_plan(loaded.plan.clone());
     let signs = |it: &Value| serde_json::from_value::<Vec<Sign>>(it["row"]["when"].clone()).unwrap_or_default();
@@ -196,8 +197,27 @@ pub fn all_knobs(loaded: &Loaded) -> (Vec<Site>, Vec<Knob>) {
     let harmed = Vec::from_iter(loaded.plan.manifests().filter(|it| it.kind().is_workload()).map(|it| it.key()));
     let suspects = Suspects::new(&Report::new(&record), &loaded.plan, &harmed, &signs);
     let sites = Site::of_scenario(&loaded.resolved);
-    let knobs = table::knobs(&sites, &suspects);
+    let mut knobs = table::knobs(&sites, &suspects);
+    knobs.extend(table::knobs(&sites, &Suspects::of_mechanisms(all_mechanisms(loaded), &loaded.plan)));
     (sites, knobs)
+}
+
+/// Each mechanism that a row answers, at work in every object.
+fn all_mechanisms(loaded: &Loaded) -> Vec<Mechanism> {
+    let objects = Vec::from_iter(loaded.plan.manifests().map(|object| object.key()));
+    let mut all = Vec::new();
+    for row in rows().iter().filter(|it| it["row"]["answers"].is_array()) {
+        for kind in serde_json::from_value::<Vec<MechanismKind>>(row["row"]["answers"].clone()).unwrap() {
+            all.push(Mechanism {
+                kind,
+                objects: objects.clone(),
+                words: String::new(),
+                setting: None,
+                is_general: false,
+            });
+        }
+    }
+    all
 }
 
 #[test]
