@@ -139,7 +139,7 @@ fn each_node_gets_the_verdict_of_its_own_question() {
     let first = &ranking["weakPoints"][0];
     assert_eq!(first["foundIn"], json!(["general-b-m4t9d"]));
     assert!(first["cause"].to_string().contains("PodDisruptionBudget shop/search"), "{first:#}");
-    assert_eq!(ranking["safe"], json!(["extra-a-h6n3r"]));
+    assert_eq!(ranking["safe"], json!(["extra-a-h6n3r", "extra-b-v2j7s"]));
     let case = &ranking["questions"][4];
     let alone = ask(&format!("{SHOP} --drain {}", case["name"].as_str().unwrap()));
     assert_eq!((&case["verdict"], &case["harmed"]), (&alone["verdict"], &alone["harmed"]));
