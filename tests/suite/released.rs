@@ -173,6 +173,8 @@ impl Outputs {
             let (label, commands) = line.split_once(": ").unwrap();
             let (out, mut printed) = (tempfile::tempdir().unwrap(), String::new());
             for command in commands.split(" && ") {
+                // The copy lacks the programs of other tests.
+                let command = command.replace("../../..", concat!(env!("CARGO_MANIFEST_DIR"), "/tests"));
                 let output = sim_in(copy.path(), command.replace("OUT", path(out.path())).split(' '));
                 assert!(matches!(output.status.code(), Some(0 | 1 | 4)), "sim {command}: {}", text(&output.stderr));
                 printed = text(&output.stdout).to_owned();
