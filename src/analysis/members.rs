@@ -84,11 +84,14 @@ pub struct Margin {
     pub at_end: Option<Remainder>,
 }
 
-/// Whether a Service leads to one member of a StatefulSet, and only from within the cluster. Its
-/// clients know the other members.
-pub fn selects_one_member(service: &Service) -> bool {
-    let is_of_member = |label: &str| [POD_NAME_LABEL, POD_INDEX_LABEL].contains(&label);
-    service.spec.kind == "ClusterIP" && service.spec.selector.iter().any(|(label, _)| is_of_member(label))
+/// Whether a Service is the address of one member of a StatefulSet, and only within the cluster. It
+/// then has that member's ordinal in its name, and its clients know the other members. A Service
+/// such as `db-primary` has no alternative.
+pub(crate) fn selects_one_member(service: &Service) -> bool {
+    let mut members =
+        service.spec.selector.iter().filter(|it| [POD_NAME_LABEL, POD_INDEX_LABEL].contains(&it.0.as_str()));
+    let Some(ordinal) = members.next().and_then(|(_, member)| member.rsplit('-').next()) else { return false };
+    service.spec.kind == "ClusterIP" && service.meta.name.split('-').any(|part| part == ordinal)
 }
 
 /// Whether a container of a workload has an image with one of these names, from any registry.
@@ -100,6 +103,21 @@ pub fn runs_any_of(workload: &Object, names: &[&str]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_service_with_the_ordinal_of_its_member_is_one_of_several() {
+        for (name, label, member, kind, expected) in [
+            ("queue-0", POD_NAME_LABEL, "queue-0", "ClusterIP", true),
+            ("kafka-2-internal", POD_INDEX_LABEL, "2", "ClusterIP", true),
+            ("db-primary", POD_NAME_LABEL, "db-0", "ClusterIP", false),
+            ("queue-0", POD_NAME_LABEL, "queue-0", "LoadBalancer", false),
+            ("queue-0", "app", "queue-0", "ClusterIP", false),
+        ] {
+            let spec = serde_json::json!({ "type": kind, "selector": { label: member } });
+            let service = serde_json::from_value(serde_json::json!({ "metadata": { "name": name }, "spec": spec }));
+            assert_eq!(selects_one_member(&service.unwrap()), expected, "{name} {label} {kind}");
+        }
+    }
 
     #[test]
     fn a_budget_decides_unless_the_members_are_known_to_vote() {

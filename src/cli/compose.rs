@@ -3,6 +3,7 @@
 use clap::Args;
 use clustersim_scenario::compose::ComposeFiles;
 use clustersim_simulation::input::compose::Project;
+pub use clustersim_simulation::input::compose::shell_variable;
 
 /// The options that select the files and services of a Compose project.
 #[derive(Args, Clone, Default)]
@@ -63,12 +64,4 @@ impl ComposeOptions {
             None => Ok(()),
         }
     }
-}
-
-#[expect(
-    clippy::disallowed_methods,
-    reason = "docker compose fills in the variables of the shell; the summary names those that it used"
-)]
-pub fn shell_variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
 }

@@ -52,7 +52,6 @@ impl PlainOptions {
             first_sets: graph.before(&[]),
             kind_files: kinds.kinds,
             has_controllers: false,
-            variable: Some(super::compose::shell_variable),
             note: Some(|line| eprintln!("note: {}", clustersim_base::text::printable(line))),
         }
     }

@@ -9,7 +9,7 @@ use clustersim_tools::regress::{self, Bless, Check};
 use clustersim_tools::sweep::SweepError;
 use clustersim_tools::sweep::plan::Seeds;
 
-use super::input::kinds::{InputKind, misfit};
+use super::input::kinds::{RUNNABLE, misfit};
 use super::interrupt::{Lines, watched};
 use super::memory;
 use super::run::mebibytes;
@@ -38,8 +38,9 @@ To record baselines for the scenarios in mine/, and to compare with them later:
 To see what a setting changes, in a clone of sim's repository:
   sim regress node-failure --set cluster.timings.controllerManager.nodeMonitorGracePeriod=40s")]
 pub struct Regress {
-    /// Scenario files, folders of them, traces, or names of shipped scenarios (see `sim list`).
-    /// Other files in a folder, such as manifests, are skipped. Default: all shipped scenarios.
+    /// Scenario files, folders of them, names of shipped scenarios (see `sim list`), or any other
+    /// input of `sim run`. In a folder with scenarios, other files such as manifests are skipped.
+    /// Default: all shipped scenarios.
     #[arg(value_name = "DIR|SCENARIO")]
     scenarios: Vec<String>,
     /// The folder of the baselines. The default is that of the shipped scenarios, in a clone of
@@ -93,17 +94,7 @@ impl Regress {
         let cases = match self.cases() {
             Ok(cases) => cases,
             Err(errors) => {
-                // A folder of scenarios may also have their manifests.
-                let is_unusable = |named: &&String| {
-                    !Path::new(named).is_dir()
-                        || InputKind::of_results(named).is_some()
-                        || errors.iter().any(|error| error.file == **named)
-                };
-                let misfit = self
-                    .scenarios
-                    .iter()
-                    .filter(is_unusable)
-                    .find_map(|it| misfit(it, &[InputKind::Scenario, InputKind::Compose, InputKind::RunFolder]));
+                let misfit = self.scenarios.iter().find_map(|named| misfit(named, RUNNABLE));
                 return print_errors(&misfit.map_or(errors, |error| vec![error]));
             }
         };

@@ -2,7 +2,7 @@
 
 pub(crate) use clustersim_analysis::waiting::{VolumeWait, for_volumes, is_starting, refusals};
 use clustersim_base::words::{count, some_of, tenths};
-use clustersim_base::{Name, Order, SortedMap, Time};
+use clustersim_base::{Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::ending::{NOT_CREATED, NOT_READY, NOT_RUNNING, PENDING, READY, TERMINATING};
@@ -23,26 +23,28 @@ pub(super) fn of_workload(record: &Record, workload: &Key) -> String {
 /// The same for several groups. The reasons of most pods come first.
 pub fn words<'r>(groups: impl Iterator<Item = &'r WaitingPods>, start: Time) -> String {
     // Pods of several workloads can wait for the same reason. So can those on several lost nodes.
-    let mut joined: SortedMap<_, (WaitingPods, Vec<Name>)> = SortedMap::new();
+    let mut joined: SortedMap<_, (WaitingPods, SortedSet<Name>, SortedSet<Name>)> = SortedMap::new();
     for group in groups {
-        let key = (group.state.as_str(), group.lost_node.is_none().then_some(group.reason.as_str()));
-        let (known, nodes) =
-            joined.entry(key).or_insert_with(|| (WaitingPods { pods: 0, ..group.clone() }, Vec::new()));
+        let reason = group.lost_node.is_none().then_some(group.reason.as_str());
+        let key = (group.state.as_str(), reason, group.volume_in.is_some());
+        let empty = || (WaitingPods { pods: 0, ..group.clone() }, SortedSet::new(), SortedSet::new());
+        let (known, nodes, places) = joined.entry(key).or_insert_with(empty);
         known.pods += group.pods;
         known.since = known.since.min(group.since);
         nodes.extend(group.lost_node.clone());
+        places.extend(group.volume_in.clone());
     }
-    let with_nodes = |(group, mut nodes): (WaitingPods, Vec<Name>)| {
-        nodes.order();
-        nodes.dedup();
-        if nodes.len() < 2 {
-            return group;
+    let mut groups = Vec::new();
+    for (mut group, nodes, places) in joined.into_values() {
+        if nodes.len() > 1 {
+            let names = some_of(nodes.iter().map(Name::to_string));
+            group.reason = Obstacle::on_lost_nodes(&names, true, group.state == TERMINATING).into();
         }
-        let reason =
-            Obstacle::on_lost_nodes(&some_of(nodes.iter().map(Name::to_string)), true, group.state == TERMINATING);
-        WaitingPods { reason: reason.into(), ..group }
-    };
-    let mut groups: Vec<WaitingPods> = joined.into_values().map(with_nodes).collect();
+        if places.len() > 1 {
+            group.volume_in = Some(some_of(places.iter().map(Name::to_string)).into());
+        }
+        groups.push(group);
+    }
     groups.order_by_key(|group| (group.reason.is_empty(), std::cmp::Reverse(group.pods)));
     let left_out = groups.len().saturating_sub(REASONS);
     let mut parts: Vec<String> = groups.iter().take(REASONS).map(|group| one(group, start)).collect();
@@ -68,7 +70,12 @@ fn one(group: &WaitingPods, start: Time) -> String {
         state => format!("in {state}"),
     };
     let reason = if group.reason.is_empty() { String::new() } else { format!(": {}", group.reason) };
-    format!("{who} {state}{reason}")
+    let volume = match &group.volume_in {
+        Some(place) if group.pods == 1 => format!(" ({})", Obstacle::volume_out_of_reach(place)),
+        Some(places) => format!(" (their volumes are in {places}, where no node can take them)"),
+        None => String::new(),
+    };
+    format!("{who} {state}{reason}{volume}")
 }
 
 /// `waited 360.2 s for its volume: ...`

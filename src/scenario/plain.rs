@@ -462,12 +462,9 @@ pub fn missing_classes(files: &[ManifestFile], notes: &mut Vec<String>) -> Vec<V
 
 /// Whether a budget or a majority may say that a workload can do without some of its pods.
 fn has_members(workload: &Object, budgets: &[&Object]) -> bool {
-    let selects = |budget: &&Object| {
-        let both = budget.as_pod_disruption_budget().zip(workload.pod_labels());
-        budget.meta().namespace == workload.meta().namespace && both.is_some_and(|(it, labels)| it.selects(labels))
-    };
+    let has_budget = budgets.iter().any(|budget| budget.covers(workload));
     let is_member_set = workload.kind().has_stable_identity() || workload.meta().annotation(NEEDS_MAJORITY).is_some();
-    workload.kind().is_scalable() && workload.pods() > 1 && (is_member_set || budgets.iter().any(selects))
+    workload.kind().is_scalable() && workload.pods() > 1 && (is_member_set || has_budget)
 }
 
 /// The implied expectations about an object. None if it runs no pods of its own.

@@ -49,7 +49,6 @@ use crate::answer::Verdict;
 use crate::change::experiment::Experiment;
 use crate::change::made;
 use crate::judge::Finding;
-use crate::state;
 
 /// The seconds of a preStop sleep. Endpoints usually reach all clients within a few seconds.
 pub const SLEEP: u64 = 5;
@@ -190,7 +189,7 @@ fn is_refused(plan: &mut Plan, instead: &Instead) -> bool {
 /// Returns false if the workload needs a budget, and can't get a valid one.
 fn add_budget(trial: &mut Experiment, workload: &Key) -> bool {
     let Some(object) = trial.plan.manifests().find(|object| object.key() == *workload) else { return true };
-    if trial.plan.manifests().any(|it| it.kind() == Kind::PodDisruptionBudget && state::covers(it, object)) {
+    if trial.plan.manifests().any(|it| it.kind() == Kind::PodDisruptionBudget && it.covers(object)) {
         return true;
     }
     let Some(budget) = fix::budget_for(object) else { return false };
@@ -219,7 +218,7 @@ pub(crate) fn add_with_workload(plan: &mut Plan, budget: Arc<Object>) {
     if !is_used_from_the_start(plan, &budget.meta().namespace) {
         for step in &mut plan.steps {
             if let Action::Apply(objects) = &mut step.action
-                && objects.iter().any(|workload| state::covers(&budget, workload))
+                && objects.iter().any(|workload| budget.covers(workload))
             {
                 return objects.push(budget);
             }

@@ -7,7 +7,6 @@ use clustersim_base::{Name, SortedSet};
 use clustersim_objects::{Key, Kind, LabelIndex, Object, SelectorIndex};
 
 use crate::judge::Edit;
-use crate::state;
 
 /// Indexes of the objects before and after the changes.
 pub struct Coverage {
@@ -61,7 +60,7 @@ impl Coverage {
         for object in selecting {
             let candidates = self.by_label.candidates(&object.meta().namespace, required(object));
             let samples = candidates.map(|number| &self.samples[*number]);
-            found.extend(samples.filter(|(_, pod)| state::covers(object, pod)).map(|(owner, _)| owner));
+            found.extend(samples.filter(|(_, pod)| object.covers(pod)).map(|(owner, _)| owner));
         }
         found.into_iter().collect()
     }
@@ -71,6 +70,6 @@ impl Coverage {
         let Some(labels) = object.pod_labels() else { return false };
         let mut candidates =
             self.by_selector.candidates(&object.meta().namespace, labels).map(|it| &self.selecting[*it]);
-        candidates.any(|selecting| selecting.kind() == kind && state::covers(selecting, object))
+        candidates.any(|selecting| selecting.kind() == kind && selecting.covers(object))
     }
 }

@@ -45,4 +45,3 @@ mod state;
 
 pub use assumption::Assumption;
 pub use run::{NoAnswer, answer, measure_cause, record};
-pub use state::covers;

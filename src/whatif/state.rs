@@ -4,7 +4,6 @@ use std::ops::Bound;
 
 use clustersim_base::SortedMap;
 use clustersim_objects::kinds::deployment::StrategyKind;
-use clustersim_objects::service::selects;
 use clustersim_objects::{Container, Key, Kind, Node, Object, Pod, RolloutState, Stored};
 pub use clustersim_simulator::engine::record::statuses::{max_unavailable, max_unavailable_in};
 use clustersim_simulator::engine::run::observer::Observer;
@@ -46,15 +45,6 @@ pub fn workloads(objects: &Objects) -> impl Iterator<Item = (&Key, &Object)> {
 pub fn keeps_pods_running(object: &Object) -> bool {
     let is_top = || object.meta().controller().is_none_or(|owner| owner.kind != "Deployment");
     object.kind().is_workload() && !object.kind().is_finite() && is_top()
-}
-
-/// Whether a Service or a budget selects this pod, or the pods of this workload.
-pub fn covers(selecting: &Object, object: &Object) -> bool {
-    let labels = object.pod_labels().filter(|_| selecting.meta().namespace == object.meta().namespace);
-    labels.is_some_and(|labels| {
-        selecting.as_service().is_some_and(|service| selects(&service.spec.selector, labels))
-            || selecting.as_pod_disruption_budget().is_some_and(|budget| budget.selects(labels))
-    })
 }
 
 /// The containers and init containers of a pod, or of a workload's pods.

@@ -223,6 +223,8 @@ fn the_setting_that_decided_is_named_and_no_other() {
     let pinned = |preferred: &str| format!("{POD}.nodeSelector={{\"kubernetes.io/hostname\": \"{preferred}\"}}");
     let loss = fault(json!({ "powerLoss": { "nodes": ["worker-1"] } }));
     let toleration = json!([{ "key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 20 }]);
+    let taints = json!([{ "key": "reserved", "effect": "NoSchedule" }]);
+    let one_usable_node = json!([{ "name": "worker", "count": 1 }, { "name": "spare", "count": 1, "taints": taints }]);
     let liveness = json!({ "tcpSocket": { "port": 80 }, "periodSeconds": 5 });
     let strategy = "workload[0].manifest.spec.strategy";
     let cases = [
@@ -240,6 +242,11 @@ fn the_setting_that_decided_is_named_and_no_other() {
         ("strategy Some(\"Recreate\")", vec![format!("{strategy}={{\"type\": \"Recreate\"}}")]),
         ("maxUnavailable Some(\"2\")", vec![format!("{strategy}={{\"rollingUpdate\": {{\"maxUnavailable\": 2}}}}")]),
         ("tolerationSeconds Some(\"20\")", vec![loss.clone(), format!("{POD}.tolerations={toleration}")]),
+        // Both workloads share that node.
+        (
+            "topologySpreadConstraints None, topologySpreadConstraints None",
+            vec![loss.clone(), format!("cluster.nodes={one_usable_node}")],
+        ),
         ("nodeSelector Some(\"worker-1\")", vec![loss, pinned("worker-1")]),
         ("PodDisruptionBudget None", vec![step(json!({ "drain": "worker-1" })), pinned("worker-1")]),
         (

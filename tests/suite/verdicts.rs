@@ -139,7 +139,16 @@ fn advice_that_does_not_help_is_not_given() {
     let helped = ask(question, &[]);
     assert_first(&helped, "noEndpoint", "use the strategy RollingUpdate");
     assert_eq!(helped["findings"][0]["verdictWithAdvice"], "noHarmFound", "{helped:#}");
-    // A second replica of db gets no volume, so "run two replicas" is no help.
+    // The same advice is safe here too, but its trial needs a second node.
+    for (nodes, helps) in [(1, false), (2, true)] {
+        let answer = ask(&format!("cases/one-host-port.yaml --nodes {nodes} --restart deployment/web"), &[]);
+        let finding = &answer["findings"][0];
+        assert!(finding["mechanism"] == "recreate" && finding["instead"].is_string() == helps, "{answer:#}");
+    }
+}
+
+#[test]
+fn a_store_with_one_pod_gets_a_caveat_and_no_second_replica() {
     let stuck = ask_stored("--restart sts/db");
     assert_first(&stuck, "noReadyPod", "if the program can replicate its data");
     assert!(stuck["findings"][0]["patch"].is_null() && !stuck.to_string().contains("two replicas"), "{stuck:#}");

@@ -59,6 +59,12 @@ impl Course {
         self.harms.get(&(HarmKind::MissingPodSeconds, path_name(workload))).map(|it| it.margin).unwrap_or_default()
     }
 
+    /// Whether a Service has lost the single member that it leads to, while others kept running.
+    pub fn has_lost_one_member(&self, service: &Key) -> bool {
+        let outage = self.harms.get(&(HarmKind::SecondsWithoutEndpoints, path_name(service)));
+        outage.is_some_and(|outage| outage.is_of_one_member)
+    }
+
     /// The course of a cluster that stays as it was at the beginning of this one.
     pub fn at_rest(&self) -> Course {
         let existing = self.gauges.iter().filter(|(_, gauge)| gauge.levels[0].0 == self.begin);

@@ -53,11 +53,12 @@ impl Measures {
         let is_of_jobs = !owners.is_empty() && owners.iter().all(|owner| owner.kind().is_finite());
         let keeps_pods =
             |owner: &&Key| !self.all.get(&self.place_of(SecondsWithoutPods, owner)).is_some_and(|it| it.is_harm);
-        let is_of_one_member =
+        measure.is_of_one_member =
             facts.objects().get(service).and_then(|it| it.as_service()).is_some_and(selects_one_member)
                 && !measure.has_never_served
                 && owners.iter().any(keeps_pods);
-        if is_taken_back || is_of_jobs || is_of_one_member || matches!(measure.origin(model), Origin::Client(_)) {
+        let is_of_client = matches!(measure.origin(model), Origin::Client(_));
+        if is_taken_back || is_of_jobs || measure.is_of_one_member || is_of_client {
             measure.make_dip();
         }
         *self.count_of(SecondsWithoutEndpoints, service, 0.0) = measure;

@@ -29,6 +29,8 @@ pub struct Measure {
     pub is_unmet_growth: bool,
     /// The pods that are missing at the end are placeholders, or daemons of lost nodes.
     pub is_spare_at_end: bool,
+    /// The Service leads to one member of a StatefulSet, and other members have kept running.
+    pub is_of_one_member: bool,
     /// For missing pods: whether those that were left were enough.
     pub margin: Margin,
     pub object: Option<Key>,

@@ -141,9 +141,8 @@ impl<'m> PodFacts<'m> {
             return self.selecting(workload, Kind::Service).next().is_some();
         }
         let key = self.model.workloads[workload].key;
-        let labels = self.objects().get(key).and_then(|object| object.pod_labels());
-        let mut services = self.beside(key, Kind::Service).filter_map(Object::as_service);
-        labels.is_none_or(|labels| services.any(|service| selects(&service.spec.selector, labels)))
+        let mut services = self.beside(key, Kind::Service);
+        self.objects().get(key).is_none_or(|object| services.any(|service| service.covers(object)))
     }
 
     /// Whether a PodDisruptionBudget of a workload has too few pods after the loss in this span.
@@ -157,12 +156,10 @@ impl<'m> PodFacts<'m> {
             });
         }
         let key = self.model.workloads[workload].key;
-        let Some(labels) = self.objects().get(key).and_then(|object| object.pod_labels()) else { return false };
-        let mut budgets = self.beside(key, Kind::PodDisruptionBudget).filter_map(Object::as_pod_disruption_budget);
-        budgets.any(|budget| {
-            let spare = budget.status.expected_pods.saturating_sub(budget.status.desired_healthy);
-            budget.selects(labels) && span.missing() > spare
-        })
+        let Some(object) = self.objects().get(key) else { return false };
+        let budgets = self.beside(key, Kind::PodDisruptionBudget).filter(|budget| budget.covers(object));
+        let mut statuses = budgets.filter_map(Object::as_pod_disruption_budget).map(|budget| &budget.status);
+        statuses.any(|status| span.missing() > status.expected_pods.saturating_sub(status.desired_healthy))
     }
 
     pub fn selecting(&self, workload: usize, kind: Kind) -> impl Iterator<Item = &Key> {

@@ -74,9 +74,8 @@ impl<'m, 'r> Finder<'m, 'r> {
             }
             all
         });
-        let labels = self.object(workload)?.pod_labels()?;
-        let selects = |object: &&Object| object.as_pod_disruption_budget().is_some_and(|it| it.selects(labels));
-        by_namespace.get(workload.namespace())?.iter().copied().find(selects)
+        let object = self.object(workload)?;
+        by_namespace.get(workload.namespace())?.iter().copied().find(|budget| budget.covers(object))
     }
 
     fn notes(&self) -> &Notes<'r> {

@@ -2,10 +2,10 @@
 
 use clustersim_base::{Duration, Name, SortedSet, Time};
 use clustersim_containers::docker::host::UpResult;
-use clustersim_objects::Key;
+use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Setback};
-use clustersim_simulator::engine::obstacle::{Obstacle, Refusal};
+use clustersim_simulator::engine::obstacle::{LastExit, Obstacle, Refusal};
 use clustersim_simulator::engine::plan::symptom::Symptom;
 use clustersim_simulator::engine::record::Entry;
 
@@ -275,14 +275,18 @@ impl<'a, 'r> Search<'a, 'r> {
             let sample = samples.get(samples.partition_point(|sample| sample.at < at)).or(samples.last());
             sample.is_some_and(|sample| sample.etcd.iter().any(|member| member.no_space))
         };
-        let needs_writes = match harm.kind {
-            HarmKind::FailedRequests => harm.subject == ETCD && harm.measure.object.is_none(),
-            HarmKind::LeaderlessSeconds => harm.subject != ETCD,
-            kind => kind == HarmKind::FullSeconds || kind == HarmKind::FailedStep,
+        let needs_writes = if harm.kind == HarmKind::FailedRequests {
+            harm.subject == ETCD && harm.measure.object.is_none()
+        } else if harm.kind == HarmKind::LeaderlessSeconds {
+            harm.subject != ETCD
+        } else if harm.kind == HarmKind::FailedStep {
+            let step = model.record.unfinished.iter().find(|step| *step.description == *harm.subject);
+            step.is_some_and(|step| step.objects.iter().all(|key| key.kind() != Kind::PodDisruptionBudget))
+        } else {
+            harm.kind == HarmKind::FullSeconds
         };
-        let has_step_ended = harm.kind == HarmKind::FailedStep && model.record.unfinished.is_empty();
-        let at = harm.measure.from.filter(|_| harm.kind != HarmKind::FailedStep).unwrap_or(model.end);
-        let is_full = needs_writes && !has_step_ended && (is_full_at(at) || is_full_at(at + Duration::from_secs(2)));
+        let at = if harm.kind == HarmKind::FailedStep { model.end } else { harm.measure.from.unwrap_or(model.end) };
+        let is_full = needs_writes && (is_full_at(at) || is_full_at(at + Duration::from_secs(2)));
         is_full.then(|| Means::FullStore { by_clients: !self.analysis.clients.buckets.is_empty() })
     }
 
@@ -367,8 +371,26 @@ fn of_pods(model: &Model, harm: &Harm, entry: Option<&Entry>) -> Option<Means> {
         return Some(Means::HoldUp(hold_up.clone()));
     }
     let near = entry.into_iter().flat_map(|entry| [entry].into_iter().chain(chain(record, entry)).take(NEAR));
-    let obstacle = || trouble_of_pod(model, &record.facts[harm.measure.obstacle?]);
-    first_trouble(model, near).or_else(obstacle).map(Means::Trouble).or_else(|| starvation(model, entry?))
+    let own = near.take_while(|entry| !is_starvation(entry));
+    for shown_by in own.chain(harm.measure.obstacle.map(|fact| &record.facts[fact])) {
+        if let Some(trouble) = trouble_of_pod(model, shown_by) {
+            return Some(Means::Trouble(with_reason_of_exit(model, harm, shown_by, trouble)));
+        }
+    }
+    starvation(model, entry?)
+}
+
+/// Adds why a container has exited, if the simulator knows more than its code.
+fn with_reason_of_exit(model: &Model, harm: &Harm, entry: &Entry, mut trouble: Trouble) -> Trouble {
+    if let Trouble::Obstacle(exit @ Obstacle::Exits { .. }) | Trouble::Restarts(exit @ Obstacle::Exits { .. }) =
+        &mut trouble
+        && let Some(workload) = &harm.measure.object
+        && let Some(last) = LastExit::find(&model.record.facts, entry)
+        && let Some(with_reason) = last.in_record(model.record, workload)
+    {
+        *exit = with_reason;
+    }
+    trouble
 }
 
 /// What the last status of a workload's pods does not tell: a container keeps a Job running, or a
@@ -388,7 +410,7 @@ fn hidden_trouble(model: &Model, key: &Key) -> Option<Trouble> {
 /// The starved node on the way from the origin to this fact.
 fn starvation(model: &Model, entry: &Entry) -> Option<Means> {
     let mut all = [entry].into_iter().chain(chain(model.record, entry));
-    let starved = all.find(|cause| matches!(cause.fact.what, What::Starved { .. }))?;
+    let starved = all.find(|cause| is_starvation(cause))?;
     model.position(starved.id).map(Means::StarvedNode)
 }
 
@@ -410,15 +432,14 @@ pub fn trouble(model: &Model, failed: &Entry) -> Option<Trouble> {
         (None, Some(Setback::TimedOut { .. } | Setback::Slow { .. })) => Some(Trouble::Late),
         (None, Some(Setback::Errors { .. })) => Some(Trouble::Errors),
         (None, Some(Setback::UnknownHost)) => Some(Trouble::UnknownHost),
-        _ => first_trouble(model, near),
+        _ => near.take_while(|entry| !is_starvation(entry)).find_map(|entry| trouble_of_pod(model, entry)),
     }
 }
 
-/// The first trouble of a pod in a chain of causes. Behind a starvation, the chain tells the past
-/// of the pod that took the memory, which did not harm the others.
-fn first_trouble<'r>(model: &Model, chain: impl Iterator<Item = &'r Entry>) -> Option<Trouble> {
-    let mut own = chain.take_while(|entry| !matches!(entry.fact.what, What::Starved { .. }));
-    own.find_map(|entry| trouble_of_pod(model, entry))
+/// Behind a starvation, a chain of causes tells the past of the pod that took the memory, which did
+/// not harm the others.
+fn is_starvation(entry: &Entry) -> bool {
+    matches!(entry.fact.what, What::Starved { .. })
 }
 
 /// The trouble of a pod that a fact reports.

@@ -50,7 +50,7 @@ pub struct Mechanism {
 impl MechanismKind {
     /// Whether someone has asked for fewer pods.
     pub fn is_removal(self) -> bool {
-        [MechanismKind::Deleted, MechanismKind::ScaledDown].contains(&self)
+        matches!(self, MechanismKind::Deleted | MechanismKind::ScaledDown)
     }
 }
 

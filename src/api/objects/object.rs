@@ -55,6 +55,14 @@ impl Object {
         }
     }
 
+    /// Whether this Service or PodDisruptionBudget selects a pod, or the pods of a workload.
+    pub fn covers(&self, other: &Object) -> bool {
+        let Some(labels) = other.pod_labels() else { return false };
+        self.meta().namespace == other.meta().namespace
+            && (self.as_service().is_some_and(|service| crate::service::selects(&service.spec.selector, labels))
+                || self.as_pod_disruption_budget().is_some_and(|budget| budget.selects(labels)))
+    }
+
     /// Sets the defaults of the kind, and those of the pod spec.
     pub fn set_all_defaults(&mut self) {
         self.set_defaults();

@@ -33,6 +33,7 @@ fn waiting(workload: &Key, pods: u64, state: &str, reason: &str) -> WaitingPods 
         since: Some(at(9_000)),
         lost_node: None,
         is_outdated: false,
+        volume_in: None,
     }
 }
 

@@ -23,7 +23,7 @@ use crate::Loaded;
 use crate::manifest_files::ManifestFile;
 pub use fields::{Mismatch, mismatches};
 pub(crate) use rollouts::ROLLOUT;
-pub use rollouts::link_rollouts;
+use rollouts::link_rollouts;
 pub use row::{CustomReference, FieldClass, Named, Row, Sealed};
 pub use templates::has_pod_template;
 
@@ -194,30 +194,45 @@ impl CustomKinds {
         Ok(all)
     }
 
-    /// Adds the stand-ins that are not among the manifests already, at the end of their files.
-    /// Rollouts may have links to the `earlier` manifests. `is_needless` is called with a custom
-    /// object and one of its stand-ins.
+    /// For each of the `manifests`, its stand-ins that are not among them already. It first links
+    /// the Rollouts, also to the `earlier` manifests. `is_needless` is called with a custom object
+    /// and one of its stand-ins.
+    pub fn missing_stand_ins(
+        &self,
+        mut manifests: Vec<&mut Node>,
+        mut earlier: Vec<Node>,
+        is_needless: &dyn Fn(&Node, &Node) -> bool,
+    ) -> Vec<Result<Vec<Node>, String>> {
+        link_rollouts(manifests.iter_mut().map(|manifest| &mut **manifest).chain(&mut earlier).collect());
+        let mut known: SortedSet<_> = manifests.iter().map(|manifest| identity(manifest)).collect();
+        let mut all = Vec::new();
+        for manifest in manifests {
+            let mut made = self.stand_ins(manifest);
+            if let Ok(stand_ins) = &mut made {
+                stand_ins.retain(|stand_in| !is_needless(manifest, stand_in) && known.insert(identity(stand_in)));
+            }
+            all.push(made);
+        }
+        all
+    }
+
+    /// Adds the [missing stand-ins](CustomKinds::missing_stand_ins) at the end of their files.
     pub(crate) fn add_stand_ins(
         &self,
         files: &mut [&mut ManifestFile],
-        mut earlier: Vec<Node>,
+        earlier: Vec<Node>,
         is_needless: &dyn Fn(&Node, &Node) -> bool,
     ) {
         if self.is_off {
             return;
         }
-        link_rollouts(files.iter_mut().flat_map(|file| file.objects_mut()).chain(&mut earlier).collect());
-        let mut known: SortedSet<_> = files.iter().flat_map(|file| file.objects()).map(identity).collect();
-        let needed = |object: &Node| {
-            let mut all = self.stand_ins(object)?;
-            all.retain(|stand_in| !is_needless(object, stand_in));
-            Ok::<_, String>(all)
-        };
+        let manifests = files.iter_mut().flat_map(|file| file.objects_mut()).collect();
+        let mut made = self.missing_stand_ins(manifests, earlier, is_needless).into_iter();
         for file in files {
-            let made = Vec::from_iter(file.objects().map(|object| (object.place, needed(object))));
-            for (place, result) in made {
+            let places = Vec::from_iter(file.objects().map(|object| object.place));
+            for (place, result) in places.into_iter().zip(&mut made) {
                 match result {
-                    Ok(all) => file.documents.extend(all.into_iter().filter(|it| known.insert(identity(it)))),
+                    Ok(stand_ins) => file.documents.extend(stand_ins),
                     Err(why) => file.warnings.push(Warning {
                         concern: Concern::Mistake,
                         file: file.shown.clone(),
@@ -229,6 +244,14 @@ impl CustomKinds {
             }
         }
     }
+}
+
+/// Gives a generated StatefulSet the claims of its `first` version. It would refuse other claims,
+/// but an operator resizes its own.
+pub fn keep_claims(stand_in: &mut Node, first: &Value) {
+    const CLAIMS: &str = "spec.volumeClaimTemplates";
+    let path = clustersim_manifest::parse_path(CLAIMS).expect("the path is valid");
+    _ = clustersim_manifest::set(stand_in, &path, Node::from_json(&first.list(CLAIMS).into()));
 }
 
 /// Whether a cluster has the real object of a stand-in, or the real pods of its custom object.

@@ -15,7 +15,7 @@ fn set(node: &mut Node, path: &str, value: &Value) {
 
 /// Gives each Rollout the template of its `workloadRef`, as its controller does in memory, and
 /// points its autoscalers to the Deployment that stands for it.
-pub fn link_rollouts(mut manifests: Vec<&mut Node>) {
+pub(super) fn link_rollouts(mut manifests: Vec<&mut Node>) {
     for position in 0..manifests.len() {
         if qualified_kind(manifests[position]) != ROLLOUT {
             continue;

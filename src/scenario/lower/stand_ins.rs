@@ -4,7 +4,7 @@
 //! the same list, or is marked `storedOnly`.
 
 use clustersim_base::SortedSet;
-use clustersim_manifest::{Concern, Node, parse_path};
+use clustersim_manifest::{Concern, Node};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::plan::imported::CustomController;
 use clustersim_simulator::engine::plan::{Action, Plan};
@@ -13,8 +13,6 @@ use super::Lowering;
 use crate::custom_kinds::{self, CustomKinds, ROLLOUT, STANDS_FOR, identity, is_custom, qualified_kind};
 use crate::file::{self, Scenario};
 use crate::manifest_files::{ManifestFile, objects_in};
-
-const CLAIMS: &str = "spec.volumeClaimTemplates";
 
 /// What the lists of manifests in one scenario share.
 pub(super) struct StandIns {
@@ -106,15 +104,12 @@ impl Lowering<'_> {
         Some(Node::from_json(&workload))
     }
 
-    /// A StatefulSet refuses other claims than its first, but an operator resizes its own.
     fn keep_claims(&self, stand_in: &mut Node) {
         let [kind, _, name] = identity(stand_in);
         if kind == "StatefulSet.apps"
             && let Some(first) = self.earlier(Kind::StatefulSet, stand_in, &name)
-            && let Some(claims) = first["spec"].get("volumeClaimTemplates")
         {
-            let path = parse_path(CLAIMS).expect("the path is valid");
-            _ = clustersim_manifest::set(stand_in, &path, Node::from_json(claims));
+            custom_kinds::keep_claims(stand_in, &first);
         }
     }
 

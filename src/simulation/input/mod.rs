@@ -40,8 +40,6 @@ pub struct InputOptions {
     pub has_controllers: bool,
     /// Is called with each remark about the import of a dump.
     pub note: Option<fn(&str)>,
-    /// Returns an environment variable, for a Compose file. Without it, none is set.
-    pub variable: Option<fn(&str) -> Option<String>>,
 }
 
 impl InputOptions {
@@ -190,7 +188,7 @@ impl Input {
     fn load_content(&self, content: &Content, sets: &[String]) -> Loads<Loaded> {
         let sets = self.options.all_sets(sets);
         match content {
-            Content::Compose(files) => files.load(&sets, &|name| self.options.variable?(name)),
+            Content::Compose(files) => files.load(&sets, &compose::shell_variable),
             Content::Scenario(source, kinds) => self.load_scenario(source, kinds, sets),
             Content::Manifests { target, kinds, assumptions } => {
                 let mut loaded = self.options.plain(&self.named, target.clone(), kinds).load(&sets)?;

@@ -182,6 +182,25 @@ pub struct Ending {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub denied_calls: Vec<DeniedCall>,
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unreached: Vec<UnreachedHost>,
+}
+
+/// The last request of a workload's commands, if it has failed.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnreachedHost {
+    pub namespace: Name,
+    pub workload: Name,
+    pub host: Name,
+    pub why: Name,
+}
+
+impl UnreachedHost {
+    pub fn of<'a>(all: &'a [UnreachedHost], workload: &Key) -> Option<&'a UnreachedHost> {
+        all.iter().find(|it| it.namespace == *workload.namespace() && it.workload == *workload.name())
+    }
 }
 
 /// A call whose next connection a NetworkPolicy would drop. Open connections may still carry it.
@@ -272,6 +291,9 @@ pub struct WaitingPods {
     /// Whether their StatefulSet would replace them if they were ready.
     #[serde(default)]
     pub is_outdated: bool,
+    /// The zones or nodes of their volumes, if none of those is usable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume_in: Option<Name>,
 }
 
 /// The runs of a CronJob without a Job within a minute after their scheduled time.

@@ -6,6 +6,7 @@
 //! a volume run along with it (`host/sim/shells`).
 
 use super::hook_script::{HookCommand, HookScript};
+use crate::engine::obstacle::ExitReason;
 use std::sync::Arc;
 
 use clustersim_base::Name;
@@ -427,10 +428,17 @@ impl Script {
         firsts.map(|(at, _)| *at).max().unwrap_or_default().max(self.listener.starts_after)
     }
 
-    /// Whether the image refuses to start, since none of the variables that it requires is set.
-    pub fn lacks_a_variable(&self) -> bool {
+    /// `None` unless the image refuses to start, since none of the variables that it requires is set.
+    pub fn lacking_variable(&self) -> Option<ExitReason> {
         let is_stand_in = self.main.as_ref().is_some_and(|main| main.words.first().is_some_and(|it| it == STAND_IN));
-        is_stand_in && self.end.is_some_and(|end| end.code != 0)
+        let refuses = is_stand_in && self.end.is_some_and(|end| end.code != 0);
+        refuses.then(|| ExitReason::LacksVariable(self.commands.image.requires.clone()))
+    }
+
+    /// `None` unless the first word of the command is no program.
+    pub fn missing_program(&self) -> Option<ExitReason> {
+        let main = self.main.as_ref().filter(|main| main.cannot_start())?;
+        Some(ExitReason::NoProgram(Name::new(main.words.first()?)))
     }
 
     /// Why a container with this script and this duty cannot do its work, in words.
@@ -438,9 +446,8 @@ impl Script {
         if let Some(HookScript::Command(HookCommand { success: false, .. })) = self.post_start {
             return Some("fails its postStart hook".to_owned());
         }
-        if self.lacks_a_variable() {
-            let names = self.commands.image.requires.join(", ");
-            return Some(format!("exits at once, because its image needs one of the variables {names}"));
+        if let Some(reason) = self.missing_program().or_else(|| self.lacking_variable()) {
+            return Some(format!("exits at once, because {reason}"));
         }
         // A startup probe only has to succeed once.
         let fails = |kind: usize| match &self.probes[kind][..] {

@@ -32,6 +32,8 @@ use clustersim_analysis::chance::Judgement;
 use clustersim_base::Order;
 use clustersim_manifest::{InputError, Warning};
 use clustersim_scenario::Source;
+use clustersim_simulation::input::kinds::InputKind;
+use clustersim_simulation::input::{self, InputOptions};
 use clustersim_simulator::engine::plan::Plan;
 use difference::Side;
 use rayon::prelude::*;
@@ -294,7 +296,9 @@ fn named(targets: &[String]) -> Result<Vec<String>, Vec<InputError>> {
         files.order();
         // Scenarios often lie beside the manifests that they name.
         files.retain(|file| clustersim_scenario::may_be_scenario(file));
-        if files.is_empty() {
+        if files.is_empty() && InputKind::of(target) == Some(InputKind::Manifests) {
+            all.push(target.clone());
+        } else if files.is_empty() {
             return Err(fail("the folder has no scenarios (files ending in .json, .yaml or .yml)".to_owned()));
         }
         all.extend(files.into_iter().map(|file| file.to_string_lossy().into_owned()));
@@ -303,7 +307,7 @@ fn named(targets: &[String]) -> Result<Vec<String>, Vec<InputError>> {
 }
 
 fn case(target: &str, baselines: &Path, sets: &[String]) -> Result<Case, Vec<InputError>> {
-    let source = clustersim_scenario::find(target).map_err(|error| vec![error])?;
+    let source = input::source(target, InputOptions::default())?;
     let mut case = Case::load(target, source, sets, None)?;
     case.baseline = Baseline::read(baselines, &case.name).map_err(|error| vec![error])?;
     let Some(baseline) = &case.baseline else { return Ok(case) };

@@ -16,7 +16,7 @@ pub(crate) fn is_source_of_pods(object: &Object) -> bool {
 /// of its autoscaler if that is higher.
 pub(crate) fn pods_of(budget: &Object, manifests: &[&Object]) -> u64 {
     let mut pods = SortedMap::new();
-    for workload in manifests.iter().filter(|it| is_source_of_pods(it) && state::covers(budget, it)) {
+    for workload in manifests.iter().filter(|it| is_source_of_pods(it) && budget.covers(it)) {
         let autoscalers = manifests.iter().filter(|it| state::scales(it, &workload.key()));
         let least = autoscalers.filter_map(|it| it.to_json()["spec"]["minReplicas"].as_u64()).max();
         pods.insert(workload.key(), workload.pods().max(least.unwrap_or(0)));
@@ -39,9 +39,9 @@ pub(crate) fn allowing_one(budget: &Object, pods: u64) -> Value {
 /// Whether a new budget for a workload would replace `other`, share its pods, or select them.
 pub(crate) fn is_in_the_way(other: &Object, budget: &Object, workload: &Object) -> bool {
     if other.kind() == Kind::PodDisruptionBudget {
-        return other.key() == budget.key() || state::covers(other, workload);
+        return other.key() == budget.key() || other.covers(workload);
     }
-    other.key() != workload.key() && is_source_of_pods(other) && state::covers(budget, other)
+    other.key() != workload.key() && is_source_of_pods(other) && budget.covers(other)
 }
 
 #[cfg(test)]

@@ -32,7 +32,6 @@ use serde_json::Value;
 use super::budgets;
 use super::fix::budget_for;
 use super::site::{SCENARIO, Site};
-use crate::covers;
 
 /// The most harmed objects whose causes are followed.
 const MOST_HARMED: usize = 12;
@@ -79,7 +78,7 @@ impl Suspects {
             harmed.iter().take(MOST_HARMED).chain(waited_for.take(MOST_HARMED)).chain(callees.iter().take(MOST_HARMED))
         {
             let selecting = Vec::from_iter(manifests.iter().filter(|it| it.key() == *key));
-            let selected = manifests.iter().filter(|it| selecting.iter().any(|selecting| covers(selecting, it)));
+            let selected = manifests.iter().filter(|it| selecting.iter().any(|selecting| selecting.covers(it)));
             found.objects.extend(selected.map(|it| it.key()).chain([owner(key)]).map(|key| (key, 3)));
         }
         if !found.objects.keys().any(|key| key.kind().is_workload() || key.kind() == Kind::Pod) {
@@ -247,7 +246,7 @@ impl Suspects {
             let is_near = ["", workload.meta().namespace.as_str()].contains(&object.meta().namespace.as_str());
             match object.as_horizontal_pod_autoscaler() {
                 Some(it) => is_near && it.spec.scale_target_ref.name == workload.meta().name,
-                None if [Kind::Service, Kind::PodDisruptionBudget].contains(&object.kind()) => covers(object, workload),
+                None if [Kind::Service, Kind::PodDisruptionBudget].contains(&object.kind()) => object.covers(workload),
                 None => is_near && object.pod_spec().is_none(),
             }
         };

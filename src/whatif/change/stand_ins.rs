@@ -1,13 +1,11 @@
 //! Adds what the table of custom kinds says to the manifests of a question.
 
-use clustersim_base::{SortedMap, SortedSet};
-use clustersim_manifest::{InputError, Node, parse_path};
-use clustersim_objects::print::look::Look;
+use clustersim_base::SortedMap;
+use clustersim_manifest::{InputError, Node};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::Source;
-use clustersim_scenario::custom_kinds::{self, CustomKinds, STANDS_FOR, identity, qualified_kind};
+use clustersim_scenario::custom_kinds::{self, CustomKinds, STANDS_FOR, qualified_kind};
 use clustersim_simulator::engine::plan::Plan;
-use serde_json::json;
 
 use super::experiment::Question;
 use super::input::{Document, Input};
@@ -31,20 +29,18 @@ impl Input {
         if std::mem::replace(&mut self.has_stand_ins, true) {
             return;
         }
-        custom_kinds::link_rollouts(self.documents.iter_mut().map(|document| &mut document.node).collect());
+        let manifests = self.documents.iter_mut().map(|document| &mut document.node).collect();
+        let made = kinds.missing_stand_ins(manifests, Vec::new(), &|_, _| false);
         // The generated objects get the wave of their custom object.
         self.infer_application();
-        let mut known: SortedSet<_> = self.documents.iter().map(|document| identity(&document.node)).collect();
-        for document in std::mem::take(&mut self.documents) {
-            for node in kinds.stand_ins(&document.node).unwrap_or_default() {
-                if known.insert(identity(&node)) {
-                    let mut stand_in = Document::new(&document.file, node);
-                    stand_in.origin = Some(document.place(document.node.place));
-                    stand_in.prunes = document.prunes;
-                    stand_in.handling.clone_from(&document.handling);
-                    stand_in.has_unknown_values = document.has_unknown_values;
-                    self.documents.push(stand_in);
-                }
+        for (document, stand_ins) in std::mem::take(&mut self.documents).into_iter().zip(made) {
+            for node in stand_ins.unwrap_or_default() {
+                let mut stand_in = Document::new(&document.file, node);
+                stand_in.origin = Some(document.place(document.node.place));
+                stand_in.prunes = document.prunes;
+                stand_in.handling.clone_from(&document.handling);
+                stand_in.has_unknown_values = document.has_unknown_values;
+                self.documents.push(stand_in);
             }
             self.documents.push(document);
         }
@@ -133,17 +129,15 @@ fn yield_to<'i>(plan: &Plan, inputs: impl Iterator<Item = &'i mut Input>, namesp
 }
 
 /// Gives all versions of a stand-in the claims of the first: that of the cluster, or else the first
-/// of the `inputs`. A StatefulSet would refuse other claims, but an operator resizes its own.
+/// of the `inputs`.
 fn keep_claims<'i>(plan: &Plan, inputs: impl Iterator<Item = &'i mut Input>, namespace: &str) {
-    const CLAIMS: &str = "spec.volumeClaimTemplates";
-    let path = parse_path(CLAIMS).expect("the path is valid");
     let sets =
         plan.manifests().filter(|it| it.kind() == Kind::StatefulSet && it.meta().annotation(STANDS_FOR).is_some());
-    let mut first = SortedMap::from_iter(sets.map(|set| (set.key(), json!(set.to_json().list(CLAIMS)))));
+    let mut first = SortedMap::from_iter(sets.map(|set| (set.key(), set.to_json())));
     for document in inputs.flat_map(|input| &mut input.documents).filter(|it| it.stands_for_members()) {
         let [.., own, name] = document.id();
         let key = Key::new(Kind::StatefulSet, if own.is_empty() { namespace } else { own }, name);
-        let claims = first.entry(key).or_insert_with(|| json!(document.node.to_json().list(CLAIMS)));
-        _ = clustersim_manifest::set(&mut document.node, &path, Node::from_json(claims));
+        let first = first.entry(key).or_insert_with(|| document.node.to_json());
+        custom_kinds::keep_claims(&mut document.node, first);
     }
 }

@@ -75,7 +75,7 @@ impl Manifests {
             return Vec::new();
         };
         let is_for_budget = |fix: &&Fix| {
-            fix.object == budget.key() || self.objects.get(&fix.object).is_some_and(|it| state::covers(budget, it))
+            fix.object == budget.key() || self.objects.get(&fix.object).is_some_and(|it| budget.covers(it))
         };
         Vec::from_iter(finding.fixes.iter().filter(is_for_budget).find(can_be_patched).cloned())
     }
@@ -159,7 +159,7 @@ impl Manifests {
     /// Whether `maxUnavailable` works for a budget. One pod without a scale makes it allow nothing.
     fn can_count(&self, budget: &Object) -> bool {
         self.covered_by(budget).iter().all(|workload| workload.kind().is_scalable())
-            && !self.bystanders.iter().any(|other| state::covers(budget, other))
+            && !self.bystanders.iter().any(|other| budget.covers(other))
     }
 
     fn beside<'m>(&'m self, object: &'m Object) -> impl Iterator<Item = &'m Object> {
@@ -167,7 +167,7 @@ impl Manifests {
     }
 
     fn covered_by<'m>(&'m self, budget: &'m Object) -> Vec<&'m Object> {
-        self.beside(budget).filter(|it| state::covers(budget, it)).collect()
+        self.beside(budget).filter(|it| budget.covers(it)).collect()
     }
 
     /// `None` if the budget allows an eviction with the `added` pods, or guards an operator's pods.
@@ -185,7 +185,7 @@ impl Manifests {
     }
 
     fn with_two_replicas(&self, fix: &Fix, workload: &Object) -> Option<Vec<Object>> {
-        let is_served = self.beside(workload).any(|it| it.kind() == Kind::Service && state::covers(it, workload));
+        let is_served = self.beside(workload).any(|it| it.kind() == Kind::Service && it.covers(workload));
         // Without clients, the strategy Recreate suggests a worker that must run alone.
         if workload.pods() != 1 || (state::recreates(workload) && !is_served) {
             return None;
@@ -203,7 +203,7 @@ impl Manifests {
         let mut changed = vec![new];
         changed.extend(self.new_budget(workload));
         for other in self.beside(workload) {
-            if other.kind() == Kind::PodDisruptionBudget && state::covers(other, workload) {
+            if other.kind() == Kind::PodDisruptionBudget && other.covers(workload) {
                 // A budget that others share is not this workload's to relax.
                 changed.extend(self.relaxed(other, 1).filter(|_| self.covered_by(other).len() == 1));
             }

@@ -11,7 +11,6 @@ use super::{Round, Topic};
 use crate::advice::safety::is_store_without_claim;
 use crate::answer::Verdict;
 use crate::change::managed;
-use crate::state;
 
 /// Each list has workloads, as `NAMESPACE/NAME`.
 #[derive(Default, Serialize)]
@@ -48,7 +47,7 @@ impl Limits {
                 limits.without_requests.push(name.clone());
             }
             let has_probe = spec.containers.iter().any(|container| container.readiness_probe.is_some());
-            if !has_probe && services.iter().any(|service| state::covers(service, workload)) {
+            if !has_probe && services.iter().any(|service| service.covers(workload)) {
                 limits.without_readiness_probe.push(name.clone());
             }
             if are_places_assumed && key.kind().is_scalable() && workload.pods() > 1 && !has_zone_rule(spec) {

@@ -49,7 +49,7 @@ impl Reach {
             }
             reach.names.insert(path_name(key));
             for (other, workload) in workloads().filter(|(other, _)| other.namespace() == key.namespace()) {
-                let is_changed = other == key || state::covers(object, workload) || state::scales(object, other);
+                let is_changed = other == key || object.covers(workload) || state::scales(object, other);
                 if is_changed {
                     reach.on_nodes.insert(other.clone());
                     reach.names.insert(path_name(other));

@@ -12,7 +12,6 @@ use super::{Round, Topic};
 use crate::answer::Verdict;
 use crate::change::experiment::Experiment;
 use crate::judge::{About, Class, FOR_GOOD, Finding, Risk};
-use crate::state;
 use clustersim_analysis::members::Remainder;
 
 /// The name of the row for harm that belongs to no workload, such as a stopped control plane.
@@ -204,7 +203,7 @@ fn victims(finding: &Finding, objects: &SortedMap<Key, &Object>) -> Vec<String> 
     let mut names = finding.workloads.clone();
     if names.is_empty() {
         for budget in finding.gauges.iter().filter_map(|key| objects.get(key)) {
-            names.extend(objects.iter().filter(|(_, it)| state::covers(budget, it)).map(|(key, _)| path_name(key)));
+            names.extend(objects.iter().filter(|(_, it)| budget.covers(it)).map(|(key, _)| path_name(key)));
         }
         if let About::Object(key) = &finding.subject
             && (key.kind().is_workload() || key.kind() == Kind::Pod)

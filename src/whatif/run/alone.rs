@@ -19,7 +19,6 @@ use super::watch::{Drains, Move, Watch, group_of, pool_of};
 use super::{ObservedRun, requests};
 use crate::NoAnswer;
 use crate::change::experiment::Experiment;
-use crate::state;
 
 /// A cluster that is not idle is left alone at least this long. Few changes take longer to settle.
 const WATCHED: Duration = Duration::from_secs(1800);
@@ -186,7 +185,7 @@ fn is_exposed(workload: &Key, with: &ObservedRun) -> bool {
     with.written.iter().any(|key| match old.zip(new) {
         Some((old, new)) if key == workload => new.pods() < old.pods() || protection(old) != protection(new),
         _ if key.kind() == Kind::PodDisruptionBudget => {
-            with.old(key).zip(old).is_some_and(|it| state::covers(it.0, it.1))
+            with.old(key).zip(old).is_some_and(|(selecting, old)| selecting.covers(old))
         }
         _ => false,
     })

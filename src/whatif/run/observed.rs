@@ -13,9 +13,11 @@ use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_simulator::engine::cloud::bill::Rental;
+use clustersim_simulator::engine::obstacle::ExitReason;
 use clustersim_simulator::engine::obstacle::Finder;
 use clustersim_simulator::engine::plan::symptom::Symptom;
 use clustersim_simulator::engine::plan::{Action, Behaviour};
+use clustersim_simulator::engine::record::UnreachedHost;
 use clustersim_simulator::engine::record::recorder::Recorder;
 use clustersim_simulator::engine::record::{Ending, Record};
 use clustersim_simulator::engine::run::observer::{Observer, Tally};
@@ -168,8 +170,10 @@ impl<'e> ObservedRun<'e> {
         self.simulator.engine.actors.observer()
     }
 
+    /// Only for a run that has ended.
     pub fn failed_request(&self, workload: &Key) -> Option<String> {
-        self.simulator.engine.host.failed_request(workload)
+        let unreached = UnreachedHost::of(&self.ending().unreached, workload)?;
+        Some(ExitReason::Unreached(unreached.clone()).to_string())
     }
 
     pub fn recorder(&self) -> &Recorder {

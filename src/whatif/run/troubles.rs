@@ -1,12 +1,13 @@
 //! Reads the objects of a run once for the troubles of all workloads. A lost zone
 //! harms most of them, and a search for each would take the square of the time.
 
-use clustersim_base::{Map, SortedMap};
+use clustersim_base::{Map, Name, SortedMap};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::WaitingPods;
 
 use super::ObservedRun;
+use crate::state;
 
 /// Indexes of a run at its end.
 #[derive(Default)]
@@ -15,6 +16,8 @@ pub struct Troubles {
     pub of_workloads: SortedMap<Key, Obstacle>,
     /// The waiting pods by workload, or pod without one. Each group has the obstacle of its first.
     pub waiting: Map<Key, Vec<(WaitingPods, Option<Obstacle>)>>,
+    /// For pods without a node or on a lost one: where their volume is, if no node there is usable.
+    pub volumes_out_of_reach: Map<Key, Name>,
 }
 
 impl Troubles {
@@ -29,6 +32,13 @@ impl Troubles {
             });
             let group = WaitingPods { since: None, ..group.clone() };
             troubles.waiting.entry(owner.clone()).or_default().push((group, obstacle));
+        }
+        for (key, pod) in state::pods(run.observer()) {
+            if (pod.node.is_none() || run.is_on_lost_node(pod))
+                && let Some(place) = finder.volume_out_of_reach(pod)
+            {
+                troubles.volumes_out_of_reach.insert(key.clone(), place);
+            }
         }
         troubles
     }

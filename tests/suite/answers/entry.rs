@@ -156,6 +156,8 @@ fn each_answer_about_several_runs_names_the_doubt_and_keeps_its_status() {
         "compare around.json copy.json --seeds 0..10 --no-output",
         "regress around.json --baselines saved --bless",
         "regress around.json --baselines saved",
+        "regress plain.json --baselines saved --bless",
+        "regress plain.json --baselines saved",
     ] {
         for line in [line.to_owned(), format!("{line} --json")] {
             let output = sim(&folder, &Vec::from_iter(line.split(' ')));

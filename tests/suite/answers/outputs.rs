@@ -43,6 +43,13 @@ fn the_terminal_the_page_and_the_json_of_each_shipped_scenario_agree() {
 }
 
 #[test]
+fn the_dip_of_a_spared_member_keeps_its_cause() {
+    let answer = &super::ask(&["run", "stateful-node-loss"])["answer"];
+    let dip = &answer["dips"][0];
+    assert!(dip["subject"] == "default/db" && dip["origin"] == "power loss of worker-2", "{answer}");
+}
+
+#[test]
 fn a_story_leads_with_what_its_description_is_about() {
     let stories = [
         ("retry-storm", "default/eager failed", "retries multiplied"),

@@ -3,7 +3,7 @@
 use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
 use clustersim_objects::{Key, Kind, Object, Phase, PodDisruptionBudget, PodSpec, Quantity};
-use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_scheduler::{DEFAULT_SCHEDULER, Unfit};
 use clustersim_simulator::engine::obstacle::{Obstacle, missing_class};
 use clustersim_simulator::engine::record::Entry;
@@ -169,7 +169,18 @@ fn ending(world: &World, pod: &Pod, marked: &Entry) -> Option<Obstacle> {
         return None;
     }
     let lost = pod.node.filter(|node| world.nodes.get(node).is_some_and(|node| node.is_lost()));
-    lost.map(|node| Obstacle::Unconfirmed { node: node.into() }).or(held).or(Some(Obstacle::Ending))
+    let unconfirmed = |node| Obstacle::Unconfirmed { node: Name::new(node), volume_in: volume_in(world, pod, node) };
+    lost.map(unconfirmed).or(held).or(Some(Obstacle::Ending))
+}
+
+/// Where the volume of a pod on a lost node is, if no node there is usable. The record has that
+/// only for its end.
+fn volume_in(world: &World, pod: &Pod, node: &str) -> Option<Name> {
+    if !world.is_end() {
+        return None;
+    }
+    let mut waiting = world.record.ending.waiting.iter();
+    waiting.find(|it| it.workload.as_ref() == pod.owner && it.lost_node.as_deref() == Some(node))?.volume_in.clone()
 }
 
 /// The end of the container whose last run failed and that waits for its next start. The latest
@@ -185,16 +196,16 @@ fn crash(world: &World, pod: &Pod) -> Option<Obstacle> {
 
 /// Why a container has ended last.
 pub fn exit(world: &World, container: &Container) -> Option<Obstacle> {
-    Obstacle::of_fact(&world.record.facts, container.exited?)
+    let last = container.last_exit?;
+    let Subject::Object(pod) = &last.exited.fact.subject else { return None };
+    last.in_record(world.record, world.pods.get(pod).and_then(|pod| pod.owner).unwrap_or(pod))
 }
 
 /// The disruption budgets of the record that select the pods of this workload, or this pod.
 pub fn budgets<'w>(world: &'w World, of: &'w Key) -> impl Iterator<Item = &'w PodDisruptionBudget> {
-    let labels = world.record.object(of).and_then(Object::pod_labels);
-    let budgets = world.record.objects.iter().filter_map(|object| object.0.as_pod_disruption_budget());
-    budgets.filter(move |budget| {
-        budget.meta.namespace == *of.namespace() && labels.is_some_and(|labels| budget.selects(labels))
-    })
+    let covered = world.record.object(of);
+    let all = world.record.objects.iter().map(|object| &*object.0);
+    all.filter(move |budget| covered.is_some_and(|it| budget.covers(it))).filter_map(Object::as_pod_disruption_budget)
 }
 
 /// What a budget demands, and what it has: `PodDisruptionBudget web needs 2 healthy pods of 2 and

@@ -6,6 +6,7 @@ use clustersim_base::{Name, SortedMap, Time};
 use clustersim_objects::{Change, Key, Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Eviction};
+use clustersim_simulator::engine::obstacle::LastExit;
 use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, Record};
 
 use crate::deciding::Setting;
@@ -66,6 +67,9 @@ pub struct Container<'r> {
     pub restarts: u32,
     pub started: Option<&'r Entry>,
     pub exited: Option<&'r Entry>,
+    pub last_exit: Option<LastExit<'r>>,
+    /// The last hindrance since its last exit.
+    hindered: Option<&'r Entry>,
     /// The first exit with an error.
     pub failed: Option<&'r Entry>,
 }
@@ -261,9 +265,17 @@ impl<'r> Pod<'r> {
             What::ContainerExited { container: name, code, .. } => {
                 let known = self.containers.entry(container(name)).or_default();
                 (known.is_running, known.exited) = (false, Some(entry));
+                let ran_for = known.started.map(|started| entry.at.since(started.at));
+                known.last_exit = Some(LastExit { exited: entry, hindered: known.hindered.take(), ran_for });
                 known.failed = known.failed.or(Some(entry).filter(|_| *code != 0));
             }
-            What::ProbeFailed { .. } | What::Hindered { .. } => self.unhealthy = Some(entry),
+            What::ProbeFailed { .. } => self.unhealthy = Some(entry),
+            What::Hindered { container: name, .. } => {
+                self.unhealthy = Some(entry);
+                if let Some(known) = self.containers.get_mut(container(name)) {
+                    known.hindered = Some(entry);
+                }
+            }
             What::Decided { text } => match entry.fact.decision() {
                 Decision::EvictionRefused { step } => self.refused = Some((entry, *step)),
                 decision @ (Decision::Evicted(_) | Decision::Ended) => {

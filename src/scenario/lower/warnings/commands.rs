@@ -99,8 +99,9 @@ impl Lowering<'_> {
                 for (text, _) in assumptions.into_iter().filter(|(_, applies)| *applies) {
                     assumed.entry(text).or_default().insert(Reference::to(key).to_string());
                 }
-                let flaw =
-                    script.flaw(duty).filter(|_| has_command || script.main.is_none() || script.lacks_a_variable());
+                let flaw = script
+                    .flaw(duty)
+                    .filter(|_| has_command || script.main.is_none() || script.lacking_variable().is_some());
                 // The flaw may come from the invented values of the example.
                 let flaw =
                     flaw.and_then(|_| Script::read(&spec.commands(container, Instance::AllOf(object))?).flaw(duty));

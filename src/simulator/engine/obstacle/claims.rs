@@ -1,7 +1,9 @@
-//! Says why a PersistentVolumeClaim has no volume. The scheduler only reports that it has none.
+//! Says why a PersistentVolumeClaim has no volume, or where its volume is. The scheduler reports
+//! neither.
 
-use clustersim_base::words::listed;
-use clustersim_objects::{Key, Kind, PersistentVolume, PersistentVolumeClaim, Pod, Stored};
+use clustersim_base::Name;
+use clustersim_base::words::{listed, some_of};
+use clustersim_objects::{Key, Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, Stored};
 
 use crate::engine::run::observer::Observer;
 
@@ -11,12 +13,32 @@ const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
 pub(super) struct Storage<'r> {
     observer: &'r Observer,
     volumes_and_quotas: Vec<&'r Stored>,
+    /// The nodes that are Ready and not cordoned.
+    usable_nodes: Vec<&'r Node>,
 }
 
 impl<'r> Storage<'r> {
     pub fn new(observer: &'r Observer) -> Storage<'r> {
         let is_read = |stored: &Stored| [Kind::PersistentVolume, Kind::ResourceQuota].contains(&stored.key.kind());
-        Storage { observer, volumes_and_quotas: observer.truth().select(is_read) }
+        let is_usable = |node: &Node| node.is_ready() && !node.spec.unschedulable;
+        let nodes = observer.truth().select(|stored| stored.object.as_node().is_some_and(is_usable));
+        let usable_nodes = nodes.into_iter().filter_map(|stored| stored.object.as_node()).collect();
+        Storage { observer, volumes_and_quotas: observer.truth().select(is_read), usable_nodes }
+    }
+
+    /// The zones or nodes of a volume of the pod that no usable node can reach.
+    pub fn place_out_of_reach(&self, pod: &Pod) -> Option<Name> {
+        pod.claims().find_map(|used| {
+            let claim = self.observer.get(&pod.claim_key(&used.name))?.object.as_persistent_volume_claim()?;
+            let volume = self.observer.get(&Key::new(Kind::PersistentVolume, "", &claim.spec.volume_name))?;
+            let volume = volume.object.as_persistent_volume()?;
+            let terms = &volume.spec.node_affinity.as_ref()?.required.as_ref()?.node_selector_terms;
+            if self.usable_nodes.iter().any(|node| volume.is_reachable_from(&node.meta.labels)) {
+                return None;
+            }
+            let places = terms.iter().flat_map(|term| &term.match_expressions).flat_map(|it| &it.values);
+            Some(Name::from(some_of(places.map(ToString::to_string)))).filter(|names| !names.is_empty())
+        })
     }
 
     /// `None` if the objects say nothing about the pod's claims.

@@ -5,6 +5,7 @@ use std::cell::OnceCell;
 use clustersim_base::{Map, Name, Order, SortedMap, Time};
 use clustersim_controllers::job::FINALIZER;
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
+use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::volume::AccessMode::{ReadWriteOnce, ReadWriteOncePod};
 use clustersim_objects::{ConditionStatus, Conditions, ContainerState, ContainerStatus, Key, Kind, Meta, Phase, Pod};
 use clustersim_protocol::wire::Hindrance;
@@ -12,9 +13,9 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::PullError;
 use clustersim_scheduler::{DEFAULT_SCHEDULER, Unfit};
 
-use super::Obstacle;
 use super::claims::Storage;
-use crate::engine::record::{Entry, EventObject};
+use super::{LastExit, Obstacle};
+use crate::engine::record::{Entry, EventObject, UnreachedHost};
 use crate::engine::run::observer::Observer;
 
 /// A run at one instant.
@@ -23,6 +24,7 @@ pub struct Finder<'r> {
     observer: &'r Observer,
     facts: &'r [Entry],
     events: &'r [EventObject],
+    unreached: &'r [UnreachedHost],
     /// These two are collected when the first pod needs them.
     past: OnceCell<Past<'r>>,
     storage: OnceCell<Storage<'r>>,
@@ -33,8 +35,7 @@ pub struct Finder<'r> {
 struct Past<'r> {
     /// The latest error of each image.
     failed_pulls: Map<&'r Name, PullError>,
-    /// The latest exit of each container, and the need that has caused it.
-    exits: Map<(&'r Key, &'r Name), (&'r Entry, Option<&'r Hindrance>)>,
+    exits: Map<(&'r Key, &'r Name), LastExit<'r>>,
     /// The latest hindrance of each pod since it was last ready.
     hindrances: Map<&'r Key, &'r Hindrance>,
     /// The warnings about each pod, with their messages, the latest last.
@@ -43,7 +44,12 @@ struct Past<'r> {
 
 impl<'r> Finder<'r> {
     pub fn new(now: Time, observer: &'r Observer, facts: &'r [Entry], events: &'r [EventObject]) -> Finder<'r> {
-        Finder { now, observer, facts, events, past: OnceCell::new(), storage: OnceCell::new() }
+        Finder { now, observer, facts, events, unreached: &[], past: OnceCell::new(), storage: OnceCell::new() }
+    }
+
+    /// Lets it blame the exit of a command on its failed request.
+    pub fn with_unreached(self, unreached: &'r [UnreachedHost]) -> Finder<'r> {
+        Finder { unreached, ..self }
     }
 
     /// The obstacles that keep workloads from having pods at all. The API server has refused their
@@ -81,7 +87,7 @@ impl<'r> Finder<'r> {
         let has_ended = pod.status.phase.is_terminal();
         if pod.meta.is_deleting() {
             return Some(match (lost.filter(|_| !has_ended), finalizers(&pod.meta)) {
-                (Some(node), _) => Obstacle::Unconfirmed { node },
+                (Some(node), _) => Obstacle::Unconfirmed { node, volume_in: self.volume_out_of_reach(pod) },
                 (None, names) if names.is_empty() => Obstacle::Ending,
                 (None, names) => Obstacle::Finalizers(names),
             });
@@ -96,6 +102,13 @@ impl<'r> Finder<'r> {
             _ if pod.is_ready() => Obstacle::Young(min_ready),
             _ => self.of_containers(key, pod),
         })
+    }
+
+    /// The zones or nodes of a volume that keeps the pod from running anywhere else, if none of them
+    /// is usable.
+    pub fn volume_out_of_reach(&self, pod: &Pod) -> Option<Name> {
+        pod.claims().next()?;
+        self.storage.get_or_init(|| Storage::new(self.observer)).place_out_of_reach(pod)
     }
 
     /// Whether a StatefulSet would replace the pod if it were ready.
@@ -198,22 +211,21 @@ impl<'r> Finder<'r> {
                 _ => return None,
             },
         };
-        if let Some((exited, need)) = past.exits.get(&(key, &status.name)) {
-            let mut obstacle = Obstacle::of_fact(self.facts, exited)?;
-            if let Obstacle::Exits { need: known, .. } = &mut obstacle {
-                *known = need.cloned();
-            }
-            return Some(obstacle);
+        let ContainerState::Terminated { reason, exit_code, started_at, finished_at, .. } = exit else { return None };
+        if let Some(last) = past.exits.get(&(key, &status.name)) {
+            let ran_for = started_at.zip(*finished_at).map(|(started, finished)| finished.since(started));
+            let unreached = UnreachedHost::of(self.unreached, self.observer.workload_of_pod(key).unwrap_or(key));
+            let spec = (&*pod.spec, Instance::Pod(pod));
+            return LastExit { ran_for, ..*last }.obstacle(self.facts, Some(spec), unreached);
         }
         // The container has ended before the run began.
-        let ContainerState::Terminated { reason, exit_code, .. } = exit else { return None };
         let mut containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
         let limit = containers.find(|it| it.name == container).and_then(|it| it.resources.limits.get("memory"));
         Some(match *reason == "OOMKilled" {
             true => {
                 Obstacle::OutOfMemory { container, limit: limit.map(|it| it.to_string().into()).unwrap_or_default() }
             }
-            false => Obstacle::Exits { container, code: *exit_code, need: None },
+            false => Obstacle::Exits { container, code: *exit_code, why: None },
         })
     }
 }
@@ -221,7 +233,7 @@ impl<'r> Finder<'r> {
 impl<'r> Past<'r> {
     fn new(facts: &'r [Entry], events: &'r [EventObject]) -> Past<'r> {
         let mut past = Past::default();
-        let mut needs = Map::default();
+        let mut hindered = Map::default();
         for entry in facts {
             let Subject::Object(pod) = &entry.fact.subject else { continue };
             match &entry.fact.what {
@@ -229,14 +241,12 @@ impl<'r> Past<'r> {
                     _ = past.failed_pulls.insert(image, error)
                 }
                 What::ContainerExited { container, .. } => {
-                    let need = needs.remove(&(pod, container)).filter(|(cause, _)| *cause == entry.cause);
-                    past.exits.insert((pod, container), (entry, need.map(|(_, need)| need)));
+                    let last = LastExit { exited: entry, hindered: hindered.remove(&(pod, container)), ran_for: None };
+                    past.exits.insert((pod, container), last);
                 }
                 What::Hindered { by, container } => {
                     past.hindrances.insert(pod, by);
-                    if matches!(by, Hindrance::Needs(_)) {
-                        needs.insert((pod, container), (entry.cause, by));
-                    }
+                    hindered.insert((pod, container), entry);
                 }
                 What::Removed { .. } | What::PodReady { ready: true, .. } => drop(past.hindrances.remove(pod)),
                 _ => {}

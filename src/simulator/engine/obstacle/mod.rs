@@ -3,7 +3,8 @@
 //! | module | job |
 //! | --- | --- |
 //! | `finder` | the obstacle of a pod, from the objects of a run in progress |
-//! | `claims` | why a PersistentVolumeClaim has no volume |
+//! | `claims` | why a PersistentVolumeClaim has no volume, or where its volume is |
+//! | `exits` | why a container has exited |
 //! | `messages` | the obstacles that only Event objects report |
 //! | `words` | the sentences |
 //!
@@ -13,6 +14,7 @@
 //! remove it.
 
 mod claims;
+mod exits;
 mod finder;
 mod messages;
 mod words;
@@ -28,6 +30,7 @@ use clustersim_scheduler::{Unfit, Unschedulable};
 use super::record::Entry;
 use super::remedy::Remedy;
 
+pub use exits::{ExitReason, LastExit};
 pub use finder::{Finder, claim_holder, finalizers};
 pub use messages::missing_class;
 
@@ -96,11 +99,11 @@ pub enum Obstacle {
     /// Nothing is known to be wrong with a pod whose containers have not started.
     Starting,
 
-    /// A container has ended. `need` is what its program has given up waiting for.
+    /// A container has ended. Only [`LastExit`] knows `why`.
     Exits {
         container: Name,
         code: i32,
-        need: Option<Hindrance>,
+        why: Option<ExitReason>,
     },
     /// `limit` is empty if the node has run out of memory.
     OutOfMemory {
@@ -131,9 +134,11 @@ pub enum Obstacle {
         has: Box<Obstacle>,
     },
 
-    /// The pod is deleted, and the kubelet that would confirm its end is lost.
+    /// The pod is deleted, and the kubelet that would confirm its end is lost. `volume_in` is where
+    /// its volume is, if no node there could run a replacement.
     Unconfirmed {
         node: Name,
+        volume_in: Option<Name>,
     },
     /// The pod is deleted, and nothing removes these finalizers.
     Finalizers(Vec<Name>),
@@ -194,7 +199,7 @@ impl Obstacle {
                     _ => false,
                 };
                 let ended = cause().filter(ends).and_then(|cause| Obstacle::of_fact(facts, cause));
-                ended.unwrap_or(Obstacle::Exits { container: container.clone(), code: *code, need: None })
+                ended.unwrap_or(Obstacle::Exits { container: container.clone(), code: *code, why: None })
             }
             _ => return None,
         })
@@ -262,7 +267,11 @@ impl Obstacle {
             VolumeInUse { holder: Some(_), .. } => {
                 "give each pod a PersistentVolumeClaim of its own, or use a ReadWriteMany volume".into()
             }
-            Hindered(by) | Probe { by: Some(by), .. } | Exits { need: Some(by), .. } => against(by),
+            Hindered(by) | Probe { by: Some(by), .. } | Exits { why: Some(ExitReason::Need(by)), .. } => against(by),
+            Exits { container, why: Some(ExitReason::LacksVariable(_)), .. } => {
+                format!("set one of those variables for the container {container}").into()
+            }
+            Exits { why: Some(ExitReason::NoProgram(_)), .. } => "correct the command".into(),
             OutOfMemory { container, limit } if !limit.is_empty() => {
                 format!("raise the memory limit of the container {container}").into()
             }
@@ -271,7 +280,7 @@ impl Obstacle {
                 format!("make {runs} a sidecar: an init container with restartPolicy Always").into()
             }
             Outdated { pod, .. } => format!("delete the pod {pod}, so that it gets the current template").into(),
-            Unconfirmed { node } => Remedy::DeleteNode { node: node.clone() },
+            Unconfirmed { node, volume_in: None } => Remedy::DeleteNode { node: node.clone() },
             Finalizers(names) => {
                 format!("start the controller that removes {}, or remove the finalizer", names.join(", ")).into()
             }
@@ -288,6 +297,7 @@ impl Obstacle {
             | Unready(_)
             | Young(_)
             | Failed(_)
+            | Unconfirmed { .. }
             | Ending => return None,
         })
     }

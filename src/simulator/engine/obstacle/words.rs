@@ -52,13 +52,13 @@ impl Obstacle {
                 reasons + &detail.as_ref().map(|detail| format!(" ({detail})")).unwrap_or_default()
             }
             NodeLost { node, .. } => Obstacle::on_lost_nodes(node, false, false),
-            Unconfirmed { node } => Obstacle::on_lost_nodes(node, false, true),
+            Unconfirmed { node, .. } => Obstacle::on_lost_nodes(node, false, true),
             Image { image, error } => match error {
                 Some(PullError::Runtime(RuntimeError::ImageNotFound)) => format!("image {image} not found"),
                 Some(error) => format!("image {image}: {}", error.words()),
                 None => format!("image {image}"),
             },
-            Exits { need: Some(need), .. } => need.to_string(),
+            Exits { why: Some(why), .. } => why.to_string(),
             Exits { code, .. } => format!("exit code {code}"),
             OutOfMemory { limit, .. } if limit.is_empty() => "OOMKilled, since its node had no memory left".to_owned(),
             OutOfMemory { limit, .. } => format!("OOMKilled at its limit of {limit}"),
@@ -87,6 +87,11 @@ impl Obstacle {
     /// `finalizer example.com/hold`
     pub fn finalizer_names(names: &[Name]) -> String {
         format!("finalizer{} {}", if names.len() == 1 { "" } else { "s" }, listed(names))
+    }
+
+    /// The words for a pod whose volume is in these zones or nodes, none of which is usable.
+    pub fn volume_out_of_reach(place: &str) -> String {
+        format!("its volume is in {place}, where no node can take it")
     }
 
     /// The brief words for pods on one or several lost nodes.
@@ -130,8 +135,8 @@ impl fmt::Display for Obstacle {
             Hindered(by) => by.fmt(f),
             NotStarted { reason, message } => write!(f, "{reason}: {message}"),
             Starting => Ok(()),
-            Exits { container, code, need: None } => write!(f, "container {container} exits with code {code}"),
-            Exits { container, need: Some(need), .. } => write!(f, "container {container} exits: {need}"),
+            Exits { container, code, why: None } => write!(f, "container {container} exits with code {code}"),
+            Exits { container, why: Some(why), .. } => write!(f, "container {container} exits: {why}"),
             OutOfMemory { container, limit } if limit.is_empty() => {
                 write!(f, "container {container} is OOMKilled, since its node has no memory left")
             }
@@ -145,7 +150,10 @@ impl fmt::Display for Obstacle {
             Young(seconds) => write!(f, "ready for less than {seconds} s (minReadySeconds)"),
             Outlived { ended, runs } => write!(f, "container {ended} has ended, but {runs} still runs"),
             Outdated { has, .. } => write!(f, "{OUTDATED} ({has})"),
-            Unconfirmed { .. } => f.write_str(
+            Unconfirmed { volume_in: Some(place), .. } => {
+                write!(f, "its node is lost, and {}", Obstacle::volume_out_of_reach(place))
+            }
+            Unconfirmed { volume_in: None, .. } => f.write_str(
                 "its node is lost, so no kubelet can confirm the end; power the node off first, then delete the Node object, or the pod by force",
             ),
             Finalizers(names) => write!(f, "it has the {}", Obstacle::finalizer_names(names)),

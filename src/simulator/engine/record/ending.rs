@@ -7,7 +7,7 @@ use clustersim_base::{Name, SortedMap, Time};
 use clustersim_kubelet::BROKEN_IN_DUMP;
 use clustersim_objects::{Conditions, Key, Kind, Pod, RolloutState};
 
-use super::{Ending, Entry, EventObject, HeldObject, MissedRuns, UnfinishedRollout, WaitingPods};
+use super::{Ending, Entry, EventObject, HeldObject, MissedRuns, UnfinishedRollout, UnreachedHost, WaitingPods};
 use crate::engine::obstacle::{Finder, Obstacle, finalizers};
 use crate::engine::run::observer::Observer;
 
@@ -22,7 +22,13 @@ pub const READY: &str = "Ready";
 pub const TERMINATING: &str = "Terminating";
 
 /// The workloads at the end of a run, in the order of their keys.
-pub fn of(now: Time, observer: &Observer, facts: &[Entry], events: &[EventObject]) -> Ending {
+pub fn of(
+    now: Time,
+    observer: &Observer,
+    facts: &[Entry],
+    events: &[EventObject],
+    unreached: Vec<UnreachedHost>,
+) -> Ending {
     let workloads = observer.truth().select(|stored| stored.key.kind().template_path().is_some());
     let rollouts = workloads.iter().filter_map(|stored| {
         let rollout = stored.object.rollout().filter(|it| it.is_update && it.state != RolloutState::Complete)?;
@@ -35,9 +41,10 @@ pub fn of(now: Time, observer: &Observer, facts: &[Entry], events: &[EventObject
     });
     Ending {
         rollouts: rollouts.collect(),
-        waiting: waiting(now, observer, &Finder::new(now, observer, facts, events)),
+        waiting: waiting(now, observer, &Finder::new(now, observer, facts, events).with_unreached(&unreached)),
         missed_runs: missed_runs.collect(),
         held: held(observer),
+        unreached,
         // The run adds what the objects don't show.
         ..Ending::default()
     }
@@ -77,9 +84,9 @@ pub fn holding(namespace: &str, held: &[HeldObject]) -> Option<String> {
 
 /// The pods that are not available, grouped by workload and reason.
 fn waiting(now: Time, observer: &Observer, finder: &Finder) -> Vec<WaitingPods> {
-    let mut groups: SortedMap<(Option<Key>, Name, Name), WaitingPods> = SortedMap::new();
+    let mut groups: SortedMap<_, WaitingPods> = SortedMap::new();
     let mut add = |new: WaitingPods| {
-        let key = (new.workload.clone(), new.state.clone(), new.reason.clone());
+        let key = (new.workload.clone(), new.state.clone(), new.reason.clone(), new.volume_in.clone());
         let group = groups.entry(key).or_insert_with(|| WaitingPods { pods: 0, ..new.clone() });
         (group.pods, group.since) = (group.pods + new.pods, group.since.min(new.since));
     };
@@ -106,7 +113,10 @@ fn waiting(now: Time, observer: &Observer, finder: &Finder) -> Vec<WaitingPods> 
         let since = ready.or(pod.meta.creation_timestamp).filter(|_| !pod.meta.is_deleting());
         let (state, is_outdated) = (state(pod, &obstacle), finder.is_outdated(key, pod));
         let obstacle = if is_outdated { obstacle.outdated(key) } else { obstacle };
-        add(WaitingPods { first: Some(key.clone()), since, is_outdated, ..group(workload, 1, state, &obstacle) });
+        let group = group(workload, 1, state, &obstacle);
+        let needs_node = pod.node.is_none() || (holds && group.lost_node.is_some());
+        let volume_in = if needs_node { finder.volume_out_of_reach(pod) } else { None };
+        add(WaitingPods { first: Some(key.clone()), since, is_outdated, volume_in, ..group });
     }
     for (workload, obstacle) in &of_workloads {
         let tally = observer.tally(workload);
@@ -123,7 +133,7 @@ fn waiting(now: Time, observer: &Observer, finder: &Finder) -> Vec<WaitingPods> 
 
 fn group(workload: Option<&Key>, pods: u64, state: &str, obstacle: &Obstacle) -> WaitingPods {
     let lost_node = match obstacle {
-        Obstacle::NodeLost { node, .. } | Obstacle::Unconfirmed { node } => Some(node.clone()),
+        Obstacle::NodeLost { node, .. } | Obstacle::Unconfirmed { node, .. } => Some(node.clone()),
         _ => None,
     };
     let (state, reason) = (Name::new(state), obstacle.brief().into());
@@ -136,6 +146,7 @@ fn group(workload: Option<&Key>, pods: u64, state: &str, obstacle: &Obstacle) ->
         since: None,
         lost_node,
         is_outdated: false,
+        volume_in: None,
     }
 }
 

@@ -36,8 +36,10 @@ pub fn unfinished(plan: &Plan, end: Time, observer: &Observer, recorder: &Record
     };
     let on_objects = (0..).zip(&plan.steps).filter_map(|(number, step)| {
         let begun = begun(number, step.at, &step.description, step.may_fail)?;
-        let reason = if is_store_full { FULL_STORE.into() } else { waiting_for(&step.action, observer).into() };
         let objects = concerned(&step.action, observer);
+        // With room in etcd, a budget would still refuse the evictions.
+        let is_refused = is_store_full && !objects.iter().any(|key| key.kind() == Kind::PodDisruptionBudget);
+        let reason = if is_refused { FULL_STORE.into() } else { waiting_for(&step.action, observer).into() };
         Some(UnfinishedStep { reason, objects, ..begun })
     });
     let on_etcd = (plan.steps.len() as u32..).zip(&plan.etcd_steps).filter_map(|(number, step)| {

@@ -252,7 +252,8 @@ impl Run {
         let mut failed_steps = steps::failed(&plan, engine.recorder.facts());
         failed_steps.extend(failed_pushes(&images));
         let events = engine.recorder.event_objects.all();
-        let mut ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events);
+        let unreached = engine.host.unreached_hosts();
+        let mut ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events, unreached);
         ending.unanswered = unanswered;
         ending.denied_calls = engine.host.denied_calls(now, engine.actors.observer(), &engine.recorder);
         ending.response_times = engine.actors.response_times();

@@ -36,7 +36,7 @@ impl Run {
             unfinished: steps::unfinished(&self.plan, now, observer, recorder),
             failed_steps: steps::failed(&self.plan, facts),
             assumptions,
-            ending: ending::of(now, observer, facts, events),
+            ending: ending::of(now, observer, facts, events, self.engine.host.unreached_hosts()),
             objects: observer.settings(),
             inventory: Inventory::collect(&self.plan, observer),
             rentals: recorder.ledger.rentals.clone(),

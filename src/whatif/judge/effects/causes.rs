@@ -36,7 +36,8 @@ fn of_waiting_pods(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
     // Only a StatefulSet waits for the end of a pod before it creates the next one.
     let holds = |pod: &&Pod| workload.kind().has_stable_identity() && run.is_on_lost_node(pod);
     let pending: Vec<&Pod> = pods().filter(|pod| pod.node.is_none()).collect();
-    if let Some(why) = pods().filter(holds).chain(pending.iter().copied()).find_map(|pod| tied_by_volume(run, pod)) {
+    let mut without_node = pods().filter(holds).chain(pending.iter().copied());
+    if let Some(why) = without_node.find_map(|pod| tied_by_volume(run, pod)) {
         return Some(why);
     }
     if let Some(pod) = pods().find(holds) {
@@ -113,18 +114,8 @@ pub fn why_terminating(run: &ObservedRun, pod: &Pod) -> Option<Explanation> {
 /// `None` unless the pod has a volume that no usable node can reach, and no new one either.
 fn tied_by_volume(run: &ObservedRun, pod: &Pod) -> Option<Explanation> {
     let key = pod.key();
-    let place = pod.claims().find_map(|used| {
-        let claim = run.get(&pod.claim_key(&used.name))?.as_persistent_volume_claim()?;
-        let volume = Key::new(Kind::PersistentVolume, "", &claim.spec.volume_name);
-        let volume = run.get(&volume)?.as_persistent_volume()?;
-        let nodes = run.all(Kind::Node).filter_map(|(_, object)| object.as_node());
-        let mut usable = nodes.filter(|node| node.is_ready() && !node.spec.unschedulable);
-        let terms = &volume.spec.node_affinity.as_ref()?.required.as_ref()?.node_selector_terms;
-        let places = terms.iter().flat_map(|term| &term.match_expressions).flat_map(|it| &it.values);
-        (!usable.any(|node| volume.is_reachable_from(&node.meta.labels)))
-            .then(|| some_of(places.map(ToString::to_string)))
-    })?;
-    let cause = format!("{} does not come back: its volume is in {place}, where no node can take it", path_name(&key));
+    let place = run.troubles().volumes_out_of_reach.get(&key)?;
+    let cause = format!("{} does not come back: {}", path_name(&key), Obstacle::volume_out_of_reach(place));
     Some(unless_pool_grows(run, run.observer().workload_of_pod(&key).unwrap_or(&key), Explanation::new(cause)))
 }
 

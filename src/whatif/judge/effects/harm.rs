@@ -13,7 +13,6 @@ use clustersim_objects::{Key, Kind, Object, Pod};
 use super::causes::{why_fewer, why_missing};
 use super::{Class, Explanation, FOR_GOOD, Finding, Runs};
 use crate::run::ObservedRun;
-use crate::state;
 
 /// A single lost pod ranks below a workload that is down for good, and above any shorter outage.
 const LOST_POD: Duration = Duration::from_secs(FOR_GOOD.as_secs() - 1);
@@ -218,7 +217,7 @@ fn without_endpoints(run: &ObservedRun, key: &Key, (when, outage): (String, Dura
     let mut workloads = run.behind(key);
     if let Some(service) = run.get(key).filter(|_| workloads.is_empty()) {
         // A new workload may never have had a pod.
-        workloads.extend(run.workloads().filter(|(_, it)| state::covers(service, it)).map(|(key, _)| key));
+        workloads.extend(run.workloads().filter(|(_, it)| service.covers(it)).map(|(key, _)| key));
     }
     let is_parked = |workload: &&Key| !workload.kind().has_pod_per_node() && run.observer().tally(workload).wanted == 0;
     if is_new && !workloads.is_empty() && workloads.iter().all(is_parked) {
@@ -237,7 +236,7 @@ fn selects_nothing(run: &ObservedRun, service: &Object) -> Option<Explanation> {
     let (key, selector) = (service.key(), &service.as_service()?.spec.selector);
     let objects = || run.all(Kind::Pod).chain(run.workloads()).map(|(_, object)| object);
     let is_deleted = |workload: &&Key| run.get(workload).is_none();
-    if objects().any(|object| state::covers(service, object)) || run.behind(&key).iter().any(is_deleted) {
+    if objects().any(|object| service.covers(object)) || run.behind(&key).iter().any(is_deleted) {
         return None;
     }
     let labels = wanted(selector, key.namespace(), &pod_labels(objects()));

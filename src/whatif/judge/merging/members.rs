@@ -2,10 +2,10 @@
 
 use clustersim_analysis::levels::Floor;
 use clustersim_analysis::mechanisms::MechanismKind;
-use clustersim_analysis::members::{Remainder, selects_one_member};
+use clustersim_analysis::members::Remainder;
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::span_rounded_up as span;
-use clustersim_objects::{Key, Kind, Object};
+use clustersim_objects::{Key, Kind};
 
 use super::{About, Class, FOR_GOOD, Finding, Merging, Risk};
 use crate::judge::effects::causes::why_fewer;
@@ -49,15 +49,11 @@ fn is_of_spared_pods(run: &ObservedRun, service: &Key, finding: &Finding) -> boo
 
 /// Whether a finding is about the Service of a single member, while other members keep running.
 fn follows_one_member(run: &ObservedRun, key: &Key, finding: &Finding) -> bool {
-    let keeps_a_pod = |workload: &&Key| {
-        run.measured.gauges.get(*workload).is_some_and(|gauge| gauge.lowest_since(run.measured.begin).1 > 0)
-    };
     [Class::NoEndpoint, Class::FailedRequests].contains(&finding.class)
         && finding.entries.is_empty()
         && !finding.has_real_requests
         && !run.written.contains(key)
-        && run.get(key).and_then(Object::as_service).is_some_and(selects_one_member)
-        && run.behind(key).iter().any(keeps_a_pod)
+        && run.measured.has_lost_one_member(key)
 }
 
 /// Adds the majorities that are lost for a time, unless a finding says as much.

@@ -6,7 +6,6 @@ use clustersim_base::words::some_of;
 use clustersim_objects::{Key, Kind, Object};
 
 use super::{Class, Edit, Explanation, Finding, Risk};
-use crate::state;
 
 /// Whether a budget allows no eviction, although all its pods are healthy.
 fn forbids_evictions(budget: &Object) -> bool {
@@ -23,7 +22,7 @@ pub fn blocking_budgets(edit: &Edit) -> Vec<Finding> {
         let is_new = forbids_evictions(budget) && !edit.old(key).is_some_and(forbids_evictions);
         let other = || {
             let workloads = edit.behind(key).into_iter().filter_map(|workload| edit.get(workload));
-            let overlaps = |other: &Object| workloads.clone().any(|workload| state::covers(other, workload));
+            let overlaps = |other: &Object| workloads.clone().any(|workload| other.covers(workload));
             Some(edit.all(key.kind()).find(|(other, it)| *other != key && overlaps(it))?.0)
         };
         let selector = |it: &Object| it.as_pod_disruption_budget().map(|it| it.spec.selector.clone());
@@ -32,8 +31,7 @@ pub fn blocking_budgets(edit: &Edit) -> Vec<Finding> {
             .old(key)
             .and_then(Object::as_pod_disruption_budget)
             .is_none_or(|old| old.status.sync_failure().is_none());
-        let is_asked_for =
-            || is_written || edit.applied().any(|new| !new.kind().is_scalable() && state::covers(budget, new));
+        let is_asked_for = || is_written || edit.applied().any(|new| !new.kind().is_scalable() && budget.covers(new));
         let why = if let Some(why) = why_uncounted(edit, key).filter(|_| was_counted && is_asked_for()) {
             why
         } else if is_new {
@@ -72,7 +70,7 @@ pub fn why_uncounted(edit: &Edit, key: &Key) -> Option<Explanation> {
     let budget = edit.get(key)?;
     budget.as_pod_disruption_budget()?.status.sync_failure()?;
     let others = edit.all(Kind::Job).chain(edit.all(Kind::DaemonSet));
-    let others = Vec::from_iter(others.filter(|(_, other)| state::covers(budget, other)).map(|(key, _)| key));
+    let others = Vec::from_iter(others.filter(|(_, other)| budget.covers(other)).map(|(key, _)| key));
     if others.is_empty() {
         return None;
     }

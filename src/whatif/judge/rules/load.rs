@@ -177,7 +177,7 @@ fn meets_budget(edit: &Edit, key: &Key, new: &Object) -> Option<Finding> {
     let least = after.filter(|least| *least < new.pods())?;
     let blocks = |budget: &Object, pods: u64| {
         let needed = budget.as_pod_disruption_budget().and_then(|it| it.spec.min_available.as_ref()?.of(pods, true));
-        state::covers(budget, new) && needed.is_some_and(|needed| needed >= pods)
+        budget.covers(new) && needed.is_some_and(|needed| needed >= pods)
     };
     let old_least = before.or(edit.old(key).map(Object::pods));
     let was_blocking = |budget: &Key| edit.old(budget).zip(old_least).is_some_and(|(old, pods)| blocks(old, pods));

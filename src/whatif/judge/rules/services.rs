@@ -7,7 +7,6 @@ use clustersim_manifest::selection::missing_port;
 use clustersim_objects::{Key, Kind, Object, image_reference};
 
 use super::{Class, Edit, Explanation, Finding, Risk};
-use crate::state;
 
 const STRANGERS: &str = "whether these pods serve its clients is not known";
 
@@ -49,7 +48,7 @@ fn redirected_service(edit: &Edit, key: &Key, old: &Object, new: &Object) -> Opt
 /// image, as in a canary release, is assumed to serve the same clients.
 fn joined_service(edit: &Edit, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
     let services = edit.all(Kind::Service).filter(|(it, _)| !edit.written.contains(*it));
-    let is_new = |service: &Object| state::covers(service, new) && !old.is_some_and(|old| state::covers(service, old));
+    let is_new = |service: &Object| service.covers(new) && !old.is_some_and(|old| service.covers(old));
     let own = repositories(new);
     services.filter(|(_, service)| is_new(service)).find_map(|(name, service)| {
         let others = edit.behind(name).into_iter().filter(|it| *it != key).filter_map(|it| edit.old(it));

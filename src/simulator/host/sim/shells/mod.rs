@@ -42,6 +42,7 @@ use self::volumes::{Mount, Volumes};
 use super::SimHost;
 use crate::engine::Queue;
 use crate::engine::plan::{Plan, Touch};
+use crate::engine::record::UnreachedHost;
 use crate::models::container_engine::lending::Lent;
 
 #[derive(Default)]
@@ -316,11 +317,14 @@ impl SimHost {
         }
     }
 
-    /// Why the last request of a workload's commands has failed, if it has.
-    pub fn failed_request(&self, workload: &Key) -> Option<String> {
-        let Unreached { host, why, .. } =
-            self.shells.unreached.get(&(Name::new(workload.namespace()), Name::new(workload.name())))?;
-        Some(format!("its command can't reach {host}: {why}"))
+    /// The workloads whose commands have failed in their last request.
+    pub(super) fn unreached_hosts(&self) -> Vec<UnreachedHost> {
+        let mut all = Vec::new();
+        for ((namespace, workload), Unreached { host, why, .. }) in &self.shells.unreached {
+            let (host, why) = (Name::new(host), Name::new(why));
+            all.push(UnreachedHost { namespace: namespace.clone(), workload: workload.clone(), host, why });
+        }
+        all
     }
 
     pub(super) fn assumptions_of_shells(&self) -> Vec<Name> {

@@ -110,7 +110,7 @@ fn has_same_targets(edit: &Edit, key: &Key, field: &Changed) -> bool {
 
 /// Whether an object is a new workload or class that nothing depends on yet.
 fn is_unused(edit: &Edit, old: Option<&Object>, new: &Object) -> bool {
-    let is_awaited = || edit.all(Kind::Service).any(|(key, it)| edit.old(key).is_some() && state::covers(it, new));
+    let is_awaited = || edit.all(Kind::Service).any(|(key, it)| edit.old(key).is_some() && it.covers(new));
     // Without a base, the hook of each release looks new.
     let is_hook = || edit.experiment.base.is_none() && new.meta().annotations.keys().any(|key| key.ends_with("/hook"));
     old.is_none()
